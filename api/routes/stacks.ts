@@ -34,8 +34,8 @@ export const stackRoutes = {
     runJob(request, { action: "deploy", name, body, wantsProblems: false }),
 
   "GET /skep/v1/stacks/:name/files": async (request, { name }) => {
-    const { readKeptFiles } = await import("../../client/stack/kept-files.ts");
-    return run(request, async ({ api }) => ({ Files: await readKeptFiles(api, name) }));
+    const { readKeptStack } = await import("../../client/stack/kept-files.ts");
+    return run(request, ({ api }) => readKeptStack(api, name));
   },
 
   "DELETE /skep/v1/stacks/:name": async (request, { name, query }) => {

@@ -1,5 +1,11 @@
 import { isAbsolute, resolve } from "node:path/posix";
 import type { PlannedOptions } from "../../client/stack/deploy.ts";
+import type { StackEdit } from "../../client/stack/edit.ts";
+import { readDotEnv } from "../../client/compose/dot-env.ts";
+import { MAIN_SCOPE } from "../../client/compose/inputs.ts";
+import { Problems } from "../../client/compose/problems.ts";
+import type { Fallback } from "../../client/compose/source-files.ts";
+import type { Labels } from "../../lib/docker-api/base-types.ts";
 import { loadStack, type Stack } from "../../client/compose/load.ts";
 import { registryAt } from "../../lib/docker-api/image.ts";
 import type { RegistryLogin, StackRequest } from "../../lib/docker-api/stack-types.ts";
@@ -9,17 +15,37 @@ import type { Decoded } from "../route-input.ts";
 /** Size of the files that one request makes a manager read. */
 const FILES_BYTES_MAX = 1 << 20;
 
-/** The stack in a request. Its files and variables come from the request alone, never from this machine. */
-export function readStack(name: string, body: Decoded<StackRequest>): Stack {
+/** The name of `DotEnv` in messages. */
+const DOT_ENV = "Variables";
+
+/** The variables of a request. Throws the errors of its `DotEnv`, and adds its warnings to `problems`. */
+export function variablesOf(
+  { DotEnv, Variables }: Decoded<StackRequest>,
+  fallback?: Fallback,
+  problems: Problems = new Problems(),
+): Labels {
+  if (DotEnv.length > FILES_BYTES_MAX)
+    throw badRequest(`DotEnv exceeds ${FILES_BYTES_MAX >> 20} MiB`);
+  const given = new Map(Object.entries(Variables));
+  const earlier = (name: string): string | undefined => fallback?.variable(name, MAIN_SCOPE);
+  const pasted = readDotEnv(DotEnv, DOT_ENV, (name) => given.get(name), problems, earlier);
+  problems.throwErrors();
+  return Object.fromEntries([...pasted, ...given]);
+}
+
+/** The stack in a request. Its files and variables come from the request and from `fallback`, never from this machine. */
+export function readStack(name: string, body: Decoded<StackRequest>, fallback?: Fallback): Stack {
   const directory = body.Directory || "/";
   if (!isAbsolute(directory))
     throw badRequest(`Directory must be an absolute path: "${directory}"`);
   const files = new Map(
     body.Files.map((file) => [resolve(directory, file.Path), Buffer.from(file.Data, "base64")]),
   );
+  const read = new Set<string>();
   let bytesLeft = FILES_BYTES_MAX;
   const readFile = (path: string): Uint8Array | undefined => {
     const bytes = files.get(path);
+    read.add(path);
     bytesLeft -= bytes?.length ?? 0;
     if (bytesLeft >= 0) return bytes;
     throw badRequest(
@@ -31,25 +57,41 @@ export function readStack(name: string, body: Decoded<StackRequest>): Stack {
     if (!bytes) throw badRequest(`${path} is in ComposeFiles, but not in Files`);
     return { path, bytes };
   });
-  return loadStack(sources, {
+  const problems = new Problems();
+  const variables = variablesOf(body, fallback, problems);
+  const stack = loadStack(sources, {
     stack: name,
     profiles: body.Profiles,
     allowPrivileged: body.AllowPrivileged,
     directory,
-    variables: body.Variables,
+    variables,
     readFile,
+    fallback,
   });
+  // In an edit, a misspelt name would silently leave the deployed value in place.
+  if (fallback) {
+    const scopes = Object.values(stack.inputs?.Variables ?? {});
+    const start = { line: 1, column: 1 };
+    for (const key of Object.keys(variables))
+      if (!scopes.some((used) => Object.hasOwn(used, key)))
+        problems.warn({ ...start, file: DOT_ENV }, `no Compose file uses the variable ${key}`);
+    for (const { Path } of body.Files)
+      if (!read.has(resolve(directory, Path)))
+        problems.warn({ ...start, file: Path }, "no Compose file refers to this path");
+  }
+  return { ...stack, warnings: [...problems.all, ...stack.warnings] };
 }
 
 /** How the stack in a request is to be deployed. */
-export function readOptions(body: Decoded<StackRequest>): PlannedOptions {
+export function readOptions(body: Decoded<StackRequest>, edit?: StackEdit): PlannedOptions {
   const logins = new Map<string, RegistryLogin>();
   for (const { serveraddress, ...login } of body.RegistryAuths) {
     const given = Object.entries(login).filter(([, text]) => text !== "");
     logins.set(registryAt(serveraddress), Object.fromEntries(given));
   }
   return {
-    resolveImage: body.ResolveImage || "always",
+    resolveImage: body.ResolveImage || (edit?.base ? "changed" : "always"),
+    edit,
     prune: body.Prune,
     planned: body.Planned || undefined,
     logins: (registry) => logins.get(registry),

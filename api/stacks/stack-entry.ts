@@ -7,6 +7,7 @@ import { deployStack } from "../../client/stack/deploy.ts";
 import { planStack } from "../../client/stack/plan.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { apiOver } from "../../client/transport/open-api.ts";
+import { describePlaceholders } from "../../client/compose/placeholder.ts";
 import { ProblemsError, problemText, type Problem } from "../../client/compose/problems.ts";
 import { systemClock } from "../../lib/clock.ts";
 import type {
@@ -19,7 +20,8 @@ import { Limit } from "../../lib/limit.ts";
 import { portStream } from "../../lib/port-stream.ts";
 import { OWN_API } from "../loopback.ts";
 import { RequestError } from "../request-error.ts";
-import { readOptions, readStack } from "./read-stack.ts";
+import { readEdit } from "./read-edit.ts";
+import { readOptions } from "./read-stack.ts";
 import type { FromStackThread, StackJob } from "./stack-thread.ts";
 import { withSteps } from "./with-steps.ts";
 
@@ -47,7 +49,12 @@ function openApi(signal: AbortSignal): Api {
 }
 
 function problemJson({ at, message }: Problem): FileProblem {
-  return { File: at.file, Line: at.line, Column: at.column, Message: message };
+  return {
+    File: describePlaceholders(at.file),
+    Line: at.line,
+    Column: at.column,
+    Message: describePlaceholders(message),
+  };
 }
 
 async function act(
@@ -56,11 +63,12 @@ async function act(
 ): Promise<StackPlan | Pick<DeployedStack, "Services"> | Pick<StackProblems, "Problems">> {
   const { body } = job;
   try {
-    const stack = readStack(job.name, body);
+    const { stack, edit } = await readEdit(work.api, job.name, body);
     post({ kind: "read" });
-    for (const warning of stack.warnings) work.onWarning(problemText(warning));
-    if (job.action === "plan") return await planStack(work, stack, readOptions(body));
-    return { Services: await deployStack(work, stack, readOptions(body)) };
+    for (const warning of stack.warnings)
+      work.onWarning(describePlaceholders(problemText(warning)));
+    if (job.action === "plan") return await planStack(work, stack, readOptions(body, edit));
+    return { Services: await deployStack(work, stack, readOptions(body, edit)) };
   } catch (error) {
     if (!(error instanceof ProblemsError) || !job.wantsProblems) throw error;
     return { Problems: error.problems.map(problemJson) };
@@ -79,7 +87,12 @@ async function main(job: StackJob): Promise<void> {
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
     const { status, message, details } = error;
-    post({ kind: "refused", status, message, code: details["code"] ?? "" });
+    post({
+      kind: "refused",
+      status,
+      message: describePlaceholders(message),
+      code: details["code"] ?? "",
+    });
   }
 }
 

@@ -86,16 +86,17 @@ function unescaped(text: string): string {
 
 /**
  * Reads the variables of a `.env` file as Compose does. Variables in values are replaced, except within single quotes;
- * `lookup` overrides the file's earlier lines. Messages quote no line, because it may contain a password.
+ * `lookup` overrides the file's earlier lines, and they override `fallback`. Messages quote no line, because it may contain a password.
  */
 export function readDotEnv(
   text: string,
   file: string,
   lookup: Lookup,
   problems: Problems,
+  fallback?: Lookup,
 ): ReadonlyMap<string, string> {
   const values = new Map<string, string>();
-  const expander = new Expander((name) => lookup(name) ?? values.get(name));
+  const expander = new Expander((name) => lookup(name) ?? values.get(name) ?? fallback?.(name));
   const cursor = new Cursor(linesOf(text).join("\n"));
   while (!cursor.isAtEnd) {
     if (cursor.take(GAP)) continue;

@@ -1,4 +1,5 @@
 import type { Entry, Value } from "./document.ts";
+import { isUnknown } from "./placeholder.ts";
 import { Problems, refusalAt, type Place } from "./problems.ts";
 
 /** The value of a variable; undefined when it is not set. */
@@ -105,6 +106,7 @@ class Template {
       return { text: "", end };
     }
     if (operator === "") return { text: this.#direct(name), end };
+    if (value !== undefined && isUnknown(value)) return { text: value, end };
     if (operator.endsWith("+")) return { text: isGiven ? operand.text : "", end };
     if (isGiven) return { text: value ?? "", end };
     if (operator.endsWith("-")) return { text: operand.text, end };
@@ -116,17 +118,17 @@ class Template {
 
 /** Replaces the variables in one file. */
 export class Expander {
-  readonly #lookup: Lookup;
+  readonly #lookup: (name: string, at: Place) => string | undefined;
   #charsLeft = EXPANSION_CHARS_MAX;
 
-  constructor(lookup: Lookup) {
+  constructor(lookup: (name: string, at: Place) => string | undefined) {
     this.#lookup = lookup;
   }
 
   /** @throws SwarmError `invalid` when the file's variables have expanded beyond the limit */
   expand(text: string, at: Place, problems: Problems): string {
     const lookup: Lookup = (name) => {
-      const value = this.#lookup(name);
+      const value = this.#lookup(name, at);
       this.#charsLeft -= value?.length ?? 0;
       if (this.#charsLeft >= 0) return value;
       throw refusalAt(

@@ -1,11 +1,12 @@
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { wrongDnsName } from "../../lib/docker-api/object-rules.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { linesOf, textOf } from "../../lib/text-file.ts";
+import { linesOf } from "../../lib/text-file.ts";
 import { Budget } from "./budget.ts";
 import { buildOf, type Build } from "./build.ts";
 import type { Value } from "./document.ts";
 import { findCircle } from "./dependencies.ts";
+import type { StackInputs } from "./inputs.ts";
 import type { KeyFacts } from "./keys/index.ts";
 import { withoutResets } from "./merge.ts";
 import {
@@ -39,7 +40,11 @@ export interface Stack {
   readonly name: string;
   /** The specified Compose files, verbatim. Empty if one of them contains a secret. */
   readonly files: readonly ComposeFile[];
+  /** What they took from their surroundings, without secrets. */
+  readonly inputs?: StackInputs;
   readonly services: readonly ServiceSpec[];
+  /** The profiles of each service, by its name. */
+  readonly profiles?: ReadonlyMap<string, readonly string[]>;
   /** Facts about the keys that `docker stack` ignores, by service name. */
   readonly keys?: ReadonlyMap<string, KeyFacts>;
   /** The images to build, if that was asked for. */
@@ -92,7 +97,26 @@ export function loadStack(files: readonly ComposeFile[], options: LoadOptions): 
   }
   const root = new Section({ ...merged, entries }, "", problems);
   const stack = readStack(root, sources, inactive, options, problems);
-  return { ...stack, files: sources.holdsSecrets ? [] : files };
+  const readable = [
+    stack.networks,
+    stack.secrets.map(({ labels, driver }) => [labels, driver]),
+    stack.configs.map(({ labels, data }) => [labels, Buffer.from(data).toString()]),
+  ];
+  const inputs: StackInputs = {
+    Directory: options.directory,
+    Profiles: [...profiles],
+    AllowPrivileged: options.allowPrivileged === true,
+    ...sources.inputs.finish({ ...merged, entries }, stack.services, readable),
+  };
+  const defined = services?.value.kind === "mapping" ? [...services.value.entries] : [];
+  return {
+    ...stack,
+    files: sources.holdsSecrets ? [] : files,
+    inputs,
+    profiles: new Map(
+      defined.map(([key, { value }]) => [`${stack.name}_${key}`, profilesOf(value)]),
+    ),
+  };
 }
 
 function readStack(
@@ -143,14 +167,14 @@ function readStack(
     variable,
     pathOf,
     readText: (path, place) => {
-      const bytes = readFile(path, place);
-      const text = bytes && textOf(bytes, path);
+      const text = sources.readText(path, place);
       budget.spend(linesOf(text ?? "").length, 0, place);
       return text;
     },
     volume: (name) => budget.spendOnJson(volumes.get(name), root.place("volumes")),
     network: (name) => usedObject(networks.get(name)),
     file: (kind, name) => usedObject((kind === "secrets" ? secrets : configs).get(name)),
+    builtImage: (key) => options.fallback?.image(`${stack}_${key}`),
     hasService: (name) => sections.has(name),
     profilesOf: (name) => inactive.get(name) ?? [],
   };

@@ -12,6 +12,8 @@ export interface ServiceContext {
   readonly volume: (key: string) => StackVolume | undefined;
   readonly network: (key: string) => StackNetwork | undefined;
   readonly file: (kind: "secrets" | "configs", key: string) => StackFile | undefined;
+  /** The image that an earlier deployment built for a service. */
+  readonly builtImage: (key: string) => string | undefined;
   readonly hasService: (key: string) => boolean;
   /** The profiles of a service that is omitted because none of them is selected. */
   readonly profilesOf: (key: string) => readonly string[];

@@ -29,7 +29,11 @@ export function serviceSpec(
 ): { readonly spec: ServiceSpec; readonly facts: KeyFacts } {
   const { stack } = context;
   const deploy = service.section("deploy") ?? emptySection(service, "deploy", context);
-  const image = build?.image ?? service.text("image") ?? "";
+  const image =
+    build?.image ??
+    service.text("image") ??
+    (service.value("build") && context.builtImage(key)) ??
+    "";
   if (image === "") {
     const hint =
       service.value("build") === undefined

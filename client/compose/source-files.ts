@@ -1,9 +1,10 @@
-import { dirname, isAbsolute, join, normalize } from "node:path/posix";
+import { dirname, isAbsolute, join, normalize, relative } from "node:path/posix";
 import { SwarmError } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import type { Budget } from "./budget.ts";
 import { counted, readDocuments, type Entry, type Mapping, type Value } from "./document.ts";
 import { readDotEnv } from "./dot-env.ts";
+import { InputRecorder, MAIN_SCOPE } from "./inputs.ts";
 import { Expander } from "./interpolate.ts";
 import { merge, settled } from "./merge.ts";
 import { Problems, type Place } from "./problems.ts";
@@ -14,6 +15,15 @@ export interface ComposeFile {
   readonly bytes: Uint8Array;
 }
 
+/** Provides from an earlier deployment what the surroundings lack. */
+export interface Fallback {
+  readonly variable: (name: string, scope: string) => string | undefined;
+  /** The text of a file, by its absolute path. */
+  readonly text: (path: string) => string | undefined;
+  /** The image of a service that has only `build`. */
+  readonly image: (service: string) => string | undefined;
+}
+
 /** The environment in which the files are read. */
 export interface Surroundings {
   /** Directory that paths in the files are relative to. */
@@ -21,6 +31,7 @@ export interface Surroundings {
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** Reads a file by its absolute path; undefined when there is none. */
   readonly readFile: (path: string) => Uint8Array | undefined;
+  readonly fallback?: Fallback | undefined;
 }
 
 /** Where the paths and variables of a file are looked up. */
@@ -58,6 +69,7 @@ const listOf = (value: Value | undefined): readonly Value[] =>
 /** Reads files with all that they include and extend. Each included file has its own directory and `.env`. */
 export class SourceFiles {
   readonly budget: Budget;
+  readonly inputs: InputRecorder;
   readonly #around: Surroundings;
   readonly #problems: Problems;
   readonly #main: Scope;
@@ -77,28 +89,62 @@ export class SourceFiles {
     this.#around = around;
     this.#problems = problems;
     const { directory } = around;
+    this.inputs = new InputRecorder(directory);
     this.#main = { directory, defaults: this.#dotEnv([{ path: join(directory, ".env") }]) };
+    for (const [name, value] of this.#main.defaults)
+      this.inputs.variable({ scope: MAIN_SCOPE, name, value: this.#given(name) ?? value });
   }
 
   /** The value of a variable for the file at `place`. */
-  variable = (name: string, place: Place): string | undefined => {
+  variable = (name: string, place: Place): string | undefined => this.#variable(name, place, false);
+
+  #variable(name: string, at: Place, isInText: boolean): string | undefined {
     if (name === NAME_VARIABLE && this.#stack !== "") return this.#stack;
-    return this.#counted(this.#given(name) ?? this.#scopeOf(place.file).defaults.get(name), place);
-  };
+    const { directory, fallback } = this.#around;
+    const scope = this.#scopes.has(at.file) ? relative(directory, at.file) : MAIN_SCOPE;
+    const value =
+      this.#given(name) ??
+      this.#scopeOf(at.file).defaults.get(name) ??
+      fallback?.variable(name, scope);
+    if (value !== undefined) this.inputs.variable({ scope, name, value, ...(isInText && { at }) });
+    return this.#counted(value, at);
+  }
 
   /** Resolves `path` relative to the file at `place`. */
   pathOf = (path: string, place: Place): string =>
     this.#counted(this.#absolute(path, place), place);
 
   #absolute(path: string, place: Place): string {
-    const home = this.#around.variables["HOME"];
-    if (/^~(?:\/|$)/.test(path) && home !== undefined) return join(home, path.slice(1));
+    const home = /^~(?:\/|$)/.test(path)
+      ? (this.#given("HOME") ?? this.#around.fallback?.variable("HOME", MAIN_SCOPE))
+      : undefined;
+    if (home !== undefined) {
+      this.inputs.home(home);
+      return join(home, path.slice(1));
+    }
     if (isAbsolute(path) || /^[A-Za-z]:[\\/]/.test(path)) return path;
     return normalize(join(this.#scopeOf(place.file).directory, path));
   }
 
   readFile = (path: string, place: Place): Uint8Array | undefined =>
-    this.#counted(this.#around.readFile(this.pathOf(path, place)), place);
+    this.#bytes(this.pathOf(path, place), place);
+
+  /** Reads a file whose content becomes part of a service's spec. */
+  readText(path: string, place: Place): string | undefined {
+    const full = this.pathOf(path, place);
+    const bytes = this.#bytes(full, place);
+    const text = bytes && textOf(bytes, path);
+    if (bytes) this.inputs.file(full, text);
+    return text;
+  }
+
+  #bytes(path: string, at: Place): Uint8Array | undefined {
+    const given = this.#around.readFile(path);
+    const text = given ? undefined : this.#around.fallback?.text(path);
+    const bytes = text === undefined ? given : Buffer.from(text);
+    if (bytes) this.inputs.file(path);
+    return this.#counted(bytes, at);
+  }
 
   /**
    * Merges the given files, later ones into earlier ones. The stack's name is `stack`, or else the last name that a
@@ -187,12 +233,16 @@ export class SourceFiles {
   }
 
   #interpolated<T extends Value>(value: T, problems: Problems): T {
-    return new Expander((name) => this.variable(name, value.at)).expandAll(value, problems) as T;
+    return new Expander((name, at) => this.#variable(name, at, true)).expandAll(
+      value,
+      problems,
+    ) as T;
   }
 
   /** A document with its variables replaced and its includes merged in. */
   #complete(document: Mapping): Mapping {
     const tree = this.#interpolated(document, this.#problems);
+    this.inputs.document(tree);
     const include = tree.entries.get("include");
     if (!include) return tree;
     const entries = new Map(tree.entries);
@@ -263,14 +313,16 @@ export class SourceFiles {
     }
     if (this.#trees.size >= INCLUDES_MAX)
       throw new SwarmError("invalid", `more than ${INCLUDES_MAX} files are included`);
-    const bytes = this.#counted(this.#around.readFile(full), at);
+    const bytes = this.#bytes(full, at);
     if (!bytes) {
       this.#problems.error(at, `there is no file ${full}`);
       return undefined;
     }
     this.#scopes.set(full, scope);
     this.#trees.set(key, null);
-    const documents = this.#documents({ path: full, bytes }).map((one) => this.#complete(one));
+    const written = this.#documents({ path: full, bytes });
+    this.inputs.file(full, written);
+    const documents = written.map((one) => this.#complete(one));
     const [first = { kind: "mapping", entries: new Map(), at } as Mapping, ...others] = documents;
     const tree = others.reduce<Mapping>((base, over) => this.#merge(base, over), first);
     this.#trees.set(key, tree);
@@ -325,11 +377,16 @@ export class SourceFiles {
       const place = at ?? { file: path, line: 1, column: 1 };
       const bytes = this.#counted(this.#around.readFile(path), place);
       if (!bytes) {
-        if (at) this.#problems.error(at, `there is no file ${path}`);
+        // The fallback has the variables of such a file.
+        if (at && !this.#bytes(path, at)) this.#problems.error(at, `there is no file ${path}`);
         continue;
       }
+      if (at) this.inputs.file(path);
+      const earlier = (name: string): string | undefined =>
+        this.#around.fallback?.variable(name, MAIN_SCOPE);
+      const text = textOf(bytes, path);
       const lookup = (name: string): string | undefined => this.#given(name) ?? values.get(name);
-      for (const [name, value] of readDotEnv(textOf(bytes, path), path, lookup, this.#problems)) {
+      for (const [name, value] of readDotEnv(text, path, lookup, this.#problems, earlier)) {
         this.budget.spend(1, value.length, place);
         values.set(name, value);
       }

@@ -13,7 +13,7 @@ import {
   type FileVersions,
 } from "./file-versions.ts";
 import { hostAccessLines } from "./host-access.ts";
-import { keepFiles } from "./kept-files.ts";
+import { keepEdit, keepFiles } from "./kept-files.ts";
 import { newKeyWarnings } from "./keys.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { planIdOf } from "./plan.ts";
@@ -36,7 +36,7 @@ export async function deployStack(
   options: PlannedOptions,
 ): Promise<readonly Deployed[]> {
   const prepared = await prepare(work, stack, options);
-  const { planned } = options;
+  const { planned, edit } = options;
   if (planned !== undefined && planIdOf(prepared) !== planned)
     throw new SwarmError(
       "failed-precondition",
@@ -46,6 +46,18 @@ export async function deployStack(
   // A caller that passes a plan id already got the warnings with the plan.
   if (planned === undefined)
     for (const warning of newKeyWarnings(prepared)) work.onWarning(warning);
+  const isChanged =
+    prepared.services.some(({ service, changes }) => !service || changes.length > 0) ||
+    (prepared.prune && prepared.leftOver.length > 0);
+  if (edit)
+    return keepEdit(work, prepared.stack, { ...edit, isChanged }, () => carryOut(work, prepared));
+  const deployed = await carryOut(work, prepared);
+  await keepFiles(work, stack, isChanged);
+  return deployed;
+}
+
+async function carryOut(work: StackWork, prepared: Prepared): Promise<readonly Deployed[]> {
+  const { stack } = prepared;
   await createNetworks(work, prepared);
   const versions = await writeVersions(work, stack, prepared.versions);
   const pruned = prepared.prune ? prepared.leftOver : [];
@@ -67,7 +79,6 @@ export async function deployStack(
     versions,
     deployed.map(({ ID }) => ID),
   );
-  await keepFiles(work, stack);
   return deployed;
 }
 
@@ -117,7 +128,7 @@ async function writeAll(
 
 async function write(
   { api, onStep, onWarning }: StackWork,
-  { name: Name, service, changes, access, headers, spec: plain }: PreparedService,
+  { name: Name, service, changes, access, headers, isUntouched, spec: plain }: PreparedService,
   versions: FileVersions,
 ): Promise<Deployed> {
   const spec = withVersions(plain, versions);
@@ -133,7 +144,7 @@ async function write(
   const isLeft = !Changed && Boolean(spec.Mode?.ReplicatedJob ?? spec.Mode?.GlobalJob);
   onStep({ Action: Changed ? "update" : "keep", Kind: isLeft ? "job" : "service", Name, ID });
   for (const line of hostAccessLines(access)) onWarning(`Service ${Name} ${line}.`);
-  if (isLeft) return { ID, Name, Changed };
+  if (isLeft || isUntouched) return { ID, Name, Changed };
   const login =
     Object.keys(headers).length > 0 ? { headers } : { registryAuthFrom: "spec" as const };
   for (const warning of await writeService(api, await sameSpec(api, service), spec, login))

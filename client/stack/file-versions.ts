@@ -23,7 +23,7 @@ export type FileVersions = ReadonlyMap<string, FileVersion>;
 type Kind = "secrets" | "configs";
 
 /** The number in the name of a version: `app_c` is the first, `app_c.2` the next. */
-function versionOf(name: string, base: string): number | undefined {
+export function versionOf(name: string, base: string): number | undefined {
   if (name === base) return 1;
   const match = name.startsWith(`${base}.`) ? /^\d+$/.exec(name.slice(base.length + 1)) : null;
   return match ? Number(match[0]) : undefined;
@@ -116,22 +116,25 @@ export async function writeVersions(
   return written;
 }
 
-/** Puts the ids and names of the versions of secrets and configs into a spec. */
+/** Puts the ids and names of the versions of secrets and configs into a spec. References that have an id stay. */
 export function withVersions(spec: ServiceSpec, versions: FileVersions): ServiceSpec {
   const { ContainerSpec: container } = spec.TaskTemplate;
   if (!container) return spec;
   const version = (kind: string, name: string): FileVersion =>
     versions.get(`${kind}/${name}`) ?? { ID: "", name };
   const secrets = container.Secrets?.map((reference) => {
+    if (reference.SecretID) return reference;
     const { ID, name } = version("secrets", reference.SecretName);
     return { ...reference, SecretID: ID, SecretName: name };
   });
   const configs = container.Configs?.map((reference) => {
+    if (reference.ConfigID) return reference;
     const { ID, name } = version("configs", reference.ConfigName);
     return { ...reference, ConfigID: ID, ConfigName: name };
   });
   const { Config: credentials } = container.Privileges?.CredentialSpec ?? {};
-  const CredentialSpec = credentials && { Config: version("configs", credentials).ID };
+  const found = credentials ? versions.get(`configs/${credentials}`) : undefined;
+  const CredentialSpec = found && { Config: found.ID };
   return {
     ...spec,
     TaskTemplate: {

@@ -1,5 +1,8 @@
 /** The Compose files that a stack was deployed from, kept in a config of the stack so that every client removes them with it. */
-import type { KeptFile } from "../../lib/docker-api/stack-types.ts";
+import { isDeepStrictEqual } from "node:util";
+import { NO_REVISION, type KeptFile, type KeptStack } from "../../lib/docker-api/stack-types.ts";
+import type { StackInputs } from "../compose/inputs.ts";
+import { placeholdersIn } from "../compose/placeholder.ts";
 import type { Stack } from "../compose/load.ts";
 import { NAMESPACE_LABEL } from "../compose/objects.ts";
 import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
@@ -7,14 +10,17 @@ import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import type { Work } from "../work.ts";
+import type { StackEdit } from "./edit.ts";
 import { stackFilters } from "./stack-objects.ts";
 
-const FORMAT = 1;
+/** Format 1 has no inputs. A version that ignored them would deploy the files with other values. */
+const FORMAT = 2;
 
 /** The content of the config. */
 interface Kept {
-  readonly Format?: number;
-  readonly Files?: readonly KeptFile[];
+  readonly Format: number;
+  readonly Files: readonly KeptFile[];
+  readonly Inputs?: StackInputs | undefined;
 }
 
 const versionOf = ({ Spec }: SecretOrConfig): number =>
@@ -37,63 +43,154 @@ function commonLabels({ services }: Stack): Readonly<Record<string, string>> {
   return Object.fromEntries(common);
 }
 
-/** Replaces the kept files. If the swarm refuses them, for example as too large, the stack has none. */
-export async function keepFiles({ api, onWarning }: Work, stack: Stack): Promise<void> {
-  const Files = stack.files.map(({ path, bytes }): KeptFile => {
+function keptOf({ files, inputs: Inputs }: Stack): Kept {
+  const Files = files.map(({ path, bytes }): KeptFile => {
     return { Path: path, Data: Buffer.from(bytes).toString("base64") };
   });
-  const Data = Buffer.from(JSON.stringify({ Format: FORMAT, Files })).toString("base64");
-  const earlier = await readConfigs(api, stack.name);
-  const [newest] = earlier;
-  const isSame = newest?.Spec.Data === Data;
+  return { Format: Inputs ? FORMAT : 1, Files, Inputs };
+}
+
+/** The config that follows `newest`. */
+function nextConfig(stack: Stack, newest: SecretOrConfig | undefined): SecretOrConfig["Spec"] {
   const version = String(newest ? versionOf(newest) + 1 : 1);
   const Labels = {
     ...commonLabels(stack),
     [NAMESPACE_LABEL]: stack.name,
     [STACK_FILES_LABEL]: version,
   };
-  const body = { Name: `${stack.name}.compose.${version}`, Labels, Data };
-  const attempt = async (request: Promise<unknown>): Promise<void> => {
-    try {
-      await request;
-    } catch (error) {
-      if (!isSwarmError(error, "invalid", "exists", "not-found", "denied", "exhausted"))
-        throw error;
-      onWarning(
-        `The stack is deployed, but its Compose files could not be kept with it: ${error.message}`,
-      );
-    }
-  };
-  if (Files.length === 0)
+  const Data = Buffer.from(JSON.stringify(keptOf(stack))).toString("base64");
+  return { Name: `${stack.name}.compose.${version}`, Labels, Data };
+}
+
+async function orWarn({ onWarning }: Work, request: Promise<unknown>): Promise<void> {
+  try {
+    await request;
+  } catch (error) {
+    if (!isSwarmError(error, "invalid", "exists", "not-found", "denied", "exhausted")) throw error;
     onWarning(
-      "The Compose files are not kept with the stack, because they contain the content of a secret.",
+      `The stack is deployed, but its Compose files could not be kept with it: ${error.message}`,
     );
-  else if (!isSame) await attempt(send(api, "POST /configs/create", { body }));
-  for (const { ID } of earlier.slice(isSame ? 1 : 0))
-    await attempt(send(api, "DELETE /configs/:id", { id: ID }));
+  }
+}
+
+async function removeConfigs(work: Work, configs: readonly SecretOrConfig[]): Promise<void> {
+  for (const { ID } of configs)
+    await orWarn(work, send(work.api, "DELETE /configs/:id", { id: ID }));
 }
 
 /**
- * The files of the last deployment through this library.
+ * Replaces the kept files. If the swarm refuses them, for example as too large, the stack has none. A deployment that
+ * has changed a service makes a new revision even of the same files.
+ */
+export async function keepFiles(work: Work, stack: Stack, isChanged: boolean): Promise<void> {
+  const earlier = await readConfigs(work.api, stack.name);
+  const body = nextConfig(stack, earlier[0]);
+  const isSame = !isChanged && earlier[0]?.Spec.Data === body.Data;
+  if (stack.files.length === 0)
+    work.onWarning(
+      "The Compose files are not kept with the stack, because they contain the content of a secret.",
+    );
+  else if (!isSame) await orWarn(work, send(work.api, "POST /configs/create", { body }));
+  await removeConfigs(work, earlier.slice(isSame ? 1 : 0));
+}
+
+function conflict(stack: string): SwarmError {
+  return new SwarmError(
+    "exists",
+    `stack ${stack} has been deployed or removed since this edit began, so nothing was changed: ` +
+      "read its files again, and apply your change to them",
+  );
+}
+
+async function configsAt(
+  api: Api,
+  stack: string,
+  revision: string,
+): Promise<readonly SecretOrConfig[]> {
+  const configs = await readConfigs(api, stack);
+  if ((configs[0]?.ID ?? NO_REVISION) !== revision) throw conflict(stack);
+  return configs;
+}
+
+/**
+ * Keeps the edited files, and then deploys. Names are unique, so of several edits of one revision only one creates the next
+ * config. It is removed again if `deploy` fails, so that the edit can be repeated.
+ * @throws SwarmError `exists` if the stack has been deployed since the edit began
+ */
+export async function keepEdit<T>(
+  work: Work,
+  stack: Stack,
+  { revision, base, isChanged }: StackEdit & { readonly isChanged: boolean },
+  deploy: () => Promise<T>,
+): Promise<T> {
+  const { api } = work;
+  const earlier = await configsAt(api, stack.name, revision);
+  const isSame = base && !isChanged && isDeepStrictEqual(keptOf(base), keptOf(stack));
+  if (isSame || stack.files.length === 0) return deploy();
+  const body = nextConfig(stack, earlier[0]);
+  const { ID } = await send(api, "POST /configs/create", { body }).catch((error: unknown) => {
+    throw base && isSwarmError(error, "exists") ? conflict(stack.name) : error;
+  });
+  const result = await deploy().catch(async (error: unknown) => {
+    await send(api, "DELETE /configs/:id", { id: ID });
+    throw error;
+  });
+  await removeConfigs(work, earlier);
+  return result;
+}
+
+function parse({ Spec }: SecretOrConfig): Kept {
+  let kept: Kept | null = null;
+  try {
+    kept = JSON.parse(Buffer.from(Spec.Data ?? "", "base64").toString()) as Kept | null;
+  } catch {
+    // Reported below.
+  }
+  if (kept && kept.Format === (kept.Inputs ? FORMAT : 1) && Array.isArray(kept.Files)) return kept;
+  throw new SwarmError(
+    "failed-precondition",
+    `config ${Spec.Name} is damaged, or was written by a newer version: deploy the stack again, or upgrade`,
+  );
+}
+
+/**
+ * What is kept at `revision`; undefined for {@link NO_REVISION}.
+ * @throws SwarmError `exists` unless that is the stack's current revision
+ */
+export async function readRevision(
+  api: Api,
+  stack: string,
+  revision: string,
+): Promise<Kept | undefined> {
+  const [newest] = await configsAt(api, stack, revision);
+  return newest && parse(newest);
+}
+
+/**
+ * The files of the last deployment through this library, and the names of their inputs.
  * @throws SwarmError `not-found` if there are none
  */
-export async function readKeptFiles(api: Api, stack: string): Promise<readonly KeptFile[]> {
+export async function readKeptStack(api: Api, stack: string): Promise<KeptStack> {
   const [newest] = await readConfigs(api, stack);
   if (!newest)
     throw new SwarmError(
       "not-found",
       `no Compose file is kept for stack ${stack}: only "swarm stack deploy" keeps one, and "swarm stack ls" lists the stacks`,
     );
-  const text = Buffer.from(newest.Spec.Data ?? "", "base64").toString();
-  let kept: Kept | null = null;
-  try {
-    kept = JSON.parse(text) as Kept | null;
-  } catch {
-    // Reported below.
-  }
-  if (kept?.Format === FORMAT && Array.isArray(kept.Files)) return kept.Files;
-  throw new SwarmError(
-    "failed-precondition",
-    `config ${newest.Spec.Name} is damaged, or was written by a newer version: deploy the stack again, or upgrade`,
-  );
+  const { Files, Inputs: inputs } = parse(newest);
+  if (!inputs) return { Files, Revision: newest.ID };
+  const { Directory, Profiles, AllowPrivileged, Variables, Texts } = inputs;
+  const Inputs = {
+    Directory: placeholdersIn(Directory).length > 0 ? "" : Directory,
+    Profiles,
+    AllowPrivileged,
+    Variables: [...new Set(Object.values(Variables).flatMap((one) => Object.keys(one)))].toSorted(),
+    Paths: Object.keys(Texts).toSorted(),
+  };
+  return { Files, Revision: newest.ID, Inputs };
+}
+
+/** The files of {@link readKeptStack}. */
+export async function readKeptFiles(api: Api, stack: string): Promise<readonly KeptFile[]> {
+  return (await readKeptStack(api, stack)).Files;
 }

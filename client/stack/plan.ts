@@ -22,7 +22,8 @@ const PLAN_ID_CHARS = 12;
 export function planIdOf({ stack, present, versions, services, prune }: Prepared): string {
   const parts = [
     [...present.networkNames].find(([, name]) => name === "ingress")?.[0],
-    present.services.map(({ ID, Version }) => [ID, Version.Index]),
+    // Not their versions, which also change with the progress of a rollout.
+    present.services.map(({ ID, Spec }) => [ID, Spec]),
     present.networks.map(({ Id }) => Id),
     stack.configs.map(({ data }) => Buffer.from(data).toString("base64")),
     prune,

@@ -4,9 +4,10 @@ import { IMAGE_LABEL } from "../compose/service.ts";
 import { PROCESS_IMAGE, withDefaultTag } from "../../lib/docker-api/image.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { Limit } from "../../lib/limit.ts";
-import { pinImage, registryHeaders, type RegistryLogins } from "../calls/pin-image.ts";
+import { pinImage, registryHeaders, withImage, type RegistryLogins } from "../calls/pin-image.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import type { Work } from "../work.ts";
+import { applyEdit, type StackEdit } from "./edit.ts";
 import { findVersions, withVersions } from "./file-versions.ts";
 import { hostAccessChange } from "./host-access.ts";
 import { withOfferedGpus } from "./keys.ts";
@@ -26,6 +27,8 @@ export interface DeployOptions {
   readonly logins?: RegistryLogins | undefined;
   /** Removes the services that the files no longer name. @default false */
   readonly prune?: boolean | undefined;
+  /** Deploys only the difference from the kept files. The API sets it for a request with `Base`. @default none */
+  readonly edit?: StackEdit | undefined;
 }
 
 /** Requests about services that are sent at once. */
@@ -81,20 +84,49 @@ function withTag(spec: ServiceSpec): ServiceSpec {
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
 }
 
+const imageOf = (spec: ServiceSpec | undefined): string =>
+  spec?.TaskTemplate.ContainerSpec?.Image ?? "";
+
+/** The spec without a digest that came from a registry. That of a build, or of the files, is in the label too. */
+function unpinned(spec: ServiceSpec): ServiceSpec {
+  if (spec.Labels?.[IMAGE_LABEL]?.includes("@")) return spec;
+  return withImage(spec, imageOf(spec).replace(/@.*/, ""), undefined);
+}
+
 async function prepareService(
   work: Work,
   wanted: ServiceSpec,
   service: Service | undefined,
-  { present, versions }: Pick<Prepared, "present" | "versions">,
+  {
+    present,
+    versions,
+    untouched,
+  }: Pick<Prepared, "present" | "versions"> & {
+    readonly untouched: ReadonlySet<string> | undefined;
+  },
   { resolveImage = "always", logins }: DeployOptions,
 ): Promise<PreparedService> {
-  const isSameTag = service?.Spec.Labels?.[IMAGE_LABEL] === wanted.Labels?.[IMAGE_LABEL];
+  const isSameTag = untouched
+    ? imageOf(service?.Spec) === imageOf(wanted)
+    : service?.Spec.Labels?.[IMAGE_LABEL] === wanted.Labels?.[IMAGE_LABEL];
   const keepsImage = resolveImage !== "always" && isSameTag;
   const merged = service ? specOver(service, wanted, keepsImage) : wanted;
   const headers = registryHeaders(merged, logins);
   const isAsked = !keepsImage && resolveImage !== "never";
+  const asked = untouched && resolveImage === "always" ? unpinned(merged) : merged;
+  const name = wanted.Name ?? "";
+  if (untouched?.has(name) && !isAsked && Object.keys(headers).length === 0)
+    return {
+      name,
+      spec: wanted,
+      service,
+      changes: [],
+      access: undefined,
+      headers,
+      isUntouched: true,
+    };
   const spec = withTag(
-    isAsked ? await pinImage(work, merged, { headers, before: service?.Spec }) : merged,
+    isAsked ? await pinImage(work, asked, { headers, before: service?.Spec }) : merged,
   );
   const changes: readonly FieldChange[] = service
     ? serviceChanges(
@@ -104,22 +136,36 @@ async function prepareService(
       )
     : [];
   const access = hostAccessChange(service?.Spec, spec, present.networkNames);
-  return { name: wanted.Name ?? "", spec, service, changes, access, headers };
+  return { name, spec, service, changes, access, headers, isUntouched: false };
 }
 
 /**
  * Reads the stack's objects, resolves its images and has the managers validate every service. Writes nothing.
  * @throws SwarmError `invalid` with every error, each with its place in the files
  */
-export async function prepare(work: Work, stack: Stack, options: DeployOptions): Promise<Prepared> {
-  const present = await readStackObjects(work.api, stack.name);
-  const versions = await findVersions(work.api, stack);
+export async function prepare(
+  work: Work,
+  loaded: Stack,
+  options: DeployOptions,
+): Promise<Prepared> {
+  const present = await readStackObjects(work.api, loaded.name);
+  const { base, revert = false } = options.edit ?? {};
+  const { stack, versions, untouched } = base
+    ? await applyEdit(work, loaded, { base, revert }, present)
+    : { stack: loaded, versions: await findVersions(work.api, loaded), untouched: undefined };
   const byName = new Map(present.services.map((service) => [service.Spec.Name, service]));
   const limit = new Limit(REQUESTS_MAX);
   const services = await Promise.all(
     inOrder(await withOfferedGpus(work.api, stack), (spec) => spec).map((spec) =>
       limit.run(
-        () => prepareService(work, spec, byName.get(spec.Name), { present, versions }, options),
+        () =>
+          prepareService(
+            work,
+            spec,
+            byName.get(spec.Name),
+            { present, versions, untouched },
+            options,
+          ),
         work.signal,
       ),
     ),

@@ -15,6 +15,8 @@ export interface PreparedService {
   readonly changes: readonly FieldChange[];
   /** Undefined if its access to nodes stays as it is. */
   readonly access: HostAccessChange | undefined;
+  /** An edit does not concern it, so it is neither validated nor written. */
+  readonly isUntouched: boolean;
   /** The login to its registry. */
   readonly headers: Readonly<Record<string, string>>;
 }

@@ -71,7 +71,8 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
     if (!(await ifFound(readNetwork(api, name)))) refuse("network", name, missing);
   checkPorts(prepared, refuse);
   const results = await Promise.allSettled(
-    services.map(({ spec, service }) => {
+    services.map(async ({ spec, service, isUntouched }) => {
+      if (isUntouched) return undefined;
       const query = { id: service?.ID, check: true };
       const body = judgeable(spec, prepared);
       return limit.run(() => send(api, "POST /skep/v1/services/plan", { query, body }), signal);

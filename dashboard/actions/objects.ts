@@ -66,7 +66,8 @@ function rotate(kind: ObjectKind, old: SecretOrConfig, users: readonly Service[]
       `A rolling update gives the new ${kind} to ${namesText(users.map(serviceName))}, at the same path.`,
       `The old ${kind} stays for rollbacks until you remove it.`,
       ...stacks.map(
-        (stack) => `Name the new one in the file of stack ${stack} before you deploy it again.`,
+        (stack) =>
+          `The editor keeps it in stack ${stack}, but swarm stack deploy returns to what your files say.`,
       ),
     ],
     command: (values) =>

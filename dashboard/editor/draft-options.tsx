@@ -20,21 +20,62 @@ export async function chosenFiles({ files }: HTMLInputElement): Promise<readonly
   );
 }
 
+/** Says which values of the last deployment an edit keeps. */
+export function KeptNote({ draft }: { readonly draft: Draft }): JSX.Element {
+  const { Files, Inputs } = draft.base;
+  if (Files.length === 0)
+    return (
+      <p class="banner warn">
+        No Compose file is kept for this stack. What you deploy replaces all settings of the
+        services that it names.
+      </p>
+    );
+  const names = [...(Inputs?.Variables ?? []), ...(Inputs?.Paths ?? [])];
+  return (
+    <p class="quiet">
+      Only your changes are deployed. Variables, other files, secrets and images stay as they are,
+      unless you replace them
+      {names.length > 0 ? `: ${names.join(", ")}` : "."}
+    </p>
+  );
+}
+
 /** What `swarm stack deploy` takes from its flags, its environment and the directory of the files. */
 export function DraftOptions(props: {
   readonly draft: Draft;
   readonly onChange: (fields: Partial<Draft> | Promise<Partial<Draft>>) => void;
 }): JSX.Element {
   const { draft, onChange } = props;
-  const text = (name: "variables" | "profiles" | "directory", label: string, hint: string) => (
+  const text = (
+    name: "variables" | "unset" | "profiles" | "directory",
+    label: string,
+    hint: string,
+  ) => (
     <FormField
       field={{ name, label, hint, isOptional: true, kind: name === "variables" ? "lines" : "text" }}
       value={draft[name]}
       onChange={(value) => onChange({ [name]: value })}
     />
   );
+  const check = (
+    name: "prune" | "allowPrivileged" | "revert" | "resolve",
+    label: string,
+  ): JSX.Element => (
+    <FormField
+      field={{ name, label, kind: "check" }}
+      value={draft[name] ? "on" : ""}
+      onChange={(value) => onChange({ [name]: value !== "" })}
+    />
+  );
+  const isEdit = draft.base.Files.length > 0;
+  // Browsers give only the name of a file.
+  const placed = (file: KeptFile): KeptFile => {
+    const paths = draft.base.Inputs?.Paths ?? [];
+    const [Path, other] = paths.filter((path) => `/${path}`.endsWith(`/${file.Path}`));
+    return Path === undefined || other !== undefined ? file : { ...file, Path };
+  };
   const add = async (input: HTMLInputElement): Promise<Partial<Draft>> => {
-    const added = await chosenFiles(input);
+    const added = (await chosenFiles(input)).map(placed);
     const kept = draft.others.filter(({ Path }) => !added.some((one) => one.Path === Path));
     return { others: [...kept, ...added] };
   };
@@ -43,7 +84,8 @@ export function DraftOptions(props: {
   return (
     <details>
       <summary>Variables, other files and options</summary>
-      {text("variables", "Variables", "KEY=value on each line; they are not stored")}
+      {text("variables", "Variables", `as in a .env file${isEdit ? "; only those to change" : ""}`)}
+      {isEdit && text("unset", "Unset", "names of variables, separated by commas")}
       <label class="field">
         Files that it refers to, such as those of secrets
         <input type="file" multiple onChange={(event) => onChange(add(event.currentTarget))} />
@@ -56,22 +98,19 @@ export function DraftOptions(props: {
           onChange={(path) => rename(at, path)}
         />
       ))}
-      {text("directory", "Directory", "where relative bind mounts start; / if empty")}
+      {text(
+        "directory",
+        "Directory",
+        `where relative bind mounts start; ${isEdit ? "unchanged" : "/"} if empty`,
+      )}
       {text("profiles", "Profiles", "separated by commas")}
-      <FormField
-        field={{ name: "prune", label: "Remove services that are not in the files", kind: "check" }}
-        value={draft.prune ? "on" : ""}
-        onChange={(value) => onChange({ prune: value !== "" })}
-      />
-      <FormField
-        field={{
-          name: "allowPrivileged",
-          label: "Allow privileged, devices and other access to nodes (--allow-privileged)",
-          kind: "check",
-        }}
-        value={draft.allowPrivileged ? "on" : ""}
-        onChange={(value) => onChange({ allowPrivileged: value !== "" })}
-      />
+      {check("prune", "Remove services that are not in the files")}
+      {check(
+        "allowPrivileged",
+        "Allow privileged, devices and other access to nodes (--allow-privileged)",
+      )}
+      {isEdit && check("revert", "Undo changes made outside the files, such as scaling")}
+      {isEdit && check("resolve", "Look up the digests of all images again")}
     </details>
   );
 }

@@ -1,26 +1,38 @@
 /** A stack that is being edited, and the requests for it. */
-import { send } from "../../client/api.ts";
-import type { KeptFile, StackPlan } from "../../lib/docker-api/stack-types.ts";
-import { shellWord } from "../../lib/words.ts";
+import { ifFound, send } from "../../client/api.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import {
+  NO_REVISION,
+  type KeptFile,
+  type KeptStack,
+  type StackPlan,
+} from "../../lib/docker-api/stack-types.ts";
 import { swarmLine } from "../actions/action.ts";
 import { changeApi } from "../api.ts";
-import { readPairs } from "../core/pairs.ts";
+import { CONFLICT_START, mergeText } from "../core/merge-text.ts";
 import { base64Of, fileText } from "../core/text.ts";
 import type { ResponseOf, BodyOf } from "../../lib/routes/table.ts";
 
 export interface Draft {
   readonly name: string;
+  /** The deployment that the edit began from. */
+  readonly base: KeptStack;
   /** The Compose files; later ones are merged into earlier ones. */
   readonly files: readonly { readonly path: string; readonly text: string }[];
   /** Files that they refer to. */
   readonly others: readonly KeptFile[];
-  /** Lines of `KEY=value`. */
+  /** In the syntax of `.env`. */
   readonly variables: string;
+  /** The names of deployed variables to unset. */
+  readonly unset: string;
   readonly profiles: string;
   /** The base directory of relative paths. */
   readonly directory: string;
   readonly prune: boolean;
   readonly allowPrivileged: boolean;
+  readonly revert: boolean;
+  /** Whether all digests are looked up again. */
+  readonly resolve: boolean;
 }
 
 /** The manager's answer to a draft: its errors, or its plan. */
@@ -35,42 +47,102 @@ const EXAMPLE = `services:
       replicas: 2
 `;
 
-/** A draft with the given Compose files, or else with an example. Throws `invalid` for a file that is not text. */
-export function draftOf(name: string, kept: readonly KeptFile[] = []): Draft {
-  const files = kept.map(({ Path: path, Data }) => ({ path, text: fileText(Data, path) }));
+const NOT_KEPT: KeptStack = { Files: [], Revision: NO_REVISION };
+
+/** The text of files. Throws `invalid` for a file that is not text. */
+export function textsOf(files: readonly KeptFile[]): Draft["files"] {
+  return files.map(({ Path: path, Data }) => ({ path, text: fileText(Data, path) }));
+}
+
+/** An unchanged draft of a deployment, or else an example. */
+export function draftOf(name: string, base: KeptStack = NOT_KEPT): Draft {
   const example = { path: "compose.yaml", text: name === "" ? EXAMPLE : "" };
-  const rest = {
+  return {
+    name,
+    base,
+    files: base.Files.length > 0 ? textsOf(base.Files) : [example],
     others: [],
     variables: "",
-    profiles: "",
-    directory: "",
+    unset: "",
+    profiles: base.Inputs?.Profiles.join(", ") ?? "",
+    directory: base.Inputs?.Directory ?? "",
+    allowPrivileged: base.Inputs?.AllowPrivileged ?? false,
     prune: false,
-    allowPrivileged: false,
+    revert: false,
+    resolve: false,
   };
-  return { name, files: files.length > 0 ? files : [example], ...rest };
 }
 
-const profilesOf = ({ profiles }: Draft): readonly string[] =>
-  profiles.split(/[\s,]+/).filter(Boolean);
+/** The text of a file in one of several versions of a stack. A single file may have another path in each. */
+export function textIn(files: Draft["files"], path: string, isSingle: boolean): string {
+  return files.find((file) => isSingle || file.path === path)?.text ?? "";
+}
+
+/** The draft with the changes of a later deployment merged in. */
+export function rebased(draft: Draft, base: KeptStack): Draft {
+  if (base.Files.length === 0) return { ...draft, base };
+  const [old, theirs] = [draftOf(draft.name, draft.base), draftOf(draft.name, base)];
+  const isSingle = [old, theirs, draft].every(({ files }) => files.length === 1);
+  const paths = [...theirs.files, ...(isSingle ? [] : draft.files)].map(({ path }) => path);
+  const files = [...new Set(paths)].map((path) => {
+    const of = (one: Draft): string => textIn(one.files, path, isSingle);
+    return { path, text: mergeText(of(old), of(draft), of(theirs)) };
+  });
+  const option = <K extends keyof Draft>(key: K): Draft[K] =>
+    draft[key] === old[key] ? theirs[key] : draft[key];
+  return {
+    ...draft,
+    base,
+    files: files.filter(({ text }, at) => at === 0 || text !== ""),
+    profiles: option("profiles"),
+    directory: option("directory"),
+    allowPrivileged: option("allowPrivileged"),
+  };
+}
+
+const wordsOf = (text: string): readonly string[] => text.split(/[\s,]+/).filter(Boolean);
 
 function bodyOf(draft: Draft): BodyOf<"POST /skep/v1/stacks/:name"> {
-  const { files, others, variables, directory, prune } = draft;
+  const { base, files, others } = draft;
+  const open = files.find(({ text }) => text.includes(CONFLICT_START));
+  if (open)
+    throw new SwarmError(
+      "invalid",
+      `${open.path} has both versions of some lines. Keep one after "${CONFLICT_START}", and delete the markers.`,
+    );
+  // An unchanged file keeps its encoding.
+  const encoded = files.map(
+    ({ path, text }): KeptFile =>
+      base.Files.find(({ Path, Data }) => Path === path && fileText(Data, path) === text) ?? {
+        Path: path,
+        Data: base64Of(text),
+      },
+  );
+  // The form shows these options if they are known, so an empty field is meant.
+  const isKnown = base.Inputs !== undefined;
   return {
-    Files: [...others, ...files.map(({ path, text }) => ({ Path: path, Data: base64Of(text) }))],
+    Files: [...others, ...encoded],
     ComposeFiles: files.map(({ path }) => path),
-    Variables: Object.fromEntries(readPairs(variables)),
-    Profiles: profilesOf(draft),
-    Directory: directory,
-    Prune: prune,
+    DotEnv: draft.variables,
+    Profiles: wordsOf(draft.profiles),
+    Directory: draft.directory,
+    Prune: draft.prune,
     AllowPrivileged: draft.allowPrivileged,
+    Base: base.Revision,
+    Revert: draft.revert,
+    Unset: { Variables: wordsOf(draft.unset), Profiles: isKnown, AllowPrivileged: isKnown },
+    ...(draft.resolve && { ResolveImage: "always" }),
   };
 }
 
-/** The Compose files that a stack was deployed from. */
-export async function readDraft(name: string, signal: AbortSignal): Promise<Draft> {
-  return draftOf(
-    name,
-    (await send(changeApi(signal), "GET /skep/v1/stacks/:name/files", { name })).Files,
+/** The last deployment of a stack. It has no files if none are kept. */
+export async function readBase(name: string, signal: AbortSignal): Promise<KeptStack> {
+  const request = send(changeApi(signal), "GET /skep/v1/stacks/:name/files", { name });
+  const base = (await ifFound(request)) ?? NOT_KEPT;
+  if (base.Revision) return base;
+  throw new SwarmError(
+    "unimplemented",
+    "This manager is too old to keep the values of a stack that is edited. Next: swarm upgrade",
   );
 }
 
@@ -89,16 +161,13 @@ export async function deploy(draft: Draft, plan: StackPlan, signal: AbortSignal)
   await send(changeApi(signal), "POST /skep/v1/stacks/:name", { name: draft.name, body });
 }
 
-/** The command that deploys the same files. */
+/** The command that deploys the same files, given their `.env`. */
 export function deployLine(draft: Draft): string {
-  const variables = [...readPairs(draft.variables)].map(
-    ([key, value]) => `${key}=${shellWord(value)} `,
-  );
   const flags = [
     ...draft.files.flatMap(({ path }) => ["-c", path]),
-    ...profilesOf(draft).flatMap((profile) => ["--profile", profile]),
+    ...wordsOf(draft.profiles).flatMap((profile) => ["--profile", profile]),
     ...(draft.prune ? ["--prune"] : []),
     ...(draft.allowPrivileged ? ["--allow-privileged"] : []),
   ];
-  return variables.join("") + swarmLine("stack deploy", ...flags, draft.name);
+  return swarmLine("stack deploy", ...flags, draft.name);
 }

@@ -6,7 +6,7 @@ import type { ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.
 import { counted } from "../core/text.ts";
 
 /** A line of the diff: added, removed, changed, or a remark. */
-type Line = readonly [sign: "+" | "-" | "~" | "", text: string];
+export type Line = readonly [sign: "+" | "-" | "~" | "", text: string];
 
 const CLASSES = { "+": "added", "-": "removed", "~": "changed", "": "quiet" } as const;
 
@@ -57,6 +57,11 @@ export function PlanDiff({ plan }: { readonly plan: StackPlan }): JSX.Element {
     ...plan.LeftOver.map((name): Line => ["", `service ${name} is not in the files, and stays`]),
   ];
   if (lines.length === 0) return <p>Nothing would change but the stored files.</p>;
+  return <DiffLines lines={lines} />;
+}
+
+/** Lines with the colours of their signs. */
+export function DiffLines({ lines }: { readonly lines: readonly Line[] }): JSX.Element {
   return (
     <ol class="diff">
       {lines.map(([sign, text], at) => (

@@ -1,14 +1,19 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { StackPlan } from "../../lib/docker-api/stack-types.ts";
+import type { KeptStack, StackPlan } from "../../lib/docker-api/stack-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
-import { DraftOptions, chosenFiles } from "../editor/draft-options.tsx";
+import { Conflict } from "../editor/conflict.tsx";
+import { DraftStore } from "../core/draft-store.ts";
+import { read } from "../api.ts";
+import { DraftOptions, KeptNote, chosenFiles } from "../editor/draft-options.tsx";
 import {
   deploy,
   deployLine,
   draftOf,
-  readDraft,
+  readBase,
+  rebased,
   review,
+  textsOf,
   type Draft,
   type Review,
 } from "../editor/draft.ts";
@@ -34,19 +39,19 @@ function useUnsaved(isUnsaved: boolean): void {
   }, [isUnsaved]);
 }
 
-/** Edited drafts by the name in their URL, so that switching screens loses nothing. */
-const unsaved = new Map<string, Draft>();
+const drafts = new DraftStore<Draft>(() => sessionStorage);
 
 /** Edits the stored Compose files of the stack `name`, or those of a new stack; shows the plan, and deploys it. */
 export function StackEditorScreen({ name }: { readonly name: string }): JSX.Element {
-  const [draft, setDraft] = useState(unsaved.get(name) ?? (name === "" ? draftOf("") : undefined));
+  const [draft, setDraft] = useState<Draft>();
+  const [newer, setNewer] = useState<KeptStack>();
   const [uploads, setUploads] = useState(0);
   const [reviewed, setReviewed] = useState<Reviewed>();
   const [error, setError] = useState("");
   const [isBusy, setBusy] = useState(false);
   const [closing] = useState(() => new AbortController());
   const { signal } = closing;
-  useUnsaved(unsaved.has(name));
+  useUnsaved(drafts.isAtRisk(name));
   const attempt = (work: () => Promise<void>): void => {
     setBusy(true);
     setError("");
@@ -55,13 +60,18 @@ export function StackEditorScreen({ name }: { readonly name: string }): JSX.Elem
       .finally(() => setBusy(false));
   };
   useEffect(() => {
-    const load = (): Promise<Draft> =>
-      readDraft(name, signal).catch((cause: unknown) => {
-        if (!isSwarmError(cause, "not-found")) throw cause;
-        setError(cause.message);
-        return draftOf(name);
-      });
-    if (!draft) attempt(async () => setDraft(await load()));
+    attempt(async () => {
+      const { Name } = await read("GET /skep/v1/whoami", {}, signal);
+      const base = name === "" ? undefined : await readBase(name, signal);
+      drafts.openAs(Name);
+      const saved = drafts.get(name);
+      setDraft(saved?.draft ?? draftOf(name, base));
+      if (saved && saved.draft.base.Revision !== base?.Revision) setNewer(base);
+      if (saved?.isPartial)
+        setError(
+          "Your draft was restored without its variables and uploaded files. Enter them again.",
+        );
+    });
     return () => closing.abort();
   }, []);
   const title = name === "" ? "Deploy a stack" : `Edit stack ${name}`;
@@ -69,7 +79,7 @@ export function StackEditorScreen({ name }: { readonly name: string }): JSX.Elem
   const apply = (fields: Partial<Draft>): void =>
     setDraft((before = draft) => {
       const after = { ...before, ...fields };
-      unsaved.set(name, after);
+      drafts.set(name, after);
       return after;
     });
   const change = (fields: Partial<Draft> | Promise<Partial<Draft>>): void =>
@@ -78,18 +88,49 @@ export function StackEditorScreen({ name }: { readonly name: string }): JSX.Elem
     attempt(async () => {
       const chosen = await chosenFiles(input);
       if (chosen.length === 0) return;
-      apply({ files: draftOf(name, chosen).files });
+      apply({ files: textsOf(chosen) });
       setUploads(uploads + 1);
+    });
+  const replace = (next: Draft): void => {
+    setDraft(next);
+    setNewer(undefined);
+    setReviewed(undefined);
+    setUploads(uploads + 1);
+  };
+  const discard = (): void =>
+    attempt(async () => {
+      const base = name === "" ? undefined : await readBase(name, signal);
+      drafts.delete(name);
+      replace(draftOf(name, base));
+    });
+  const merge = (base: KeptStack): void => {
+    const merged = rebased(draft, base);
+    drafts.set(name, merged);
+    replace(merged);
+  };
+  const orConflict = (work: () => Promise<void>): void =>
+    attempt(async () => {
+      setNewer(undefined);
+      try {
+        await work();
+      } catch (cause) {
+        const base = isSwarmError(cause, "exists")
+          ? await readBase(draft.name, signal)
+          : draft.base;
+        if (base.Revision === draft.base.Revision) throw cause;
+        setReviewed(undefined);
+        setNewer(base);
+      }
     });
   const check = (event: Event): void => {
     event.preventDefault();
-    attempt(async () => setReviewed({ draft, answer: await review(draft, signal) }));
+    orConflict(async () => setReviewed({ draft, answer: await review(draft, signal) }));
   };
   const carryOut = (plan: StackPlan): void =>
-    attempt(async () => {
+    orConflict(async () => {
       // Navigating to another screen does not abort it.
       await deploy(draft, plan, new AbortController().signal).finally(() => setReviewed(undefined));
-      unsaved.delete(name);
+      drafts.delete(name);
       if (!signal.aborted) location.hash = stackLink(draft.name);
     });
   const { answer } = reviewed ?? {};
@@ -117,12 +158,14 @@ export function StackEditorScreen({ name }: { readonly name: string }): JSX.Elem
           ))}
         </div>
         <div>
+          {newer && <Conflict draft={draft} newer={newer} onMerge={() => merge(newer)} />}
           <Card title="Stack">
+            {name !== "" && <KeptNote draft={draft} />}
             {name === "" && (
               <FormField
                 field={{ name: "name", label: "Name" }}
                 value={draft.name}
-                onChange={(value) => apply({ name: value })}
+                onChange={(value) => apply({ name: value, base: draftOf("").base })}
               />
             )}
             <label class="field">
@@ -143,7 +186,12 @@ export function StackEditorScreen({ name }: { readonly name: string }): JSX.Elem
                 </p>
               ))}
             <footer>
-              <button type="submit" class={plan ? "" : "primary"} disabled={isBusy}>
+              {drafts.get(name) && (
+                <button type="button" disabled={isBusy} onClick={discard}>
+                  Discard my draft
+                </button>
+              )}
+              <button type="submit" class={plan || newer ? "" : "primary"} disabled={isBusy}>
                 Review the plan
               </button>
             </footer>

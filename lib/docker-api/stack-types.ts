@@ -3,6 +3,9 @@ import type { Labels } from "./base-types.ts";
 import type { ServiceSpec } from "./service-types.ts";
 import type { ServicePlan } from "./skep-types.ts";
 
+/** The revision of a stack that has no kept files. */
+export const NO_REVISION = "none";
+
 /** A stack with everything that it needs: the server reads neither its own files nor its environment. */
 export interface StackRequest {
   /** Every file that is needed; 1 MiB in total. */
@@ -12,16 +15,55 @@ export interface StackRequest {
   /** The absolute path that relative paths start from, also those of bind mounts; `/` by default. */
   readonly Directory?: string;
   readonly Variables?: Labels;
+  /** More variables, in the syntax of `.env`. `Variables` take precedence. */
+  readonly DotEnv?: string;
   readonly Profiles?: readonly string[];
   /** Whether keys that give access to the node, such as `privileged`, take effect. */
   readonly AllowPrivileged?: boolean;
   /** Removes the services that the files no longer have. */
   readonly Prune?: boolean;
-  /** When to query the registry for an image's digest; `always` by default. */
+  /** When to query the registry for an image's digest; `always` by default, and `changed` with the `Base` of kept files. */
   readonly ResolveImage?: "always" | "changed" | "never";
   /** The ID of a plan. Nothing is deployed if the plan has changed since. */
   readonly Planned?: string;
+  /**
+   * The `Revision` of the kept files that were edited, or `none` for a new stack. The request is refused with 409 if the stack has
+   * another one. Only the difference from those files is deployed, and what the request omits is as at the last deployment.
+   */
+  readonly Base?: string;
+  /** With `Base`: also undoes changes that were made to the services outside the files. */
+  readonly Revert?: boolean;
+  /** With `Base`: what is not taken from the last deployment. */
+  readonly Unset?: UnsetInputs;
   readonly RegistryAuths?: readonly (RegistryLogin & { readonly serveraddress?: string })[];
+}
+
+/** Inputs of the last deployment that an edit drops. */
+export interface UnsetInputs {
+  readonly Variables?: readonly string[];
+  readonly Profiles?: boolean;
+  readonly AllowPrivileged?: boolean;
+}
+
+/** What a stack was deployed with, besides its Compose files. */
+export interface KeptInputs {
+  /** Empty if it is not known. */
+  readonly Directory: string;
+  readonly Profiles: readonly string[];
+  readonly AllowPrivileged: boolean;
+  /** The names of the variables. */
+  readonly Variables: readonly string[];
+  /** The other files, from `Directory`. */
+  readonly Paths: readonly string[];
+}
+
+/** The last deployment of a stack. */
+export interface KeptStack {
+  readonly Files: readonly KeptFile[];
+  /** The `Base` for an edit of these files. */
+  readonly Revision: string;
+  /** Absent if version 0.3.0 or older deployed the stack. */
+  readonly Inputs?: KeptInputs;
 }
 
 /** A login to a registry, as Docker's header `X-Registry-Auth` has it. */
@@ -82,7 +124,7 @@ export interface ServiceChange {
 
 /** What deploying a stack would do. */
 export interface StackPlan {
-  /** Changes whenever the files or the objects of the stack change. */
+  /** Changes whenever the files or the specs of the stack's objects change. */
   readonly ID: string;
   readonly Objects: readonly ObjectChange[];
   readonly Services: readonly ServiceChange[];
@@ -126,4 +168,4 @@ export interface StackReport {
 export type PlannedStack = StackPlan & StackReport;
 export type StackProblems = { readonly Problems: readonly FileProblem[] } & StackReport;
 export type DeployedStack = { readonly Services: readonly Deployed[] } & StackReport;
-export type StackFiles = { readonly Files: readonly KeptFile[] } & StackReport;
+export type StackFiles = KeptStack & StackReport;

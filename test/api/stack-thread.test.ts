@@ -14,6 +14,10 @@ const UNSET = {
   Prune: false,
   ResolveImage: "",
   Planned: "",
+  Base: "",
+  DotEnv: "",
+  Revert: false,
+  Unset: undefined,
   RegistryAuths: [],
 } as const;
 

@@ -121,7 +121,7 @@ describe("the client library, and the routes built on it", function () {
     });
   });
 
-  it("keeps the last deployed file with the stack, without the values of variables and secrets", async () => {
+  it("keeps the last deployed file with the stack, without the values of secrets", async () => {
     const configs = () =>
       client.api.request<readonly SecretOrConfig[]>({ method: "GET", path: "/configs" });
     const file = join(directory, "compose.yaml");
@@ -135,7 +135,20 @@ secrets: { key: { environment: KEY } }`;
     const Files = [{ Path: file, Data: btoa(text(2)) }];
     assert.deepEqual(await client.stackFiles("app"), Files);
     const path = "/skep/v1/stacks/app/files";
-    assert.deepEqual(await client.api.request({ method: "GET", path }), { Files, Warnings: [] });
+    const Inputs = {
+      Directory: directory,
+      Profiles: [],
+      AllowPrivileged: false,
+      Variables: ["KEY"],
+      Paths: [],
+    };
+    const Revision = (await configs())[0]?.ID;
+    assert.deepEqual(await client.api.request({ method: "GET", path }), {
+      Files,
+      Revision,
+      Inputs,
+      Warnings: [],
+    });
     assert.deepEqual(
       (await configs()).map(({ Spec }) => Spec.Name),
       ["app.compose.2"],
@@ -167,7 +180,7 @@ secrets: { key: { environment: KEY } }`;
     assert.deepEqual(await client.stackFiles("old"), [
       { Path: "compose.yaml", Data: btoa("services:\n") },
     ]);
-    await keep(2, '{"Format":2}');
+    await keep(2, '{"Format":3,"Files":[]}');
     await assert.rejects(client.stackFiles("old"), /written by a newer version/);
   });
 

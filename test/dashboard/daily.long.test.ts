@@ -275,13 +275,16 @@ describe("daily work in the dashboard, without a terminal", function () {
     await search("edit stack", "Edit stack shop");
     await page.getByRole("textbox", { name: "shop.yaml" }).getByText("api_key").first().waitFor();
     await button("Review the plan").click();
+    await page.getByText("Nothing would change").waitFor();
+    await page.getByText("Variables, other files and options").click();
+    await page.getByLabel("Undo changes made outside the files").check();
+    await button("Review the plan").click();
     await page.locator(".diff .removed", { hasText: "Replicas: 4" }).waitFor();
     await page.locator(".diff .changed", { hasText: "-DATABASE_URL" }).waitFor();
     const privileged = "services: { api: { image: x, privileged: true } }";
     await page.getByRole("textbox", { name: "shop.yaml" }).fill(privileged);
     await button("Review the plan").click();
     await page.getByText("has no effect without swarm stack deploy --allow-privileged").waitFor();
-    await page.getByText("Variables, other files and options").click();
     await page.getByLabel("Allow privileged").check();
     await button("Review the plan").click();
     await page

@@ -25,6 +25,14 @@ export function withDnsOptions(spec: ServiceSpec, service: Section): ServiceSpec
   });
 }
 
+/** The key and value in a line of a `label_file`; undefined for a comment or an empty line. */
+export function labelOfLine(line: string): readonly [string, string] | undefined {
+  const [, key, value = ""] = /^([^#=\s][^=]*)(?:=(.*))?$/s.exec(line.trim()) ?? [];
+  return key === undefined
+    ? undefined
+    : [key.trim(), value.trim().replace(/^(["'])(.*)\1$/s, "$2")];
+}
+
 /** `label_file`: lines of `KEY=value`, for the keys that `labels` does not have. */
 export function withLabelFiles(
   spec: ServiceSpec,
@@ -34,12 +42,9 @@ export function withLabelFiles(
   const labels = service.texts("label_file").flatMap((path) => {
     const text = context.readText(path, service.place("label_file"));
     if (text === undefined) service.error("label_file", `there is no file ${path}`);
-    return linesOf(text ?? "").flatMap((line) => {
-      const [, key, value = ""] = /^([^#=\s][^=]*)(?:=(.*))?$/s.exec(line.trim()) ?? [];
-      return key === undefined
-        ? []
-        : [[key.trim(), value.trim().replace(/^(["'])(.*)\1$/s, "$2")] as const];
-    });
+    return linesOf(text ?? "")
+      .map(labelOfLine)
+      .filter((label) => label !== undefined);
   });
   if (labels.length === 0) return spec;
   return withContainer(spec, {

@@ -1,0 +1,188 @@
+/** Loads a stack's kept files, and the edited files of a request, with the inputs of the last deployment. */
+import { relative } from "node:path/posix";
+import type { Api } from "../../client/api.ts";
+import { listServices } from "../../client/calls/services.ts";
+import { MAIN_SCOPE, type StackInputs } from "../../client/compose/inputs.ts";
+import type { Stack } from "../../client/compose/load.ts";
+import { hiddenValue, placeholdersIn, unknownValue } from "../../client/compose/placeholder.ts";
+import { ProblemsError } from "../../client/compose/problems.ts";
+import { IMAGE_LABEL } from "../../client/compose/service.ts";
+import type { Fallback } from "../../client/compose/source-files.ts";
+import type { StackEdit } from "../../client/stack/edit.ts";
+import { readRevision } from "../../client/stack/kept-files.ts";
+import { stackFilters } from "../../client/stack/stack-objects.ts";
+import type { KeptFile, StackRequest } from "../../lib/docker-api/stack-types.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { badRequest } from "../request-error.ts";
+import type { Decoded } from "../route-input.ts";
+import { readStack, variablesOf } from "./read-stack.ts";
+
+type Body = Decoded<StackRequest>;
+/** The image label of each deployed service. */
+type Images = ReadonlyMap<string, string | undefined>;
+
+/** Levels of an unknown directory, so that paths with `..` still contain its placeholder. */
+const DIRECTORY_LEVELS = 16;
+
+/** Where format 1, which has no inputs, begins. */
+const UNKNOWN_INPUTS: StackInputs = {
+  Directory: `/${unknownValue("the directory")}`.repeat(DIRECTORY_LEVELS),
+  Profiles: ["*"],
+  AllowPrivileged: false,
+  Variables: {},
+  Texts: {},
+};
+
+function own<T>(record: Readonly<Record<string, T>> | undefined, key: string): T | undefined {
+  return record && Object.hasOwn(record, key) ? record[key] : undefined;
+}
+
+function fallbackOf(inputs: StackInputs, directory: string, images: Images): Fallback {
+  const { Variables, Texts, Directory } = inputs;
+  return {
+    variable: (name, scope) => own(own(Variables, scope), name) ?? own(Variables[MAIN_SCOPE], name),
+    text: (path) => own(Texts, relative(directory, path)) ?? own(Texts, relative(Directory, path)),
+    image: (service) => images.get(service),
+  };
+}
+
+/** The request that deployed the kept files, without its variables and other files. */
+function baseBody(body: Body, Files: readonly KeptFile[], inputs: StackInputs): Body {
+  const { Directory, Profiles, AllowPrivileged } = inputs;
+  const ComposeFiles = Files.map(({ Path }) => Path);
+  const options = { Directory, Profiles, AllowPrivileged };
+  return { ...body, ...options, Files, ComposeFiles, Variables: {}, DotEnv: "" };
+}
+
+/** The profiles whose services are all deployed, and one for each deployed service that they leave out. */
+function deployedProfiles({ profiles = new Map() }: Stack, images: Images): readonly string[] {
+  const all: readonly (readonly [string, readonly string[]])[] = [...profiles];
+  const partial = new Set(all.flatMap(([name, list]) => (images.has(name) ? [] : list)));
+  const chosen = all
+    .filter(([name]) => images.has(name))
+    .flatMap(([, list]) => list.find((one) => !partial.has(one)) ?? list.slice(0, 1));
+  return [...new Set(chosen)];
+}
+
+/**
+ * The inputs of files in format 1. Every variable and file is a placeholder, except those without which the files cannot
+ * be loaded, such as a port or an included file. The request has to provide these.
+ */
+function recoverInputs(
+  name: string,
+  body: Body,
+  files: readonly KeptFile[],
+  images: Images,
+): { readonly inputs: StackInputs; readonly needed: readonly KeptFile[] } {
+  const asked = new Set<string>();
+  const ask = (what: string): string => {
+    asked.add(what);
+    return unknownValue(what);
+  };
+  const unset = new Set(body.Unset?.Variables);
+  const fallback: Fallback = {
+    variable: (key) =>
+      unset.has(key) ? undefined : (key === "HOME" ? "/" : "") + ask(`the variable ${key}`),
+    text: (path) => `${ask(`the file ${relative(UNKNOWN_INPUTS.Directory, path)}`)}=?`,
+    image: (service) => images.get(service) ?? unknownValue(`an image for ${service}`),
+  };
+  const variables = new Set(Object.entries(variablesOf(body)));
+  const others = new Set(body.Files.filter(({ Path }) => !body.ComposeFiles.includes(Path)));
+  const load = (Profiles: readonly string[] = ["*"]): Stack | ProblemsError => {
+    const given = { Files: [...others, ...files], Variables: Object.fromEntries(variables) };
+    const request = { ...baseBody(body, files, UNKNOWN_INPUTS), ...given, Profiles };
+    try {
+      return readStack(name, request, fallback);
+    } catch (error) {
+      if (error instanceof ProblemsError) return error;
+      throw error;
+    }
+  };
+  const loaded = (result: Stack | ProblemsError): Stack => {
+    if (!(result instanceof ProblemsError)) return result;
+    const quoted = placeholdersIn(result.problems.map(({ message }) => message));
+    const lacking = quoted.length > 0 ? quoted : [...asked];
+    throw new SwarmError(
+      "failed-precondition",
+      `stack ${name} was deployed by a version that kept only its Compose files. ` +
+        (lacking.length > 0
+          ? `Provide ${lacking.join(", ")} as at that time, or run "swarm stack deploy" once`
+          : `Run "swarm stack deploy" once, because they have errors: ${result.message}`),
+    );
+  };
+  const all = loaded(load());
+  // What loading does not need is a change that the user makes now.
+  for (const given of [variables, others] as readonly Set<unknown>[])
+    for (const one of Array.from(given)) {
+      given.delete(one);
+      if (load() instanceof ProblemsError) given.add(one);
+    }
+  const { inputs = UNKNOWN_INPUTS } = loaded(load(deployedProfiles(all, images)));
+  return { inputs, needed: [...others] };
+}
+
+/** Remembers the names of variables that are no longer used, so that a later edit does not take them for unset. */
+function withEarlierNames(stack: Stack, earlier: StackInputs, unset: ReadonlySet<string>): Stack {
+  const { inputs = earlier } = stack;
+  const names = Object.keys(earlier.Variables[MAIN_SCOPE] ?? {});
+  const hidden = names
+    .filter((name) => !unset.has(name))
+    .map((name) => [name, hiddenValue(`the variable ${name}`)] as const);
+  const main = { ...Object.fromEntries(hidden), ...inputs.Variables[MAIN_SCOPE] };
+  const Variables = { ...inputs.Variables, [MAIN_SCOPE]: main };
+  return { ...stack, inputs: { ...inputs, Variables } };
+}
+
+/**
+ * The stack in a request, and with `Base` the stack that it was edited from.
+ * @throws SwarmError `exists` if the stack has been deployed since
+ */
+export async function readEdit(
+  api: Api,
+  name: string,
+  body: Body,
+): Promise<{ readonly stack: Stack; readonly edit?: StackEdit }> {
+  const { Base: revision, Revert: revert, Unset } = body;
+  if (revision === "") {
+    if (revert || Unset) throw badRequest("Revert and Unset need Base");
+    return { stack: readStack(name, body) };
+  }
+  const kept = await readRevision(api, name, revision);
+  if (!kept) return { stack: readStack(name, body), edit: { revision, revert, base: undefined } };
+  const services = await listServices(api, stackFilters(name), false);
+  const images = new Map(services.map(({ Spec }) => [Spec.Name ?? "", Spec.Labels?.[IMAGE_LABEL]]));
+  const { inputs, needed } = kept.Inputs
+    ? { inputs: kept.Inputs, needed: [] }
+    : recoverInputs(name, body, kept.Files, images);
+  const deployed = { ...baseBody(body, kept.Files, inputs), Files: [...needed, ...kept.Files] };
+  const base = readStack(name, deployed, {
+    ...fallbackOf(inputs, inputs.Directory, images),
+    image: (service) => images.get(service) ?? unknownValue(`an image for ${service}`),
+  });
+  const Directory = body.Directory || inputs.Directory;
+  const Profiles = body.Profiles.length > 0 || Unset?.Profiles ? body.Profiles : inputs.Profiles;
+  const AllowPrivileged =
+    body.AllowPrivileged || (inputs.AllowPrivileged && !Unset?.AllowPrivileged);
+  const unset = new Set(Unset?.Variables);
+  const earlier = new Map(
+    base.services.map(({ Name = "", Labels }) => [Name, Labels?.[IMAGE_LABEL]]),
+  );
+  const fallback = fallbackOf(inputs, Directory, earlier);
+  const stack = readStack(
+    name,
+    { ...body, Directory, Profiles, AllowPrivileged },
+    {
+      ...fallback,
+      variable: (key, scope) => (unset.has(key) ? undefined : fallback.variable(key, scope)),
+    },
+  );
+  if (stack.files.length === 0)
+    throw badRequest(
+      `files with the content of a secret are not kept, so stack ${name} would lose its files and variables: ` +
+        'use "environment" or "file" instead of "content"',
+    );
+  return {
+    stack: withEarlierNames(stack, inputs, unset),
+    edit: { revision, revert, base: withEarlierNames(base, inputs, new Set()) },
+  };
+}

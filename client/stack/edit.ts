@@ -1,0 +1,220 @@
+/** Applies an edit of a stack's kept files to what is deployed (docs/stacks.md, "Editing kept files"). */
+import { isDeepStrictEqual } from "node:util";
+import type { Stack } from "../compose/load.ts";
+import type { StackFile } from "../compose/objects.ts";
+import { placeholdersIn } from "../compose/placeholder.ts";
+import { Problems } from "../compose/problems.ts";
+import { IMAGE_LABEL } from "../compose/service.ts";
+import { withDefaultTag } from "../../lib/docker-api/image.ts";
+import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { withImage } from "../calls/pin-image.ts";
+import { serviceChanges } from "../views/service-changes.ts";
+import type { Work } from "../work.ts";
+import {
+  findVersions,
+  versionOf,
+  withVersions,
+  type FileVersion,
+  type FileVersions,
+} from "./file-versions.ts";
+import { withOfferedGpus } from "./keys.ts";
+import { mergeSpec } from "./merge-spec.ts";
+import type { StackObjects } from "./stack-objects.ts";
+
+/** Where an edit began. */
+export interface StackEdit {
+  /** The revision of the kept files. */
+  readonly revision: string;
+  /** The stack that they describe; undefined if none are kept. */
+  readonly base: Stack | undefined;
+  /** Also undoes the changes that were made outside the files. */
+  readonly revert: boolean;
+}
+
+/** What to deploy for an edit. */
+export interface Edited {
+  readonly stack: Stack;
+  readonly versions: FileVersions;
+  /** The names of the services that stay as they are. */
+  readonly untouched: ReadonlySet<string>;
+}
+
+type Kind = "secrets" | "configs";
+type Specs = ReadonlyMap<string | undefined, ServiceSpec>;
+type Reference = FileVersion & { readonly target: string | undefined };
+
+const KINDS = ["secrets", "configs"] as const;
+
+const imageOf = (spec: ServiceSpec): string => spec.TaskTemplate.ContainerSpec?.Image ?? "";
+const tagOf = (spec: ServiceSpec): string => withDefaultTag(imageOf(spec).replace(/@.*/, ""));
+const byName = (specs: readonly ServiceSpec[]): Specs =>
+  new Map(specs.map((spec) => [spec.Name, spec]));
+
+function referencesOf(spec: ServiceSpec | undefined, kind: Kind): readonly Reference[] {
+  const { Secrets = [], Configs = [] } = spec?.TaskTemplate.ContainerSpec ?? {};
+  return kind === "secrets"
+    ? Secrets.map((one) => ({ ID: one.SecretID, name: one.SecretName, target: one.File?.Name }))
+    : Configs.map((one) => ({ ID: one.ConfigID, name: one.ConfigName, target: one.File?.Name }));
+}
+
+/** The deployed specs, with the names of their networks, as files have them. */
+function liveSpecs({ services, networkNames }: StackObjects): Specs {
+  return byName(
+    services.map(({ Spec }): ServiceSpec => {
+      const Networks = (Spec.TaskTemplate.Networks ?? []).map(({ Target = "", ...rest }) => ({
+        ...rest,
+        Target: networkNames.get(Target) ?? Target,
+      }));
+      return { ...Spec, TaskTemplate: { ...Spec.TaskTemplate, Networks } };
+    }),
+  );
+}
+
+/** The object that services have in the place of a file now, also after a rotation; or else its newest version. */
+function deployedVersion(
+  kind: Kind,
+  name: string,
+  { base, live, present }: { base: Stack; live: Specs; present: StackObjects },
+): FileVersion | undefined {
+  const used = base.services.flatMap((spec) => {
+    const own = referencesOf(spec, kind).filter((one) => one.name === name);
+    return referencesOf(live.get(spec.Name), kind).filter(({ target }) =>
+      own.some((one) => one.target === target),
+    );
+  });
+  const number = (one: FileVersion): number => versionOf(one.name, name) ?? 0;
+  const stored = present[kind].map(({ ID, Spec }) => ({ ID, name: Spec.Name }));
+  const found = used.length > 0 ? used : stored.filter((one) => number(one) > 0);
+  return found.toSorted((a, b) => number(b) - number(a))[0];
+}
+
+/** Gives a spec the digest or the build that the stack has for its image. */
+function imagePinner(base: Stack, live: Specs): (spec: ServiceSpec) => ServiceSpec {
+  const pins = new Map<string, ServiceSpec>();
+  for (const spec of base.services) {
+    const now = live.get(spec.Name);
+    if (now && !imageOf(spec).includes("@") && tagOf(now) === tagOf(spec))
+      pins.set(imageOf(spec), now).set(`${spec.Name} ${imageOf(spec)}`, now);
+  }
+  return (spec) => {
+    const now = pins.get(`${spec.Name} ${imageOf(spec)}`) ?? pins.get(imageOf(spec));
+    if (!now) return spec;
+    return {
+      ...withImage(spec, imageOf(now), now.TaskTemplate.Placement?.Platforms),
+      Labels: { ...spec.Labels, [IMAGE_LABEL]: now.Labels?.[IMAGE_LABEL] ?? imageOf(spec) },
+    };
+  };
+}
+
+function lackingIn({ data, ...fields }: StackFile): readonly string[] {
+  return placeholdersIn([fields, Buffer.from(data).toString()]);
+}
+
+function refusePlaceholders(stack: Stack, present: StackObjects): void {
+  const problems = new Problems();
+  const check = (kind: string, name: string, lacking: readonly string[]): void => {
+    if (lacking.length > 0)
+      problems.error(
+        stack.places.get(`${kind}/${name}`) ?? { file: stack.name, line: 1, column: 1 },
+        `${kind} ${name}: this change needs what is not kept with the stack. Provide ${lacking.join(", ")}`,
+      );
+  };
+  for (const spec of stack.services) check("service", spec.Name ?? "", placeholdersIn(spec));
+  for (const file of stack.secrets) check("secret", file.name, lackingIn(file));
+  for (const file of stack.configs) check("config", file.name, lackingIn(file));
+  for (const { name, create } of stack.networks)
+    if (!present.networks.some(({ Name }) => Name === name))
+      check("network", name, placeholdersIn(create));
+  problems.throwErrors();
+}
+
+/** The fields in which `spec` differs from the files, as far as their values are known. */
+function driftOf(spec: ServiceSpec, wanted: ServiceSpec): readonly string[] {
+  const fieldsOf = (other: ServiceSpec): readonly string[] =>
+    serviceChanges(other, wanted, new Map()).map(({ Field }) => Field);
+  const known = JSON.stringify(wanted, (_, value: unknown) =>
+    typeof value === "string" && placeholdersIn(value).length > 0 ? "?" : value,
+  );
+  // A placeholder in a key hides the whole map or list. The API sets the team's label.
+  const unknown = fieldsOf(JSON.parse(known) as ServiceSpec);
+  const fields = fieldsOf(spec);
+  const skipped = new Set([...unknown, "Labels.skep.team"]);
+  const parentOf = (field: string): string => field.split(".", 1).join();
+  const parents = new Set(fields.filter((field) => placeholdersIn(field).length > 0).map(parentOf));
+  return fields.filter((field) => !skipped.has(field) && !parents.has(parentOf(field)));
+}
+
+/** The secrets and configs whose definition and content are as before, and the deployed versions of those that have one. */
+function sameFiles(
+  next: Stack,
+  around: Parameters<typeof deployedVersion>[2],
+): { readonly same: ReadonlySet<string>; readonly kept: FileVersions } {
+  const [same, kept] = [new Set<string>(), new Map<string, FileVersion>()];
+  for (const kind of KINDS) {
+    const earlier = new Map(around.base[kind].map((file) => [file.name, file]));
+    for (const file of next[kind]) {
+      if (!isDeepStrictEqual(earlier.get(file.name), file)) continue;
+      const version = deployedVersion(kind, file.name, around);
+      same.add(`${kind}/${file.name}`);
+      if (version) kept.set(`${kind}/${file.name}`, version);
+    }
+  }
+  return { same, kept };
+}
+
+/**
+ * The deployed stack with the difference between `base` and `next` applied. Writes nothing.
+ * @throws SwarmError `invalid` if that needs a value that is not kept
+ */
+export async function applyEdit(
+  { api, onWarning }: Work,
+  next: Stack,
+  { base, revert }: { readonly base: Stack; readonly revert: boolean },
+  present: StackObjects,
+): Promise<Edited> {
+  const live = liveSpecs(present);
+  const { same, kept } = sameFiles(next, { base, live, present });
+  // References to a changed file must differ from the new ones, although the files use the same name.
+  const before = new Map(kept);
+  for (const key of KINDS.flatMap((kind) => base[kind].map(({ name }) => `${kind}/${name}`)))
+    if (!same.has(key)) before.set(key, { ID: "replaced", name: "" });
+  const pin = imagePinner(base, live);
+  const specsOf = async (stack: Stack, versions: FileVersions): Promise<readonly ServiceSpec[]> =>
+    (await withOfferedGpus(api, stack)).map((spec) => withVersions(pin(spec), versions));
+  const earlier = byName(revert ? [] : await specsOf(base, before));
+  const services = (await specsOf(next, kept)).flatMap((wanted) => {
+    const { Name = "" } = wanted;
+    const [old, now] = [earlier.get(Name), live.get(Name)];
+    if (!now && isDeepStrictEqual(old, wanted)) {
+      onWarning(`Service ${Name} was removed outside the files, and is not created again.`);
+      return [];
+    }
+    if (!old || !now) return [wanted];
+    const spec = mergeSpec(old, wanted, now);
+    const drift = driftOf(spec, wanted).join(", ");
+    if (drift) onWarning(`Service ${Name} keeps changes made outside the files: ${drift}.`);
+    return [spec];
+  });
+  const written = (kind: Kind): readonly StackFile[] => {
+    const references = services.flatMap((spec) => referencesOf(spec, kind));
+    const needed = new Set(references.flatMap(({ ID, name }) => (ID === "" ? name : [])));
+    return next[kind].filter(({ name }) => !same.has(`${kind}/${name}`) || needed.has(name));
+  };
+  const attached = new Set(
+    services.flatMap(({ TaskTemplate }) => TaskTemplate.Networks?.map(({ Target }) => Target)),
+  );
+  const stack: Stack = {
+    ...next,
+    services,
+    keys: new Map(),
+    networks: next.networks.filter(({ name }) => attached.has(name)),
+    secrets: written("secrets"),
+    configs: written("configs"),
+  };
+  refusePlaceholders(stack, present);
+  const versions = await findVersions(api, stack);
+  const untouched = services.filter((spec) =>
+    isDeepStrictEqual(withVersions(spec, versions), live.get(spec.Name)),
+  );
+  return { stack, versions, untouched: new Set(untouched.map(({ Name = "" }) => Name)) };
+}
