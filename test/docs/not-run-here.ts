@@ -17,6 +17,7 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/hosts.md", test: "test/docker/lab/add-nodes.test.ts" },
   { page: "docs/volume-backups.md", test: "test/docker/lab/volume-backups.test.ts" },
   { page: "docs/notifications.md", test: "test/system/notifications.long.test.ts" },
+  { page: "docs/teams.md", test: "test/system/teams.long.test.ts" },
   { page: "docs/ci.md", test: "test/system/access.long.test.ts" },
   ...["swarm team create", "swarm whoami", "login --renew"].map((words) => ({
     page: "docs/access.md",

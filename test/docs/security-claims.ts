@@ -16,6 +16,12 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ],
     ["test/api/access.test.ts", "see and change only objects with their label"],
     [
+      "test/api/rights/ownership.test.ts",
+      "keep other teams out of their stack and their names, before anything is written",
+    ],
+    ["test/api/rights/ownership.test.ts", "give no operator a raw connection to the engine"],
+    ["test/api/rights/ownership.test.ts", "withhold the stack's files from viewers"],
+    [
       "test/manager/metric/read-metric.test.ts",
       "rejects redirects, unexpected statuses and oversized replies",
     ],

@@ -252,6 +252,12 @@ describe("the OpenAPI document and a real swarmd", () => {
     await call("POST /skep/v1/teams/:name/quota", { ref: "limited", body: { cpus: "1.5" } });
     assertFilled(await call("GET /skep/v1/teams"));
     await call("DELETE /skep/v1/teams/:name", { ref: "limited" });
+    await checkedRequest(cluster.node("m1").socket, "POST", "/configs/create", {
+      Name: "page",
+      Data: "eA==",
+    });
+    await call("POST /skep/v1/ownership", { body: { Kind: "config", Name: "page" } });
+    await call("POST /skep/v1/sharing", { body: { Kind: "config", Name: "page", Shared: true } });
     assertFilled((await call("GET /skep/v1/changes", { query: { verify: true } })).Changes);
     await call("GET /skep/v1/backup");
   });

@@ -1,0 +1,276 @@
+import assert from "node:assert/strict";
+import { send, type Api } from "../../../client/api.ts";
+import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import { oneOffSpec } from "../../../manager/data/run.ts";
+import { ownerOf } from "../../../model/owner.ts";
+import { make } from "../../../proto/codec.ts";
+import { openTeamCluster, type TeamCluster } from "../team-cluster.ts";
+import { serviceOf } from "./trials.ts";
+
+const COMPOSE = `
+services:
+  web: { image: "web:1", secrets: [key], configs: [page], networks: [default, proxy] }
+secrets:
+  key: { file: ./data }
+configs:
+  page: { file: ./data }
+networks:
+  proxy: { external: true }
+`;
+const DENIED = { code: "denied" };
+const IN_SHOP = { "com.docker.stack.namespace": "shop" };
+
+function filesOf(compose: string) {
+  const Files = Object.entries({ "compose.yaml": compose, data: "x" }).map(([Path, data]) => ({
+    Path,
+    Data: btoa(data),
+  }));
+  return { Files, ComposeFiles: ["compose.yaml"], ResolveImage: "never", Prune: true } as const;
+}
+const deploy = (api: Api, name: string, compose = COMPOSE) =>
+  send(api, "POST /skep/v1/stacks/:name", { name, body: filesOf(compose) });
+const create = (api: Api, ...spec: Parameters<typeof serviceOf>) =>
+  send(api, "POST /services/create", { body: serviceOf(...spec) });
+const network = (api: Api, Name: string, more = {}) =>
+  send(api, "POST /networks/create", { body: { Name, Driver: "overlay", ...more } });
+const on = (Target: string, ...Aliases: string[]) => ({ Networks: [{ Target, Aliases }] });
+
+/** Repeats the update if a controller has written the service meanwhile. */
+async function update(
+  api: Api,
+  id: string,
+  change: Partial<ServiceSpec>,
+  rollback?: string,
+): Promise<void> {
+  const { Spec, Version } = await send(api, "GET /services/:id", { id });
+  const query = { version: Version.Index, rollback };
+  await send(api, "POST /services/:id/update", { id, query, body: { ...Spec, ...change } }).catch(
+    (error: { code: string }) => {
+      if (error.code !== "out-of-sequence") throw error;
+      return update(api, id, change, rollback);
+    },
+  );
+}
+
+describe("the objects of teams", () => {
+  let swarm: TeamCluster;
+  let admin: Api, red: Api, blue: Api, operator: Api;
+  const specOf = (name: string) => swarm.cluster.store.view.service.resolve(name).spec!;
+  /** The owners of all objects whose names begin with `prefix`. */
+  const owners = (prefix: string): string[] =>
+    (["service", "network", "secret", "config"] as const).flatMap((kind) =>
+      [...swarm.cluster.store.view[kind].all()]
+        .filter(({ spec }) => spec?.annotations?.name.startsWith(prefix))
+        .map(({ spec }) => ownerOf(spec)),
+    );
+
+  before(async () => {
+    swarm = await openTeamCluster();
+    ({ admin } = swarm);
+    [red, blue, operator] = await Promise.all([
+      swarm.as("operator", "red"),
+      swarm.as("operator", "blue"),
+      swarm.as("operator"),
+    ]);
+    await network(admin, "proxy", { Labels: { "skep.shared": "true" } });
+    await deploy(red, "shop");
+    await deploy(blue, "blog");
+  });
+  after(() => swarm.close());
+
+  it("come from one unlabelled file, and plans ignore what the API has changed", async () => {
+    assert.deepEqual(owners("shop"), Array(5).fill("red"));
+    assert.deepEqual(owners("blog"), Array(5).fill("blue"));
+    for (const [api, name] of [
+      [red, "shop"],
+      [blue, "blog"],
+      [admin, "shop"],
+    ] as const) {
+      const plan = await send(api, "POST /skep/v1/stacks/:name/plan", {
+        name,
+        body: filesOf(COMPOSE),
+      });
+      assert("Objects" in plan);
+      assert.deepEqual([...plan.Objects, ...plan.Services], []);
+    }
+  });
+
+  it("keep other teams out of their stack and their names, before anything is written", async () => {
+    const before = owners("");
+    await assert.rejects(
+      deploy(blue, "shop"),
+      /stack shop already exists, and belongs to team red/,
+    );
+    await assert.rejects(create(blue, "extra", IN_SHOP), /belongs to team red/);
+    await assert.rejects(network(blue, "extra", { Labels: IN_SHOP }), /belongs to team red/);
+    await assert.rejects(update(blue, "blog_web", { Labels: IN_SHOP }), /belongs to team red/);
+    await assert.rejects(
+      deploy(blue, "new", COMPOSE.replace("key: {", "key: { name: shop_key,")),
+      /shop_key is taken/,
+    );
+    await assert.rejects(
+      deploy(blue, "new", `${COMPOSE}  default: { name: shop_default }`),
+      /shop_default is taken/,
+    );
+    for (const key of ["GET /skep/v1/stacks/:name/files", "DELETE /skep/v1/stacks/:name"] as const)
+      await assert.rejects(send(blue, key, { name: "shop" }), { code: "not-found" });
+    assert.deepEqual(owners(""), before);
+  });
+
+  it("include what an admin adds to the stack, and one-off services", async () => {
+    await create(admin, "added", IN_SHOP);
+    assert.deepEqual(owners("added"), ["red"]);
+    assert.deepEqual(oneOffSpec(specOf("added"), "id", make("RunAsk")).annotations?.labels, {
+      "skep.team": "red",
+    });
+  });
+
+  it("keep their owner in updates and rollbacks, until an admin names another", async () => {
+    await create(red, "moved");
+    for (const api of [red, operator, admin]) await update(api, "moved", { Labels: {} });
+    for (const api of [red, operator])
+      await assert.rejects(update(api, "moved", { Labels: { "skep.team": "" } }), DENIED);
+    await assert.rejects(
+      update(admin, "moved", { Labels: { "skep.team": "green" } }),
+      /no team green/,
+    );
+    assert.deepEqual(owners("moved"), ["red"]);
+    await update(admin, "moved", { Labels: { "skep.team": "blue" } });
+    for (const target of ["previous", "1"]) await update(blue, "moved", {}, target);
+    assert.deepEqual(owners("moved"), ["blue"]);
+    await update(admin, "moved", { Labels: { "skep.team": "" } });
+    assert.deepEqual(specOf("moved").annotations?.labels, {});
+  });
+
+  it("are assigned as a whole stack, with its tasks", async () => {
+    await deploy(operator, "wiki");
+    await assert.rejects(deploy(red, "wiki"), /belongs to no team/);
+    const query = { filters: { service: ["wiki_web"] } };
+    while ((await send(admin, "GET /tasks", { query })).length === 0);
+    await send(admin, "POST /skep/v1/ownership", {
+      body: { Kind: "stack", Name: "wiki", Team: "red" },
+    });
+    assert.deepEqual(owners("wiki"), Array(5).fill("red"));
+    assert.equal((await send(red, "GET /tasks", { query })).length, 1);
+    await send(red, "DELETE /skep/v1/stacks/:name", { name: "wiki" });
+    assert.deepEqual(owners("wiki"), []);
+  });
+
+  for (const Kind of ["network", "secret", "config"] as const)
+    it(`can use a foreign ${Kind} once it is shared, and keep it afterwards`, async () => {
+      const Name = { network: "shop_default", secret: "shop_key", config: "shop_page" }[Kind];
+      const { id } = swarm.cluster.store.view[Kind].resolve(Name);
+      const file = {
+        [`${Kind}ID`]: id,
+        [`${Kind}Name`]: Name,
+        File: { Name: "f", UID: "0", GID: "0" },
+      };
+      const task =
+        Kind === "network" ? on(id) : { ContainerSpec: { Image: "web:1", [`${Kind}s`]: [file] } };
+      const share = (Shared: boolean) =>
+        send(admin, "POST /skep/v1/sharing", { body: { Kind, Name, Shared } });
+      await assert.rejects(create(blue, Kind, {}, task), DENIED);
+      await share(true);
+      assert.match(JSON.stringify(await send(blue, `GET /${Kind}s`)), new RegExp(id));
+      await assert.rejects(send(blue, `DELETE /${Kind}s/:id`, { id }), DENIED);
+      await create(blue, Kind, {}, task);
+      await share(false);
+      await update(blue, Kind, { Labels: {} });
+      await send(blue, `GET /${Kind}s/:id`, { id });
+      await assert.rejects(create(blue, "second", {}, task), DENIED);
+      await update(admin, Kind, serviceOf(Kind));
+      await assert.rejects(update(blue, Kind, {}, "1"), DENIED);
+    });
+
+  it("take no foreign name on a shared network", async () => {
+    const aliases = (name: string) => specOf(name).task?.networks.flatMap((one) => one.aliases);
+    assert.deepEqual([aliases("shop_web"), aliases("blog_web")], [["web", "web"], ["web"]]);
+    for (const alias of ["web", "SHOP_web", "tasks.shop_web", "shop_web.proxy"])
+      await assert.rejects(create(blue, "other", {}, on("proxy", alias)), /is taken/);
+    await assert.rejects(create(blue, "web", {}, on("proxy")), /is taken/);
+    await create(blue, "other", {}, on("proxy", "free"));
+  });
+
+  it("are not confused with a foreign one whose id begins with their name", async () => {
+    const id = swarm.cluster.store.view.network.resolve("shop_default").id.slice(0, 12);
+    await assert.rejects(send(blue, "GET /networks/:id", { id }), { code: "not-found" });
+    await network(blue, id);
+    await send(blue, "DELETE /networks/:id", { id });
+    await assert.rejects(send(blue, "DELETE /networks/:id", { id }), DENIED);
+  });
+
+  it("include only plain overlays, as for every operator", async () => {
+    const settings = [
+      { Driver: "" },
+      { Driver: "macvlan", Scope: "swarm" },
+      { Ingress: true },
+      { ConfigOnly: true },
+      { ConfigFrom: { Network: "lan" } },
+      { IPAM: { Config: [{ Subnet: "10.9.0.0/24" }] } },
+      { Options: { "com.docker.network.driver.overlay.vxlanid_list": "5000" } },
+      { Labels: { "skep.shared": "true" } },
+    ];
+    const person = { name: "lee", role: "operator", label: "dept=red" } as const;
+    const labelled = await swarm.cluster.server.loopback.apiAs(
+      person,
+      new AbortController().signal,
+    );
+    for (const api of [red, operator, labelled]) {
+      for (const setting of settings) await assert.rejects(network(api, "odd", setting), DENIED);
+      await assert.rejects(send(api, "DELETE /networks/:id", { id: "ingress" }), DENIED);
+      await deploy(
+        api,
+        "plain",
+        "services: { web: { image: web, deploy: { replicas: 0, labels: [dept=red] } } }",
+      );
+      await send(api, "DELETE /skep/v1/stacks/:name", { name: "plain" });
+      assert.deepEqual(owners("plain"), []);
+    }
+  });
+
+  it("give no operator a raw connection to the engine", async () => {
+    await assert.rejects(
+      operator.upgrade({ method: "GET", path: "/distribution/web/json" }),
+      DENIED,
+    );
+    await assert.rejects(
+      send(red, "GET /distribution/:image/json", { image: "../containers" }),
+      DENIED,
+    );
+  });
+
+  it("withhold the stack's files from viewers", async () => {
+    for (const viewer of [await swarm.as("viewer", "red"), await swarm.as("viewer")]) {
+      await assert.rejects(send(viewer, "GET /configs/:id", { id: "shop.compose.1" }), DENIED);
+      const configs = await send(viewer, "GET /configs", {
+        query: { filters: { name: ["shop"] } },
+      });
+      assert.deepEqual(
+        configs.filter(({ Spec }) => Spec.Data).map(({ Spec }) => Spec.Name),
+        ["shop_page"],
+      );
+    }
+  });
+
+  it("have events that only their team gets", async () => {
+    const events = await red.stream({
+      method: "GET",
+      path: "/events",
+      query: { filters: '{"type":["service","task"]}' },
+    });
+    const taskOf = async (api: Api, name: string): Promise<string> => {
+      await create(api, name);
+      for (;;)
+        for (const { ID } of await send(api, "GET /tasks", {
+          query: { filters: { service: [name] } },
+        }))
+          return ID;
+    };
+    const [foreign, own] = [await taskOf(blue, "theirs"), await taskOf(red, "ours")];
+    let seen = "";
+    for await (const chunk of events)
+      if ((seen += chunk).includes(own) && seen.includes('"ours"')) break;
+    assert.match(seen, new RegExp(own));
+    assert.doesNotMatch(seen, new RegExp(`theirs|${foreign}`));
+  });
+});
