@@ -20,6 +20,7 @@ import {
   type Target,
   type Trial,
 } from "./trials.ts";
+import { NODE_FEATURES } from "../../../model/node-features.ts";
 
 const OWNERS = ["red", "blue", "nobody"] as const;
 const PEOPLE: readonly Person[] = [
@@ -46,10 +47,12 @@ function mayCall(person: Person, trial: Trial | undefined): boolean {
 async function attempt(api: Api, key: RouteKey, ref: string, input?: object): Promise<string> {
   const { method, path } = splitKey(key);
   const call = { method, path: path.replace(/:\w+/, ref), ...input } as Call;
+  const { traits } = ROUTES[key];
   try {
-    if (!ROUTES[key].traits.includes("upgrades"))
-      return `ok: ${await text(await api.stream(call))}`;
-    (await api.upgrade({ body: {}, ...call })).destroy();
+    if (traits.includes("upgrades")) (await api.upgrade({ body: {}, ...call })).destroy();
+    else if (traits.includes("streams") && !ROUTE_TRIALS[key]?.lists)
+      (await api.stream(call)).destroy();
+    else return `ok: ${await text(await api.stream(call))}`;
     return "ok:";
   } catch (error) {
     if (!isSwarmError(error)) throw error;
@@ -141,6 +144,14 @@ describe("every role", () => {
 
   before(async () => {
     swarm = await openTeamCluster();
+    await swarm.cluster.store.update((tx) => {
+      for (const node of tx.view.node.all())
+        tx.update("node", {
+          ...node,
+          description: { ...node.description!, features: [...NODE_FEATURES] },
+        });
+    });
+    // A team's members get a token. The others need none over a connection within the process.
     for (const person of PEOPLE) {
       const { name, role, label, team } = person;
       callers.set(
