@@ -117,6 +117,23 @@ describe("the objects of teams", () => {
     assert.deepEqual(owners(""), before);
   });
 
+  it("are hidden from the lists, details and plans of other teams", async () => {
+    const names = {
+      service: "shop_web",
+      network: "shop_default",
+      secret: "shop_key",
+      config: "shop_page",
+    };
+    for (const kind of ["service", "network", "secret", "config"] as const) {
+      const listed = JSON.stringify(await send(blue, `GET /${kind}s`));
+      assert.deepEqual([listed.includes("blog_"), listed.includes("shop_")], [true, false]);
+      await assert.rejects(send(blue, `GET /${kind}s/:id`, { id: names[kind] }), DENIED);
+    }
+    const plan = { query: { id: "shop_web" }, body: serviceOf("shop_web") };
+    await assert.rejects(send(blue, "POST /skep/v1/services/plan", plan), DENIED);
+    await assert.rejects(create(blue, "late", { "skep.depends-on": "shop_web" }), DENIED);
+  });
+
   it("include what an admin adds to the stack, and one-off services", async () => {
     await create(admin, "added", IN_SHOP);
     assert.deepEqual(owners("added"), ["red"]);

@@ -1,6 +1,7 @@
 /** Who may use each route and option, stated independently of the tables. A new row of those needs a line here. */
 import type { Query } from "../../../client/api.ts";
 import type { RouteKey } from "../../../lib/routes/table.ts";
+import { systemClock } from "../../../lib/clock.ts";
 
 export type Kind = "service" | "task" | "network" | "secret" | "config";
 
@@ -60,7 +61,7 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
     limited: "teams",
     lists: true,
     input: () => ({
-      query: { since: 0, until: Date.now() / 1_000, filters: '{"scope":["swarm"]}' },
+      query: { since: 0, until: systemClock.now() / 1_000, filters: '{"scope":["swarm"]}' },
     }),
   }),
   "GET /system/df": UNLIMITED,
