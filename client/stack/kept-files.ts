@@ -177,7 +177,9 @@ export async function readKeptStack(api: Api, stack: string): Promise<KeptStack>
       "not-found",
       `no Compose file is kept for stack ${stack}: only "swarm stack deploy" keeps one, and "swarm stack ls" lists the stacks`,
     );
-  const { Files, Inputs: inputs } = parse(newest);
+  // A list has no data for a viewer, who is told why by this request.
+  const whole = newest.Spec.Data ? newest : await send(api, "GET /configs/:id", { id: newest.ID });
+  const { Files, Inputs: inputs } = parse(whole);
   if (!inputs) return { Files, Revision: newest.ID };
   const { Directory, Profiles, AllowPrivileged, Variables, Texts } = inputs;
   const Inputs = {

@@ -6,6 +6,7 @@ import { ownerOf } from "../../../model/owner.ts";
 import { make } from "../../../proto/codec.ts";
 import { openTeamCluster, type TeamCluster } from "../team-cluster.ts";
 import { serviceOf } from "./trials.ts";
+import { readKeptFiles } from "../../../client/stack/kept-files.ts";
 
 const COMPOSE = `
 services:
@@ -259,6 +260,7 @@ describe("the objects of teams", () => {
   it("withhold the stack's files from viewers", async () => {
     for (const viewer of [await swarm.as("viewer", "red"), await swarm.as("viewer")]) {
       await assert.rejects(send(viewer, "GET /configs/:id", { id: "shop.compose.1" }), DENIED);
+      await assert.rejects(readKeptFiles(viewer, "shop"), DENIED);
       const configs = await send(viewer, "GET /configs", {
         query: { filters: { name: ["shop"] } },
       });
