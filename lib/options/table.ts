@@ -46,6 +46,7 @@ export const SERVICE_OPTIONS: OptionTable = {
     field: "task.process.rootFs",
     type: values.TEXT,
     help: "Root file system: the absolute path of a directory or tar file on the node",
+    adminOnly: (path) => [`root-fs=${path}`, `the node's ${path}`],
   },
   "skep.privileged": {
     field: "task.container.privileged",

@@ -166,7 +166,7 @@ export type Setter = "operator" | "hook" | "no-team" | "admin";
 export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, string>>>> = {
   "skep.runtime": { operator: "process" },
   "skep.team": { admin: "blue" },
-  "skep.root-fs": { operator: "/srv/root" },
+  "skep.root-fs": { admin: "/srv/root" },
   "skep.privileged": { admin: "true" },
   "skep.host-namespaces": { admin: "pid" },
   "skep.devices": { admin: "/dev/fuse" },
