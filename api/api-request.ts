@@ -88,7 +88,8 @@ export class ApiRequest {
   /** Caller and signal for calls to the control API. */
   get call(): Call {
     if (this.#call) return this.#call;
-    const who = { person: this.person.name, verb: this.verb };
+    const { name, role, team } = this.person;
+    const who = { person: name, verb: this.verb, ...(role !== "admin" && { rank: role, team }) };
     this.#call = { signal: this.#signal, caller: { ...localCaller(this.modules), ...who } };
     return this.#call;
   }

@@ -49,6 +49,10 @@ function forwardedCaller({ metadata, path }: Incoming): Caller | null {
     clusterId: clusterId ?? "",
     addr: addr ?? "",
     ...(person !== "" && { person, verb: field(FORWARDED_WORDS.verb) }),
+    ...(field(FORWARDED_WORDS.rank) && {
+      rank: field(FORWARDED_WORDS.rank),
+      team: field(FORWARDED_WORDS.team) || undefined,
+    }),
     ...(traceparent !== "" && { traceparent }),
   };
 }

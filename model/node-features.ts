@@ -13,6 +13,7 @@ export const NODE_FEATURES = [
   "keeps-replaced",
   "image-configs",
   "container-options",
+  "volume-access",
 ] as const;
 
 export type NodeFeature = (typeof NODE_FEATURES)[number];

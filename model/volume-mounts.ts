@@ -86,6 +86,7 @@ export function replicaOf(service: Service, slot: number, spec = service.spec): 
     serviceId: service.id,
     slot,
     spec: spec?.task ?? null,
+    volumeAccess: service.volumeAccess,
     serviceAnnotations: spec?.annotations ?? null,
   });
 }

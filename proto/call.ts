@@ -13,6 +13,10 @@ export interface Caller {
    * name of a certificate or a token. Undefined for calls that a program makes by itself.
    */
   readonly person?: string | undefined;
+  /** The person's role, if it is below admin. */
+  readonly rank?: string | undefined;
+  /** The team that the person acts for. */
+  readonly team?: string | undefined;
   /** The person's HTTP request: method and path. */
   readonly verb?: string | undefined;
   /** Names the trace of that request and its span (W3C Trace Context). Undefined if it is not traced. */

@@ -50,6 +50,11 @@ export const descriptor = JSON.parse(`{
         "charges": {
          "type": "uint64",
          "id": 440
+        },
+        "images": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 430
         }
        }
       },
@@ -3433,6 +3438,27 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "ListVolumeCopiesRequest": {
+       "fields": {
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 1
+        },
+        "team": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "ListVolumeCopiesResponse": {
+       "fields": {
+        "copies": {
+         "rule": "repeated",
+         "type": "VolumeCopy",
+         "id": 1
+        }
+       }
+      },
       "ListKeptImagesResponse": {
        "fields": {
         "images": {
@@ -3811,6 +3837,10 @@ export const descriptor = JSON.parse(`{
         "ListKeptImages": {
          "requestType": "ListKeptImagesRequest",
          "responseType": "ListKeptImagesResponse"
+        },
+        "ListVolumeCopies": {
+         "requestType": "ListVolumeCopiesRequest",
+         "responseType": "ListVolumeCopiesResponse"
         },
         "CreateTeam": {
          "requestType": "CreateTeamRequest",
@@ -4229,6 +4259,10 @@ export const descriptor = JSON.parse(`{
         "isOneOff": {
          "type": "bool",
          "id": 232
+        },
+        "volumeAccess": {
+         "type": "VolumeAccess",
+         "id": 430
         }
        }
       },
@@ -4498,6 +4532,10 @@ export const descriptor = JSON.parse(`{
         "orderMs": {
          "type": "int64",
          "id": 340
+        },
+        "volumeAccess": {
+         "type": "VolumeAccess",
+         "id": 430
         }
        }
       },
@@ -4633,6 +4671,18 @@ export const descriptor = JSON.parse(`{
         "instanceId": {
          "type": "string",
          "id": 17
+        },
+        "teamId": {
+         "type": "string",
+         "id": 430
+        },
+        "isShared": {
+         "type": "bool",
+         "id": 431
+        },
+        "isBound": {
+         "type": "bool",
+         "id": 432
         }
        },
        "nested": {
@@ -4643,6 +4693,40 @@ export const descriptor = JSON.parse(`{
           "STATE_LEFT_BEHIND": 2,
           "STATE_INCOMING": 3
          }
+        }
+       }
+      },
+      "MountGuard": {
+       "fields": {
+        "key": {
+         "type": "string",
+         "id": 1
+        },
+        "isByMember": {
+         "type": "bool",
+         "id": 2
+        }
+       }
+      },
+      "VolumeAccess": {
+       "fields": {
+        "guards": {
+         "rule": "repeated",
+         "type": "MountGuard",
+         "id": 1
+        },
+        "team": {
+         "type": "string",
+         "id": 2
+        },
+        "teamId": {
+         "type": "string",
+         "id": 3
+        },
+        "owners": {
+         "keyType": "string",
+         "type": "string",
+         "id": 4
         }
        }
       },
@@ -7375,6 +7459,10 @@ export const descriptor = JSON.parse(`{
         "hostname": {
          "type": "string",
          "id": 10
+        },
+        "teamId": {
+         "type": "string",
+         "id": 430
         }
        }
       },
@@ -7599,6 +7687,11 @@ export const descriptor = JSON.parse(`{
         "pruneClass": {
          "type": "PruneClass",
          "id": 271
+        },
+        "commandTaskIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 430
         }
        }
       },

@@ -468,6 +468,8 @@ export interface Team {
   readonly spec: TeamSpec | null;
   /** Counts the changes that took more of its quota (manager/store/quota.ts). */
   readonly charges: number;
+  /** The short ids of the images that it has uploaded, the newest first. Written by manager/data. */
+  readonly images: readonly string[];
 }
 
 /** A role in one team, or in the whole swarm. */
@@ -1898,6 +1900,16 @@ export interface ListKeptImagesRequest {
   readonly consistency: ReadConsistency;
 }
 
+export interface ListVolumeCopiesRequest {
+  readonly consistency: ReadConsistency;
+  /** The team whose copies are listed. Empty = those that bind a directory or device, which no team owns. */
+  readonly team: string;
+}
+
+export interface ListVolumeCopiesResponse {
+  readonly copies: readonly VolumeCopy[];
+}
+
 export interface ListKeptImagesResponse {
   readonly images: readonly KeptImage[];
 }
@@ -2094,6 +2106,8 @@ export interface Service {
   readonly backupStatus: BackupStatus | null;
   /** Whether `swarm run` created the service for one task. It is removed when its client disconnects. */
   readonly isOneOff: boolean;
+  /** Written by control. Null = it has no team, and admins have added all its mounts. */
+  readonly volumeAccess: VolumeAccess | null;
 }
 
 /** Keeps a replica stopped while its volumes are copied. */
@@ -2216,6 +2230,8 @@ export interface Task {
   readonly volumeWait: VolumeWait;
   /** Overrides the creation time for ordering tasks within a slot. Only set if an earlier task in the slot has a later time, because a clock was ahead. Written only by the orchestrator, when it creates the task. */
   readonly orderMs: number;
+  /** That of its service when the task was created. */
+  readonly volumeAccess: VolumeAccess | null;
 }
 
 /** A replica whose data is in a copy of a volume. */
@@ -2272,6 +2288,29 @@ export interface VolumeCopy {
   readonly isLocked: boolean;
   /** From the latest report of its node; empty = not known. It changes if the volume is deleted and created again, and stays if its machine joins as another node. */
   readonly instanceId: string;
+  /** The team that owns it. It overrides the volume's labels, which cannot be changed. Empty = none; `-` = none any more. */
+  readonly teamId: string;
+  /** From the latest report of its node: whether a label shares it with all teams, and whether it refers to a directory or device there. */
+  readonly isShared: boolean;
+  readonly isBound: boolean;
+}
+
+/** A mount that somebody below admin has added. It must not lead to a directory or device of the node. */
+export interface MountGuard {
+  /** See model/volume-access.ts. */
+  readonly key: string;
+  /** The volume must also be the team's, or shared with it. */
+  readonly isByMember: boolean;
+}
+
+/** Which volumes the tasks of a service may mount. It is outside the spec, so that no client can set or drop it. */
+export interface VolumeAccess {
+  readonly guards: readonly MountGuard[];
+  /** The owner of the volumes that the tasks create. */
+  readonly team: string;
+  readonly teamId: string;
+  /** Only in a task as its node gets it: VolumeCopy.team_id, by the volume's name. */
+  readonly owners: { readonly [key: string]: string };
 }
 
 export interface Network {
@@ -3212,6 +3251,8 @@ export interface StoredBackup {
   /** The node that has the file. Added by the leader. */
   readonly nodeId: string;
   readonly hostname: string;
+  /** The team that owned the copy then. */
+  readonly teamId: string;
 }
 
 /** One request about the backups that a node keeps. It needs the node feature `backups`. */
@@ -3302,6 +3343,8 @@ export interface UserVolumeWork {
   readonly force: boolean;
   /** Removal: unless KEPT, only if the copy still has this class, or is outdated. */
   readonly pruneClass: PruneClass;
+  /** A member's backup: the tasks in which the member may run the command. */
+  readonly commandTaskIds: readonly string[];
 }
 
 /** Makes one copy of a volume the current one. */
@@ -4686,6 +4729,8 @@ export interface Messages {
   CreateReceiverRequest: CreateReceiverRequest;
   CreateReceiverResponse: CreateReceiverResponse;
   ListKeptImagesRequest: ListKeptImagesRequest;
+  ListVolumeCopiesRequest: ListVolumeCopiesRequest;
+  ListVolumeCopiesResponse: ListVolumeCopiesResponse;
   ListKeptImagesResponse: ListKeptImagesResponse;
   ListReceiversRequest: ListReceiversRequest;
   ListReceiversResponse: ListReceiversResponse;
@@ -4722,6 +4767,8 @@ export interface Messages {
   VolumeClaim: VolumeClaim;
   KeptImage: KeptImage;
   VolumeCopy: VolumeCopy;
+  MountGuard: MountGuard;
+  VolumeAccess: VolumeAccess;
   Network: Network;
   JoinTokens: JoinTokens;
   JoinToken: JoinToken;
@@ -5094,6 +5141,7 @@ export interface ControlApi {
   createJoinToken(request: CreateJoinTokenRequest, call: Call): Promise<CreateJoinTokenResponse>;
   removeJoinToken(request: RemoveJoinTokenRequest, call: Call): Promise<RemoveJoinTokenResponse>;
   listKeptImages(request: ListKeptImagesRequest, call: Call): Promise<ListKeptImagesResponse>;
+  listVolumeCopies(request: ListVolumeCopiesRequest, call: Call): Promise<ListVolumeCopiesResponse>;
   createTeam(request: CreateTeamRequest, call: Call): Promise<CreateTeamResponse>;
   listTeams(request: ListTeamsRequest, call: Call): Promise<ListTeamsResponse>;
   setQuota(request: SetQuotaRequest, call: Call): Promise<SetQuotaResponse>;
@@ -5179,6 +5227,7 @@ export const ControlService: RpcService<ControlApi> = {
     createJoinToken: method("skep.v1.Control/CreateJoinToken", "CreateJoinTokenRequest", "CreateJoinTokenResponse", false, false),
     removeJoinToken: method("skep.v1.Control/RemoveJoinToken", "RemoveJoinTokenRequest", "RemoveJoinTokenResponse", false, false),
     listKeptImages: method("skep.v1.Control/ListKeptImages", "ListKeptImagesRequest", "ListKeptImagesResponse", false, false),
+    listVolumeCopies: method("skep.v1.Control/ListVolumeCopies", "ListVolumeCopiesRequest", "ListVolumeCopiesResponse", false, false),
     createTeam: method("skep.v1.Control/CreateTeam", "CreateTeamRequest", "CreateTeamResponse", false, false),
     listTeams: method("skep.v1.Control/ListTeams", "ListTeamsRequest", "ListTeamsResponse", false, false),
     setQuota: method("skep.v1.Control/SetQuota", "SetQuotaRequest", "SetQuotaResponse", false, false),

@@ -33,6 +33,8 @@ export const FORWARDED = {
 /** Metadata keys for the person behind a forwarded call. These values may contain any characters. */
 export const FORWARDED_WORDS = {
   person: "skep-forwarded-person-bin",
+  rank: "skep-forwarded-rank-bin",
+  team: "skep-forwarded-team-bin",
   verb: "skep-forwarded-verb-bin",
   traceparent: "skep-forwarded-traceparent-bin",
 } as const;
@@ -83,7 +85,7 @@ function metadataOf(caller: Caller, forward: boolean): Metadata {
     metadata.set(FORWARDED.role, caller.role);
     metadata.set(FORWARDED.clusterId, caller.clusterId);
     metadata.set(FORWARDED.addr, caller.addr);
-    for (const word of ["person", "verb", "traceparent"] as const) {
+    for (const word of ["person", "rank", "team", "verb", "traceparent"] as const) {
       const value = caller[word];
       if (value) metadata.set(FORWARDED_WORDS[word], Buffer.from(value));
     }

@@ -24,7 +24,7 @@ import { actingPerson } from "./acting.ts";
 import { hasRightsOf, hasRole, LOCAL, type NodeLogin, type Person } from "./person.ts";
 import { checkScope } from "./scope.ts";
 import { digestOf, findHolder, TOKEN_PREFIX } from "./tokens.ts";
-import { exceedsLabel } from "./rights.ts";
+import { exceedsLabel, rightFor } from "./rights.ts";
 
 /** Number of admins named in a refusal. */
 const ADMINS_NAMED = 3;
@@ -249,7 +249,8 @@ export class Authorizer {
   }
 
   /** Throws 403 when `person` lacks the role, or is restricted to a label and the request is not. */
-  async check(person: Person, { role, about }: Right, verb: string): Promise<void> {
+  async check(person: Person, right: Right, verb: string): Promise<void> {
+    const { role, about } = rightFor(person, right);
     if (person.mustChooseTeam && (role !== "viewer" || about !== "common")) {
       const teams = [...new Set(person.grants?.flatMap(({ team }) => team || []))].join(", ");
       throw new RequestError(
@@ -270,7 +271,7 @@ export class Authorizer {
   async checkObjects(person: Person, right: Right, request: ApiRequest): Promise<void> {
     if (person.role === "admin") return;
     const ask = await this.#askAdmin();
-    await checkScope(person, right, request, (why) => refusal(person, why, ask));
+    await checkScope(person, rightFor(person, right), request, (why) => refusal(person, why, ask));
   }
 
   async #refusal(person: Person, why: string): Promise<Error> {

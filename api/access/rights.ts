@@ -8,11 +8,18 @@ export function exceedsLabel({ label, team }: Person, about: About): boolean {
   return label !== "" && (about === "everything" || (about === "team" && team === undefined));
 }
 
+/** What a route requires of this person. */
+export function rightFor({ team }: Person, right: Right): Right {
+  return team === undefined ? right : (right.members ?? right);
+}
+
 /** The routes that a person may use, for some objects at least. */
 export function routesOf(person: Person): readonly string[] {
   const allows = ({ role, about }: Right): boolean =>
     hasRole(person, role) && !exceedsLabel(person, about);
-  return Object.entries(OWN_ROUTES).flatMap(([key, { right }]) => (allows(right) ? [key] : []));
+  return Object.entries(OWN_ROUTES).flatMap(([key, { right }]) =>
+    allows(rightFor(person, right)) ? [key] : [],
+  );
 }
 
 const engineRoute = matcherOf(ENGINE_ROUTES);

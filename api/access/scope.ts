@@ -1,6 +1,6 @@
 import { assert } from "../../lib/assert.ts";
 import type { Right } from "../../lib/routes/route.ts";
-import { codec } from "../../proto/codec.ts";
+import { codec, make } from "../../proto/codec.ts";
 import type {
   Annotations,
   Network,
@@ -26,6 +26,9 @@ import { networkPrivileges } from "./plain-network.ts";
 import { isPredefined, withCallersLabel } from "../routes/networks.ts";
 import { readNetworkSpec } from "../translate/network.ts";
 import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { boundVolumes } from "./volumes.ts";
+import { RequestError } from "../request-error.ts";
+import { replicaOf } from "../../model/volume-mounts.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -61,6 +64,8 @@ class ScopeCheck {
   readonly #person: Person;
   readonly #request: ApiRequest;
   readonly #refuse: Refuse;
+  /** The task of the request, or one of its service, for the names of its volumes. */
+  #subject: Task = make("Task");
 
   constructor(person: Person, request: ApiRequest, refuse: Refuse) {
     this.#person = person;
@@ -115,6 +120,7 @@ class ScopeCheck {
   async #checkService(ref: string): Promise<Service> {
     const service = await findService(this.#request, ref);
     this.#own(service.spec, "the service");
+    this.#subject = replicaOf(service, 1);
     return service;
   }
 
@@ -205,9 +211,14 @@ class ScopeCheck {
   /** The current labels of the task's service decide. */
   async #checkTask(ref: string): Promise<Task> {
     const task = await findTask(this.#request, ref);
+    this.#subject = task;
     if (this.#person.label !== "")
       this.#ownLabels(await this.#labelsOf(task), "the task's service");
     return task;
+  }
+
+  async checkExec(taskId: string): Promise<void> {
+    await this.#checkCommand((await this.#checkTask(taskId)).spec);
   }
 
   /** A command in a task gets the task's privileges. */
@@ -227,7 +238,10 @@ class ScopeCheck {
     const names: string[] = [];
     for (const { target } of task?.networks ?? [])
       names.push((await this.#network(target)).spec?.annotations?.name ?? "");
-    return [...hostPrivileges(task, names)];
+    return [
+      ...hostPrivileges(task, names),
+      ...(await boundVolumes(this.#request, { ...this.#subject, spec: task })),
+    ];
   }
 
   #beyond(privileges: readonly string[]): Error {
@@ -336,4 +350,15 @@ export async function checkScope(
 ): Promise<void> {
   assert(person.role !== "admin", "admins have no restrictions");
   await new ScopeCheck(person, request, refuse).run(right);
+}
+
+/** Throws 403 unless the person may run a command in each of these tasks. */
+export async function checkExecs(request: ApiRequest, taskIds: readonly string[]): Promise<void> {
+  const { person } = request;
+  const check = new ScopeCheck(
+    person,
+    request,
+    (why) => new RequestError(403, `${person.name} ${why}: ask an admin`),
+  );
+  for (const id of taskIds) await check.checkExec(id);
 }

@@ -25,6 +25,7 @@ import {
   skippedJson,
 } from "../translate/data.ts";
 import { mustBeSafeWithLeader } from "./older-leader.ts";
+import { checkExecs } from "../access/scope.ts";
 
 /** Has the leader do `work`, and returns the lists that it sends. */
 export async function inventoriesOf(
@@ -60,6 +61,22 @@ async function planMoves(
   return json(movesPlanJson(inventory?.plan ?? make("MovesPlan")));
 }
 
+/** The member's tasks that mount the volume. Throws 403 if an exec in one of them would. */
+async function tasksForCommand(
+  request: ApiRequest,
+  name: string,
+  node: string,
+): Promise<readonly string[]> {
+  const listVolumes = make("ListVolumesWork", { name, node });
+  const parts = await inventoriesOf(request, { kind: "listVolumes", listVolumes });
+  const ids = parts
+    .flatMap(({ volumes }) => volumes)
+    .flatMap(({ users }) => users)
+    .flatMap(({ taskId }) => taskId || []);
+  await checkExecs(request, ids);
+  return ids;
+}
+
 export const dataRoutes = {
   "POST /skep/v1/images/push": (request, { body }) => {
     const { Name: name, Nodes: nodes, Upload: own, ToOneNode: toOneNode } = body;
@@ -91,8 +108,10 @@ export const dataRoutes = {
     return takeOver(request, { kind: "chooseVolume", chooseVolume: { volume, node, ...asked } });
   },
 
-  "POST /skep/v1/volumes/:name/backup": (request, { name, query, body }) => {
-    const asked = { stop: body.Stop, command: body.Command };
+  "POST /skep/v1/volumes/:name/backup": async (request, { name, query, body }) => {
+    const commandTaskIds =
+      request.person.team && body.Command ? await tasksForCommand(request, name, query.node) : [];
+    const asked = { stop: body.Stop, command: body.Command, commandTaskIds };
     return takeOver(request, { kind: "backup", backup: { ...volumeIn(name, query), ...asked } });
   },
 

@@ -15,17 +15,21 @@ import { empty, json, param, type Handlers, type ReplyTo } from "../route.ts";
 import { can } from "../version-changes.ts";
 import { readVolumeSpec, readVolumeUpdate, volumeJson } from "../translate/volume.ts";
 import { pruneVolumes } from "./prune-volumes.ts";
+import { teamVolumes } from "../access/volumes.ts";
 
 const FILTER_KEYS = ["name", "driver", "label", "dangling"];
 
-function matches({ spec }: Volume, filters: Filters): boolean {
+function matches(
+  { Name, Driver, Labels }: ResponseOf<"GET /volumes/:name">,
+  filters: Filters,
+): boolean {
   const any = (key: string, test: (value: string) => boolean): boolean =>
     filters.get(key)?.some(test) ?? true;
   return (
-    any("name", (part) => spec?.annotations?.name.includes(part) ?? false) &&
-    any("driver", (driver) => driver === spec?.driver?.name) &&
+    any("name", (part) => Name.includes(part)) &&
+    any("driver", (driver) => driver === Driver) &&
     any("dangling", (word) => word === "false" || word === "0") &&
-    matchesLabels(spec?.annotations?.labels ?? {}, labelFilters(filters, "label"))
+    matchesLabels(Labels ?? {}, labelFilters(filters, "label"))
   );
 }
 
@@ -49,6 +53,14 @@ async function find(request: ApiRequest, ref: string): Promise<Volume | undefine
 
 async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /volumes">> {
   const filters = parseFilters(request.query, FILTER_KEYS);
+  const own = await teamVolumes(request);
+  if (own && filters.has("dangling"))
+    throw new RequestError(
+      400,
+      "a team's volumes cannot be filtered by dangling: use swarm volume ls --unused",
+    );
+  if (own)
+    return json({ Volumes: own.filter((volume) => matches(volume, filters)), Warnings: null });
   const local = await glanceOrRefuse(
     request,
     "/volumes",
@@ -61,7 +73,7 @@ async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /volumes">> {
   const { volumes } = knowsCluster(request)
     ? await request.control().listVolumes(query, call)
     : { volumes: [] };
-  const shown = volumes.filter((volume) => matches(volume, filters)).map(volumeJson);
+  const shown = volumes.map(volumeJson).filter((volume) => matches(volume, filters));
   return json({ Volumes: [...(Volumes ?? []), ...shown], Warnings });
 }
 
@@ -80,6 +92,10 @@ function notFound(request: ApiRequest, name: string): RequestError {
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /volumes/:name">> {
   const name = param(request, "name");
+  const own = await teamVolumes(request);
+  const found = own?.find(({ Name, ClusterVolume }) => Name === name || ClusterVolume?.ID === name);
+  if (found) return json(found);
+  if (own) throw notFound(request, name);
   const local = await glanceLocal(request, `/volumes/${encodeURIComponent(name)}`);
   if (typeof local !== "string" && local.status !== 404) return passOn(local);
   const volume = await find(request, name);

@@ -33,6 +33,7 @@ export interface Operation {
   readonly operationId: string;
   readonly description: string;
   readonly "x-skep-role": string;
+  readonly "x-skep-team-role"?: string;
   readonly parameters: readonly Parameter[];
   readonly requestBody?: { readonly required: boolean; readonly content: Content };
   readonly responses: Readonly<Record<string, { description: string; content?: Content }>>;

@@ -28,6 +28,8 @@ export interface Right {
   readonly about: About;
   /** What else is checked: the labels, spec or task command in the body, or the service's previous spec. */
   readonly brings?: "labels" | "service" | "plan" | "network" | "command" | "previous";
+  /** Applies instead to people who act for a team. */
+  readonly members?: Right;
 }
 
 const may =
@@ -36,6 +38,11 @@ const may =
 export const view = may("viewer");
 export const operate = may("operator");
 export const ADMIN = may("admin")("everything");
+
+/** `right`, except that `members` applies to people who act for a team. */
+export function orMembers(right: Right, members: Right): Right {
+  return { ...right, members };
+}
 
 /** The types of a route's JSON. In a stream of JSON lines, `response` is the type of each line. */
 export interface Shape {

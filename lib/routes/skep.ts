@@ -9,13 +9,14 @@ import type { ServiceRequest } from "../docker-api/service-types.ts";
 import type * as Skep from "../docker-api/skep-types.ts";
 import type * as Stack from "../docker-api/stack-types.ts";
 import type { AddressPool, Network } from "../docker-api/types.ts";
-import { ADMIN, operate, route, view } from "./route.ts";
+import { ADMIN, operate, route, view, orMembers } from "./route.ts";
 
 type Get<Response, Query = {}> = { query: Query; response: Response };
 type Post<Body, Response, Query = {}> = { query: Query; body: Body; response: Response };
 type OnVolume<Body> = { query: Ask.VolumeQuery; body: Body };
 
 const VIEW_ALL = view("everything");
+const ADMIN_OR_OWNER = orMembers(ADMIN, operate("team"));
 /** For routes that consist of other requests, each of which is checked separately. */
 const COMPOSITE = operate("common");
 
@@ -79,14 +80,14 @@ export const SKEP_ROUTES = {
   ),
   /** moveReplica: Moves a replica with its local volumes. */
   "POST /skep/v1/services/:id/move": route<{ body: Ask.MoveRequest }>(
-    operate("everything"),
+    orMembers(operate("everything"), operate("service")),
     "dashboard",
     "upgrades",
   ),
   /** planMove: What moving the replica `slot` to `node` would copy and leave. */
   "GET /skep/v1/services/:id/move-plan": route<
     Get<Data.MovesPlan, { slot?: Ask.Count; node?: string }>
-  >(VIEW_ALL, "untimed"),
+  >(orMembers(VIEW_ALL, view("service")), "untimed"),
   /** rebalance: Moves tasks to the nodes that the scheduler would choose now. */
   "POST /skep/v1/services/rebalance": route<Post<Ask.RebalanceRequest, Skep.Moves>>(
     operate("everything"),
@@ -149,33 +150,36 @@ export const SKEP_ROUTES = {
 
   /** listImages: The images of all nodes, or their copies of `reference`. */
   "GET /skep/v1/images": route<Get<Data.SwarmImages, { reference?: string }>>(
-    VIEW_ALL,
+    view("team"),
     "dashboard",
     "untimed",
   ),
   /** listKeptImages: The images that the swarm keeps on two nodes. */
-  "GET /skep/v1/images/kept": route<Get<readonly Data.KeptImage[]>>(VIEW_ALL, "dashboard"),
+  "GET /skep/v1/images/kept": route<Get<readonly Data.KeptImage[]>>(view("team"), "dashboard"),
   /** pushImage: Copies an image to nodes. It moves a tag there, which a privileged service may use. */
-  "POST /skep/v1/images/push": route<{ body: Ask.PushRequest }>(ADMIN, "upgrades"),
+  "POST /skep/v1/images/push": route<{ body: Ask.PushRequest }>(ADMIN_OR_OWNER, "upgrades"),
 
   /** listVolumes: The local volumes of all nodes. */
   "GET /skep/v1/volumes": route<Get<Data.SwarmVolumes, Ask.VolumesQuery>>(
-    VIEW_ALL,
+    view("team"),
     "dashboard",
     "untimed",
   ),
   /** removeVolume: Removes a copy of a local volume. */
   "DELETE /skep/v1/volumes/:name": route<{ query: Ask.VolumeQuery & Ask.RemovalTerms }>(
-    ADMIN,
+    ADMIN_OR_OWNER,
     "dashboard",
     "untimed",
     204,
   ),
   /** chooseVolume: Makes the copy on `node` the current one. */
-  "POST /skep/v1/volumes/:name/choose": route<OnVolume<Ask.ChooseRequest>>(ADMIN, "upgrades"),
+  "POST /skep/v1/volumes/:name/choose": route<OnVolume<Ask.ChooseRequest>>(
+    ADMIN_OR_OWNER,
+    "upgrades",
+  ),
   /** backUpVolume: Sends a volume as an archive. `Command` runs in its task first, and `Stop` stops the task meanwhile. */
   "POST /skep/v1/volumes/:name/backup": route<OnVolume<{ Stop?: boolean; Command?: string }>>(
-    ADMIN,
+    ADMIN_OR_OWNER,
     "dashboard",
     "upgrades",
   ),
@@ -183,13 +187,16 @@ export const SKEP_ROUTES = {
   "POST /skep/v1/volumes/:name/restore": route<OnVolume<Ask.RestoreRequest>>(ADMIN, "upgrades"),
   /** listVolumeBackups: The scheduled backups of all volumes, or of one. */
   "GET /skep/v1/volume-backups": route<Get<Data.VolumeBackups, { volume?: string }>>(
-    VIEW_ALL,
+    view("team"),
     "untimed",
   ),
   /** removeVolumeBackup: Deletes a scheduled backup from `node`, or from all nodes. Skipped nodes may still have it. */
   "DELETE /skep/v1/volume-backups": route<Get<Data.FromNodes, Ask.BackupQuery>>(ADMIN, "untimed"),
   /** readVolumeBackup: Sends a scheduled backup. */
-  "POST /skep/v1/volume-backups/read": route<{ query: Ask.BackupQuery }>(ADMIN, "upgrades"),
+  "POST /skep/v1/volume-backups/read": route<{ query: Ask.BackupQuery }>(
+    ADMIN_OR_OWNER,
+    "upgrades",
+  ),
 
   /** listJoinTokens: The join tokens that users have created. `filters` is JSON as in Docker, with `id`, `name` and `label`. */
   "GET /skep/v1/join-tokens": route<Get<readonly Skep.JoinToken[], { filters?: string }>>(

@@ -21,10 +21,12 @@ import { secretApi } from "./secrets.ts";
 import { serviceApi } from "./services.ts";
 import { confirmingRefusals } from "./confirm-refusals.ts";
 import { taskApi } from "./tasks.ts";
-import { teamApi } from "./teams.ts";
+import { teamApi, teamIdOf } from "./teams.ts";
 import { volumeApi } from "./volumes.ts";
 import { watchApi } from "./watch.ts";
 import { labelApi } from "./set-label.ts";
+import { hasKnownOwner, isOwnedBy } from "../../model/volume-access.ts";
+import { hasBuilt } from "../../model/team-images.ts";
 
 /**
  * The control API on this manager's own store. Reads are answered from the local state, after a read barrier if
@@ -59,9 +61,19 @@ export function openControl({
     ...accessPortApi(modules),
     ...accessTokenApi(modules),
     ...receiverApi(modules),
-    listKeptImages: async ({ consistency }, call) => ({
-      images: [...(await readView(modules, consistency, call)).keptImage.all()],
-    }),
+    listKeptImages: async ({ consistency }, call) => {
+      const view = await readView(modules, consistency, call);
+      const team = view.team.get(teamIdOf(view, call.caller.team ?? ""));
+      return {
+        images: [...view.keptImage.all()].filter(({ imageId }) => !team || hasBuilt(team, imageId)),
+      };
+    },
+    listVolumeCopies: async ({ consistency, team }, call) => {
+      const view = await readView(modules, consistency, call);
+      const teamId = teamIdOf(view, team);
+      const present = [...view.volumeCopy.all()].filter(hasKnownOwner);
+      return { copies: present.filter((copy) => (team ? isOwnedBy(copy, teamId) : copy.isBound)) };
+    },
     ...watchApi(modules),
   };
   return confirmingRefusals(api, modules);

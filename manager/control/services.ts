@@ -48,6 +48,7 @@ import { steered } from "./steer-update.ts";
 import { withUserScale } from "./user-scale.ts";
 import { checkImported } from "./validate/imported.ts";
 import { checkService } from "./validate/service.ts";
+import { withDataAccess } from "./data-access.ts";
 
 async function getService(
   modules: ControlModules,
@@ -119,7 +120,7 @@ async function createService(
       imported: checkImported(request.imported, spec, tx.view),
     });
     chargeQuota(tx, spec, null);
-    tx.create("service", service);
+    tx.create("service", withDataAccess(tx, service, call.caller));
     return service;
   };
   const written = await retryOnConflict(() => store.update(create, call));
@@ -165,7 +166,9 @@ async function updateService(
     const service: Service = { ...wanted, spec, revisions, traceparent: traceparentOf(call) };
     if (request.rollbackTo === 0 && request.rollback !== UpdateServiceRequestRollback.PREVIOUS)
       chargeQuota(tx, spec, stored.spec);
-    tx.update("service", service);
+    const isRollback =
+      request.rollbackTo !== 0 || request.rollback === UpdateServiceRequestRollback.PREVIOUS;
+    tx.update("service", withDataAccess(tx, service, call.caller, { stored, isRollback }));
     return service;
   };
   const written = await retryOnConflict(() => store.update(update, call));
@@ -189,7 +192,10 @@ async function steerUpdate(
       { timeMs, askedBy: askerOf(call) },
       tx.view,
     );
-    tx.update("service", { ...service, revisions });
+    tx.update(
+      "service",
+      withDataAccess(tx, { ...service, revisions }, call.caller, { stored, isRollback: true }),
+    );
     return service;
   }, call);
   return { service: current(modules, written) };
@@ -217,13 +223,14 @@ function listStatuses(
 /** The calls on services. */
 export function serviceApi(modules: ControlModules) {
   // Concurrent changes under one quota conflict, and `store.update` repeats each only a few times.
+  // Members also take turns, so that only one team gets the name of a new volume.
   const underQuota = new Limit(1);
   const inTurn = <T>(
     spec: ServiceSpec | null,
-    { signal }: Call,
+    { signal, caller }: Call,
     write: () => Promise<T>,
   ): Promise<T> =>
-    limitedTeam(modules.store.view, spec) ? underQuota.run(write, signal) : write();
+    caller.team || limitedTeam(modules.store.view, spec) ? underQuota.run(write, signal) : write();
   return {
     getService: (request, call) => getService(modules, request, call),
     listServices: (request, call) => listServices(modules, request, call),

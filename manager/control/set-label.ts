@@ -5,8 +5,14 @@ import type { ControlModules } from "./context.ts";
 import { withRevisionLabel } from "./revisions.ts";
 import { invalid } from "./validate/check.ts";
 import { PREDEFINED_LABEL } from "./validate/network.ts";
+import { giveVolumes, withTeam } from "./data-access.ts";
+import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 
 function setLabel(tx: Transaction, { objects, key, value }: SetLabelRequest): void {
+  const services = objects.flatMap(({ kind, ref }) =>
+    kind === "service" ? tx.view.service.resolve(ref) : [],
+  );
+  if (key === TEAM_LABEL) giveVolumes(tx, services, value);
   for (const { kind, ref } of objects) {
     if (kind === "service") {
       const service = tx.view.service.resolve(ref);
@@ -14,7 +20,7 @@ function setLabel(tx: Transaction, { objects, key, value }: SetLabelRequest): vo
         (one) => one && withLabel(one, key, value),
       );
       const revisions = service.revisions.map((one) => withRevisionLabel(one, key, value));
-      tx.update(kind, { ...service, spec, previousSpec, revisions });
+      tx.update(kind, withTeam(tx.view, { ...service, spec, previousSpec, revisions }));
       continue;
     }
     if (kind !== "network" && kind !== "secret" && kind !== "config")

@@ -4,7 +4,7 @@ import { newId } from "../../lib/ids.ts";
 import { isIncomingName, isReplacedName } from "../../lib/local-volume.ts";
 import { leftVolumesOf } from "../../model/task-data.ts";
 import { hasEnded, isLost, isWanted } from "../../model/task-state.ts";
-import { isOutdated } from "../../model/volume-copies.ts";
+import { isOutdated, volumeKey } from "../../model/volume-copies.ts";
 import { replicaOf, volumeRuntime } from "../../model/volume-mounts.ts";
 import { isRecorded } from "../../model/volume-use.ts";
 import { make } from "../../proto/codec.ts";
@@ -25,6 +25,7 @@ import { CopyDraft, placeOf } from "./records/copy-draft.ts";
 import { refusal } from "./refusal.ts";
 import { untilRunsAgain } from "./replicas.ts";
 import { untilStored } from "./until-stored.ts";
+import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
 
 const OCCASION = "the choice of a volume's copy";
 
@@ -110,6 +111,23 @@ function setHolds(
   }
 }
 
+/** {@link noteChoice}, if it concerns only what the caller owns. Its errors name replicas, so some checks come first. */
+function ownChoice(choice: Choice, draft: CopyDraft, modules: DataModules): Outcome {
+  const { view } = draft;
+  for (const copy of view.volumeCopy.by("volume", volumeKey(choice.volume)))
+    mustOwnAlone(modules, placeOf(copy));
+  mustOwnServices(modules, [...view.service.by("volume", choice.volume.name)]);
+  if (modules.team && choice.replica)
+    mustOwnServices(modules, [view.service.resolve(choice.replica.service)]);
+  const outcome = noteChoice(choice, draft, () => newId(modules.random));
+  mustOwnServices(
+    modules,
+    outcome.replicas.map(({ service }) => service),
+  );
+  for (const copy of [...outcome.current, ...outcome.others]) mustOwnAlone(modules, placeOf(copy));
+  return outcome;
+}
+
 /** Writes the choice, if no replica has started elsewhere since the held ones have stopped. */
 function commit(
   tx: Transaction,
@@ -118,7 +136,7 @@ function commit(
   modules: DataModules,
 ): Outcome {
   const draft = new CopyDraft(tx.view);
-  const outcome = noteChoice(choice, draft, () => newId(modules.random));
+  const outcome = ownChoice(choice, draft, modules);
   for (const replica of outcome.replicas) {
     if (isElsewhere(tx.view, replica, choice.nodeId))
       throw refusal(`${nameOf(replica)} has just started on another node: try again`);
@@ -171,7 +189,7 @@ export async function chooseVolume(
   modules: DataModules,
   client: Client,
 ): Promise<void> {
-  const { store, records, random, nodes } = modules;
+  const { store, records, nodes } = modules;
   records.mustBeKept();
   const { id: nodeId, status } = store.view.node.resolve(request.node);
   const node = nodes.nameOf(nodeId);
@@ -182,7 +200,7 @@ export async function chooseVolume(
     );
   await records.refresh(nodeId, client.signal);
   const choice = choiceOf(store.view, request);
-  const planned = noteChoice(choice, new CopyDraft(store.view), () => newId(random));
+  const planned = ownChoice(choice, new CopyDraft(store.view), modules);
   const starting = planned.replicas.filter((one) =>
     tasksOf(store.view, one).some(
       (task) => isWanted(task) && !hasEnded(task) && task.nodeId !== nodeId,

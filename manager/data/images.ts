@@ -27,6 +27,7 @@ import {
 import { engineNodes, hasOlderEngineNodes, listImages } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { Feed, hostnameOf } from "./node-calls.ts";
+import { hasBuilt } from "../../model/team-images.ts";
 
 /** Maximum number of concurrent copies in the whole swarm: they all pass through the leader. */
 const COPIES_MAX = 4;
@@ -71,7 +72,14 @@ export class ImageCopies {
     const found = await listImages(this.#modules, reference, engineNodes(store.view), signal);
     if (reference === "") return found;
     const images = [...found.images];
-    const kept = keptFor(reference, store.view.keptImage.all());
+    // A team chooses the names in its references, so its images are found only by their ids.
+    const teams = pinnedId(reference) ? [] : [...store.view.team.all()];
+    const kept = keptFor(
+      reference,
+      [...store.view.keptImage.all()].filter(
+        ({ imageId }) => !teams.some((team) => hasBuilt(team, imageId)),
+      ),
+    );
     const isOlder = ({ id, taggedAtMs }: NodeImage): boolean =>
       id !== kept?.imageId && taggedAtMs < (kept?.taggedAtMs ?? 0);
     if (kept && images.every(isOlder)) {

@@ -20,6 +20,7 @@ import { withCommonId } from "./image-sources.ts";
 import type { DataModules } from "./modules.ts";
 import { hostnameOf } from "./node-calls.ts";
 import { described, troubledCopies, unlisted } from "./records/listing.ts";
+import { visibleVolumes } from "./team-scope.ts";
 
 const ASKED_AT_ONCE = 32;
 /** How long a node may take for a list, and for one with the sizes of its volumes. */
@@ -139,19 +140,23 @@ export async function listVolumes(
     { work, waitMs, onAnswer },
     signal,
   );
-  return { ...found, volumes: described(store.view, found.volumes, records.areKept) };
+  return {
+    ...found,
+    volumes: visibleVolumes(modules, described(store.view, found.volumes, records.areKept)),
+  };
 }
 
 /** The volumes as the records describe them, including those of unreachable or removed nodes. */
 export function recordedVolumes(
-  { store: { view }, records }: DataModules,
+  modules: DataModules,
   { name, node, troubled }: Pick<ListVolumesWork, "name" | "node" | "troubled">,
 ): readonly NodeVolume[] {
+  const { view } = modules.store;
   const nodeId = node === "" ? "" : view.node.resolve(node).id;
   const copies = (troubled ? troubledCopies(view) : [...view.volumeCopy.all()]).filter(
     (copy) => (name === "" || copy.name === name) && (nodeId === "" || copy.nodeId === nodeId),
   );
-  return described(view, copies.map(unlisted), records.areKept);
+  return visibleVolumes(modules, described(view, copies.map(unlisted), modules.records.areKept));
 }
 
 /** The volumes shown to users: those that nodes have, and those known only from records that hold or held data. */

@@ -2,7 +2,7 @@ import type { Clock } from "../../lib/clock.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Random } from "../../lib/random.ts";
 import type { Fields } from "../../proto/codec.ts";
-import type { AccessInput, AccessOutput, WorkProgress } from "../../proto/generated.ts";
+import type { AccessInput, AccessOutput, WorkProgress, Team } from "../../proto/generated.ts";
 import type { Store } from "../store/store.ts";
 import type { Leases } from "./leases.ts";
 import type { NodeCalls } from "./node-calls.ts";
@@ -17,6 +17,8 @@ export interface DataModules {
   readonly nodes: NodeCalls;
   readonly leases: Leases;
   readonly records: VolumeRecords;
+  /** Set for the operation of a member, which is limited to what this team owns. */
+  readonly team?: Team | undefined;
   /** Reads the passphrase of scheduled backups. @default they are not encrypted */
   readonly backupPassphrase?: (() => Promise<string | undefined>) | undefined;
 }

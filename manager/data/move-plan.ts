@@ -20,6 +20,7 @@ import { hostnameOf } from "./node-calls.ts";
 import { neededBy } from "./records/needs.ts";
 import { mustBeHoldable, obstacleOn, replicaName, usersOf } from "./replicas.ts";
 import { refusal } from "./refusal.ts";
+import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
 
 /** A move of a group from one node to another. */
 export interface MovePlan {
@@ -28,6 +29,7 @@ export interface MovePlan {
   readonly target: Node;
   /** Whether current data on the target may be replaced. */
   readonly overwrite: boolean;
+  readonly team?: DataModules["team"];
 }
 
 /** The nodes of the service's replicas by slot, both for replicas with a task and for those with only data. */
@@ -85,7 +87,11 @@ export function heldTasks({ members }: Group): readonly Task[] {
 }
 
 /** Throws unless the group can leave its node. */
-export function mustBeMovable({ store, records }: DataModules, group: Group): void {
+export function mustBeMovable({ store, records, team }: DataModules, group: Group): void {
+  mustOwnServices(
+    { store, team },
+    group.members.map(({ service }) => service),
+  );
   const [first] = group.members;
   for (const member of group.members) {
     const { service, name, tasks } = member;
@@ -169,7 +175,12 @@ export function mustFit(store: Store, { group, source, target }: MovePlan): void
 /** Throws unless the group can run on the target, with exclusive use of its volumes there. */
 export function mustSuit(store: Store, plan: MovePlan): void {
   mustFit(store, plan);
-  for (const from of plan.group.copied) mustBeFree(store.view, plan, from);
+  const scope = { store, team: plan.team };
+  for (const from of plan.group.copied) {
+    mustOwnAlone(scope, { nodeId: plan.source.id, volume: from });
+    mustOwnAlone(scope, { nodeId: plan.target.id, volume: nameOnTarget(plan, from) });
+    mustBeFree(store.view, plan, from);
+  }
 }
 
 /** The move to the suitable node with the fewest tasks. Nodes that have the group's remote volumes come first. */

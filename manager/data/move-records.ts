@@ -14,6 +14,7 @@ import { handOver } from "./records/handover.ts";
 import { claimed, type Moment } from "./records/task-use.ts";
 import { replicaName } from "./replicas.ts";
 import { refusal } from "./refusal.ts";
+import { NO_TEAM } from "../../model/volume-access.ts";
 
 /** How a node may treat the existing data of the target's volume. */
 export interface Replacement {
@@ -53,7 +54,8 @@ export function markIncoming(
   const isOwn = replacement.dropReplaced || !copy.isPresent || copy.isEmpty;
   const moved = draft.get({ nodeId: plan.source.id, volume: from });
   const dataId = isOwn && moved ? moved.dataId : newId;
-  draft.put({ ...copy, state: VolumeCopyState.INCOMING, claims: [], dataId });
+  const teamId = moved?.teamId || (copy.teamId && NO_TEAM);
+  draft.put({ ...copy, teamId, state: VolumeCopyState.INCOMING, claims: [], dataId });
   draft.write(tx);
   return replacement;
 }

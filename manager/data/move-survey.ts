@@ -96,7 +96,12 @@ export async function planMove(
   const { name, source } = findReplica(store.view, request);
   const asked = request.node === "" ? undefined : store.view.node.resolve(request.node);
   const contents = await contentsOf(modules, source, signal);
-  const move = { group: groupNow(modules, contents, name), source, overwrite: request.overwrite };
+  const move = {
+    group: groupNow(modules, contents, name),
+    source,
+    overwrite: request.overwrite,
+    team: modules.team,
+  };
   mustBeMovable(modules, move.group);
   const plan = asked ? { ...move, target: asked } : bestMove(store, move);
   mustFit(store, plan);

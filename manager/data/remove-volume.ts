@@ -29,6 +29,8 @@ import {
 } from "./records/removal.ts";
 import { replicaName, usersOf } from "./replicas.ts";
 import { refusal } from "./refusal.ts";
+import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
+import { mayBeNeededBy } from "./records/needs.ts";
 
 const STATE_WORDS: Readonly<Record<State, string>> = {
   [State.CURRENT]: "current",
@@ -227,6 +229,10 @@ export async function removeVolume(
     original.name === volume.name ? undefined : leaseVolume(modules, { nodeId, volume: original });
   if (record && isOutdated(record) && !request.force)
     await refreshSuccessors(modules, found, signal);
+  mustOwnAlone(modules, found);
+  // The next refusal would name these services.
+  if (record && !isOutdated(record) && !request.force)
+    mustOwnServices(modules, mayBeNeededBy(store.view, record));
   mustBeRemovable(request, modules, found);
   if (!found.isUnlisted) {
     if (!isAnonymousName(volume.name)) await records.lock(found, signal);

@@ -8,6 +8,7 @@ import { make } from "../../proto/codec.ts";
 import { type Service, type TaskSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { guardOf, mountKey } from "../../model/volume-access.ts";
 
 /** The node with the current copies of the slot's local volumes; undefined if it has none. */
 function nodeWithData(service: Service, slot: number, view: StoreView): string | undefined {
@@ -57,4 +58,15 @@ export function withVolumesOf(
   return spec.runtime === "container"
     ? { ...spec, placement, container: { ...spec.container, mounts } }
     : spec;
+}
+
+/** The access of a one-off task, whose mounts are those of {@link withVolumesOf}, in the same order. */
+export function accessOfRun(service: Service, spec: TaskSpec | null): Service["volumeAccess"] {
+  const original = replicaOf(service, 1);
+  const mounts = workloadOf(spec)?.mounts ?? [];
+  const guards = (workloadOf(original.spec)?.mounts ?? []).flatMap((mount, at) => {
+    const [guard, own] = [guardOf(original, mount), mounts[at]];
+    return guard && own ? { ...guard, key: mountKey(spec, own) } : [];
+  });
+  return service.volumeAccess && { ...service.volumeAccess, guards };
 }

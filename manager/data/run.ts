@@ -20,7 +20,7 @@ import {
 import { chargeQuota } from "../store/quota.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Client, DataModules } from "./modules.ts";
-import { withVolumesOf } from "./run-volumes.ts";
+import { withVolumesOf, accessOfRun } from "./run-volumes.ts";
 import { untilStored } from "./until-stored.ts";
 import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 import { ownerOf } from "../../model/owner.ts";
@@ -143,7 +143,14 @@ export async function runOnce(
       const task =
         plain.task && slot > 0 ? withVolumesOf(plain.task, service, slot, tx.view) : plain.task;
       const spec = { ...plain, task };
-      const fields = { id, spec, specVersion: { index: store.version }, isOneOff: true };
+      const volumeAccess = slot > 0 ? accessOfRun(service, task) : null;
+      const fields = {
+        id,
+        spec,
+        volumeAccess,
+        specVersion: { index: store.version },
+        isOneOff: true,
+      };
       chargeQuota(tx, spec, null);
       tx.create("service", make("Service", { ...fields, endpoint: plainEndpoint(spec) }));
     },

@@ -1,6 +1,6 @@
 import { linked, onAbort } from "../../lib/abort.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import type { Call } from "../../proto/call.ts";
+import type { Call, Caller } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import type {
   AccessInput,
@@ -14,6 +14,7 @@ import type {
   SwarmWork,
   UnneededImagesRequest,
   UnneededImagesResponse,
+  PushImageWork,
 } from "../../proto/generated.ts";
 import { chooseVolume } from "./choose.ts";
 import { backUpVolume } from "./backups/back-up.ts";
@@ -31,6 +32,8 @@ import { operate } from "./operation.ts";
 import { neededVolumes, removeVolume, withRemovals } from "./remove-volume.ts";
 import { runOnce } from "./run.ts";
 import { VolumeSizes } from "./volume-sizes.ts";
+import { listTeamImages, noteBuilt, teamPush } from "./team-images.ts";
+import { decidedBy } from "../store/asker.ts";
 
 /** Maximum number of images or volumes in one message. */
 const LISTED_AT_ONCE = 1_000;
@@ -74,7 +77,7 @@ export class DataWork {
     const release = onAbort(this.#life, () => link.abort(gone));
     const work = async (client: Client): Promise<void> => {
       if (ask.kind === "run") await runOnce(ask.run, this.#modules, { ...client, caller });
-      else if (ask.kind === "work") await this.#do(ask.work, client);
+      else if (ask.kind === "work") await this.#do(ask.work, client, caller);
     };
     try {
       yield* operate(work, inputs, this.#modules.clock, link.signal);
@@ -106,32 +109,55 @@ export class DataWork {
     return { ids: unneededImages(this.#modules.store.view, images) };
   }
 
-  async #listVolumes(request: ListVolumesWork, signal: AbortSignal): Promise<Inventory> {
-    const hasRecords = this.#modules.records.areKept;
+  async #listVolumes(
+    request: ListVolumesWork,
+    modules: DataModules,
+    signal: AbortSignal,
+  ): Promise<Inventory> {
+    const hasRecords = modules.records.areKept;
     if (!request.recorded && !request.troubled) {
-      const shown = await shownVolumes(this.#modules, request, signal);
-      return withRemovals(this.#modules, { ...shown, hasRecords });
+      const shown = await shownVolumes(modules, request, signal);
+      return withRemovals(modules, { ...shown, hasRecords });
     }
-    if (request.recorded) this.#modules.records.mustBeKept();
-    const volumes = recordedVolumes(this.#modules, request);
+    if (request.recorded) modules.records.mustBeKept();
+    const volumes = recordedVolumes(modules, request);
     return make("Inventory", {
       hasRecords,
       volumes: request.troubled ? await this.#sizes.add(volumes, signal) : volumes,
     });
   }
 
-  async #do(work: SwarmWork, client: Client): Promise<void> {
-    const [modules, images, { signal }] = [this.#modules, this.#images, client];
+  async #push(request: PushImageWork, { store, team }: DataModules, client: Client): Promise<void> {
+    const pushed = await this.#images.push(team ? teamPush(team, request) : request, {
+      ...client,
+      report: (progress) => client.report(team ? { ...progress, subject: request.name } : progress),
+    });
+    if (team)
+      await store.update(
+        (tx) => noteBuilt(tx, team.id, pushed),
+        decidedBy("an upload of an image", this.#life),
+      );
+    client.report({ step: "pushed", subject: pushed.id });
+  }
+
+  async #do(work: SwarmWork, client: Client, caller: Caller): Promise<void> {
+    const { view } = this.#modules.store;
+    const [team] = view.team.named(caller.team ?? "");
+    if (caller.team && !team) throw new SwarmError("denied", `team ${caller.team} was removed`);
+    const [modules, images, { signal }] = [{ ...this.#modules, team }, this.#images, client];
     await client.send({ kind: "started", started: true });
     switch (work.kind) {
-      case "listImages":
-        return sendInventory(await images.list(work.listImages.reference, signal), client);
-      case "pushImage": {
-        const pushed = await images.push(work.pushImage, client);
-        return client.report({ step: "pushed", subject: pushed.id });
+      case "listImages": {
+        const { reference } = work.listImages;
+        const found = team
+          ? listTeamImages(team, images, reference, signal)
+          : images.list(reference, signal);
+        return sendInventory(await found, client);
       }
+      case "pushImage":
+        return this.#push(work.pushImage, modules, client);
       case "listVolumes":
-        return sendInventory(await this.#listVolumes(work.listVolumes, signal), client);
+        return sendInventory(await this.#listVolumes(work.listVolumes, modules, signal), client);
       case "planMoves": {
         const plan = await planMoves(work.planMoves, modules, signal);
         return client.send({ kind: "inventory", inventory: make("Inventory", { plan }) });

@@ -16,6 +16,9 @@ import { nativeNetworksOf } from "../../model/native-network.ts";
 import { hasFeature } from "../../model/node-features.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { stateOf } from "../../model/task-state.ts";
+import { hasKnownOwner } from "../../model/volume-access.ts";
+import { copyId } from "../../model/volume-copies.ts";
+import { volumesOf } from "../../model/volume-mounts.ts";
 
 type Dependency = "secret" | "config";
 
@@ -42,10 +45,21 @@ export function concernsNode(old: Task | undefined, task: Task): boolean {
   return differs(old, task) || dependenciesOf(old).length !== dependenciesOf(task).length;
 }
 
+/** Adds the recorded owners of the task's volumes. */
+function withOwners(task: Task, view: StoreView): Task {
+  const node = view.node.get(task.nodeId);
+  if (!task.volumeAccess || !node) return task;
+  const owners = volumesOf(task, node)
+    .flatMap((volume) => view.volumeCopy.get(copyId(node.id, volume)) ?? [])
+    .filter((copy) => hasKnownOwner(copy) && copy.teamId !== "")
+    .map(({ name, teamId }) => [name, teamId]);
+  return { ...task, volumeAccess: { ...task.volumeAccess, owners: Object.fromEntries(owners) } };
+}
+
 /** The task as its node gets it. */
 function asSent(stored: Task, view: StoreView): Task {
   const isOlder = !hasFeature(view.node.get(stored.nodeId), "port-addresses");
-  const task = isOlder ? taskForOlderNode(stored) : stored;
+  const task = withOwners(isOlder ? taskForOlderNode(stored) : stored, view);
   const nativeNetworks = nativeNetworksOf(task.spec, (id) => view.network.get(id));
   return nativeNetworks.length === 0 ? task : { ...task, nativeNetworks };
 }

@@ -10,6 +10,7 @@ import {
 } from "../../proto/generated.ts";
 import type { VolumeUser } from "./cluster-facts.ts";
 import type { NodeInfo } from "./node-info.ts";
+import { mayMountCluster } from "../../model/volume-access.ts";
 
 /**
  * Chooses a different volume for each of the task's cluster mounts, all usable on the node. Returns undefined if
@@ -18,7 +19,7 @@ import type { NodeInfo } from "./node-info.ts";
 export function chooseVolumes(task: Task, info: NodeInfo): readonly VolumeAttachment[] | undefined {
   const chosen: VolumeAttachment[] = [];
   for (const mount of clusterMounts(task)) {
-    const volume = firstUsable(mount, info, chosen);
+    const volume = firstUsable(task, mount, info, chosen);
     if (!volume) return undefined;
     chosen.push({ id: volume.id, source: mount.source, target: mount.target });
   }
@@ -26,13 +27,15 @@ export function chooseVolumes(task: Task, info: NodeInfo): readonly VolumeAttach
 }
 
 function firstUsable(
-  { source, readOnly }: Mount,
+  task: Task,
+  mount: Mount,
   info: NodeInfo,
   chosen: readonly VolumeAttachment[],
 ): Volume | undefined {
-  for (const volume of info.facts.volumes(source)) {
-    if (chosen.some(({ id }) => id === volume.id)) continue;
-    if (volumeRefusal(volume, readOnly, info, chosen) === "") return volume;
+  for (const volume of info.facts.volumes(mount.source)) {
+    if (chosen.some(({ id }) => id === volume.id) || !mayMountCluster(task, mount, volume))
+      continue;
+    if (volumeRefusal(volume, mount.readOnly, info, chosen) === "") return volume;
   }
   return undefined;
 }

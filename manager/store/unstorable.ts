@@ -24,7 +24,7 @@ export type Unstorable = ReadonlyMap<FieldKey, readonly string[]>;
 
 /**
  * Fields that managers write into users' objects: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,
- * `Task.traceparent`, `Service.load_scale`. They are left out, never refused.
+ * `Task.traceparent`, `Service.load_scale`, `Service.volume_access`. They are left out, never refused.
  */
 const NOTED: ReadonlySet<FieldKey> = new Set([
   "Service.20",
@@ -32,6 +32,7 @@ const NOTED: ReadonlySet<FieldKey> = new Set([
   "Service.22",
   "Task.24",
   "Service.140",
+  "Service.430",
 ]);
 
 /** What this manager can store but others of `members` cannot, according to their descriptions in `view`. */

@@ -462,6 +462,7 @@ export class FakeControl implements Partial<ControlApi> {
 
   getCluster: ControlApi["getCluster"] = async () => ({ cluster: this.cluster });
 
+  listVolumeCopies: ControlApi["listVolumeCopies"] = async () => ({ copies: [] });
   listKeptImages: ControlApi["listKeptImages"] = async () => ({ images: [] });
   listReceivers: ControlApi["listReceivers"] = async () => ({ receivers: [] });
 

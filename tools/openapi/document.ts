@@ -74,6 +74,7 @@ function operationOf(
     operationId,
     description,
     "x-skep-role": route.right.role,
+    ...(route.right.members && { "x-skep-team-role": route.right.members.role }),
     parameters: [...inPath, ...inQuery],
     requestBody: body && {
       required: resolve(body).required !== undefined,

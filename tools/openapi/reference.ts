@@ -46,7 +46,7 @@ function operationParts(operation: Operation): readonly string[] {
       rowOf(name, required, { ...schema, description }),
     );
   const facts = [
-    `Role: ${operation["x-skep-role"]}.`,
+    `Role: ${operation["x-skep-role"]}${operation["x-skep-team-role"] ? `, or a team's ${operation["x-skep-team-role"]} for what it owns` : ""}.`,
     body && `Body: ${typeText(body)}.`,
     `Response: ${status}${response ? `, ${typeText(response)}` : ""}.`,
     success?.description !== "Success." && success?.description,

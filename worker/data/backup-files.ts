@@ -62,6 +62,7 @@ async function describe(dir: string, id: string): Promise<StoredBackup> {
   return make("StoredBackup", {
     id,
     runtime: text("runtime"),
+    teamId: text("teamId"),
     dataId: text("dataId"),
     sourceNodeId: text("sourceNodeId"),
     sourceHostname: text("sourceHostname"),
@@ -144,8 +145,8 @@ export class BackupFiles implements BackupStore {
       if (sha256 !== hash.digest("hex"))
         throw new SwarmError("aborted", `${path} differs from what was written: check the disk`);
       // Written before the archive gets its final name, so that it is never listed without its origin.
-      const { runtime, dataId, sourceNodeId, sourceHostname, isEmpty } = backup;
-      const facts = { runtime, dataId, sourceNodeId, sourceHostname, isEmpty, sha256 };
+      const { runtime, teamId, dataId, sourceNodeId, sourceHostname, isEmpty } = backup;
+      const facts = { runtime, teamId, dataId, sourceNodeId, sourceHostname, isEmpty, sha256 };
       await replaceFile(index, `${JSON.stringify({ version: INDEX_FORMAT, ...facts })}\n`);
     };
     const chunks = this.#whileRoom(content, (chunk) => hash.update(chunk));

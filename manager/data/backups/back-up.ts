@@ -9,6 +9,7 @@ import { replicaName } from "../replicas.ts";
 import { runBackupCommand, taskForCommand, type Exec, type Replica } from "./command.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
+import { mustOwnAlone } from "../team-scope.ts";
 
 /** The schedule that requests a backup. It has rights only over its own service. */
 export interface Scheduled {
@@ -19,6 +20,7 @@ export interface Scheduled {
 
 export interface BackupOptions extends Pick<UserVolumeWork, "command" | "stop"> {
   readonly scheduled?: Scheduled;
+  readonly commandTaskIds?: UserVolumeWork["commandTaskIds"];
 }
 
 /** The backup of one copy of a volume. */
@@ -42,8 +44,11 @@ export class Backup {
     const { command, stop, scheduled } = this.#options;
     using _ = leaseVolume(this.#modules, this.#found);
     using stopped = new StoppedReplicas(this.#modules, this.#client);
+    if (stop) mustOwnAlone(this.#modules, this.#found);
     if (stop || command !== "") await this.#mustBeReadable();
     if (command !== "") await this.#runCommand();
+    // Another service may have started on it meanwhile.
+    if (stop) mustOwnAlone(this.#modules, this.#found);
     const users = stop ? tasksOn(this.#modules, this.#found) : [];
     const own = users.filter(
       (task) => !scheduled || task.serviceId === scheduled.replica.serviceId,
@@ -73,7 +78,10 @@ export class Backup {
       this.#modules,
       this.#client,
     ];
-    const task = taskForCommand(tasksOn(this.#modules, this.#found), scheduled?.replica);
+    const users = tasksOn(this.#modules, this.#found).filter(
+      ({ id }) => !this.#modules.team || this.#options.commandTaskIds?.includes(id),
+    );
+    const task = taskForCommand(users, scheduled?.replica);
     if (!task && scheduled)
       return this.#warn("its replica does not run, so the command was not run");
     const text = `no running task uses volume ${this.#found.volume.name}, so the command cannot be run`;

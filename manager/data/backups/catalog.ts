@@ -44,7 +44,7 @@ export function onFiles(nodeId: string, fields: Fields<BackupFileWork>): End {
 }
 
 async function listNode(
-  { nodes, clock }: DataModules,
+  { nodes, clock, team }: DataModules,
   node: Node,
   service: string,
   signal: AbortSignal,
@@ -65,7 +65,8 @@ async function listNode(
       if (output.kind !== "inventory") continue;
       hasBackupDir = output.inventory.hasBackupDir;
       for (const backup of output.inventory.backups)
-        if (parseBackupId(backup.id)) backups.push({ ...backup, nodeId, hostname });
+        if (parseBackupId(backup.id) && (!team || backup.teamId === team.id))
+          backups.push({ ...backup, nodeId, hostname });
       if (backups.length > NODE_BACKUPS_MAX)
         return unasked(`node ${hostname} has more than ${NODE_BACKUPS_MAX} backups`);
     }

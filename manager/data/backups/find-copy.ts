@@ -11,6 +11,7 @@ import {
 import type { PlacedVolume } from "../incoming.ts";
 import { listVolumes } from "../inventory.ts";
 import type { DataModules } from "../modules.ts";
+import { isVisible } from "../team-scope.ts";
 
 const RUNTIMES = ["docker", "process"];
 /** Maximum number of copies named in an error; the rest are counted. */
@@ -43,7 +44,10 @@ function ambiguous(name: string, places: readonly (readonly [string, string])[])
  * The only copy in use, or else the only current copy, or else the only copy. Undefined if there is none.
  * @throws SwarmError `invalid` with the users of each copy, if the choice is ambiguous
  */
-export function currentAmong(copies: readonly VolumeCopy[]): VolumeCopy | undefined {
+export function currentAmong(
+  copies: readonly VolumeCopy[],
+  namesUsers = true,
+): VolumeCopy | undefined {
   const used = copies.filter((copy) => activeClaims(copy).length > 0);
   const current = copies.filter(({ state }) => state === State.CURRENT);
   const [found, other] = [used, current, copies].find(({ length }) => length > 0) ?? [];
@@ -52,6 +56,7 @@ export function currentAmong(copies: readonly VolumeCopy[]): VolumeCopy | undefi
     const users = activeClaims(copy).map((claim) =>
       claim.slot ? replicaKey(claim) : claim.service,
     );
+    if (users.length > 0 && !namesUsers) return "in use";
     return users.length > 0 ? `used by ${users.join(", ")}` : STATE_TEXTS[copy.state];
   };
   throw ambiguous(
@@ -84,7 +89,9 @@ export async function findCopy(
   const recorded = currentAmong(
     runtimes
       .flatMap((one) => [...view.volumeCopy.by("volume", volumeKey({ runtime: one, name }))])
-      .filter((copy) => nodeId === "" || copy.nodeId === nodeId),
+      .filter((copy) => nodeId === "" || copy.nodeId === nodeId)
+      .filter((copy) => isVisible(modules, copy)),
+    !modules.team,
   );
   const silent = unasked.find((one) => !recorded || one.nodeId === recorded.nodeId);
   if (recorded && !view.node.get(recorded.nodeId)) throw unreachable(recorded, "it was removed");

@@ -94,9 +94,23 @@ function otherCopies(view: StoreView, { nodeId, volume }: PlacedVolume): readonl
   return all.filter((copy) => copy.nodeId !== nodeId && copy.state === VolumeCopyState.CURRENT);
 }
 
+/** A volume keeps its team. A new one gets that of all other copies, or else of all services that mount it. */
+function teamAfter(view: StoreView, placed: PlacedVolume): string {
+  const copy = view.volumeCopy.get(copyId(placed.nodeId, placed.volume));
+  if (copy && (copy.isPresent || copy.teamId !== "")) return copy.teamId;
+  const others = otherCopies(view, placed);
+  const users = [...view.service.by("volume", placed.volume.name)].map(
+    ({ volumeAccess }) => volumeAccess,
+  );
+  const [only = "", second] = new Set(
+    (others.length > 0 ? others : users).map((one) => one?.teamId ?? ""),
+  );
+  return second === undefined ? only : "";
+}
+
 /** The restored data continues the lineage of its backup, unless another copy continues it. */
 async function record(
-  placed: PlacedVolume,
+  placed: PlacedVolume & { readonly teamId: string },
   manifest: Manifest | undefined,
   { store, clock, random, records }: DataModules,
   { signal }: Client,
@@ -107,7 +121,7 @@ async function record(
     (tx) => {
       const isFree = otherCopies(tx.view, placed).every(({ dataId }) => dataId !== known);
       const dataId = (isFree && known) || newId(random);
-      noteRestored(tx, placed, { dataId, nowMs: clock.now() });
+      noteRestored(tx, placed, { dataId, teamId: placed.teamId, nowMs: clock.now() });
     },
     decidedBy("a restore of a volume", signal),
   );
@@ -161,8 +175,9 @@ export async function restoreVolume(
       };
       const manifest = await fillIncoming(placed, backup, modules, client);
       if (stop) await stopped.stop(tasksOn(modules, placed));
+      const teamId = teamAfter(modules.store.view, placed);
       await commitIncoming(placed, { overwrite }, modules, client);
-      await record(placed, manifest, modules, client);
+      await record({ ...placed, teamId }, manifest, modules, client);
     } finally {
       await discardIncoming(modules, placed);
     }

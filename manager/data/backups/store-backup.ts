@@ -90,6 +90,7 @@ export class ScheduledBackup {
       id,
       sizeBytes: Math.max(0, sizeBytes),
       runtime: volume.runtime,
+      teamId: copy && !copy.isBound ? copy.teamId : "",
       dataId: copy?.dataId ?? "",
       isEmpty: copy?.isEmpty ?? false,
       sourceNodeId: nodeId,

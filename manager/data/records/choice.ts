@@ -101,7 +101,7 @@ class Chooser {
     if (mustExist && !copy.isPresent && !this.#choice.empty)
       throw refusal(`there is no ${where}. To start there without its data, add --empty`);
     const dataId = isDeleted(copy) || copy.dataId === "" ? this.#newId() : copy.dataId;
-    const fresh = isDeleted(copy) ? { dataId, lastUsedAtMs: 0 } : { dataId };
+    const fresh = isDeleted(copy) ? { dataId, lastUsedAtMs: 0, teamId: "" } : { dataId };
     const claims = copy.claims.filter(
       (claim) => !claim.hasLeft || this.#live(copy).includes(claim),
     );

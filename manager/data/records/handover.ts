@@ -10,6 +10,7 @@ import {
 import { VolumeCopyState as State, type VolumeCopy } from "../../../proto/generated.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { CopyDraft, placeOf, type PlacedVolume } from "./copy-draft.ts";
+import { NO_TEAM } from "../../../model/volume-access.ts";
 
 /** A copy that an operation has just filled, and perhaps created again. */
 const FILLED = {
@@ -55,7 +56,10 @@ export function handOver(
   const kept = activeClaims(target).filter((claim) => !claimOf(source, claim));
   const claims = [...kept, ...taken];
   const { owner, dataId } = source;
-  draft.put(withClaims({ ...target, ...FILLED, owner, dataId, lastUsedAtMs: nowMs }, claims));
+  const teamId = source.teamId || (target.teamId && NO_TEAM);
+  draft.put(
+    withClaims({ ...target, ...FILLED, owner, teamId, dataId, lastUsedAtMs: nowMs }, claims),
+  );
   const left = source.claims.map((claim) => ({ ...claim, hasLeft: true }));
   if (isLeftBehind) draft.put({ ...withClaims(source, left), state: State.LEFT_BEHIND });
   else draft.put({ ...source, claims: [], state: State.SUPERSEDED, lostAtMs: 0 });
@@ -67,11 +71,15 @@ export function handOver(
 export function noteRestored(
   tx: Transaction,
   placed: PlacedVolume,
-  { dataId, nowMs }: { readonly dataId: string; readonly nowMs: number },
+  {
+    dataId,
+    teamId = "",
+    nowMs,
+  }: { readonly teamId?: string; readonly dataId: string; readonly nowMs: number },
 ): void {
   const draft = new CopyDraft(tx.view);
   const copy = draft.getOrMake(placed, () => dataId);
-  draft.put(withClaims({ ...copy, ...FILLED, dataId, lastUsedAtMs: nowMs }, copy.claims));
+  draft.put(withClaims({ ...copy, ...FILLED, dataId, teamId, lastUsedAtMs: nowMs }, copy.claims));
   draft.write(tx);
 }
 

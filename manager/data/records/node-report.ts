@@ -1,5 +1,5 @@
 /** Reconciles the records of a node with the volumes that it has listed. */
-import { STACK_LABEL } from "../../../lib/docker-api/labels.ts";
+import { STACK_LABEL, SHARED_LABEL, TEAM_LABEL } from "../../../lib/docker-api/labels.ts";
 import { isAnonymousName, isIncomingName, isReplacedName } from "../../../lib/local-volume.ts";
 import {
   activeClaims,
@@ -22,6 +22,7 @@ import { versionOf } from "../../store/table.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import type { CopyDraft } from "./copy-draft.ts";
 import type { Moment } from "./task-use.ts";
+import { TEAM_ID_LABEL } from "../../../model/volume-access.ts";
 
 /** Maximum number of records changed in one transaction. */
 export const RECORD_CHANGES_MAX = 250;
@@ -74,10 +75,10 @@ function rejoined(copy: VolumeCopy, instanceId: string, draft: CopyDraft): Volum
   );
   if (!earlier) return copy;
   draft.remove(earlier);
-  const { state, owner, dataId } = earlier;
+  const { state, owner, teamId, dataId } = earlier;
   const lastUsedAtMs = Math.max(earlier.lastUsedAtMs, copy.lastUsedAtMs);
   const claims = [...earlier.claims.filter((claim) => !claimOf(copy, claim)), ...copy.claims];
-  return withClaims({ ...copy, state, owner, dataId, lastUsedAtMs }, claims);
+  return withClaims({ ...copy, state, owner, teamId, dataId, lastUsedAtMs }, claims);
 }
 
 /** The record that belongs to the listed volume, which may not be the one that `copy` was made for. */
@@ -94,6 +95,21 @@ function identified(
   return missing(copy, draft, moment.nowMs) ?? withClaims({ ...copy, dataId: moment.newId() }, []);
 }
 
+/** The record's team holds as long as the node has the same volume. Otherwise the labels decide. */
+function withAccess(copy: VolumeCopy, listed: NodeVolume, { view }: CopyDraft): VolumeCopy {
+  const { labels, instanceId, isLocal, isRemote } = listed;
+  const isAnother =
+    instanceId && copy.instanceId ? instanceId !== copy.instanceId : isDeleted(copy);
+  const [named] = view.team.named(labels[TEAM_LABEL] ?? "");
+  const teamId = (isAnother ? "" : copy.teamId) || (labels[TEAM_ID_LABEL] ?? named?.id ?? "");
+  return {
+    ...copy,
+    teamId,
+    isShared: labels[SHARED_LABEL] === "true",
+    isBound: !isLocal && !isRemote,
+  };
+}
+
 /** Adds the differences to the draft until it is full. Returns whether all of them were added. */
 export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment): boolean {
   const { nodeId, runtimes, name, version, isBusy } = report;
@@ -106,7 +122,11 @@ export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment)
     listed.add(copyId(nodeId, one.volume));
     const known = draft.getOrMake({ nodeId, volume: one.volume }, moment.newId);
     if (versionOf(known) > version) continue;
-    const copy = known.meta ? known : { ...known, state: stateByName(known) };
+    const copy = withAccess(
+      known.meta ? known : { ...known, state: stateByName(known) },
+      one,
+      draft,
+    );
     draft.put({ ...found(identified(copy, one, draft, moment), one, moment), hostname });
     if (draft.size >= RECORD_CHANGES_MAX) return false;
   }

@@ -143,7 +143,13 @@ class MountUse {
     if (others.length === 0 && !claimOf(copy, replica)) this.#noteLeft();
     // The runtime has created a deleted volume again.
     const fresh = isDeleted(copy)
-      ? { dataId: newId(), isPresent: true, isEmpty: true, instanceId: "" }
+      ? {
+          dataId: newId(),
+          isPresent: true,
+          isEmpty: true,
+          instanceId: "",
+          teamId: this.#task.volumeAccess?.teamId ?? "",
+        }
       : {};
     draft.put({ ...claimed(copy, replica, false), ...fresh, lastUsedAtMs: nowMs });
   }

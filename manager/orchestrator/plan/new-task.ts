@@ -66,6 +66,7 @@ export function newTask(
     serviceId: service.id,
     slot: place.slot,
     nodeId: place.nodeId,
+    volumeAccess: service.volumeAccess,
     serviceAnnotations: spec.annotations,
     status: firstStatus(isReady, now),
     desiredState,

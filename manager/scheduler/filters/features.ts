@@ -3,14 +3,17 @@ import { hasFeature, type NodeFeature } from "../../../model/node-features.ts";
 import { hasNetworks } from "../../../model/overlay.ts";
 import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
 import { isCustomTmpfs } from "../../../model/tmpfs.ts";
-import type { Task } from "../../../proto/generated.ts";
+import { type Task, MountType } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
+import { guardOf } from "../../../model/volume-access.ts";
+import { workloadOf } from "../../../model/workload.ts";
 
 /** Human-readable purpose of each feature. */
 const PURPOSES = {
   "native-networks": "non-overlay networks",
   "port-addresses": "ports on certain addresses",
+  "volume-access": "volumes that were not mounted by an admin",
   data: "one-off tasks",
   "container-options": "host namespaces, device cgroup rules and tmpfs options",
 } as const satisfies Partial<Record<NodeFeature, string>>;
@@ -25,9 +28,15 @@ function hasContainerOptions({ spec }: Task): boolean {
   return hostNamespaces.length + deviceCgroupRules.length > 0 || mounts.some(isCustomTmpfs);
 }
 
+function hasGuardedVolume(task: Task): boolean {
+  const mounts = workloadOf(task.spec)?.mounts ?? [];
+  return mounts.some((mount) => mount.type === MountType.VOLUME && guardOf(task, mount));
+}
+
 function lackOf(task: Task, { node, facts }: NodeInfo): keyof typeof PURPOSES | undefined {
   if (!hasFeature(node, "port-addresses") && hasRestrictedPort(task.endpoint))
     return "port-addresses";
+  if (!hasFeature(node, "volume-access") && hasGuardedVolume(task)) return "volume-access";
   if (awaitsAttach(task) && !hasFeature(node, "data")) return "data";
   if (!hasFeature(node, "container-options") && hasContainerOptions(task))
     return "container-options";
@@ -41,7 +50,7 @@ export const featureFilter: Filter = {
   name: "version",
   about: "node",
   prepare(task) {
-    const isPlain = !awaitsAttach(task) && !hasContainerOptions(task);
+    const isPlain = !awaitsAttach(task) && !hasContainerOptions(task) && !hasGuardedVolume(task);
     if (isPlain && !hasNetworks(task.spec) && !hasRestrictedPort(task.endpoint)) return undefined;
     return (info) => !lackOf(task, info);
   },

@@ -12,7 +12,12 @@ import { readyFilter } from "./ready.ts";
 import { resourceFilter } from "./resources.ts";
 import { runtimeFilter } from "./runtime.ts";
 import { stickyVolumeFilter } from "./sticky-volumes.ts";
-import { lockedCopyFilter, outdatedCopyFilter, volumeWaitFilters } from "./volume-copies.ts";
+import {
+  lockedCopyFilter,
+  outdatedCopyFilter,
+  volumeWaitFilters,
+  forbiddenCopyFilter,
+} from "./volume-copies.ts";
 import { volumeFilter } from "./volumes.ts";
 
 /** All filters. A refusal is reported for the first one that applies. */
@@ -32,6 +37,7 @@ export const FILTERS: readonly Filter[] = [
   maxReplicasFilter,
   volumeFilter,
   stickyVolumeFilter,
+  forbiddenCopyFilter,
   outdatedCopyFilter,
   lockedCopyFilter,
 ];

@@ -1,13 +1,15 @@
 import { copyId, isOutdated } from "../../../model/volume-copies.ts";
-import { volumeSources, volumesOf } from "../../../model/volume-mounts.ts";
-import { VolumeWait, type Task, type VolumeCopy } from "../../../proto/generated.ts";
+import { volumeSources, volumesOf, nodeScopeOf, volumeAt } from "../../../model/volume-mounts.ts";
+import { VolumeWait, type Task, type VolumeCopy, type Node } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
+import { hasKnownOwner, mountRefusal } from "../../../model/volume-access.ts";
+import { workloadOf } from "../../../model/workload.ts";
 
 /** Refuses nodes on which the task would mount a copy for which `isBarred` is true. */
 function copyFilter(
   name: string,
-  isBarred: (copy: VolumeCopy) => boolean,
+  isBarred: (copy: VolumeCopy, task: Task, node: Node) => boolean,
   {
     available,
     change,
@@ -16,7 +18,7 @@ function copyFilter(
   const barred = (task: Task, { id, node, facts }: NodeInfo): readonly VolumeCopy[] =>
     volumesOf(task, node)
       .flatMap((volume) => facts.volumeCopy(copyId(id, volume)) ?? [])
-      .filter(isBarred);
+      .filter((copy) => isBarred(copy, task, node));
   return {
     name,
     about: "node",
@@ -45,6 +47,21 @@ export const outdatedCopyFilter: Filter = copyFilter("outdated-volume", isOutdat
 export const lockedCopyFilter: Filter = copyFilter("locked-volume", ({ isLocked }) => isLocked, {
   available: "a move or restore",
   change: ({ name }, node) => `wait for the command that works on volume ${name} on node ${node}`,
+});
+
+function isForbidden(copy: VolumeCopy, task: Task, node: Node): boolean {
+  if (!task.volumeAccess || !hasKnownOwner(copy)) return false;
+  return (workloadOf(task.spec)?.mounts ?? []).some(
+    (mount) =>
+      volumeAt(mount.source, task, nodeScopeOf(node)).name === copy.name &&
+      mountRefusal(task, mount, copy) !== "",
+  );
+}
+
+/** The node would reject the task, but the replica would have claimed the copy by then. */
+export const forbiddenCopyFilter: Filter = copyFilter("forbidden-volume", isForbidden, {
+  available: "another owner's copy",
+  change: ({ name }) => `use another name for volume ${name}, or ask an admin to add the mount`,
 });
 
 function waitFilter(name: keyof typeof VolumeWait, available: string, change: string): Filter {

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import type Docker from "dockerode";
 import { isSwarmError } from "../../../lib/errors.ts";
 import type { TemplateScope } from "../../../model/template.ts";
-import type { Task } from "../../../proto/generated.ts";
+import type { Task, Mount } from "../../../proto/generated.ts";
 import {
   isOutdated,
   mayRecreate,
@@ -14,6 +14,7 @@ import { hasEntries, undoInterruptedSwap } from "../volume-swap.ts";
 import { containerSpec } from "./container-config.ts";
 import { engineCall } from "./engine-client.ts";
 import { EngineVolumeStore } from "./volume-store.ts";
+import { checkVolume, ownerLabels } from "../volume-guard.ts";
 
 /** A volume that a task asks for, and what the engine has under that name. */
 interface Found {
@@ -36,9 +37,11 @@ export class TaskVolumes {
     this.#docker = docker;
   }
 
-  /** Call it before the container is created. */
+  /** Call it before the container is created. Throws `denied` for a volume that the task may not mount. */
   async prepare(signal: AbortSignal): Promise<void> {
     this.#found = undefined;
+    if (this.#task.volumeAccess)
+      for (const mount of containerSpec(this.#task).mounts) await this.#claim(mount, signal);
     for (const { path } of await this.#find(signal)) if (path !== "") undoInterruptedSwap(path);
   }
 
@@ -67,6 +70,31 @@ export class TaskVolumes {
       } catch (error) {
         if (!isSwarmError(error, "exists")) throw error;
       }
+  }
+
+  /** Creates a missing volume for the task's team, and checks whichever volume has the name then. */
+  async #claim(mount: Mount, signal: AbortSignal): Promise<void> {
+    const [wanted] = wantedVolumes([mount], this.#scope);
+    if (!wanted?.name) return;
+    const { name, driver, options, labels } = wanted;
+    // The client does not escape the name in its URL.
+    const inspect = (): Promise<Docker.VolumeInspectInfo> =>
+      engineCall(() => this.#docker.getVolume(encodeURIComponent(name)).inspect(), signal);
+    const found = await inspect().catch(async (error: unknown) => {
+      if (!isSwarmError(error, "not-found")) throw error;
+      const Labels = { ...labels, ...ownerLabels(this.#task, mount) };
+      await engineCall(
+        () =>
+          this.#docker.createVolume({ Name: name, Driver: driver, DriverOpts: options, Labels }),
+        signal,
+      );
+      return inspect();
+    });
+    checkVolume(this.#task, mount, name, {
+      driver: found.Driver,
+      options: found.Options ?? {},
+      labels: found.Labels ?? {},
+    });
   }
 
   async #outdated(signal: AbortSignal): Promise<readonly Found[]> {

@@ -1,10 +1,12 @@
 import { existsSync, mkdirSync, statSync, lstatSync, readlinkSync, type Stats } from "node:fs";
 import { posix, dirname, join, resolve } from "node:path";
 import { SwarmError } from "../../../lib/errors.ts";
-import { MountType, type Mount } from "../../../proto/generated.ts";
+import { MountType, type Mount, type Task } from "../../../proto/generated.ts";
 import { checkMount, invalidMount } from "../mounts.ts";
 import { expand, type TemplateScope } from "../../../model/template.ts";
 import { Volumes } from "./volumes.ts";
+import { checkVolume, ownerLabels } from "../volume-guard.ts";
+import { make } from "../../../proto/codec.ts";
 
 /** The kernel's own limit. */
 const LINKS_MAX = 40;
@@ -84,6 +86,7 @@ function tmpfsEntry({ target, readOnly, tmpfs }: Mount): MountEntry {
 
 /** What is needed to plan the mounts of a task. */
 export interface MountContext {
+  readonly task: Task;
   readonly volumes: Volumes;
   readonly scope: TemplateScope;
   /** Directory for anonymous volumes, which end with the task. */
@@ -94,17 +97,21 @@ export interface MountContext {
 
 async function volumeEntry(
   mount: Mount,
+  unexpanded: Mount,
   index: number,
   context: MountContext,
 ): Promise<MountEntry> {
-  const { target, readOnly, volume: options } = mount;
+  const { target, readOnly } = mount;
+  const labels = { ...mount.volume?.labels, ...ownerLabels(context.task, mount) };
+  const options = make("MountVolumeOptions", { ...mount.volume, labels });
   const ro = readOnly ? ["ro"] : [];
   const isAnonymous = mount.source === "";
   const volumes = isAnonymous ? new Volumes(context.anonymousDir) : context.volumes;
   const name = isAnonymous ? String(index) : mount.source;
   const content = context.contentAt(target);
   const volume = await volumes.ensure(name, { options, scope: context.scope }, content);
-  const subpath = options?.subpath ?? "";
+  if (!isAnonymous) checkVolume(context.task, unexpanded, name, { ...volume, driver: "local" });
+  const { subpath } = options;
   if (volume.path === "") {
     const { device = "", type = "", o = "" } = volume.options;
     if (subpath !== "")
@@ -140,7 +147,7 @@ export async function planMounts(
     if (mount.type === MountType.BIND) entries.push(bindEntry(mount));
     else if (mount.type === MountType.TMPFS) entries.push(tmpfsEntry(mount));
     else if (mount.type === MountType.VOLUME)
-      entries.push(await volumeEntry(mount, index, context));
+      entries.push(await volumeEntry(mount, raw, index, context));
     else throw invalidMount("named pipes are for Windows only");
   }
   const depth = ({ target }: MountEntry): number => target.split("/").length;

@@ -206,7 +206,7 @@ export class TaskSetup {
       return path !== "" && existsSync(path) ? path : null;
     };
     const anonymousDir = roots.anonymousDir(task.id);
-    return planMounts(processSpec(task).mounts, { volumes, scope, anonymousDir, contentAt });
+    return planMounts(processSpec(task).mounts, { task, volumes, scope, anonymousDir, contentAt });
   }
 
   /** A task with its own root finds its files where a container would. */

@@ -32,6 +32,7 @@ export interface Volume {
   readonly name: string;
   /** Directory with its data; empty if the options name a file system. */
   readonly path: string;
+  readonly labels: Readonly<Record<string, string>>;
   readonly options: Readonly<Record<string, string>>;
 }
 
@@ -139,8 +140,13 @@ export class Volumes implements VolumeStore {
       await making.finally(() => this.#making.delete(name));
     }
     undoInterruptedSwap(join(dir, "_data"));
-    const { options }: VolumeRecord = JSON.parse(readFileSync(path, "utf8"));
-    return { name, path: Object.keys(options).length > 0 ? "" : join(dir, "_data"), options };
+    const { options, labels }: VolumeRecord = JSON.parse(readFileSync(path, "utf8"));
+    return {
+      name,
+      path: Object.keys(options).length > 0 ? "" : join(dir, "_data"),
+      options,
+      labels,
+    };
   }
 
   #make(

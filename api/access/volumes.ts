@@ -1,0 +1,37 @@
+/** What the API needs of the records of volumes. The leader checks mounts and operations itself. */
+import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import type { Volume } from "../../lib/docker-api/volume-types.ts";
+import type { Task } from "../../proto/generated.ts";
+import type { ApiRequest } from "../api-request.ts";
+import { volumeJson } from "../translate/volume.ts";
+import { isShared, ownerOf } from "../../model/owner.ts";
+import { guardOf, resolvesTo } from "../../model/volume-access.ts";
+import { workloadOf } from "../../model/workload.ts";
+import { isLocalMount } from "../../model/task-data.ts";
+
+/** The task's volumes that bind a directory or device on some node, as host privileges. A guarded mount never gets one. */
+export async function boundVolumes(request: ApiRequest, task: Task): Promise<readonly string[]> {
+  const mounts = (workloadOf(task.spec)?.mounts ?? []).filter(
+    (mount) => isLocalMount(mount) && !guardOf(task, mount),
+  );
+  if (mounts.length === 0) return [];
+  const { consistency, call } = request;
+  const { copies } = await request.control().listVolumeCopies({ consistency, team: "" }, call);
+  return mounts
+    .filter(({ source }) => copies.some((copy) => resolvesTo(source, task, copy)))
+    .map(({ source }) => `the volume ${source}, which binds a directory or device`);
+}
+
+/** The volumes that a member sees with Docker's API: the team's on all nodes, and its cluster volumes. Undefined for others. */
+export async function teamVolumes(request: ApiRequest): Promise<readonly Volume[] | undefined> {
+  const { team, mustChooseTeam } = request.person;
+  if (!team) return mustChooseTeam ? [] : undefined;
+  const [control, { consistency, call }] = [request.control(), request];
+  const { copies } = await control.listVolumeCopies({ consistency, team }, call);
+  const { volumes } = await control.listVolumes({ filter: null, page: null, consistency }, call);
+  const local = { Driver: "local", Scope: "local", Mountpoint: "", Labels: { [TEAM_LABEL]: team } };
+  return [
+    ...[...new Set(copies.map(({ name }) => name))].map((Name) => ({ ...local, Name })),
+    ...volumes.filter(({ spec }) => ownerOf(spec) === team || isShared(spec)).map(volumeJson),
+  ];
+}

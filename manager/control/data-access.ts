@@ -1,0 +1,229 @@
+/** Checks the volumes and the image of a service for callers below admin, and notes what its nodes have to check. */
+import { isDeepStrictEqual } from "node:util";
+import { SHARED_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { isForeignImage } from "../../model/team-images.ts";
+import {
+  foreignVolumeText,
+  hasKnownOwner,
+  mayMountCluster,
+  mountKey,
+  mountRefusal,
+  NO_TEAM,
+  TEAM_ID_LABEL,
+} from "../../model/volume-access.ts";
+import { isOutdated, liveClaims, volumeKey } from "../../model/volume-copies.ts";
+import { nodeScopeOf, replicaOf, volumeAt } from "../../model/volume-mounts.ts";
+import { workloadOf } from "../../model/workload.ts";
+import type { Caller } from "../../proto/call.ts";
+import { codec, make } from "../../proto/codec.ts";
+import {
+  MountType,
+  type Mount,
+  type MountGuard,
+  type Service,
+  type ServiceSpec,
+  type Team,
+  type VolumeName,
+} from "../../proto/generated.ts";
+import { factsOf } from "../scheduler/cluster-facts.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { ownerOf } from "../../model/owner.ts";
+
+/** Maximum number of expansions of templates for one request. The scheduler and the nodes check the rest. */
+const EXPANSIONS_MAX = 1_000;
+/** Actions of a template that do not depend on the service's labels. */
+const FIXED_ACTIONS = /\{\{ *\.(?:Service\.(?:ID|Name)|(?:Task|Node)\.[\w.]+) *\}\}/g;
+
+type MaybeSpec = ServiceSpec | null | undefined;
+
+const denied = (text: string): SwarmError => new SwarmError("denied", text);
+const teamNameOf = (spec: MaybeSpec): string => ownerOf(spec ?? null);
+
+function teamOf(view: StoreView, spec: MaybeSpec): Team | undefined {
+  const name = teamNameOf(spec);
+  return [...view.team.named(name)].find((team) => team.spec?.annotations?.name === name);
+}
+
+/** The mounts of named volumes, by their keys. */
+function mountsOf(spec: MaybeSpec): ReadonlyMap<string, Mount> {
+  const named = (workloadOf(spec?.task)?.mounts ?? []).filter(
+    ({ type, source }) =>
+      source !== "" && (type === MountType.VOLUME || type === MountType.CLUSTER),
+  );
+  return new Map(named.map((mount) => [mountKey(spec?.task ?? null, mount), mount]));
+}
+
+/** The guards of the mounts that the service has, or can be rolled back to. */
+function stillNeeded(
+  guards: readonly MountGuard[],
+  { spec, previousSpec, revisions }: Service,
+): readonly MountGuard[] {
+  if (guards.length === 0) return guards;
+  const earlier = revisions.map((one) => codec("ServiceSpec").decode(one.spec));
+  const all = [spec, previousSpec, ...earlier].map(mountsOf);
+  return guards.filter(({ key }) => all.some((mounts) => mounts.has(key)));
+}
+
+/** The volumes that a source resolves to, as far as `most` expansions show. */
+function namesOf(
+  view: StoreView,
+  service: Service,
+  source: string,
+  most: number,
+): readonly VolumeName[] {
+  const { spec } = service;
+  const slots =
+    spec?.mode === "replicated" && source.includes(".Task") ? spec.replicated.replicas : 1;
+  const nodes = source.includes(".Node") ? [...view.node.all()] : [undefined];
+  return Array.from({ length: Math.min(most, slots * nodes.length) }, (_, at) =>
+    volumeAt(
+      source,
+      replicaOf(service, 1 + (at % slots)),
+      nodeScopeOf(nodes[Math.floor(at / slots)]),
+    ),
+  );
+}
+
+function checkMount(
+  view: StoreView,
+  service: Service,
+  mount: Mount,
+  { team, most }: { readonly team: string | undefined; readonly most: number },
+): void {
+  const task = replicaOf(service, 1);
+  if (mount.type === MountType.CLUSTER) {
+    const volumes = [...factsOf({ view }).volumes(mount.source)];
+    if (team && !volumes.some((volume) => mayMountCluster(task, mount, volume)))
+      throw denied(foreignVolumeText(mount.source, team));
+    return;
+  }
+  for (const volume of namesOf(view, service, mount.source, most)) {
+    const copies = [...view.volumeCopy.by("volume", volumeKey(volume))].filter(hasKnownOwner);
+    const refusals = copies.map((copy) => mountRefusal(task, mount, copy));
+    // The scheduler keeps the tasks away from the other copies.
+    if (refusals.includes("")) continue;
+    if (refusals[0]) throw denied(refusals[0]);
+    // It is about to be created, or has not been reported yet.
+    const teams = [...view.service.by("volume", volume.name)].map(({ spec }) => teamNameOf(spec));
+    if (team && teams.length > 0 && !teams.includes(team))
+      throw denied(foreignVolumeText(volume.name, team));
+  }
+}
+
+/** The labels with which a spec would give away or share the volumes that it creates. */
+function accessLabels(spec: MaybeSpec): readonly string[] {
+  return (workloadOf(spec?.task)?.mounts ?? []).flatMap(({ source, volume }) =>
+    Object.entries(volume?.labels ?? {})
+      .filter(
+        ([key, value]) =>
+          key === TEAM_ID_LABEL ||
+          key === SHARED_LABEL ||
+          (key === TEAM_LABEL && value !== teamNameOf(spec)),
+      )
+      .map(([key, value]) => `${key}=${value} on volume ${source}`),
+  );
+}
+
+function checkImage(view: StoreView, spec: MaybeSpec, before: MaybeSpec): void {
+  const [image = "", had] = [spec, before].map((one) =>
+    one?.task?.runtime === "container" ? one.task.container.image : "",
+  );
+  const team = teamOf(view, spec);
+  if (team && image !== had && isForeignImage(image, team, [...view.team.all()]))
+    throw denied(
+      `image ${image} does not belong to team ${teamNameOf(spec)}: build your own with swarm stack deploy --build`,
+    );
+}
+
+/** The volumes of the stored `services` follow them to a team, except those that a service outside it uses too. */
+export function giveVolumes(tx: Transaction, services: readonly Service[], team: string): void {
+  const { view } = tx;
+  const lookup = volumeLookupOf(view);
+  const teamId = [...view.team.named(team)][0]?.id ?? NO_TEAM;
+  const names = services.map(({ spec }) => spec?.annotations?.name ?? "");
+  const isInTeam = (name: string): boolean =>
+    names.includes(name) || teamNameOf(lookup.service(name)?.spec) === team;
+  const given = names.flatMap((name) =>
+    [...view.volumeCopy.by("service", name)].filter((copy) => {
+      const users = liveClaims(copy, lookup).map(({ service }) => service);
+      const from = teamOf(view, lookup.service(name)?.spec);
+      return (
+        view.team.get(copy.teamId)?.id === from?.id && users.includes(name) && users.every(isInTeam)
+      );
+    }),
+  );
+  const older = given.flatMap((copy) =>
+    [...view.volumeCopy.by("volume", volumeKey(copy))].filter(
+      (other) => isOutdated(other) && other.dataId === copy.dataId,
+    ),
+  );
+  for (const copy of new Set([...given, ...older])) tx.update("volumeCopy", { ...copy, teamId });
+}
+
+/** The service with the team of its spec in its `volumeAccess`. */
+export function withTeam(
+  view: StoreView,
+  service: Service,
+  guards: readonly MountGuard[] = service.volumeAccess?.guards ?? [],
+): Service {
+  const [team, teamId] = [teamNameOf(service.spec), teamOf(view, service.spec)?.id ?? ""];
+  const isNeeded = guards.length > 0 || teamId !== "";
+  return {
+    ...service,
+    volumeAccess: isNeeded ? make("VolumeAccess", { guards, team, teamId }) : null,
+  };
+}
+
+/** The mounts that `spec` adds. New labels make a template that may read them a new mount, unless an admin sets them. */
+function addedMounts(
+  spec: MaybeSpec,
+  before: MaybeSpec,
+  { rank }: Caller,
+): ReadonlyMap<string, Mount> {
+  const had = mountsOf(before);
+  const isRelabelled =
+    rank &&
+    !isDeepStrictEqual({ ...spec?.annotations?.labels }, { ...before?.annotations?.labels });
+  return new Map(
+    [...mountsOf(spec)].filter(
+      ([key, { source }]) =>
+        !had.has(key) || (isRelabelled && source.replace(FIXED_ACTIONS, "").includes("{{")),
+    ),
+  );
+}
+
+/**
+ * `wanted` with its `volumeAccess`. The mounts that the caller adds are guarded unless the caller is an admin. An admin's
+ * rollback approves no mount.
+ * @throws SwarmError `denied` for a volume or image that the caller may not use
+ */
+export function withDataAccess(
+  tx: Transaction,
+  wanted: Service,
+  caller: Caller,
+  { stored, isRollback }: { readonly stored?: Service; readonly isRollback?: boolean } = {},
+): Service {
+  const [{ view }, { spec }, { rank, team }] = [tx, wanted, caller];
+  const added =
+    isRollback && !rank ? new Map<string, Mount>() : addedMounts(spec, stored?.spec, caller);
+  const guards = [
+    ...stillNeeded(stored?.volumeAccess?.guards ?? [], wanted).filter(({ key }) => !added.has(key)),
+    ...(rank ? [...added.keys()] : []).map((key) => ({ key, isByMember: team !== undefined })),
+  ];
+  const service = withTeam(view, wanted, guards);
+  if (!rank) {
+    if (stored && teamNameOf(stored.spec) !== teamNameOf(spec))
+      giveVolumes(tx, [stored], teamNameOf(spec));
+    return service;
+  }
+  const had = new Set(accessLabels(stored?.spec));
+  const label = accessLabels(spec).find((one) => !had.has(one));
+  if (label) throw denied(`only an admin may set the label ${label}: remove it`);
+  const most = Math.ceil(EXPANSIONS_MAX / added.size);
+  for (const mount of added.values()) checkMount(view, service, mount, { team, most });
+  if (team) checkImage(view, spec, stored?.spec);
+  return service;
+}

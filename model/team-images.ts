@@ -1,0 +1,40 @@
+/** The images that teams have built. Nodes tag them under a prefix of the team, and services refer to them by id. */
+import { listedName, splitTag } from "../lib/docker-api/image.ts";
+import type { Team } from "../proto/generated.ts";
+
+/** No registry has such a name (RFC 2606). */
+const DOMAIN = ".team.invalid/";
+/** As many digits as the tag of a copy has. */
+const ID_DIGITS = 12;
+
+/** An image's id as `Team.images` has it. */
+export function shortImageId(id: string): string {
+  return id.replace("sha256:", "").slice(0, ID_DIGITS);
+}
+
+/** The beginning of the tags of a team's images. */
+export function teamPrefix(teamId: string): string {
+  return teamId + DOMAIN;
+}
+
+/** The tag that nodes give to the team's image `name`. */
+export function teamTag(teamId: string, name: string): string {
+  const [repository, tag] = splitTag(listedName(name));
+  return `${teamPrefix(teamId)}${repository.toLowerCase().replace(":", "-")}:${tag}`;
+}
+
+/** Whether the team has uploaded the image with this id. */
+export function hasBuilt(team: Team | undefined, id: string): boolean {
+  return team?.images.includes(shortImageId(id)) ?? false;
+}
+
+/** Whether `reference` names an image that only other teams have built: by its tag, a copy's tag, or any part of its id. */
+export function isForeignImage(reference: string, own: Team, teams: readonly Team[]): boolean {
+  if (reference.includes(DOMAIN) && !reference.startsWith(teamPrefix(own.id))) return true;
+  const [, digits] = /(?:^|sha256:|:skep-)([\da-f]+)$/.exec(reference) ?? [];
+  if (digits === undefined) return false;
+  const start = shortImageId(digits);
+  return teams.some(({ images }) =>
+    images.some((id) => id.startsWith(start) && !hasBuilt(own, id)),
+  );
+}

@@ -1,0 +1,69 @@
+/** Who owns a volume, and who may mount it. The leader applies these rules to its records, and a node to the volume itself. */
+import { originalName } from "../lib/local-volume.ts";
+import type { Mount, MountGuard, Task, Volume, VolumeCopy } from "../proto/generated.ts";
+import { isDeleted, namesCopy } from "./volume-copies.ts";
+import { volumeRuntime } from "./volume-mounts.ts";
+import { isShared, ownerOf } from "./owner.ts";
+
+/** On a local volume. Unlike a name, the id does not pass to a later team. */
+export const TEAM_ID_LABEL = "skep.team-id";
+/** In a record: no team owns the copy, whatever its labels say. */
+export const NO_TEAM = "-";
+
+type Mounter = Pick<Task, "spec" | "volumeAccess">;
+
+/** What decides who may mount a local volume. */
+export type VolumeFacts = Pick<VolumeCopy, "name" | "teamId" | "isShared" | "isBound">;
+
+/** Equal for mounts that give the same access to the same data. */
+export function mountKey(spec: Task["spec"], { type, source, readOnly, volume }: Mount): string {
+  return JSON.stringify([volumeRuntime(spec), type, source, readOnly, volume?.subpath ?? ""]);
+}
+
+/** Undefined for a mount that an admin has added. */
+export function guardOf({ spec, volumeAccess }: Mounter, mount: Mount): MountGuard | undefined {
+  return volumeAccess?.guards.find(({ key }) => key === mountKey(spec, mount));
+}
+
+/** A volume that binds a directory or device is the node's, and never a team's. */
+export function isOwnedBy(copy: VolumeFacts | null | undefined, teamId: string): boolean {
+  return teamId !== "" && copy?.teamId === teamId && !copy.isBound;
+}
+
+/** Whether the record tells whose the volume is. It does not before the node has reported a new volume. */
+export function hasKnownOwner(copy: VolumeCopy): boolean {
+  return !isDeleted(copy) && (copy.isPresent || copy.teamId !== "");
+}
+
+/** The refusal of a volume that is not the team's. It does not tell whose it is. */
+export function foreignVolumeText(name: string, team: string): string {
+  return `volume ${name} does not belong to team ${team}: use another name, or ask an admin to add the mount`;
+}
+
+/** Why the task may not use a local volume for `mount`; empty if it may. */
+export function mountRefusal(task: Mounter, mount: Mount, volume: VolumeFacts): string {
+  const [guard, { name }] = [guardOf(task, mount), volume];
+  if (!guard) return "";
+  if (volume.isBound)
+    return `volume ${name} refers to a directory or device of its node, so only an admin may mount it: use another name`;
+  const { team = "", teamId = "" } = task.volumeAccess ?? {};
+  if (!guard.isByMember || team === "") return "";
+  const isAllowed = isOwnedBy(volume, teamId) || volume.isShared;
+  // Moves and restores fill the volumes with derived names.
+  return isAllowed && originalName(name) === name ? "" : foreignVolumeText(name, team);
+}
+
+/** Whether the task may use a cluster volume for `mount`. */
+export function mayMountCluster(task: Mounter, mount: Mount, { spec }: Volume): boolean {
+  const team = task.volumeAccess?.team;
+  if (!team || !guardOf(task, mount)?.isByMember) return true;
+  return ownerOf(spec) === team || isShared(spec);
+}
+
+/** Whether `source` resolves to the copy for some slot of the task's service. Such a slot appears in the copy's name. */
+export function resolvesTo(source: string, task: Task, copy: VolumeCopy): boolean {
+  const slots = [task.slot, ...(copy.name.match(/\d+/g) ?? []).map(Number)];
+  return slots.some((slot) =>
+    namesCopy(source, { ...task, slot }, copy, { node: () => undefined }),
+  );
+}
