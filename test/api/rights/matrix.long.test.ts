@@ -37,6 +37,7 @@ function reaches({ label, team }: Person, owner: string, trial?: Trial): boolean
 }
 
 function mayCall(person: Person, trial: Trial | undefined): boolean {
+  if (trial?.needsTeam && !person.team) return person.role === "admin";
   if (!hasRole(person, trial?.role ?? "admin")) return false;
   return (
     person.label === "" || !trial?.limited || (trial.limited === "teams" && Boolean(person.team))

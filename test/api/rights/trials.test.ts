@@ -8,7 +8,7 @@ describe("the trials of rights", () => {
   it("state the role of every route", () => {
     for (const key of Object.keys(ROUTES) as RouteKey[])
       assert.equal(
-        ROUTE_TRIALS[key]?.role ?? "admin",
+        ROUTE_TRIALS[key]?.needsTeam ? "admin" : (ROUTE_TRIALS[key]?.role ?? "admin"),
         ROUTES[key].right.role,
         `add or correct ${key} in trials.ts`,
       );

@@ -17,6 +17,8 @@ export interface Trial {
   readonly role: "viewer" | "operator";
   /** Of the callers who are limited to a team or a label, those who may use it; both by default. */
   readonly limited?: "teams" | "none";
+  /** Outside teams, only admins may use it. */
+  readonly needsTeam?: true;
   /** It is tried on an own, a foreign and an unowned object of this kind. */
   readonly on?: Kind;
   /** The response names own objects, and for limited callers no others. */
@@ -41,6 +43,9 @@ const ANYONE = view();
 const UNLIMITED = view({ limited: "none" });
 /** These consist of other requests. ownership.test.ts tries them on foreign stacks. */
 const STACK = operate();
+/** The leader limits these to what the team owns: see test/manager/data/team-scope.test.ts. */
+const DATA_LIST = view({ limited: "teams" });
+const DATA_WORK = operate({ needsTeam: true });
 
 const file: Trial["input"] = ({ name, version }) => ({
   query: { version },
@@ -121,8 +126,8 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "POST /skep/v1/services/:id/pause": operate({ on: "service" }),
   "POST /skep/v1/services/:id/abort": operate({ on: "service" }),
   "POST /skep/v1/services/:id/run": operate({ on: "service" }),
-  "POST /skep/v1/services/:id/move": operate({ limited: "none" }),
-  "GET /skep/v1/services/:id/move-plan": UNLIMITED,
+  "POST /skep/v1/services/:id/move": operate({ limited: "teams", on: "service" }),
+  "GET /skep/v1/services/:id/move-plan": view({ limited: "teams", on: "service" }),
   "POST /skep/v1/services/rebalance": operate({
     limited: "none",
     input: () => ({ body: { DryRun: true } }),
@@ -141,10 +146,15 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "GET /skep/v1/nodes/:id/networks": ANYONE,
   "GET /skep/v1/nodes/:id/drain-plan": UNLIMITED,
   "GET /skep/v1/networks/usage": view({ lists: true, ignoresLabel: true }),
-  "GET /skep/v1/images": UNLIMITED,
-  "GET /skep/v1/images/kept": UNLIMITED,
-  "GET /skep/v1/volumes": UNLIMITED,
-  "GET /skep/v1/volume-backups": UNLIMITED,
+  "GET /skep/v1/images": DATA_LIST,
+  "GET /skep/v1/images/kept": DATA_LIST,
+  "GET /skep/v1/volumes": DATA_LIST,
+  "GET /skep/v1/volume-backups": DATA_LIST,
+  "POST /skep/v1/images/push": DATA_WORK,
+  "DELETE /skep/v1/volumes/:name": DATA_WORK,
+  "POST /skep/v1/volumes/:name/choose": DATA_WORK,
+  "POST /skep/v1/volumes/:name/backup": DATA_WORK,
+  "POST /skep/v1/volume-backups/read": DATA_WORK,
   "GET /skep/v1/teams": ANYONE,
   "POST /skep/v1/login": ANYONE,
   "POST /skep/v1/login/keys": ANYONE,
