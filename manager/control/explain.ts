@@ -32,7 +32,9 @@ import type { NodeSet } from "../scheduler/node-set.ts";
 import { Pace } from "../scheduler/pace.ts";
 import { judge, smallestChange, type NodeFit } from "../scheduler/verdict.ts";
 import { planQuota } from "../store/quota.ts";
+import { Transaction } from "../store/transaction.ts";
 import type { ControlModules } from "./context.ts";
+import { withDataAccess } from "./data-access.ts";
 import { keepsQuorum } from "./manager-status.ts";
 import { checkReferences } from "./service-references.ts";
 import { withUserScale } from "./user-scale.ts";
@@ -172,6 +174,8 @@ async function planService(
         spec: withUserScale(spec, null).spec,
         imported: checkImported(request.imported, spec, store.view),
       });
+  // Only for its refusals: the transaction is not committed.
+  withDataAccess(new Transaction(store.view), planned, call.caller, { stored });
   const quota = planQuota(store.view, planned.spec, stored?.spec ?? null).map((one) => ({
     team: one.Team,
     resource: one.Resource,

@@ -181,6 +181,13 @@ describe("the volumes and images of teams", () => {
     await assert.rejects(create(await rig.as("operator", "green"), spec("heir", "left")), FOREIGN);
   });
 
+  it("refuses a foreign volume in a plan, so that a stack is not deployed in part", async () => {
+    await create(red, spec("planner", "planned"));
+    const plan = { query: { check: true }, body: spec("second", "planned") };
+    await assert.rejects(send(blue, "POST /skep/v1/services/plan", plan), FOREIGN);
+    await send(red, "POST /skep/v1/services/plan", plan);
+  });
+
   it("refuses another team's image under every name", async () => {
     const id = `sha256:${"ab12".repeat(16)}`;
     await rig.cluster.store.update((tx) => noteBuilt(tx, idOf("red"), make("NodeImage", { id })));
