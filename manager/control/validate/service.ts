@@ -32,6 +32,7 @@ import { checkContainer, checkProcess } from "./container.ts";
 import { checkCounts } from "./counts.ts";
 import { checkGrace } from "./grace.ts";
 import { checkDnsName } from "./names.ts";
+import { checkUsable } from "./unusable.ts";
 import { checkNumbers } from "./numbers.ts";
 import { checkRelease } from "./release.ts";
 import { checkEffects } from "./without-effect.ts";
@@ -272,6 +273,7 @@ export function checkService(
   if (spec.release) checkRelease(spec.release, spec.update);
   if (spec.schedule) checkSchedule(spec.schedule);
   checkVolumeBackup(spec);
+  checkUsable(spec, before);
   checkDependencies(name, spec.dependsOn);
   checkGrace(spec.replaceAfter, "the time until tasks are replaced");
   checkNumbers(spec);
