@@ -1,5 +1,5 @@
 import { stateOf } from "../../model/task-state.ts";
-import { ChangeKind, NodeState, TaskState, type Node } from "../../proto/generated.ts";
+import { ChangeKind, NodeRole, NodeState, TaskState, type Node } from "../../proto/generated.ts";
 import type { Controller } from "../store/controller.ts";
 import { retireNode } from "../store/retire-node.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
@@ -11,6 +11,8 @@ import {
 
 /** Minimum wait for a node that was down before this term, in case this leader's wall clock is ahead. */
 const INHERITED_WATCH_MS = 15 * 60_000;
+/** How long a manager whose join failed stays listed as down. */
+const FAILED_JOIN_MS = 5 * 60_000;
 
 /**
  * Orphans the tasks of nodes that have been down for long, and removes nodes that never connected. Since
@@ -22,8 +24,8 @@ export class Orphans implements Controller {
   readonly kinds = ["node"] as const;
   readonly #modules: DispatcherModules;
   readonly #times: DispatcherTimes;
-  /** The nodes that are down, each with the monotonic time until which it is left alone. */
-  readonly #down = new Map<string, number>();
+  /** The nodes that are down, each with the monotonic time at which that was seen, and how long it is left alone. */
+  readonly #down = new Map<string, { readonly sinceMs: number; readonly waitMs: number }>();
 
   constructor(times: DispatcherTimes, modules: DispatcherModules) {
     this.#times = times;
@@ -51,10 +53,12 @@ export class Orphans implements Controller {
     const { clock } = this.#modules;
     const now = clock.now();
     let next: number | undefined;
-    for (const [nodeId, notBeforeMs] of this.#down) {
+    for (const [nodeId, { sinceMs, waitMs }] of this.#down) {
       const node = this.#modules.store.view.node.get(nodeId);
       if (!node) continue;
-      const due = notBeforeMs - clock.monotonic();
+      const isFailedJoin = node.role === NodeRole.MANAGER && this.#neverJoined(node);
+      const dueMs = isFailedJoin ? Math.min(waitMs, FAILED_JOIN_MS) : waitMs;
+      const due = sinceMs + dueMs - clock.monotonic();
       if (due > 0) next = Math.min(next ?? due, due);
       else if (this.#neverJoined(node)) await this.#retire(nodeId, now, signal);
       else await this.#orphanTasks(nodeId, now, signal);
@@ -63,7 +67,8 @@ export class Orphans implements Controller {
   }
 
   #watch(nodeId: string, ms: number): void {
-    if (!this.#down.has(nodeId)) this.#down.set(nodeId, this.#modules.clock.monotonic() + ms);
+    if (!this.#down.has(nodeId))
+      this.#down.set(nodeId, { sinceMs: this.#modules.clock.monotonic(), waitMs: ms });
   }
 
   /** Whether the node was admitted but never registered, and is not a Raft member either: its join was cut short. */

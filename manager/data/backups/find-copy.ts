@@ -93,7 +93,11 @@ export async function findCopy(
       .filter((copy) => isVisible(modules, copy)),
     !modules.team,
   );
-  const silent = unasked.find((one) => !recorded || one.nodeId === recorded.nodeId);
+  // A node that has never connected has run no task, so the search need not wait for it.
+  const matters = (id: string): boolean => id === nodeId || view.node.get(id)?.description !== null;
+  const silent = unasked.find((one) =>
+    recorded ? one.nodeId === recorded.nodeId : matters(one.nodeId),
+  );
   if (recorded && !view.node.get(recorded.nodeId)) throw unreachable(recorded, "it was removed");
   if (recorded && silent && node === "") throw unreachable(recorded, silent.reason);
   const all = volumes.filter((one) =>

@@ -21,6 +21,7 @@ import { make } from "../../../proto/codec.ts";
 import {
   Departure,
   MountType,
+  NodeRole,
   NodeState,
   TaskState,
   type NodeStatus,
@@ -341,6 +342,24 @@ describe("node health across leaders", () => {
       await cluster.clock.advance(120_000);
       assert.equal(state(), TaskState.ORPHANED);
     });
+
+  it("removes a manager minutes after a failed join, unless it is a Raft member", async () => {
+    await cluster.nextLeader();
+    cluster.raft.members = [
+      { id: 2, nodeId: "member", addr: "", controlAddr: "", reachable: false, learner: false },
+    ];
+    await cluster.store.update((tx) => {
+      for (const id of ["never", "member"])
+        tx.create("node", aNode(id, { role: NodeRole.MANAGER, description: null, status: null }));
+    });
+    await cluster.clock.advance(5 * 60_000);
+    assert.deepEqual(cluster.states(), { DOWN: 2 });
+    await cluster.clock.advance(2 * 60_000);
+    assert.deepEqual(
+      [...cluster.store.view.node.all()].map(({ id }) => id),
+      ["member"],
+    );
+  });
 
   it("removes a node a day after an interrupted join, unless it is a Raft member", async () => {
     await cluster.nextLeader();
