@@ -35,6 +35,7 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.Control/PlanService": "manager",
   "/skep.v1.Control/WhatIf": "manager",
   "/skep.v1.Control/ReportUsage": "manager",
+  "/skep.v1.Control/CopyUsage": "manager",
   "/skep.v1.Control/ExplainScale": "manager",
   "/skep.v1.Control/Rebalance": "manager",
   "/skep.v1.Control/ListMoves": "manager",

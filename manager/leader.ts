@@ -71,13 +71,14 @@ export interface LeaderModules {
  * leadership ends.
  */
 export class Leader {
+  /** Outlives terms: a follower fills it from the leader. */
+  readonly usage: UsageHistory;
   readonly #options: LeaderOptions;
   readonly #modules: LeaderModules;
   #broker: LogBroker | undefined;
   #schedulers: ExternalSchedulers | undefined;
   #dispatcher: Dispatcher | undefined;
   #autoscaler: Autoscaler | undefined;
-  #usage: UsageHistory | undefined;
   #taskAccess: AccessBroker | undefined;
   #hasLed = false;
   #hasFollowed = false;
@@ -85,6 +86,7 @@ export class Leader {
   constructor(options: LeaderOptions, modules: LeaderModules) {
     this.#options = options;
     this.#modules = modules;
+    this.usage = new UsageHistory(modules);
   }
 
   /** Serves the agents; undefined while this manager is not the leader. */
@@ -95,11 +97,6 @@ export class Leader {
   /** Scales services by load; undefined while this manager is not the leader. */
   get autoscaler(): Autoscaler | undefined {
     return this.#autoscaler;
-  }
-
-  /** Undefined unless this manager leads. */
-  get usage(): UsageHistory | undefined {
-    return this.#usage;
   }
 
   /** Carries logs from agents to readers; undefined while this manager is not the leader. */
@@ -176,8 +173,7 @@ export class Leader {
     }
     const autoscaler = new Autoscaler(modules);
     this.#autoscaler = autoscaler;
-    const usage = new UsageHistory(modules);
-    this.#usage = usage;
+    const { usage } = this;
     const nodes = new NodeCalls(store, (...args) => taskAccess.call(...args));
     const leases = new Leases(store);
     const records = new VolumeRecords({ ...modules, nodes, leases }, signal);
@@ -226,7 +222,6 @@ export class Leader {
       await runLeadership(loops, modules, signal);
     } finally {
       this.#autoscaler = undefined;
-      this.#usage = undefined;
       this.#dispatcher = undefined;
       this.#broker = undefined;
       this.#taskAccess = undefined;

@@ -49,6 +49,7 @@ import { AuditLog } from "./task-access/audit-log.ts";
 import { ManagerReport, type OwnNode } from "./manager-report.ts";
 import { Store } from "./store/store.ts";
 import { unstorableBy } from "./store/unstorable.ts";
+import { followUsage } from "./usage/follow-usage.ts";
 import { csiControllers } from "./volumes/csi-controller.ts";
 import { deadline } from "../lib/deadline.ts";
 import { hostPortText } from "../lib/host-port.ts";
@@ -179,7 +180,7 @@ export class Manager {
         raft: this.raft,
         changes: parts.changes,
         scalePlan: (serviceId) => this.#leader.autoscaler?.planOf(serviceId),
-        usage: (request) => this.#leader.usage?.report(request),
+        usage: this.#leader.usage,
         evict: (nodeIds, call) => this.#leader.dispatcher?.evict(nodeIds, call),
       }),
     );
@@ -251,6 +252,9 @@ export class Manager {
     scope.run((inner) => this.#leader.run(inner));
     scope.run((inner) => abortable(this.raft.closed(), inner));
     scope.run((inner) => followRaftSettings(this, inner));
+    const leader = (): ControlApi | undefined =>
+      this.#link.isElsewhere ? this.#link.api(ControlService) : undefined;
+    scope.run((inner) => followUsage(this.#leader.usage, { ...this.#modules, leader }, inner));
     const lock = { ...this.#modules, store: this.store, raft: this.raft };
     scope.run((inner) => followLock(lock, inner));
     await scope.join();

@@ -2008,6 +2008,46 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "CopyUsageRequest": {
+       "fields": {
+        "afterMs": {
+         "type": "int64",
+         "id": 1
+        }
+       }
+      },
+      "UsageSeries": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "points": {
+         "rule": "repeated",
+         "type": "UsagePoint",
+         "id": 2
+        }
+       }
+      },
+      "CopyUsageResponse": {
+       "fields": {
+        "timesMs": {
+         "rule": "repeated",
+         "type": "int64",
+         "id": 1
+        },
+        "series": {
+         "rule": "repeated",
+         "type": "UsageSeries",
+         "id": 2
+        },
+        "deployments": {
+         "rule": "repeated",
+         "type": "Deployment",
+         "id": 3
+        }
+       }
+      },
       "RebalanceRequest": {
        "fields": {
         "services": {
@@ -3665,6 +3705,10 @@ export const descriptor = JSON.parse(`{
         "ReportUsage": {
          "requestType": "ReportUsageRequest",
          "responseType": "ReportUsageResponse"
+        },
+        "CopyUsage": {
+         "requestType": "CopyUsageRequest",
+         "responseType": "CopyUsageResponse"
         },
         "ExplainScale": {
          "requestType": "ExplainScaleRequest",

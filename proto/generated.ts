@@ -1240,12 +1240,31 @@ export interface LatestUsage {
   readonly point: UsagePoint | null;
 }
 
-/** The usage recorded by this leader, oldest first. */
+/** The usage recorded by the leaders, oldest first. */
 export interface ReportUsageResponse {
   readonly points: readonly UsagePoint[];
   readonly deployments: readonly Deployment[];
   /** For the whole swarm: the last point of each service and node. */
   readonly latest: readonly LatestUsage[];
+}
+
+export interface CopyUsageRequest {
+  /** Time of the last point that the caller has. */
+  readonly afterMs: number;
+}
+
+export interface UsageSeries {
+  /** Id of a service or node; empty = the whole swarm. */
+  readonly id: string;
+  /** One for each of the response's times, without `at_ms`. */
+  readonly points: readonly UsagePoint[];
+}
+
+/** What the leader has recorded since then, oldest first. A long history takes several calls. */
+export interface CopyUsageResponse {
+  readonly timesMs: readonly number[];
+  readonly series: readonly UsageSeries[];
+  readonly deployments: readonly Deployment[];
 }
 
 export interface RebalanceRequest {
@@ -4600,6 +4619,9 @@ export interface Messages {
   Deployment: Deployment;
   LatestUsage: LatestUsage;
   ReportUsageResponse: ReportUsageResponse;
+  CopyUsageRequest: CopyUsageRequest;
+  UsageSeries: UsageSeries;
+  CopyUsageResponse: CopyUsageResponse;
   RebalanceRequest: RebalanceRequest;
   TaskMoveState: TaskMoveState;
   RebalanceResponse: RebalanceResponse;
@@ -5097,6 +5119,8 @@ export interface ControlApi {
   planService(request: PlanServiceRequest, call: Call): Promise<PlanServiceResponse>;
   whatIf(request: WhatIfRequest, call: Call): Promise<WhatIfResponse>;
   reportUsage(request: ReportUsageRequest, call: Call): Promise<ReportUsageResponse>;
+  /** For followers, which keep a copy of that history. Only managers may call it. */
+  copyUsage(request: CopyUsageRequest, call: Call): Promise<CopyUsageResponse>;
   explainScale(request: ExplainScaleRequest, call: Call): Promise<ExplainScaleResponse>;
   rebalance(request: RebalanceRequest, call: Call): Promise<RebalanceResponse>;
   listMoves(request: ListMovesRequest, call: Call): Promise<ListMovesResponse>;
@@ -5184,6 +5208,7 @@ export const ControlService: RpcService<ControlApi> = {
     planService: method("skep.v1.Control/PlanService", "PlanServiceRequest", "PlanServiceResponse", false, false),
     whatIf: method("skep.v1.Control/WhatIf", "WhatIfRequest", "WhatIfResponse", false, false),
     reportUsage: method("skep.v1.Control/ReportUsage", "ReportUsageRequest", "ReportUsageResponse", false, false),
+    copyUsage: method("skep.v1.Control/CopyUsage", "CopyUsageRequest", "CopyUsageResponse", false, false),
     explainScale: method("skep.v1.Control/ExplainScale", "ExplainScaleRequest", "ExplainScaleResponse", false, false),
     rebalance: method("skep.v1.Control/Rebalance", "RebalanceRequest", "RebalanceResponse", false, false),
     listMoves: method("skep.v1.Control/ListMoves", "ListMovesRequest", "ListMovesResponse", false, false),

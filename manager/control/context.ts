@@ -8,6 +8,8 @@ import {
   type ListChangesRequest,
   type RecordedChange,
   type Version,
+  type CopyUsageRequest,
+  type CopyUsageResponse,
   type ReportUsageRequest,
   type ReportUsageResponse,
 } from "../../proto/generated.ts";
@@ -60,8 +62,11 @@ export interface ControlModules {
   readonly scalePlan?: (
     serviceId: string,
   ) => { readonly replicas: number; readonly reason: string } | undefined;
-  /** The leader's `UsageHistory.report`; undefined on other managers. @default nothing is measured */
-  readonly usage?: (request: ReportUsageRequest) => ReportUsageResponse | undefined;
+  /** The history of resource usage. @default nothing is measured */
+  readonly usage?: {
+    report(request: ReportUsageRequest): ReportUsageResponse;
+    copy(request: CopyUsageRequest): CopyUsageResponse;
+  };
   /** The leader's `Dispatcher.evict`; undefined on other managers. @default this manager is not leader */
   readonly evict?: (
     nodeIds: readonly string[],

@@ -6,6 +6,8 @@ import {
   ChangeKind,
   NodeState,
   TaskState,
+  type CopyUsageRequest,
+  type CopyUsageResponse,
   type Deployment,
   type LoadSample,
   type ReportUsageRequest,
@@ -26,6 +28,8 @@ const NODE_TASKS_MAX = 200;
 /** Maximum number of services and nodes with a history, which takes 1.5 kB each. */
 const SERIES_MAX = 10_000;
 const DEPLOYMENTS_MAX = 200;
+/** Maximum number of points, of all series together, in one response to a follower. */
+const COPIED_POINTS_MAX = 2 * SERIES_MAX;
 /** The key of the whole swarm among the ids of services and nodes. */
 const SWARM = "";
 
@@ -40,7 +44,7 @@ const runs = (task: Task | undefined): boolean => !!task && stateOf(task) === Ta
 const hasFailed = (task: Task): boolean =>
   stateOf(task) === TaskState.FAILED || stateOf(task) === TaskState.REJECTED;
 
-/** Recent resource usage of the swarm, each node and each service. Kept in the leader's memory only. */
+/** Recent resource usage of the swarm, each node and each service. Kept in memory: the leader records it, and followers copy it. */
 export class UsageHistory {
   readonly #store: Store;
   readonly #clock: Clock;
@@ -53,7 +57,7 @@ export class UsageHistory {
   #times: readonly number[] = [];
   #deployments: readonly Deployment[] = [];
   /** The sums for the next point. Until it is due, they contain only failures. */
-  #sums = new Map<string, Use>();
+  readonly #sums = new Map<string, Use>();
 
   constructor({ store, clock }: { readonly store: Store; readonly clock: Clock }) {
     this.#store = store;
@@ -67,10 +71,12 @@ export class UsageHistory {
       for (;;) {
         await sleep(this.#clock, this.#periodMs, signal);
         await inSlices([...this.#tasks.keys()], (id) => this.#count(id), this.#clock, signal);
-        this.#addPoint();
+        this.#addPoint(this.#clock.now(), this.#sums);
+        this.#sums.clear();
       }
     } finally {
       unsubscribe();
+      for (const ofTerm of [this.#tasks, this.#askedMs, this.#started, this.#sums]) ofTerm.clear();
     }
   }
 
@@ -116,6 +122,30 @@ export class UsageHistory {
     });
   }
 
+  /** The time of the last point, or 0. */
+  get lastMs(): number {
+    return this.#times.at(-1) ?? 0;
+  }
+
+  /** The oldest points that a follower lacks. */
+  copy({ afterMs }: CopyUsageRequest): CopyUsageResponse {
+    const missing = this.#times.filter((atMs) => atMs > afterMs);
+    const timesMs = missing.slice(0, Math.floor(COPIED_POINTS_MAX / this.#series.size));
+    const series = (timesMs.length > 0 ? [...this.#series] : []).map(([id, one]) => ({
+      id,
+      points: timesMs.map((_, at) => ({ ...one.at(missing.length - 1 - at), atMs: 0 })),
+    }));
+    return { timesMs, series, deployments: this.#deployments.filter(({ atMs }) => atMs > afterMs) };
+  }
+
+  /** Appends the leader's {@link copy} of what came after {@link lastMs}. */
+  append({ timesMs, series, deployments }: CopyUsageResponse): void {
+    const older = this.#deployments.filter(({ atMs }) => atMs <= this.lastMs);
+    this.#deployments = [...older, ...deployments].slice(-DEPLOYMENTS_MAX);
+    for (const [at, atMs] of timesMs.entries())
+      this.#addPoint(atMs, new Map(series.map(({ id, points }) => [id, points[at] ?? NO_USE])));
+  }
+
   get #periodMs(): number {
     return Math.max(PERIOD_MIN_MS, this.#store.view.task.size * PERIOD_MS_PER_TASK);
   }
@@ -159,17 +189,18 @@ export class UsageHistory {
     }
   }
 
-  #addPoint(): void {
+  #addPoint(atMs: number, sums: ReadonlyMap<string, Use>): void {
+    // Times must ascend, so the history restarts if the clock was set back.
+    if (atMs <= this.lastMs) this.#times = [];
     const { service, node } = this.#store.view;
-    for (const key of this.#sums.keys())
+    for (const key of sums.keys())
       if (!this.#series.has(key) && this.#series.size < SERIES_MAX)
         this.#series.set(key, new Series());
     for (const [key, series] of this.#series)
-      if (key === SWARM || service.get(key) || node.get(key)) series.push(this.#sums.get(key));
+      if (key === SWARM || service.get(key) || node.get(key)) series.push(sums.get(key));
       else this.#series.delete(key);
     for (const known of [this.#askedMs, this.#started])
       for (const id of known.keys()) if (!node.get(id)) known.delete(id);
-    this.#times = [...this.#times.slice(1 - POINTS_MAX), this.#clock.now()];
-    this.#sums = new Map();
+    this.#times = [...this.#times.slice(1 - POINTS_MAX), atMs];
   }
 }

@@ -1,8 +1,16 @@
 import assert from "node:assert/strict";
 import { runReplicated } from "../../../manager/orchestrator/service-modes.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { silentLog } from "../../../lib/log.ts";
+import { followUsage } from "../../../manager/usage/follow-usage.ts";
 import { UsageHistory } from "../../../manager/usage/usage-history.ts";
 import { make } from "../../../proto/codec.ts";
-import { NodeState, TaskState, type LoadSample } from "../../../proto/generated.ts";
+import {
+  NodeState,
+  TaskState,
+  type CopyUsageRequest,
+  type LoadSample,
+} from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";
 import { Harness } from "../orchestrator/harness.ts";
 
@@ -42,6 +50,35 @@ describe("the history of resource usage", () => {
     const { cpus, memoryBytes, failures } = history.report({ id }).points.at(-1)!;
     return [cpus, memoryBytes, failures];
   }
+
+  it("is copied by a follower, which continues it as the leader", async () => {
+    await open(4);
+    await beat(300);
+    const follower = new UsageHistory(cluster);
+    let calls = 0;
+    const copyUsage = async (request: CopyUsageRequest) => {
+      if (calls++ === 0) throw new SwarmError("unimplemented", "an older leader");
+      return history.copy(request);
+    };
+    const { clock } = cluster;
+    followUsage(
+      follower,
+      { clock, log: silentLog, leader: () => ({ copyUsage }) },
+      ended.signal,
+    ).catch(() => {});
+    await beat(35);
+    await cluster.add(aService("db", { replicas: 1 }));
+    await beat(75);
+    for (const id of ["", "web", "db", "node1"])
+      assert.deepEqual(follower.report({ id }), history.report({ id }));
+    const { points } = history.report({ id: "web" });
+    ended.abort();
+    [history, ended] = [follower, new AbortController()];
+    history.run(ended.signal).catch(() => {});
+    await beat(65);
+    assert.deepEqual(history.report({ id: "web" }).points.slice(0, -2), points);
+    assert.deepEqual(last("web"), [2, 4_000, 0]);
+  });
 
   it("keeps totals for the swarm, each service and each node for one hour", async () => {
     await open(4);

@@ -1,0 +1,40 @@
+import { sleep, type Clock } from "../../lib/clock.ts";
+import { deadline } from "../../lib/deadline.ts";
+import { isSwarmError } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/log.ts";
+import type { ControlApi } from "../../proto/generated.ts";
+import { decidedBy } from "../store/asker.ts";
+import type { UsageHistory } from "./usage-history.ts";
+
+/** Time between two requests, and the limit for each: half of the shortest time between two points. */
+const COPY_MS = 15_000;
+
+interface FollowModules {
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Undefined unless another manager leads. */
+  readonly leader: () => Pick<ControlApi, "copyUsage"> | undefined;
+}
+
+/** Copies the leader's history until `signal` aborts, so that it survives a change of leader without Raft writes. */
+export async function followUsage(
+  history: UsageHistory,
+  { clock, log, leader }: FollowModules,
+  signal: AbortSignal,
+): Promise<void> {
+  for (;;) {
+    await sleep(clock, COPY_MS, signal);
+    using limit = deadline(clock, COPY_MS, signal);
+    try {
+      const copy = await leader()?.copyUsage(
+        { afterMs: history.lastMs },
+        decidedBy("usage history", limit.signal),
+      );
+      if (copy && leader()) history.append(copy);
+    } catch (error) {
+      // The leader may be gone, or of a version without this call.
+      if (!isSwarmError(error)) throw error;
+      log.debug({ err: error }, "the usage history was not copied");
+    }
+  }
+}
