@@ -26,8 +26,8 @@ function App(): JSX.Element {
   // A role may change during a session.
   const { value: caller } = useAnswer("GET /skep/v1/whoami", {}, `${route.screen} ${known.error}`);
   const page = useMemo<Page>(
-    () => ({ may: (needs) => caller?.Allowed.includes(needs) ?? false, begin, done }),
-    [caller?.Allowed.join(), done],
+    () => ({ caller, may: (needs) => caller?.Allowed.includes(needs) ?? false, begin, done }),
+    [JSON.stringify(caller), done],
   );
   useKey("/", () => setSearching(true));
   useEffect(() => browserClock.after(NOTICE_MS, () => setNotice("")), [done]);

@@ -31,5 +31,5 @@ export const MENU: readonly (readonly MenuItem[])[] = [
     item("Secrets", "GET /secrets"),
     item("Configs"),
   ],
-  [item("History", "GET /skep/v1/changes")],
+  [item("History", "GET /skep/v1/changes"), item("Teams", "GET /skep/v1/role-bindings")],
 ];

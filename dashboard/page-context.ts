@@ -1,10 +1,13 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { Action } from "./actions/action.ts";
+import type { Caller } from "../lib/docker-api/skep-types.ts";
 import type { OwnRouteKey } from "../lib/routes/table.ts";
 
 /** The context shared by all components. */
 export interface Page {
+  /** The user, once that is known. */
+  readonly caller?: Caller;
   /** Whether the user's role allows a route, such as `DELETE /services/:id`. False until that is known. */
   readonly may: (route: OwnRouteKey) => boolean;
   /** Opens the dialog of an action. */

@@ -13,6 +13,7 @@ const PLAIN = [
   "secrets",
   "configs",
   "history",
+  "teams",
 ] as const;
 
 /** Screens of one object, by the first word of their address, as in `#/services/NAME`. */

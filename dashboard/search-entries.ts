@@ -4,6 +4,7 @@ import { stackOf } from "../client/views/stacks.ts";
 import { nodeName, serviceName, type Swarm } from "../client/views/swarm.ts";
 import type { NodeImage, NodeVolume } from "../lib/docker-api/data-types.ts";
 import type { Network, SecretOrConfig } from "../lib/docker-api/types.ts";
+import { CREATE_TEAM } from "./actions/access.ts";
 import type { Action } from "./actions/action.ts";
 import { addNode, nodeActions } from "./actions/node.ts";
 import { CREATE_NETWORK, createObject, objectActions } from "./actions/objects.ts";
@@ -105,7 +106,13 @@ export function search(
   const general: readonly Entry[] = [
     ...MENU.flat().map((item) => ({ ...item, kind: "screen" })),
     { title: "Deploy a stack", kind: "action", link: editorLink(), needs: DEPLOY },
-    ...entriesOf([addNode(swarm), createObject("secret"), createObject("config"), CREATE_NETWORK]),
+    ...entriesOf([
+      addNode(swarm),
+      createObject("secret"),
+      createObject("config"),
+      CREATE_NETWORK,
+      CREATE_TEAM,
+    ]),
   ];
   const objects = words.length === 0 ? [] : objectsOf(swarm, others);
   const named = objects.filter((one) => words.some((word) => has(one, word)));

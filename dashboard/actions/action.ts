@@ -23,6 +23,8 @@ export type Values = (name: string) => string;
 /** The context of a running action. Its signal aborts when the user cancels it. */
 export interface ActionWork extends Retrying {
   readonly api: Requests;
+  /** The label that the user is limited to, which new objects need; empty if there is none. */
+  readonly ownLabel: string;
   /** Adds a line that the user should read. The dialog then stays open. */
   readonly onWarning: (text: string) => void;
   /** Replaces the progress line. */
@@ -42,9 +44,9 @@ export interface Action {
   readonly fields?: readonly Field[];
   /** Its effects on the swarm, in sentences, and further effects fetched from the manager. */
   readonly affects?: readonly string[];
-  readonly forecast?: (signal: AbortSignal) => Promise<readonly string[]>;
+  readonly forecast?: (api: Requests) => Promise<readonly string[]>;
   /** Throws if the values are wrong. */
-  readonly command: (values: Values) => string;
+  readonly command: (values: Values, ownLabel: string) => string;
   readonly run: (values: Values, work: ActionWork) => Promise<unknown>;
   /** The address to go to afterwards. */
   readonly leadsTo?: string;

@@ -6,11 +6,10 @@ import { capitalize } from "../../lib/ago.ts";
 import type { JoinToken } from "../../lib/docker-api/skep-types.ts";
 import type { Node, NodeSpec } from "../../lib/docker-api/types.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
-import { pageApi, read } from "../api.ts";
 import { changesOf, editable, linesText } from "../core/pairs.ts";
 import { counted } from "../core/text.ts";
 import { pairFlags, swarmLine, type Action, type ActionWork } from "./action.ts";
-import { send } from "../../client/api.ts";
+import { send, type Requests } from "../../client/api.ts";
 
 const UPDATE = "POST /nodes/:id/update";
 const HOUR_NS = 3_600_000 * NS_PER_MS;
@@ -27,8 +26,8 @@ function edit(
 }
 
 /** The scheduler's forecast for the tasks of a node that becomes unavailable. */
-async function lossOf({ ID }: Node, signal: AbortSignal): Promise<readonly string[]> {
-  const { Services } = await read("GET /skep/v1/nodes/what-if", { query: { down: [ID] } }, signal);
+async function lossOf({ ID }: Node, api: Requests): Promise<readonly string[]> {
+  const { Services } = await send(api, "GET /skep/v1/nodes/what-if", { query: { down: [ID] } });
   const moved = Services.reduce((sum, { Moved }) => sum + Moved, 0);
   const lost = Services.filter(({ Lost }) => Lost > 0).map(
     ({ Name, Lost, Explanation }) =>
@@ -72,8 +71,8 @@ function editLabels(node: Node): Action {
 }
 
 /** The data that leaves the swarm with the node. */
-async function dataOf(node: Node, signal: AbortSignal): Promise<readonly string[]> {
-  const { copies, failure } = await readNodeData(pageApi(signal), node.ID);
+async function dataOf(node: Node, api: Requests): Promise<readonly string[]> {
+  const { copies, failure } = await readNodeData(api, node.ID);
   if (failure !== "") return [`Its local volumes could not be listed: ${failure}.`];
   const next = `Afterwards, "${swarmLine("volume recover", nodeName(node))}" restores them on other nodes from their backups.`;
   return [
@@ -94,41 +93,48 @@ function remove(node: Node): Action {
       `${force ? "The node is not down. " : ""}Its certificate is revoked, so it can only join again as a new node.`,
       "Its local volumes stay on its disk, where no replica can reach them.",
     ],
-    forecast: async (signal) =>
-      (await Promise.all([lossOf(node, signal), dataOf(node, signal)])).flat(),
+    forecast: async (api) => (await Promise.all([lossOf(node, api), dataOf(node, api)])).flat(),
     command: () => swarmLine(force ? "node rm --force" : "node rm", name),
     run: (_, { api }) => send(api, "DELETE /nodes/:id", { id: node.ID, query: { force } }),
     leadsTo: "#/nodes",
   };
 }
 
-/** The actions available for a node. A manager has to be demoted before it is removed. */
-export function nodeActions(node: Node, { nodes }: Swarm): readonly Action[] {
-  const { Availability, Role } = node.Spec;
-  const isLast = nodes.filter(({ Spec }) => Spec.Role === "manager").length === 1;
+/** Moves all tasks off a node. */
+export function drain(node: Node): Action {
   const stays =
     "Data in local volumes stays on this node: move those replicas first, under Volumes.";
-  const drain = {
+  return {
     ...setting(node, "drain", { Availability: "drain" }, stays),
     isDestructive: true,
-    forecast: (signal: AbortSignal) => lossOf(node, signal),
+    forecast: (api) => lossOf(node, api),
   };
+}
+
+/** The next step in taking a node out of the swarm. A manager has to be demoted before it is removed. */
+export function retireActions(node: Node, { nodes }: Swarm): readonly Action[] {
+  if (node.Spec.Role === "worker") return [remove(node)];
+  if (nodes.filter(({ Spec }) => Spec.Role === "manager").length === 1) return [];
+  return [setting(node, "demote", { Role: "worker" }, "It no longer counts for the quorum.")];
+}
+
+/** The actions available for a node. */
+export function nodeActions(node: Node, swarm: Swarm): readonly Action[] {
+  const { Availability, Role } = node.Spec;
   const copy = "It gets a copy of the swarm's state with all secrets, and counts for the quorum.";
-  const demote = setting(node, "demote", { Role: "worker" }, "It no longer counts for the quorum.");
   return [
     ...(Availability === "active"
       ? []
       : [setting(node, "activate", { Availability: "active" }, "It takes new tasks again.")]),
     editLabels(node),
     ...(Role === "worker" ? [setting(node, "promote", { Role: "manager" }, copy)] : []),
-    ...(Role === "manager" && !isLast ? [demote] : []),
-    ...(Availability === "drain" ? [] : [drain]),
-    ...(Role === "worker" ? [remove(node)] : []),
+    ...(Availability === "drain" ? [] : [drain(node)]),
+    ...retireActions(node, swarm),
   ];
 }
 
 /** Creates a join token, and shows the command for the new machine. */
-export function addNode({ nodes }: Swarm): Action {
+export function addNode({ nodes }: Swarm, value: string = "worker"): Action {
   const addr = nodes.find(({ ManagerStatus }) => ManagerStatus?.Leader)?.ManagerStatus?.Addr ?? "";
   const choices = ["worker", "manager"].map((role) => [role, role] as const);
   return {
@@ -136,7 +142,7 @@ export function addNode({ nodes }: Swarm): Action {
     title: "Create a join token",
     needs: "POST /skep/v1/join-tokens",
     fields: [
-      { name: "role", label: "Role", choices, value: "worker" },
+      { name: "role", label: "Role", choices, value },
       {
         name: "uses",
         label: "Nodes that may join",

@@ -3,9 +3,11 @@ import { withReplaced } from "../../client/calls/edit-service.ts";
 import { usesObject } from "../../client/views/inventory.ts";
 import { stackOf } from "../../client/views/stacks.ts";
 import { serviceName, type Swarm } from "../../client/views/swarm.ts";
+import { SHARED_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import type { Network, SecretOrConfig } from "../../lib/docker-api/types.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
+import { plainText } from "../core/text.ts";
 import { namesText, swarmLine, type Action, type ActionWork, type Field } from "./action.ts";
 import { edit } from "./service.ts";
 import { send } from "../../client/api.ts";
@@ -15,11 +17,27 @@ export type ObjectKind = "secret" | "config";
 
 const CONTENT: Field = { name: "content", label: "Content", kind: "content" };
 
+function labelsOf(ownLabel: string): Readonly<Record<string, string>> {
+  const [key = "", ...value] = ownLabel.split("=");
+  return key === "" ? {} : { [key]: value.join("=") };
+}
+
+/** Whether an object is the user's to change, and not only shared with them. */
+export function isOwn(labels: Network["Labels"], ownLabel: string): boolean {
+  const forms = Object.entries(labels ?? {}).flatMap(([key, value]) => [key, `${key}=${value}`]);
+  return ownLabel === "" || forms.includes(ownLabel);
+}
+
+function createLine(kind: string, ownLabel: string, ...rest: readonly string[]): string {
+  return swarmLine(`${kind} create`, ...(ownLabel ? ["--label", ownLabel] : []), ...rest);
+}
+
 async function create(
   kind: ObjectKind,
-  body: BodyOf<"POST /secrets/create">,
-  { api }: ActionWork,
+  spec: BodyOf<"POST /secrets/create">,
+  { api, ownLabel }: ActionWork,
 ): Promise<string> {
+  const body = { ...spec, Labels: { ...labelsOf(ownLabel), ...spec.Labels } };
   return (await send(api, `POST /${kind}s/create`, { body })).ID;
 }
 
@@ -30,7 +48,7 @@ export function createObject(kind: ObjectKind): Action {
     title: `Create a ${kind}`,
     needs: `POST /${kind}s/create`,
     fields: [{ name: "name", label: "Name" }, CONTENT],
-    command: (values) => swarmLine(`${kind} create`, values("name") || "NAME", "FILE"),
+    command: (values, ownLabel) => createLine(kind, ownLabel, values("name") || "NAME", "FILE"),
     run: (values, work) => create(kind, { Name: values("name"), Data: values("content") }, work),
   };
 }
@@ -52,15 +70,18 @@ function updateLine(kind: ObjectKind, service: Service, old: SecretOrConfig, nam
 /** Secrets and configs are immutable, so their services get a new one. */
 function rotate(kind: ObjectKind, old: SecretOrConfig, users: readonly Service[]): Action {
   const [, stem = "", version = "1"] = /^(.*?)(?:_v(\d+))?$/.exec(old.Spec.Name) ?? [];
+  const { Data = "" } = old.Spec;
   const stacks = [...new Set(users.map(stackOf))].filter((stack) => stack !== "");
-  const labels = Object.entries(old.Spec.Labels ?? {}).filter(([key]) => !key.startsWith("skep."));
+  const labels = Object.entries(old.Spec.Labels ?? {}).filter(
+    ([key]) => [TEAM_LABEL, SHARED_LABEL].includes(key) || !key.startsWith("skep."),
+  );
   return {
     label: "Rotate",
     title: `Rotate ${kind} ${old.Spec.Name}`,
     needs: `POST /${kind}s/create`,
     fields: [
       { name: "name", label: "New name", value: `${stem}_v${Number(version) + 1}` },
-      CONTENT,
+      { ...CONTENT, value: plainText(Data) === undefined ? "" : Data },
     ],
     affects: [
       `A rolling update gives the new ${kind} to ${namesText(users.map(serviceName))}, at the same path.`,
@@ -70,9 +91,9 @@ function rotate(kind: ObjectKind, old: SecretOrConfig, users: readonly Service[]
           `The editor keeps it in stack ${stack}, but swarm stack deploy returns to what your files say.`,
       ),
     ],
-    command: (values) =>
+    command: (values, ownLabel) =>
       [
-        swarmLine(`${kind} create`, values("name"), "FILE"),
+        createLine(kind, ownLabel, values("name"), "FILE"),
         ...users.map((service) => updateLine(kind, service, old, values("name"))),
       ].join("\n"),
     async run(values, work) {
@@ -127,18 +148,20 @@ export const CREATE_NETWORK: Action = {
     { name: "attachable", label: "Containers outside the swarm may attach", kind: "check" },
     { name: "encrypted", label: "Encrypt its traffic", kind: "check" },
   ],
-  command: (values) =>
-    swarmLine(
-      "network create",
+  command: (values, ownLabel) =>
+    createLine(
+      "network",
+      ownLabel,
       ...(values("subnet") ? ["--subnet", values("subnet")] : []),
       ...(values("attachable") ? ["--attachable"] : []),
       ...(values("encrypted") ? ["--opt", "encrypted"] : []),
       values("name") || "NAME",
     ),
-  run: (values, { api }) => {
+  run: (values, { api, ownLabel }) => {
     const body = {
       Name: values("name"),
       Driver: "overlay",
+      Labels: labelsOf(ownLabel),
       Attachable: values("attachable") !== "",
       Options: values("encrypted") ? { encrypted: "" } : {},
       IPAM: { Config: values("subnet") ? [{ Subnet: values("subnet") }] : [] },
@@ -146,3 +169,21 @@ export const CREATE_NETWORK: Action = {
     return send(api, "POST /networks/create", { body });
   },
 };
+
+/** The actions for a network. Ingress has none, nor has a network that is only shared with the user. */
+export function networkActions(
+  { Id, Name, Ingress, Labels }: Network,
+  ownLabel: string,
+): readonly Action[] {
+  if (Ingress || !isOwn(Labels, ownLabel)) return [];
+  const remove: Action = {
+    label: "Remove",
+    title: `Remove network ${Name}`,
+    needs: "DELETE /networks/:id",
+    isDestructive: true,
+    affects: ["Its subnets are released. A network that is in use cannot be removed."],
+    command: () => swarmLine("network rm", Name),
+    run: (_, { api }) => send(api, "DELETE /networks/:id", { id: Id }),
+  };
+  return [remove];
+}

@@ -1,17 +1,21 @@
-import { send } from "../../client/api.ts";
+import { send, type Requests } from "../../client/api.ts";
 import { editService, scaled, withContainer } from "../../client/calls/edit-service.ts";
 import { pinImage } from "../../client/calls/pin-image.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
-import { readService, writeService } from "../../client/calls/services.ts";
+import { differs, revisionBefore } from "../../client/calls/rollback-target.ts";
+import { readService, revisionsIfKept, writeService } from "../../client/calls/services.ts";
 import { formatPorts } from "../../client/views/ports.ts";
 import { steering } from "../../client/views/rollout.ts";
+import { serviceChanges } from "../../client/views/service-changes.ts";
+import { changeText } from "../../client/views/spec-changes.ts";
 import { stackOf } from "../../client/views/stacks.ts";
 import { isJob, serviceName } from "../../client/views/swarm.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { PROCESS_IMAGE } from "../../lib/docker-api/image.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { SwarmError } from "../../lib/errors.ts";
 import { changedEntries, changesOf, editable, linesText, pairOf } from "../core/pairs.ts";
-import { counted } from "../core/text.ts";
+import { clockText, counted, jsonWithoutBidi } from "../core/text.ts";
 import { namesText, pairFlags, swarmLine, type Action, type ActionWork } from "./action.ts";
 
 const UPDATE = "POST /services/:id/update";
@@ -35,7 +39,8 @@ function replaces(service: Service): string {
   return isJob(service) ? "The job runs again." : `A rolling update replaces ${tasks}.`;
 }
 
-function scale(service: Service): Action {
+/** Sets the number of replicas. */
+export function scale(service: Service): Action {
   const name = serviceName(service);
   const value = String(service.Spec.Mode?.Replicated?.Replicas ?? 1);
   return {
@@ -66,7 +71,8 @@ function changeImage(service: Service, image: string): Action {
   };
 }
 
-function editEnvironment(service: Service): Action {
+/** Edits the variables of a service. */
+export function editEnvironment(service: Service): Action {
   const name = serviceName(service);
   const before = editable((service.Spec.TaskTemplate.ContainerSpec?.Env ?? []).map(pairOf));
   const field = { label: "Variables", hint: "One KEY=value on each line", isOptional: true };
@@ -104,7 +110,28 @@ export function restart(service: Service): Action {
   };
 }
 
-/** Restores a revision of a service, or else its previous spec. */
+/** The revision that a rollback restores, and what that changes. */
+async function targetLines(
+  api: Requests,
+  service: Service,
+  revision?: number,
+): Promise<readonly string[]> {
+  const to = revision ?? (await revisionBefore(api, service));
+  const { Spec: present, PreviousSpec: previous = present } = service;
+  const target = (await revisionsIfKept(api, service.ID)).findLast((one) =>
+    to === "previous" ? !differs(one.Spec, previous) : one.Revision === to,
+  );
+  if (!target && to !== "previous") return [`Revision ${to} is no longer kept.`];
+  const by = target?.Person ? ` by ${target.Person}` : "";
+  return [
+    target
+      ? `This restores revision ${target.Revision}, made ${clockText(target.Time)}${by}.`
+      : "This restores the previous spec, which is not among the kept revisions.",
+    ...serviceChanges(present, target?.Spec ?? previous, new Map()).map(changeText),
+  ];
+}
+
+/** Restores a revision of a service; by default the same one as `swarm service rollback`. */
 export function rollBack(service: Service, revision?: number): Action {
   const name = serviceName(service);
   const to = revision === undefined ? "" : ` to ${revision}`;
@@ -113,11 +140,19 @@ export function rollBack(service: Service, revision?: number): Action {
     title: `Roll back ${name}${to.replace("to", "to revision")}`,
     needs: UPDATE,
     affects: ["Tasks that differ from that revision are replaced."],
+    forecast: (api) => targetLines(api, service, revision),
     command: () => swarmLine(`service rollback${to.replace("to", "--to")}`, name),
     run: (_, work) =>
       readModifyWrite(async () => {
         const now = await readService(work.api, service.ID);
-        const rollback = revision ?? "previous";
+        // The default target depends on the current spec. The page's copy of that has escapes.
+        const shown = JSON.parse(jsonWithoutBidi(JSON.stringify(now.Spec))) as ServiceSpec;
+        if (revision === undefined && differs(service.Spec, shown))
+          throw new SwarmError(
+            "failed-precondition",
+            `${name} was changed after this dialog opened. Open it again to see the new target.`,
+          );
+        const rollback = revision ?? (await revisionBefore(work.api, now));
         (await writeService(work.api, now, now.Spec, { rollback })).forEach(work.onWarning);
       }, work),
   };

@@ -52,3 +52,10 @@ export function fileText(base64: string, path: string): string {
     throw new SwarmError("invalid", `${path} is not text in UTF-8: save it as that`, { cause });
   }
 }
+
+/** The UTF-8 text in `base64`, with its byte-order mark; undefined if it is binary. */
+export function plainText(base64: string): string | undefined {
+  const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+  const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
+  return bytes.includes(0) || text.includes("\ufffd") ? undefined : text;
+}

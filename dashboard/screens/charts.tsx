@@ -1,13 +1,16 @@
 import type { JSX } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Usage, UsagePoint } from "../../lib/docker-api/skep-types.ts";
 import { ENDED } from "../api.ts";
 import { cpusText, sizeText } from "../core/text.ts";
+import { lastMinutes } from "../core/time-range.ts";
 import type { Plot, PlotOptions } from "../ui/plot.ts";
 import { useAnswer, type Answer } from "../use-answer.ts";
 
 /** Half of the shortest time between two points. */
 const REFRESH_MS = 15_000;
+
+const RANGE_MINUTES = [5, 15, 30] as const;
 
 interface Measure extends Omit<PlotOptions, "onPoint"> {
   readonly title: string;
@@ -58,7 +61,8 @@ function Chart({ measure, usage }: { measure: Measure; usage: Usage }): JSX.Elem
   }, [kind, format]);
   const values = usage.Points.map(of);
   useEffect(() => {
-    plot?.show({ times: usage.Points.map(seconds), values, marks: usage.Deployments.map(seconds) });
+    const marks = usage.Deployments.map((one) => ({ time: seconds(one), label: one.Service }));
+    plot?.show({ times: usage.Points.map(seconds), values, marks });
   }, [plot, usage]);
   const isTotal = kind === "count" && at === undefined;
   const value = isTotal ? values.reduce((sum, one) => sum + one, 0) : (values.at(at ?? -1) ?? 0);
@@ -76,16 +80,33 @@ function Chart({ measure, usage }: { measure: Measure; usage: Usage }): JSX.Elem
 
 /** CPUs, memory and restarts of tasks over time. Dashed lines are deployments. Nothing if the user may not see them. */
 export function Charts({ usage: { value } }: { readonly usage: Answer<Usage> }): JSX.Element {
-  if (!value) return <></>;
+  const [minutes, setMinutes] = useState(Infinity);
+  const shown = useMemo(() => value && lastMinutes(value, minutes), [value, minutes]);
+  if (!value || !shown) return <></>;
   if (value.Points.length < 2)
-    return (
-      <p class="card empty">The charts begin a minute after a manager has become the leader.</p>
-    );
+    return <p class="card empty">The charts begin after a minute of measurements.</p>;
   return (
-    <div class="charts">
-      {MEASURES.map((measure) => (
-        <Chart key={measure.title} measure={measure} usage={value} />
-      ))}
+    <div class="usage">
+      <div class="heading">
+        <small class="quiet">Dashed lines are deployments.</small>
+        <select
+          aria-label="Time range"
+          value={minutes}
+          onChange={({ currentTarget }) => setMinutes(Number(currentTarget.value))}
+        >
+          {RANGE_MINUTES.map((one) => (
+            <option key={one} value={one}>
+              Last {one} minutes
+            </option>
+          ))}
+          <option value={Infinity}>Whole history</option>
+        </select>
+      </div>
+      <div class="charts">
+        {MEASURES.map((measure) => (
+          <Chart key={measure.title} measure={measure} usage={shown} />
+        ))}
+      </div>
     </div>
   );
 }

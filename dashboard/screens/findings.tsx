@@ -8,6 +8,11 @@ import { read, fetchCall, chunksOf } from "../api.ts";
 import { LogText } from "../ui/log-text.tsx";
 import { nodeLink, serviceLink } from "../route.ts";
 import { Command } from "../ui/command.tsx";
+import type { Action } from "../actions/action.ts";
+import { findingActions } from "../actions/finding.ts";
+import { adviceParts } from "../core/advice.ts";
+import { Actions } from "../ui/layout.tsx";
+import type { View } from "./view.ts";
 import { callTo } from "../../client/api.ts";
 
 /** Findings shown at first. */
@@ -76,7 +81,9 @@ function LastOutput({ task }: { readonly task: string }): JSX.Element {
 /** Something that is wrong, with its evidence and the next command. */
 export function FindingCard({
   finding,
+  actions = [],
 }: {
+  readonly actions?: readonly Action[];
   readonly finding: Problem & Partial<Finding>;
 }): JSX.Element {
   const { Code, Level, Subject, Cause, Evidence, Next, TaskID } = finding;
@@ -96,13 +103,16 @@ export function FindingCard({
         ) : (
           <LastOutput task={TaskID} />
         ))}
-      <Command text={Next} />
+      {adviceParts(Next).map(({ text, isCommand }) =>
+        isCommand ? <Command key={text} text={text} /> : <p key={text}>{capitalize(text)}</p>,
+      )}
+      {actions.length > 0 && <Actions of={actions} />}
     </li>
   );
 }
 
 /** What is wrong now, with evidence and next commands. */
-export function Findings({ findings }: { readonly findings: readonly Finding[] }): JSX.Element {
+export function Findings({ findings, swarm }: Pick<View, "findings" | "swarm">): JSX.Element {
   const [isAll, setAll] = useState(false);
   const shown = isAll ? findings : findings.slice(0, SHOWN);
   if (findings.length === 0) return <></>;
@@ -113,6 +123,7 @@ export function Findings({ findings }: { readonly findings: readonly Finding[] }
           <FindingCard
             key={`${finding.Code} ${finding.Subject.ID || finding.Cause}`}
             finding={finding}
+            actions={findingActions(finding, swarm)}
           />
         ))}
       </ul>

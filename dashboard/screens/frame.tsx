@@ -15,16 +15,17 @@ export function Header(props: {
 }): JSX.Element {
   const { caller, isLive, onSearch } = props;
   const { value: info } = useAnswer("GET /info", {}, isLive);
-  const { ID = "", Spec } = info?.Swarm.Cluster ?? {};
-  const name = Spec?.Name === undefined || Spec.Name === "default" ? ID.slice(0, 12) : Spec.Name;
+  // Every swarm is called "default", so it is named after its DNS name, or else after the manager.
+  const isNamed = !/^(localhost|[\d.]+|\[.*)$/.test(location.hostname);
   return (
     <header>
       <a class="brand" href="#/">
         Skep
       </a>
       {info && (
-        <span class="place">
-          swarm <b>{name}</b> <span class="minor">through {info.Name}</span>
+        <span class="place" title={`Swarm ${info.Swarm.Cluster?.ID ?? ""}`}>
+          swarm at <b>{isNamed ? location.hostname : info.Name}</b>{" "}
+          {isNamed && <span class="minor">through {info.Name}</span>}
         </span>
       )}
       <button type="button" class="search" onClick={onSearch}>

@@ -5,12 +5,13 @@ import { diagnosisOf, lost, type NodeDiagnosis } from "../../client/views/networ
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import { capitalize } from "../../lib/ago.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
+import type { Network, Node } from "../../lib/docker-api/types.ts";
 import { addressesOf } from "../core/addresses.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
-import { CREATE_NETWORK } from "../actions/objects.ts";
+import { CREATE_NETWORK, networkActions } from "../actions/objects.ts";
 import { Actions, Title } from "../ui/layout.tsx";
 import { read } from "../api.ts";
+import { usePage } from "../page-context.ts";
 import { serviceLink } from "../route.ts";
 import { useAnswer } from "../use-answer.ts";
 import { Command } from "../ui/command.tsx";
@@ -22,7 +23,16 @@ const ADDRESSES_MAX = 200;
 /** Nodes that are examined at once. A browser has six connections, and the events need one. */
 const AT_ONCE = 4;
 
-function UsageRow({ name, usage }: { name: string; usage: SubnetUsage }): JSX.Element {
+function UsageRow({
+  name,
+  usage,
+  network,
+}: {
+  name: string;
+  usage: SubnetUsage;
+  network?: Network;
+}): JSX.Element {
+  const ownLabel = usePage().caller?.Label ?? "";
   const { Subnet, Used, Reserved, Free } = usage;
   return (
     <tr>
@@ -34,6 +44,7 @@ function UsageRow({ name, usage }: { name: string; usage: SubnetUsage }): JSX.El
       <td>{Used}</td>
       <td class="minor">{Reserved}</td>
       <td>{Free}</td>
+      <td>{network && <Actions of={networkActions(network, ownLabel)} />}</td>
     </tr>
   );
 }
@@ -41,6 +52,9 @@ function UsageRow({ name, usage }: { name: string; usage: SubnetUsage }): JSX.El
 /** How much of the subnets, and of the pools that they come from, is in use. */
 function Usage({ swarm }: { readonly swarm: Swarm }): JSX.Element {
   const { value, error } = useAnswer("GET /skep/v1/networks/usage", {}, swarm);
+  const query = { filters: JSON.stringify({ scope: ["swarm"] }) };
+  const listed = useAnswer("GET /networks", { query }, value?.Networks.map(({ ID }) => ID).join());
+  const networks = new Map(listed.value?.map((one) => [one.Id, one]));
   if (!value)
     return (
       <>
@@ -60,12 +74,18 @@ function Usage({ swarm }: { readonly swarm: Swarm }): JSX.Element {
               <th>In use</th>
               <th class="minor">Reserved</th>
               <th>Free</th>
+              <td />
             </tr>
           </thead>
           <tbody>
             {value.Networks.flatMap(({ ID, Name, Subnets }) =>
-              Subnets.map((usage) => (
-                <UsageRow key={`${ID} ${usage.Subnet}`} name={Name} usage={usage} />
+              Subnets.map((usage, at) => (
+                <UsageRow
+                  key={`${ID} ${usage.Subnet}`}
+                  name={Name}
+                  usage={usage}
+                  network={at === 0 ? networks.get(ID) : undefined}
+                />
               )),
             )}
             {value.Pools.map((usage) => (
@@ -226,15 +246,16 @@ export function NetworksScreen(props: {
   readonly findings: readonly Finding[];
 }): JSX.Element {
   const { swarm, findings } = props;
+  const { may } = usePage();
   return (
     <>
       <Title text="Networks">
         <Actions of={[CREATE_NETWORK]} />
       </Title>
-      <Findings findings={findings.filter(({ Code }) => NETWORK_CODES.has(Code))} />
+      <Findings swarm={swarm} findings={findings.filter(({ Code }) => NETWORK_CODES.has(Code))} />
       <Usage swarm={swarm} />
       <Addresses swarm={swarm} />
-      <Doctor nodes={swarm.nodes} />
+      {may("GET /skep/v1/nodes/:id/networks") && <Doctor nodes={swarm.nodes} />}
     </>
   );
 }

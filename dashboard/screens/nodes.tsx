@@ -136,7 +136,7 @@ export function NodeScreen({ id, ...view }: View & { readonly id: string }): JSX
       <Title text={name} state={<StateLabel {...nodeState(node)} />} about={about}>
         <Actions of={nodeActions(node, swarm)} />
       </Title>
-      <Findings findings={findings.filter(({ Subject }) => Subject.ID === id)} />
+      <Findings swarm={swarm} findings={findings.filter(({ Subject }) => Subject.ID === id)} />
       <Charts usage={usage} />
       <div class="columns">
         <Card title="Tasks">

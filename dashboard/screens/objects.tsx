@@ -1,8 +1,10 @@
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 import { isStackFiles, usesObject } from "../../client/views/inventory.ts";
 import { ago, capitalize } from "../../lib/ago.ts";
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
-import { createObject, objectActions, type ObjectKind } from "../actions/objects.ts";
+import { createObject, isOwn, objectActions, type ObjectKind } from "../actions/objects.ts";
+import { plainText, withoutBidi } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { Actions, Title } from "../ui/layout.tsx";
 import { Table, type Column } from "../ui/table.tsx";
@@ -10,17 +12,33 @@ import { useAnswer } from "../use-answer.ts";
 import { ServiceLinks } from "./services.tsx";
 import type { View } from "./view.ts";
 
+/** A config's name, which unfolds its content. */
+function ConfigContent({ Name, Data = "" }: SecretOrConfig["Spec"]): JSX.Element {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <details class="content" onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+      <summary>{Name}</summary>
+      {isOpen && <pre tabIndex={0}>{withoutBidi(plainText(Data) ?? "(binary content)")}</pre>}
+    </details>
+  );
+}
+
 /** The secrets or configs, and the services that use them. */
 export function ObjectsScreen({
   kind,
   ...view
 }: View & { readonly kind: ObjectKind }): JSX.Element {
   const { swarm, changes, now } = view;
-  const key = `${changes} ${usePage().done}`;
+  const { caller, done } = usePage();
+  const key = `${changes} ${done}`;
   const { value, error } = useAnswer(`GET /${kind}s`, {}, key);
   const rows = value?.filter((one) => !isStackFiles(one)) ?? [];
   const columns: readonly Column<SecretOrConfig>[] = [
-    { title: "Name", key: ({ Spec }) => Spec.Name, cell: ({ Spec }) => Spec.Name },
+    {
+      title: "Name",
+      key: ({ Spec }) => Spec.Name,
+      cell: ({ Spec }) => (kind === "config" ? <ConfigContent {...Spec} /> : Spec.Name),
+    },
     {
       title: "Used by",
       cell: ({ ID }) => (
@@ -36,7 +54,10 @@ export function ObjectsScreen({
     {
       title: "Actions",
       class: "tools",
-      cell: (one) => <Actions of={objectActions(kind, one, swarm)} />,
+      cell: (one) =>
+        isOwn(one.Spec.Labels, caller?.Label ?? "") && (
+          <Actions of={objectActions(kind, one, swarm)} />
+        ),
     },
   ];
   return (

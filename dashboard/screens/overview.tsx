@@ -6,6 +6,7 @@ import { nodeName, type Swarm } from "../../client/views/swarm.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
 import { serviceRows } from "../core/service-rows.ts";
 import type { Tone } from "../core/states.ts";
+import { usePage } from "../page-context.ts";
 import { Title } from "../ui/layout.tsx";
 import { useAnswer } from "../use-answer.ts";
 import { useLater } from "../use-later.ts";
@@ -13,6 +14,7 @@ import { Charts, useUsage } from "./charts.tsx";
 import { Findings } from "./findings.tsx";
 import { NodeMap } from "./node-map.tsx";
 import { DeployLink } from "./deploy-link.tsx";
+import { TeamQuota } from "./teams.tsx";
 import type { View } from "./view.ts";
 
 function Figure(props: {
@@ -57,7 +59,7 @@ function Figures({ swarm, findings }: View): JSX.Element {
   return (
     <div class="figures">
       <Figure title="Services" link="#/services" tone={worst} value={rows.length}>
-        {unwell === 0 ? "none in trouble" : `${unwell} in trouble`}
+        in total, {unwell || "none"} in trouble
       </Figure>
       <Figure
         title="Tasks"
@@ -81,7 +83,7 @@ function Figures({ swarm, findings }: View): JSX.Element {
         tone={spare > 0 ? "good" : total === 1 ? "idle" : "warn"}
         value={total}
       >
-        {spare > 0 ? `${spare} more may fail` : total === 1 ? "the only one" : "none may fail"}
+        in total, {spare > 0 ? `${spare} more` : "none"} may fail
       </Figure>
     </div>
   );
@@ -90,6 +92,7 @@ function Figures({ swarm, findings }: View): JSX.Element {
 /** The first screen: the swarm in figures, what is wrong now, and where everything runs. */
 export function OverviewScreen(view: View & { readonly isChecked: boolean }): JSX.Element {
   const { swarm, findings, isChecked, now } = view;
+  const team = usePage().caller?.Team;
   const usage = useUsage(now);
   const fullest = useLater(() => fullestNode(swarm), [swarm]);
   const isWell = findings.every(({ Level }) => Level === "note");
@@ -99,8 +102,9 @@ export function OverviewScreen(view: View & { readonly isChecked: boolean }): JS
         <DeployLink />
       </Title>
       <Figures {...view} />
+      {team && <TeamQuota name={team} {...view} />}
       <div class={findings.length > 0 ? "beside" : ""}>
-        <Findings findings={findings} />
+        <Findings swarm={swarm} findings={findings} />
         <Charts usage={usage} />
       </div>
       <div class="heading">

@@ -2,7 +2,10 @@ import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Followed } from "../../client/follow/follow.ts";
 import { browserClock } from "../browser-clock.ts";
+import { MENU } from "../menu.ts";
+import { usePage } from "../page-context.ts";
 import type { Route } from "../route.ts";
+import { Title } from "../ui/layout.tsx";
 import { HistoryScreen } from "./history.tsx";
 import { ImagesScreen } from "./images.tsx";
 import { JobsScreen } from "./jobs.tsx";
@@ -15,6 +18,7 @@ import { ServiceScreen } from "./service.tsx";
 import { ServicesScreen } from "./services.tsx";
 import { StackEditorScreen } from "./stack-editor.tsx";
 import { StackScreen, StacksScreen } from "./stacks.tsx";
+import { TeamsScreen } from "./teams.tsx";
 import { TerminalScreen } from "./terminal.tsx";
 import { VolumesScreen } from "./volumes.tsx";
 
@@ -31,6 +35,16 @@ function useNow(): number {
 /** The screen that the address names. */
 export function Screen({ known, route }: { known: Followed; route: Route }): JSX.Element {
   const now = useNow();
+  const { caller, may } = usePage();
+  const item = MENU.flat().find(({ screens }) => screens.includes(route.screen));
+  const needs = route.screen === "editor" ? "POST /skep/v1/stacks/:name" : item?.needs;
+  if (caller && needs && !may(needs))
+    return (
+      <Title
+        text="Your role does not allow this screen"
+        about={<a href="#/">Go to the overview</a>}
+      />
+    );
   const { swarm, findings = [], changes } = known;
   if (!swarm) return <p class="empty">{known.error === undefined ? "Reading the swarm …" : ""}</p>;
   const view = { swarm, findings, changes, now };
@@ -67,6 +81,8 @@ export function Screen({ known, route }: { known: Followed; route: Route }): JSX
       return <ObjectsScreen key="config" kind="config" {...view} />;
     case "history":
       return <HistoryScreen {...view} />;
+    case "teams":
+      return <TeamsScreen {...view} />;
     case "terminal":
       return <TerminalScreen key={route.taskId} taskId={route.taskId} swarm={swarm} />;
   }

@@ -2,14 +2,17 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { formatPorts } from "../../client/views/ports.ts";
 import type { Mount, Resources, Service } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
 import { pairOf } from "../core/pairs.ts";
 import { whatRuns } from "../core/service-rows.ts";
 import { cpusText, sizeText } from "../core/text.ts";
 import { Card, Facts } from "../ui/layout.tsx";
 import { useAnswer } from "../use-answer.ts";
 
-const OF_SWARM = { filters: JSON.stringify({ scope: ["swarm"] }) };
+/** Each network is read by its id, because lists omit predefined ones such as `host`. */
+function NetworkName({ id }: { readonly id: string }): JSX.Element {
+  const { value, error } = useAnswer("GET /networks/:id", { id, query: { scope: "swarm" } }, id);
+  return <>{value?.Name ?? (error === "" ? "…" : id)}</>;
+}
 
 function roomText({ NanoCPUs, MemoryBytes, Pids }: Resources["Limits"] = {}): string {
   const parts = [
@@ -25,13 +28,7 @@ function mountText({ Type = "volume", Source, Target, ReadOnly }: Mount): string
 }
 
 /** A service's settings. The values of its variables are hidden at first, because some may be passwords. */
-export function ServiceFacts({
-  service,
-  tasks,
-}: {
-  service: Service;
-  tasks: readonly Task[];
-}): JSX.Element {
+export function ServiceFacts({ service }: { readonly service: Service }): JSX.Element {
   const { TaskTemplate: task, Labels } = service.Spec;
   const {
     Env = [],
@@ -43,18 +40,6 @@ export function ServiceFacts({
     User,
   } = task.ContainerSpec ?? {};
   const [isShown, setShown] = useState(false);
-  const { value: networks } = useAnswer(
-    "GET /networks",
-    { query: OF_SWARM },
-    service.Version.Index,
-  );
-  // The list lacks the swarm's own names for the engine's networks, such as `host`.
-  const names = new Map([
-    ...tasks
-      .flatMap(({ NetworksAttachments }) => NetworksAttachments ?? [])
-      .map(({ Network: one }) => [one?.ID, one?.Spec?.Name] as const),
-    ...(networks ?? []).map(({ Id, Name }) => [Id, Name] as const),
-  ]);
   const isProcess = Labels?.["skep.runtime"] === "process";
   const code = (text: string): JSX.Element | "" => text && <code title={text}>{text}</code>;
   const variable = (entry: string): string => (isShown ? entry : `${pairOf(entry)[0]}=•••`);
@@ -77,7 +62,9 @@ export function ServiceFacts({
           Limits: [roomText(task.Resources?.Limits) || "none"],
           Reserves: [roomText(task.Resources?.Reservations)],
           Mounts: Mounts.map(mountText),
-          Networks: (task.Networks ?? []).map(({ Target }) => names.get(Target) ?? Target),
+          Networks: (task.Networks ?? []).map(({ Target = "" }) => (
+            <NetworkName key={Target} id={Target} />
+          )),
           Secrets: Secrets.map(({ SecretName }) => SecretName),
           Configs: Configs.map(({ ConfigName }) => ConfigName),
           Placement: (task.Placement?.Constraints ?? []).map(code),

@@ -58,7 +58,10 @@ export function ServiceScreen({ name, ...view }: View & { readonly name: string 
       <Title text={name} state={<StateLabel {...state} />} about={about}>
         <Actions of={serviceActions(service)} />
       </Title>
-      <Findings findings={findings.filter(({ Subject }) => Subject.ID === service.ID)} />
+      <Findings
+        swarm={swarm}
+        findings={findings.filter(({ Subject }) => Subject.ID === service.ID)}
+      />
       <Rollout service={service} swarm={swarm} goal={goal} now={now} />
       <div class="columns">
         <div>
@@ -72,7 +75,7 @@ export function ServiceScreen({ name, ...view }: View & { readonly name: string 
           <UsageOf id={service.ID} now={now} />
         </div>
         <div>
-          <ServiceFacts service={service} tasks={tasks} />
+          <ServiceFacts service={service} />
           <Card title="Revisions">
             <RevisionList service={service} now={now} />
           </Card>

@@ -125,6 +125,7 @@ export function StackScreen({ name, ...view }: View & { readonly name: string })
         <Actions of={[removeStack(name, [...tones.keys()])]} />
       </Title>
       <Findings
+        swarm={swarm}
         findings={findings.filter(
           ({ Subject }) => Subject.Kind === "service" && tones.has(Subject.Name),
         )}

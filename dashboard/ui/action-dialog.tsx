@@ -2,9 +2,10 @@ import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { messageOf } from "../../lib/errors.ts";
 import type { Action, ActionWork } from "../actions/action.ts";
-import { changeApi } from "../api.ts";
+import { changeApi, pageApi } from "../api.ts";
 import { browserClock } from "../browser-clock.ts";
 import { withoutBidi } from "../core/text.ts";
+import { usePage } from "../page-context.ts";
 import { Command } from "./command.tsx";
 import { Dialog } from "./dialog.tsx";
 import { FormField } from "./field.tsx";
@@ -22,16 +23,16 @@ interface Run {
 function useAffects({ affects = [], forecast }: Action, signal: AbortSignal): readonly string[] {
   const [told, setTold] = useState<readonly string[]>([]);
   useEffect(() => {
-    forecast?.(signal).then(setTold, (error: unknown) => {
+    forecast?.(pageApi(signal)).then(setTold, (error: unknown) => {
       setTold([`There is no forecast for its tasks: ${messageOf(error)}`]);
     });
   }, [forecast, signal]);
   return [...told, ...affects];
 }
 
-function commandOf(action: Action, values: Readonly<Record<string, string>>) {
+function commandOf(action: Action, values: Readonly<Record<string, string>>, ownLabel: string) {
   try {
-    return { command: action.command((name) => values[name] ?? ""), wrong: "" };
+    return { command: action.command((name) => values[name] ?? "", ownLabel), wrong: "" };
   } catch (error) {
     return { command: "", wrong: messageOf(error) };
   }
@@ -53,13 +54,15 @@ export function ActionDialog(props: {
   const [closing] = useState(() => new AbortController());
   useEffect(() => () => closing.abort(), [closing]);
   const affects = useAffects(action, closing.signal);
-  const { command, wrong } = commandOf(action, values);
+  const ownLabel = usePage().caller?.Label ?? "";
+  const { command, wrong } = commandOf(action, values, ownLabel);
   const start = async (): Promise<void> => {
     const { signal } = closing;
     const notes: string[] = [];
     const note = (more: Partial<Run>): void => setRun((before) => ({ ...before, ...more }));
     const work: ActionWork = {
       api: changeApi(signal),
+      ownLabel,
       clock: browserClock,
       // A single user's retries need no jitter.
       random: () => Promise.resolve({ float: () => 0 }),

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import type { Field } from "../actions/action.ts";
-import { base64Of } from "../core/text.ts";
+import { base64Of, plainText } from "../core/text.ts";
 
 /** Maximum size of a config; that of a secret is half of it. */
 const CONTENT_BYTES_MAX = 1_000 * 1024;
@@ -15,12 +15,17 @@ interface FieldProps {
 /** Text that is typed, or the bytes of a file. */
 function Content({ field, onChange }: FieldProps): JSX.Element {
   const [hasFile, setHasFile] = useState(false);
+  const [first] = useState(() => plainText(field.value ?? "") ?? "");
+  // A text area turns every line ending into LF.
+  const ending = first.includes("\r\n") ? "\r\n" : "\n";
   const choose = async (input: HTMLInputElement): Promise<void> => {
     const [file] = input.files ?? [];
     const isLarge = (file?.size ?? 0) > CONTENT_BYTES_MAX;
     input.setCustomValidity(isLarge ? "This file is larger than 1,000 KiB." : "");
     setHasFile(file !== undefined);
-    onChange(file && !isLarge ? base64Of(new Uint8Array(await file.arrayBuffer())) : "");
+    onChange(
+      file && !isLarge ? base64Of(new Uint8Array(await file.arrayBuffer())) : (field.value ?? ""),
+    );
   };
   return (
     <>
@@ -28,11 +33,14 @@ function Content({ field, onChange }: FieldProps): JSX.Element {
         <label class="field">
           {field.label}
           <textarea
-            rows={4}
+            rows={first === "" ? 4 : 12}
+            defaultValue={first}
             required
             spellcheck={false}
             autocomplete="off"
-            onInput={(event) => onChange(base64Of(event.currentTarget.value))}
+            onInput={(event) =>
+              onChange(base64Of(event.currentTarget.value.replaceAll("\n", ending)))
+            }
           />
         </label>
       )}

@@ -3,12 +3,18 @@ import uPlot from "uplot";
 
 const HEIGHT = 112;
 
+/** A vertical line with a label. */
+interface Mark {
+  readonly time: number;
+  readonly label: string;
+}
+
 /** One line over time. Times are in seconds. */
 export interface PlotData {
   readonly times: readonly number[];
   readonly values: readonly number[];
-  /** Times that get a vertical line. */
-  readonly marks: readonly number[];
+  /** Oldest first. */
+  readonly marks: readonly Mark[];
 }
 
 export interface PlotOptions {
@@ -38,17 +44,29 @@ function colour(name: string, alpha = ""): () => string {
     getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim() + alpha;
 }
 
-function drawMarks(plot: uPlot, marks: readonly number[]): void {
+function drawMarks(plot: uPlot, marks: readonly Mark[]): void {
   const { ctx, bbox } = plot;
   ctx.save();
   ctx.strokeStyle = colour("quiet", "99")();
   ctx.setLineDash([3 * devicePixelRatio, 3 * devicePixelRatio]);
   ctx.lineWidth = devicePixelRatio;
   ctx.beginPath();
-  for (const x of marks.map((time) => Math.round(plot.valToPos(time, "x", true)))) {
+  ctx.fillStyle = colour("quiet")();
+  ctx.font = `${10 * devicePixelRatio}px system-ui`;
+  ctx.textAlign = "right";
+  ctx.textBaseline = "bottom";
+  // Of labels that would overlap, the newest is drawn.
+  let freeUntil = Infinity;
+  for (const { time, label } of marks.toReversed()) {
+    const x = Math.round(plot.valToPos(time, "x", true));
     if (x < bbox.left || x > bbox.left + bbox.width) continue;
     ctx.moveTo(x, bbox.top);
     ctx.lineTo(x, bbox.top + bbox.height);
+    const { width } = ctx.measureText(` ${label}`);
+    const right = Math.max(x, bbox.left + width);
+    if (right > freeUntil) continue;
+    ctx.fillText(label, right, bbox.top);
+    freeUntil = right - width;
   }
   ctx.stroke();
   ctx.restore();
@@ -56,7 +74,7 @@ function drawMarks(plot: uPlot, marks: readonly number[]): void {
 
 /** Draws into `element`. */
 export function openPlot(element: HTMLElement, { format, kind, onPoint }: PlotOptions): Plot {
-  let marks: readonly number[] = [];
+  let marks: readonly Mark[] = [];
   const axis = { stroke: colour("quiet"), font: "11px system-ui", ticks: { show: false } };
   const clock = (time: number): string =>
     new Date(time * 1000).toLocaleTimeString([], {
@@ -72,11 +90,16 @@ export function openPlot(element: HTMLElement, { format, kind, onPoint }: PlotOp
   const options: uPlot.Options = {
     width: element.clientWidth,
     height: HEIGHT,
-    padding: [8, 14, 0, 0],
+    padding: [14, 14, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false } },
     scales: {
-      x: { range: (_, from, to) => [Math.min(from, to - 300), Math.max(to, ...marks)] },
+      x: {
+        range: (_, from, to) => [
+          Math.min(from, to - 300),
+          Math.max(to, ...marks.map(({ time }) => time)),
+        ],
+      },
       y: { range: (_, _from, to) => [0, Math.max(LEAST[kind], to * 1.1)] },
     },
     axes: [

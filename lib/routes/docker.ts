@@ -74,13 +74,14 @@ export const DOCKER_ROUTES = {
   "GET /networks/": route<List<Docker.Network>>(view("common")),
   "GET /networks/:id": route<One<Docker.Network, { scope?: string; verbose?: Flag }>>(
     view("network"),
+    "dashboard",
   ),
   "POST /networks/create": route<{ body: object; response: { Id: string; Warning?: string } }>(
     operate("common", "network"),
     "dashboard",
     201,
   ),
-  "DELETE /networks/:id": route(operate("network"), 204),
+  "DELETE /networks/:id": route(operate("network"), "dashboard", 204),
   "POST /networks/prune": route<Opaque>(ADMIN, "untimed", "ignores-body"),
   "POST /networks/:id/connect": route<Opaque>(ADMIN, "untimed"),
   "POST /networks/:id/disconnect": route<Opaque>(ADMIN, "untimed"),

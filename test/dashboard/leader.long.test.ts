@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { Usage, UsagePoint } from "../../lib/docker-api/skep-types.ts";
 import { skipWhere } from "../skip-where.ts";
 import { useCluster } from "../system/cluster.ts";
 import { chromiumPath, isLive, linkOf, openBrowser } from "./open-browser.ts";
@@ -14,7 +15,7 @@ describe("the dashboard of a swarm that loses its leader", function () {
   });
   const cluster = useCluster(path === "" ? 0 : 3, 0).withRealTimeouts();
 
-  it("survives the leader's loss, and warns that no further manager may fail", async () => {
+  it("survives the leader's loss with its charts, and warns that no further manager may fail", async () => {
     await using browser = await openBrowser(path);
     const page = await browser.newPage();
     page.setDefaultTimeout(WAIT_MS);
@@ -25,6 +26,15 @@ describe("the dashboard of a swarm that loses its leader", function () {
     try {
       await page.goto(await linkOf(own));
       await page.getByText("1 more may fail").waitFor();
+      // With two points, the followers have copied at least the first.
+      await page.getByLabel("Time range").waitFor({ timeout: 2 * WAIT_MS });
+      const firstPoint = async (): Promise<UsagePoint | undefined> => {
+        const answer = await page.waitForResponse(
+          (one) => one.ok() && one.url().includes("/v1/usage"),
+        );
+        return ((await answer.json()) as Usage).Points[0];
+      };
+      const before = await firstPoint();
       await leader.stop("SIGKILL");
       await page
         .getByText(/one more manager failure loses quorum/i)
@@ -32,6 +42,7 @@ describe("the dashboard of a swarm that loses its leader", function () {
         .waitFor();
       await page.getByText(`Node ${leader.name} is down`).waitFor();
       await isLive(page);
+      assert.deepEqual(await firstPoint(), before);
     } finally {
       await own.stop();
     }

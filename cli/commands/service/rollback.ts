@@ -1,18 +1,11 @@
 import { SwarmError } from "../../../lib/errors.ts";
 import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
-import {
-  revisionsIfKept,
-  readService,
-  writeService,
-  type WriteOptions,
-} from "../../../client/calls/services.ts";
-import type { Service, ServiceSpec } from "../../../lib/docker-api/service-types.ts";
-import type { Api } from "../../../client/api.ts";
+import { readService, writeService } from "../../../client/calls/services.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { parseUint, valueFlag } from "../../flags/option.ts";
 import { watchService } from "../../progress/watch.ts";
-import { specChanges } from "../../../client/views/spec-changes.ts";
+import { revisionBefore } from "../../../client/calls/rollback-target.ts";
 import { addDetachFlags, type RunFlags } from "../../service/flags.ts";
 
 interface RollbackFlags extends RunFlags {
@@ -51,24 +44,4 @@ export function addServiceRollback(parent: SwarmCommand, context: Context): void
     const options = { isQuiet: flags.quiet === true, isRollback: true };
     if (!flags.detach) await watchService(api, id, context, options);
   });
-}
-
-/**
- * The default rollback target: the previous specification or, if that was only restarted since, the latest revision
- * that differs.
- */
-async function revisionBefore(
-  api: Api,
-  { ID, Spec, PreviousSpec }: Service,
-): Promise<NonNullable<WriteOptions["rollback"]>> {
-  if (!PreviousSpec || differs(PreviousSpec, Spec)) return "previous";
-  const revisions = await revisionsIfKept(api, ID);
-  const current = revisions.findLast((revision) => revision.Current);
-  const before = current && revisions.findLast((one) => differs(one.Spec, current.Spec));
-  return before?.Revision ?? "previous";
-}
-
-/** Whether the specs differ in more than the count of restarts. */
-function differs(before: ServiceSpec, after: ServiceSpec): boolean {
-  return specChanges(before, after).some(({ Field }) => Field !== "ForceUpdate");
 }

@@ -1,0 +1,24 @@
+import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { Requests } from "../api.ts";
+import { specChanges } from "../views/spec-changes.ts";
+import { revisionsIfKept, type WriteOptions } from "./services.ts";
+
+/**
+ * The default rollback target: the previous specification or, if that was only restarted since, the latest revision
+ * that differs.
+ */
+export async function revisionBefore(
+  api: Requests,
+  { ID, Spec, PreviousSpec }: Service,
+): Promise<NonNullable<WriteOptions["rollback"]>> {
+  if (!PreviousSpec || differs(PreviousSpec, Spec)) return "previous";
+  const revisions = await revisionsIfKept(api, ID);
+  const current = revisions.findLast((revision) => revision.Current);
+  const before = current && revisions.findLast((one) => differs(one.Spec, current.Spec));
+  return before?.Revision ?? "previous";
+}
+
+/** Whether the specs differ in more than the count of restarts. */
+export function differs(before: ServiceSpec, after: ServiceSpec): boolean {
+  return specChanges(before, after).some(({ Field }) => Field !== "ForceUpdate");
+}

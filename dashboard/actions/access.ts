@@ -1,0 +1,242 @@
+/** Teams, their quotas, role bindings and tokens. */
+import { send } from "../../client/api.ts";
+import type { AccessToken, Grant, RoleBinding, Team } from "../../lib/docker-api/access-types.ts";
+import {
+  amountText,
+  QUOTA_RESOURCES,
+  type QuotaRequest,
+  type QuotaResource,
+} from "../../lib/docker-api/quotas.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { NS_PER_MS } from "../../lib/units.ts";
+import { swarmLine, type Action, type Field, type Values } from "./action.ts";
+
+const DAY_NS = 86_400_000 * NS_PER_MS;
+const ROLES = ["viewer", "operator", "admin"] as const;
+/** The choice of no team. It is not empty, so that a missing choice never grants a role everywhere. */
+const WHOLE_SWARM = "*";
+
+export const QUOTA_TITLES: Readonly<Record<QuotaResource, string>> = {
+  cpus: "CPUs",
+  memory: "Memory",
+  tasks: "Tasks",
+  ports: "Ports",
+};
+
+function flagsOf(flags: Readonly<Record<string, string | undefined>>): readonly string[] {
+  return Object.entries(flags).flatMap(([name, value]) => (value ? [`--${name}`, value] : []));
+}
+
+function limitText(resource: QuotaResource, team?: Team): string {
+  const limit = team?.Quota.find(({ Resource }) => Resource === resource)?.Limit;
+  return limit === undefined ? "" : amountText(resource, limit);
+}
+
+function quotaFields(team?: Team): readonly Field[] {
+  return QUOTA_RESOURCES.map((name) => ({
+    name,
+    label: QUOTA_TITLES[name],
+    value: limitText(name, team),
+    hint: name === "memory" ? "Such as 8GiB; empty for no limit" : "Empty for no limit",
+    isOptional: true,
+  }));
+}
+
+/** Only the edited limits: the others are shown rounded, and another admin may have changed them. */
+function quotaOf(values: Values, team?: Team): QuotaRequest {
+  const edited = QUOTA_RESOURCES.filter((name) => values(name).trim() !== limitText(name, team));
+  return Object.fromEntries(edited.map((name) => [name, values(name).trim() || "none"]));
+}
+
+export const CREATE_TEAM: Action = {
+  label: "New team",
+  title: "Create a team",
+  needs: "POST /skep/v1/teams",
+  fields: [{ name: "name", label: "Name" }, ...quotaFields()],
+  command: (values) =>
+    swarmLine("team create", ...flagsOf(quotaOf(values)), values("name") || "NAME"),
+  run: (values, { api }) =>
+    send(api, "POST /skep/v1/teams", { body: { Name: values("name"), Quota: quotaOf(values) } }),
+};
+
+/** The actions available for a team. */
+export function teamActions(team: Team): readonly Action[] {
+  const { Name: name } = team;
+  return [
+    {
+      label: "Edit quota",
+      title: `Edit the quota of team ${name}`,
+      needs: "POST /skep/v1/teams/:name/quota",
+      fields: quotaFields(team),
+      affects: ["Services that exceed a new limit keep running, and cannot grow."],
+      command: (values) => swarmLine("team update", ...flagsOf(quotaOf(values, team)), name),
+      run: (values, { api }) =>
+        send(api, "POST /skep/v1/teams/:name/quota", { name, body: quotaOf(values, team) }),
+    },
+    {
+      label: "Remove",
+      title: `Remove team ${name}`,
+      needs: "DELETE /skep/v1/teams/:name",
+      isDestructive: true,
+      affects: [
+        "Its role bindings and tokens are removed too. A team that still owns objects cannot be removed.",
+      ],
+      command: () => swarmLine("team rm", name),
+      run: (_, { api }) => send(api, "DELETE /skep/v1/teams/:name", { name }),
+    },
+  ];
+}
+
+function roleField(value: string, roles: readonly string[] = ROLES): Field {
+  return { name: "role", label: "Role", value, choices: roles.map((role) => [role, role]) };
+}
+
+function grantFields(teams: readonly Team[]): readonly Field[] {
+  const names = teams.map(({ Name }) => Name).toSorted();
+  const choices = [
+    ["", "Choose …"],
+    ...names.map((name) => [name, name] as const),
+    [WHOLE_SWARM, "whole swarm"],
+  ] as const;
+  return [{ name: "team", label: "Team", choices }, roleField("operator")];
+}
+
+function roleOf(values: Values): Grant["Role"] {
+  return ROLES.find((role) => role === values("role")) ?? "viewer";
+}
+
+function grantOf(values: Values): Grant {
+  const team = values("team");
+  if (!team) throw new SwarmError("invalid", "Choose a team, or the whole swarm.");
+  return { Role: roleOf(values), Team: team === WHOLE_SWARM ? undefined : team };
+}
+
+function grantLine(words: string, values: Values): string {
+  const team = values("team") === WHOLE_SWARM ? "" : values("team") || "TEAM";
+  const ttl = values("days") && `${values("days")}d`;
+  return swarmLine(
+    words,
+    ...flagsOf({ team, role: values("role"), ttl }),
+    values("name") || "NAME",
+  );
+}
+
+function daysField(value: string): Field {
+  return { name: "days", label: "Valid for days", kind: "number", value };
+}
+
+function lifetimeOf(values: Values): number {
+  const days = Number(values("days"));
+  if (!(days > 0)) throw new SwarmError("invalid", "It must be valid for at least one day.");
+  return days * DAY_NS;
+}
+
+/** Gives a user a role, and shows their invitation. */
+export function invite(teams: readonly Team[]): Action {
+  return {
+    label: "Invite",
+    title: "Invite a user",
+    needs: "POST /skep/v1/invitations",
+    fields: [{ name: "name", label: "Name" }, ...grantFields(teams), daysField("3")],
+    command: (values) => grantLine("access invite", values),
+    async run(values, { api, onWarning, onNext }) {
+      const body = { User: values("name"), ...grantOf(values), Lifetime: lifetimeOf(values) };
+      onNext((await send(api, "POST /skep/v1/invitations", { body })).Token);
+      onWarning(
+        `Send this to ${body.User} in private, to paste into "swarm login" or the dashboard. It works once, and is not shown again.`,
+      );
+    },
+  };
+}
+
+/** Gives a role to a user or group that can already log in. */
+export function grantRole(teams: readonly Team[]): Action {
+  return {
+    label: "Grant a role",
+    title: "Grant a role to a user or group",
+    needs: "POST /skep/v1/role-bindings",
+    fields: [
+      { name: "name", label: "Name" },
+      { name: "group", label: "It is a group of the identity provider", kind: "check" },
+      ...grantFields(teams),
+    ],
+    command: (values) => grantLine(`access grant${values("group") && " --group"}`, values),
+    run(values, { api }) {
+      const body = { [values("group") ? "Group" : "User"]: values("name"), ...grantOf(values) };
+      return send(api, "POST /skep/v1/role-bindings", { body });
+    },
+  };
+}
+
+/** The actions available for a role binding. As in the CLI, revoking without a team removes all roles. */
+export function bindingActions({
+  User: user,
+  Group: group,
+  Team: team,
+  Role,
+}: RoleBinding): readonly Action[] {
+  const name = user ?? group ?? "";
+  const words = [...(group ? ["--group"] : []), ...flagsOf({ team }), name];
+  const role = `the role of ${name} in ${team ? `team ${team}` : "the whole swarm"}`;
+  return [
+    {
+      label: "Change role",
+      title: `Change ${role}`,
+      needs: "POST /skep/v1/role-bindings",
+      fields: [
+        roleField(
+          Role,
+          ROLES.filter((one) => !team || one !== "admin"),
+        ),
+      ],
+      command: (values) => swarmLine("access grant --role", values("role"), ...words),
+      run(values, { api }) {
+        const body = { User: user, Group: group, Team: team, Role: roleOf(values) };
+        return send(api, "POST /skep/v1/role-bindings", { body });
+      },
+    },
+    {
+      label: "Revoke",
+      title: team ? `Revoke ${role}` : `Revoke all roles of ${name}`,
+      needs: "DELETE /skep/v1/role-bindings",
+      isDestructive: true,
+      affects: [
+        team
+          ? "Their other roles stay."
+          : "Their roles in teams are removed too, and a user's logins end.",
+      ],
+      command: () => swarmLine("access revoke", ...words),
+      run: (_, { api }) =>
+        send(api, "DELETE /skep/v1/role-bindings", { query: { user, group, team, all: !team } }),
+    },
+  ];
+}
+
+/** Creates a token for a program, and shows it. */
+export function createToken(teams: readonly Team[]): Action {
+  return {
+    label: "New token",
+    title: "Create a token for a program",
+    needs: "POST /skep/v1/tokens",
+    fields: [{ name: "name", label: "Name" }, ...grantFields(teams), daysField("90")],
+    command: (values) => grantLine("token create", values),
+    async run(values, { api, onWarning, onNext }) {
+      const body = { Name: values("name"), ...grantOf(values), Lifetime: lifetimeOf(values) };
+      onNext((await send(api, "POST /skep/v1/tokens", { body })).Token);
+      onWarning("Give this to the program as SWARM_ACCESS_TOKEN. It is not shown again.");
+    },
+  };
+}
+
+/** Revokes a token, an invitation or a login. */
+export function revokeToken({ ID, Name, Purpose }: AccessToken): Action {
+  return {
+    label: "Revoke",
+    title: `Revoke the ${Purpose === "program" ? "token" : Purpose} of ${Name}`,
+    needs: "DELETE /skep/v1/tokens/:id",
+    isDestructive: true,
+    affects: ["The logins that were made with it end, with their open terminals and streams."],
+    command: () => swarmLine("token rm", ID),
+    run: (_, { api }) => send(api, "DELETE /skep/v1/tokens/:id", { id: ID }),
+  };
+}

@@ -1,0 +1,32 @@
+import type { Swarm } from "../../client/views/swarm.ts";
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Action } from "./action.ts";
+import { addNode, drain, retireActions } from "./node.ts";
+import { editEnvironment, restart, rollBack, rolloutActions, scale } from "./service.ts";
+
+/** The page's actions that may resolve a finding. */
+export function findingActions({ Code, Subject }: Finding, swarm: Swarm): readonly Action[] {
+  const service = swarm.services.find(({ ID }) => ID === Subject.ID);
+  const node = swarm.nodes.find(({ ID }) => ID === Subject.ID);
+  const back = service?.PreviousSpec ? [rollBack(service)] : [];
+  switch (Code) {
+    case "update-waits":
+    case "update-paused":
+      return service ? rolloutActions(service) : [];
+    case "job-failed":
+      return service ? [restart(service)] : [];
+    case "tasks-failing":
+      return service ? [...back, editEnvironment(service)] : [];
+    case "tasks-unscheduled":
+      return service?.Spec.Mode?.Replicated ? [...back, scale(service)] : back;
+    case "node-away":
+      return node?.Status.State === "down" ? retireActions(node, swarm) : [];
+    case "disk-failing":
+    case "engine-failing":
+      return node && node.Spec.Availability !== "drain" ? [drain(node)] : [];
+    case "quorum-at-risk":
+      return [addNode(swarm, "manager")];
+    default:
+      return [];
+  }
+}

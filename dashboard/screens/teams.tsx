@@ -1,0 +1,150 @@
+import type { JSX } from "preact";
+import type { AccessToken, Grant, RoleBinding, Team } from "../../lib/docker-api/access-types.ts";
+import { QUOTA_RESOURCES, useText, type QuotaResource } from "../../lib/docker-api/quotas.ts";
+import {
+  bindingActions,
+  CREATE_TEAM,
+  createToken,
+  grantRole,
+  invite,
+  QUOTA_TITLES,
+  revokeToken,
+  teamActions,
+} from "../actions/access.ts";
+import type { Action } from "../actions/action.ts";
+import { clockText } from "../core/text.ts";
+import { usePage } from "../page-context.ts";
+import { Actions, Card, Title } from "../ui/layout.tsx";
+import { Table, type Column } from "../ui/table.tsx";
+import { useAnswer } from "../use-answer.ts";
+import type { View } from "./view.ts";
+
+/** Teams, roles and tokens have no events, so they are read this often. */
+const REFRESH_MS = 15_000;
+
+function useRefreshKey({ changes, now }: View): string {
+  return `${changes} ${usePage().done} ${Math.floor(now / REFRESH_MS)}`;
+}
+
+function Use({ team, of }: { readonly team: Team; readonly of: QuotaResource }): JSX.Element {
+  const use = team.Quota.find(({ Resource }) => Resource === of);
+  return (
+    <>
+      {use && useText(use)}
+      {use?.Limit !== undefined && (
+        <meter
+          class="minor"
+          aria-label={`Quota of ${of}`}
+          max={use.Limit}
+          high={use.Limit * 0.9}
+          value={use.Used}
+        />
+      )}
+    </>
+  );
+}
+
+function text<T>(title: string, of: (row: T) => string, look?: string): Column<T> {
+  return { title, key: of, cell: of, class: look };
+}
+
+function tools<T>(of: (row: T) => readonly Action[]): Column<T> {
+  return { title: "Actions", class: "tools", cell: (row) => <Actions of={of(row)} /> };
+}
+
+function roleText({ Role, Team: team }: Partial<Grant>): string {
+  return Role ? `${Role} of ${team ? `team ${team}` : "the whole swarm"}` : "the user's roles";
+}
+
+const QUOTA_COLUMNS = QUOTA_RESOURCES.map((of): Column<Team> => ({
+  title: QUOTA_TITLES[of],
+  cell: (team) => <Use team={team} of={of} />,
+}));
+
+const TEAM_COLUMNS: readonly Column<Team>[] = [
+  text("Name", ({ Name }) => Name),
+  ...QUOTA_COLUMNS.map((column) =>
+    column.title === QUOTA_TITLES.tasks ? column : { ...column, class: "minor" },
+  ),
+  tools(teamActions),
+];
+
+const MEMBER_COLUMNS: readonly Column<RoleBinding>[] = [
+  text("Name", ({ User, Group }) => User ?? `${Group} (group)`),
+  text("Team", ({ Team: team }) => team ?? "whole swarm"),
+  text("Role", ({ Role }) => Role),
+  tools(bindingActions),
+];
+
+const TOKEN_COLUMNS: readonly Column<AccessToken>[] = [
+  text("Name", ({ Name }) => Name),
+  text("Purpose", ({ Purpose }) => Purpose),
+  text("Role", roleText, "minor"),
+  {
+    title: "Expires",
+    class: "minor",
+    key: ({ ExpiresAt }) => ExpiresAt,
+    cell: ({ ExpiresAt }) => clockText(ExpiresAt),
+  },
+  tools((token) => [revokeToken(token)]),
+];
+
+/** The quota of the team that the user acts for. */
+export function TeamQuota({ name, ...view }: View & { readonly name: string }): JSX.Element {
+  const { value = [], error } = useAnswer("GET /skep/v1/teams", {}, useRefreshKey(view));
+  const rows = value.filter(({ Name }) => Name === name);
+  return (
+    <Card title={`Quota of team ${name}`}>
+      <Table columns={QUOTA_COLUMNS} rows={rows} idOf={({ ID }) => ID} empty={error} />
+    </Card>
+  );
+}
+
+/** For admins: teams with their quotas, who has which role, and all valid tokens. */
+export function TeamsScreen(view: View): JSX.Element {
+  const key = useRefreshKey(view);
+  const teams = useAnswer("GET /skep/v1/teams", {}, key);
+  const members = useAnswer("GET /skep/v1/role-bindings", {}, key);
+  const tokens = useAnswer("GET /skep/v1/tokens", {}, key);
+  const error = teams.error || members.error || tokens.error;
+  return (
+    <>
+      <Title text="Teams">
+        <Actions of={[CREATE_TEAM]} />
+      </Title>
+      {error !== "" && <p class="banner">{error}</p>}
+      {teams.value && members.value && tokens.value && (
+        <>
+          <Table
+            columns={TEAM_COLUMNS}
+            rows={teams.value}
+            idOf={({ ID }) => ID}
+            empty="No teams."
+          />
+          <Card
+            title="Members"
+            tools={<Actions of={[invite(teams.value), grantRole(teams.value)]} />}
+          >
+            <Table
+              columns={MEMBER_COLUMNS}
+              rows={members.value}
+              idOf={(one) => JSON.stringify(one)}
+              empty="No members. Users of an access file are not listed."
+            />
+          </Card>
+          <Card
+            title="Tokens, invitations and logins"
+            tools={<Actions of={[createToken(teams.value)]} />}
+          >
+            <Table
+              columns={TOKEN_COLUMNS}
+              rows={tokens.value}
+              idOf={({ ID }) => ID}
+              empty="No tokens."
+            />
+          </Card>
+        </>
+      )}
+    </>
+  );
+}

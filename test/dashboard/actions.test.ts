@@ -1,0 +1,106 @@
+import assert from "node:assert/strict";
+import { send } from "../../client/api.ts";
+import {
+  bindingActions,
+  createToken,
+  grantRole,
+  teamActions,
+} from "../../dashboard/actions/access.ts";
+import type { Action, ActionWork } from "../../dashboard/actions/action.ts";
+import { findingActions } from "../../dashboard/actions/finding.ts";
+import { createObject } from "../../dashboard/actions/objects.ts";
+import { adviceParts } from "../../dashboard/core/advice.ts";
+import { base64Of, plainText } from "../../dashboard/core/text.ts";
+import { lastMinutes } from "../../dashboard/core/time-range.ts";
+import { openTeamCluster, type TeamCluster } from "../api/team-cluster.ts";
+import { at, findingsIn, MINUTE, node, swarm } from "../fakes/lists.ts";
+
+describe("the dashboard's actions for teams", () => {
+  let rig: TeamCluster;
+  before(async () => void (rig = await openTeamCluster()));
+  after(() => rig.close());
+
+  async function run(action: Action, entered: Record<string, string>, ownLabel = "") {
+    const work: Partial<ActionWork> = { api: rig.admin, ownLabel };
+    const preset = (name: string) => action.fields?.find((one) => one.name === name)?.value;
+    await action.run((name) => entered[name] ?? preset(name) ?? "", work as ActionWork);
+  }
+
+  it("grant nothing without a chosen team or a lifetime", async () => {
+    await assert.rejects(run(grantRole([]), { name: "ann" }), /Choose a team/);
+    await assert.rejects(run(createToken([]), { name: "ci", team: "red", days: "0" }), /one day/);
+  });
+
+  it("revoke a role in one team only", async () => {
+    for (const team of ["red", "blue"])
+      await run(grantRole([]), { name: "devs", group: "on", team });
+    await run(bindingActions({ Group: "devs", Role: "operator", Team: "red" })[1]!, {});
+    assert.deepEqual(await send(rig.admin, "GET /skep/v1/role-bindings"), [
+      { Group: "devs", Role: "operator", Team: "blue" },
+    ]);
+  });
+
+  it("change only the edited limits of a quota", async () => {
+    const team = async () =>
+      (await send(rig.admin, "GET /skep/v1/teams")).find(({ Name }) => Name === "red")!;
+    await run(teamActions(await team())[0]!, { memory: "1234567891", ports: "3" });
+    await run(teamActions(await team())[0]!, { tasks: "0", ports: "" });
+    assert.deepEqual(
+      (await team()).Quota.map(({ Limit }) => Limit),
+      [undefined, 1234567891, 0, undefined],
+    );
+  });
+
+  it("give a new secret the user's label", async () => {
+    await run(createObject("secret"), { name: "key", content: "eA==" }, "team=a=b");
+    const [secret] = await send(rig.admin, "GET /secrets");
+    assert.deepEqual(secret?.Spec.Labels, { team: "a=b" });
+  });
+});
+
+describe("a finding in the dashboard", () => {
+  it("offers to remove a node only when it is down", () => {
+    const lists = swarm({ nodes: [node("a", "down"), node("b", "disconnected")] });
+    const actions = findingsIn(lists).flatMap((one) => findingActions(one, lists));
+    assert.deepEqual(
+      actions.map(({ title }) => title),
+      ["Remove node a"],
+    );
+  });
+
+  it("separates commands from the words around them", () => {
+    for (const marked of [
+      "",
+      "<swarm task why web>",
+      "on n1: <ss -Hlntp sport = :80; dmesg | tail>",
+      "start the machine and its swarmd. If it is gone for good: <swarm node demote a && swarm node rm a>",
+      "on a: <swarm rejoin b:1> (this manager was at c:1). Otherwise: <swarm node ps a>",
+      "give eth0 the address 10.0.0.1 again, or <swarm rejoin --advertise-addr ADDRESS>",
+      "start node a, then <swarm volume choose v>; if it is lost, <swarm volume recover a>",
+    ]) {
+      const parts = adviceParts(marked.replace(/[<>]/g, ""));
+      const texts = parts.map(({ text, isCommand }) => (isCommand ? `<${text}>` : text));
+      assert.equal(texts.join(" "), marked.replace(">;", ">"));
+    }
+  });
+});
+
+describe("the time range of charts", () => {
+  it("ends at the last point, and applies to deployments", () => {
+    const times = [20, 14, 10].map((minutes) => at(minutes * MINUTE));
+    const usage = (all: readonly string[]) => ({
+      Points: all.map((Time) => ({ Time, CPUs: 0, MemoryBytes: 0, Failures: 0 })),
+      Deployments: all.map((Time) => ({ Time, Service: "web" })),
+      Latest: {},
+    });
+    assert.deepEqual(lastMinutes(usage(times), 5), usage(times.slice(1)));
+    assert.deepEqual(lastMinutes(usage(times), Infinity), usage(times));
+  });
+});
+
+describe("a config's content", () => {
+  it("is text only if no byte is lost", () => {
+    assert.equal(plainText(base64Of("\ufeffü\r\n")), "\ufeffü\r\n");
+    assert.equal(plainText(base64Of(Uint8Array.of(0xfc))), undefined);
+  });
+});
