@@ -48,7 +48,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   const old = copies.find((one) => one.state === 1 && copies.some((now) => now.state === 0 && now.dataId === one.dataId));
   if (old && !tasks.some(hasStarted)) return { ...UNBOUND, volumeNodeId: old.nodeId };`,
       ],
-      ["scheduler/filters/index.ts", "  outdatedCopyFilter,\n", ""],
+      ["scheduler/filters/index.ts", "  outdatedCopyFilter,\n  locked", "  locked"],
     ),
   },
   {
