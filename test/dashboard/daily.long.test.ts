@@ -5,6 +5,7 @@ import fs from "node:fs";
 import path from "node:path";
 import type { Browser, Locator, Page } from "playwright-core";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
+import { needOverlays } from "../docker/network/fixture.ts";
 import { createTestCa } from "../fakes/certificates.ts";
 import { reservePort } from "../fakes/reserve-port.ts";
 import { skipWhere } from "../skip-where.ts";
@@ -12,6 +13,7 @@ import { until, useCluster } from "../system/cluster.ts";
 import { RunningCommand, SWARM } from "../system/swarm-process.ts";
 import { chromiumPath, linkOf, openBrowser } from "./open-browser.ts";
 import { assertReadable } from "./readable.ts";
+import { formTeamSwarm } from "./team-swarm.ts";
 
 const WAIT_MS = 90_000;
 /** A directory for a screenshot of every screen. */
@@ -27,7 +29,7 @@ const API = String.raw`[ -n "$$DATABASE_URL" ] || { echo "DATABASE_URL is not se
         echo "signing with $$(cat /run/secrets/api_key)"
         while :; do printf '\033[32m200\033[0m GET /orders \033[36m%s ms\033[0m\n' $$(($$(date +%N | cut -c4) + 4)); head -c 3000000 /dev/zero | cksum >/dev/null; sleep 2; done`;
 
-const compose = (mount: string): string => `x-process: &process
+const compose = (mount: string, isAdmin: boolean): string => `x-process: &process
   labels: { skep.runtime: process }
 services:
   api:
@@ -39,7 +41,7 @@ services:
         ${API}
     environment: { LOG_LEVEL: info }
     secrets: [api_key]
-    networks: [host]
+    ${isAdmin ? "networks: [host]" : "user: nobody"}
     deploy:
       <<: *process
       replicas: 2
@@ -51,7 +53,7 @@ services:
     image: process
     command: [sh, -c, "echo row >>${mount}/rows; exec sleep 86400"]
     volumes: ["data:${mount}"]
-    networks: [host]
+    ${isAdmin ? "networks: [host]" : "user: nobody"}
     deploy: *process
 networks:
   host: { external: true }
@@ -61,12 +63,13 @@ secrets:
   api_key: { external: true }
 `;
 
-describe("daily work in the dashboard, without a terminal", function () {
+function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
   this.timeout(4 * WAIT_MS);
   const cluster = useCluster(0, 0);
   const file = (name: string): string => path.join(cluster.root, name);
   const commands: RunningCommand[] = [];
   const errors: string[] = [];
+  const cleanups: (() => unknown)[] = [];
   let browser: Browser;
   let page: Page;
   let port = 0;
@@ -76,34 +79,47 @@ describe("daily work in the dashboard, without a terminal", function () {
     const flags = ["--tlscacert", file("ca"), "--token-file", file(who), "dashboard", "--url"];
     const command = new RunningCommand([SWARM, "-H", `tcp://localhost:${port}`, ...flags]);
     commands.push(command);
-    const opened = await browser.newPage({ viewport: LOOKS.light });
+    const opened = await open(await linkOf(command));
+    await opened.locator("header", { hasText: who }).waitFor();
+    return opened;
+  }
+
+  async function open(url: string): Promise<Page> {
+    const opened = await browser.newPage({ viewport: LOOKS.light, ignoreHTTPSErrors: true });
     opened.setDefaultTimeout(WAIT_MS);
     opened.on("pageerror", (error) => errors.push(error.message));
     opened.on(
       "console",
       (line) => /^Loading .* Content Security/.test(line.text()) && errors.push(line.text()),
     );
-    await opened.goto(await linkOf(command));
-    await opened.locator("header", { hasText: who }).waitFor();
+    await opened.goto(url);
     return opened;
   }
 
   before(async function () {
     skipWhere(this, chromiumPath() === "" ? "needs Chromium" : sandboxRefusal());
+    fs.mkdirSync(file("mnt"));
+    browser = await openBrowser(chromiumPath());
+    if (!isAdmin) {
+      await needOverlays(this);
+      page = await open(await formTeamSwarm(cluster, cleanups));
+      await button("Continue with localhost").click();
+      await page.getByLabel("Account").fill("ada");
+      await button("Sign in").click();
+      return page.locator("header", { hasText: "operator for shop" }).waitFor();
+    }
     const { roots, certificate, key } = await (await createTestCa()).issue({ nodeId: "localhost" });
     const entry = (role: string, name: string): string =>
       `${role} name=${name} token=${createHash("sha256").update(name).digest("hex")}\n`;
     const access = entry("admin", "ops") + entry("viewer", "support");
     const files = { ca: roots, cert: certificate, key, access, ops: "ops", support: "support" };
     for (const [name, content] of Object.entries(files)) fs.writeFileSync(file(name), content);
-    fs.mkdirSync(file("mnt"));
     port = await reservePort();
     const tls = ["--tlscacert", file("ca"), "--tlscert", file("cert"), "--tlskey", file("key")];
     const flags = ["--host", `tcp://127.0.0.1:${port}`, ...tls, "--access", file("access")];
     await cluster.init(await cluster.add("m1", ["--runtime", "process", ...flags]));
     for (const name of ["w1", "w2"]) await cluster.join(await cluster.add(name), "Worker");
     await cluster.allReady(1);
-    browser = await openBrowser(chromiumPath());
     page = await login("ops");
   });
 
@@ -112,6 +128,7 @@ describe("daily work in the dashboard, without a terminal", function () {
   after(async () => {
     await browser?.close();
     await Promise.all(commands.map((command) => command.stop()));
+    for (const cleanup of cleanups.reverse()) await cleanup();
   });
 
   const button = (name: string, within: Page | Locator = page): Locator =>
@@ -143,6 +160,11 @@ describe("daily work in the dashboard, without a terminal", function () {
     assert.deepEqual(await dialog().allInnerTexts(), []);
   }
 
+  async function assertNotOffered(screen: string, action: string): Promise<void> {
+    await page.locator("h1", { hasText: screen }).waitFor();
+    assert.equal(await button(action).count(), 0);
+  }
+
   async function search(words: string, entry: string): Promise<void> {
     await page.keyboard.press("/");
     await page.keyboard.type(words);
@@ -163,7 +185,7 @@ describe("daily work in the dashboard, without a terminal", function () {
     await go("Stacks");
     await page.getByRole("link", { name: "Deploy a stack" }).click();
     await page.getByLabel("Name", { exact: true }).fill("shop");
-    const text = compose(file("mnt"));
+    const text = compose(file("mnt"), isAdmin);
     await page
       .getByRole("textbox", { name: "compose.yaml" })
       .fill(text.replace("replicas: 2", "replicas: two"));
@@ -222,7 +244,7 @@ describe("daily work in the dashboard, without a terminal", function () {
     await page.getByText("shop_api: rollback completed").waitFor();
   });
 
-  it("moves a volume, backs it up, and drains the node that it has left", async () => {
+  it("moves a volume, backs it up, and as an admin drains the node that it has left", async () => {
     await go("Volumes");
     const from = await row("shop_db.1").getByRole("link").first().innerText();
     await button("Move").click();
@@ -239,6 +261,7 @@ describe("daily work in the dashboard, without a terminal", function () {
     const archive = await (await downloaded).path();
     assert.equal(execFileSync("tar", ["-xOf", archive, "./rows"]).toString(), "row\nrow\n");
     await row("unused").getByRole("link", { name: from }).click();
+    if (!isAdmin) return assertNotOffered(from, "Drain");
     await button("Drain").click();
     await dialog().getByText("will move to other nodes").waitFor();
     await look("drain");
@@ -253,12 +276,13 @@ describe("daily work in the dashboard, without a terminal", function () {
     await page.getByText("zone=a").waitFor();
   });
 
-  it("creates a network, and a token with which a node joins", async () => {
+  it("creates a network, and as an admin a token with which a node joins", async () => {
     await search("create network", "Create an overlay network");
     await dialog().getByRole("textbox", { name: "Name" }).fill("backend");
     await confirm("swarm network create backend");
     await (await cluster.manager()).get("/networks/backend");
     await go("Nodes");
+    if (!isAdmin) return assertNotOffered("Nodes", "Add a node");
     await button("Add a node").click();
     await dialog().locator("[type=submit]").click();
     const line = await dialog().getByText("swarm join --token").innerText();
@@ -281,6 +305,7 @@ describe("daily work in the dashboard, without a terminal", function () {
     await button("Review the plan").click();
     await page.locator(".diff .removed", { hasText: "Replicas: 4" }).waitFor();
     await page.locator(".diff .changed", { hasText: "-DATABASE_URL" }).waitFor();
+    if (!isAdmin) return;
     const privileged = "services: { api: { image: x, privileged: true } }";
     await page.getByRole("textbox", { name: "shop.yaml" }).fill(privileged);
     await button("Review the plan").click();
@@ -306,7 +331,10 @@ describe("daily work in the dashboard, without a terminal", function () {
   });
 
   it("can be read on every screen", async () => {
-    await cluster.create("mailer", { script: 'echo "connect: connection refused" >&2; exit 1' });
+    await cluster.create("mailer", {
+      script: 'echo "connect: connection refused" >&2; exit 1',
+      spec: isAdmin ? {} : { Labels: { "skep.runtime": "process", "skep.team": "shop" } },
+    });
     await go("Overview");
     await page.getByText("connect: connection refused").waitFor();
     await page
@@ -336,28 +364,29 @@ describe("daily work in the dashboard, without a terminal", function () {
     await page.keyboard.press("Escape");
   });
 
-  it("offers a viewer no action", async () => {
-    const viewer = await login("support");
-    const { ID } = await cluster.object(cluster.node("w1"));
-    const screens = await viewer
-      .locator("nav a")
-      .evaluateAll((all) => all.map((a) => a.getAttribute("href")));
-    assert.ok(!screens.includes("#/secrets") && screens.includes("#/volumes"), screens.join());
-    for (const hash of [...screens, "#/services/shop_api", "#/stacks/shop", `#/nodes/${ID}`]) {
-      await viewer.goto(new URL(hash ?? "", viewer.url()).href);
-      await viewer
-        .locator("main :is(table, .steps, .figure, .empty:not(:has-text('…')), .command)")
-        .first()
-        .waitFor();
-      const offers = viewer.locator(".actions button, a.button, a[href$=terminal], .banner");
-      assert.deepEqual(await offers.allInnerTexts(), [], hash ?? "");
-    }
-    await viewer.keyboard.press("/");
-    await viewer.keyboard.type("shop_api");
-    assert.deepEqual(await viewer.getByRole("option").locator("span").allInnerTexts(), [
-      "shop_api",
-    ]);
-  });
+  if (isAdmin)
+    it("offers a viewer no action", async () => {
+      const viewer = await login("support");
+      const { ID } = await cluster.object(cluster.node("w1"));
+      const screens = await viewer
+        .locator("nav a")
+        .evaluateAll((all) => all.map((a) => a.getAttribute("href")));
+      assert.ok(!screens.includes("#/secrets") && screens.includes("#/volumes"), screens.join());
+      for (const hash of [...screens, "#/services/shop_api", "#/stacks/shop", `#/nodes/${ID}`]) {
+        await viewer.goto(new URL(hash ?? "", viewer.url()).href);
+        await viewer
+          .locator("main :is(table, .steps, .figure, .empty:not(:has-text('…')), .command)")
+          .first()
+          .waitFor();
+        const offers = viewer.locator(".actions button, a.button, a[href$=terminal], .banner");
+        assert.deepEqual(await offers.allInnerTexts(), [], hash ?? "");
+      }
+      await viewer.keyboard.press("/");
+      await viewer.keyboard.type("shop_api");
+      assert.deepEqual(await viewer.getByRole("option").locator("span").allInnerTexts(), [
+        "shop_api",
+      ]);
+    });
 
   it("removes the stack, after listing what will be removed", async () => {
     await search("remove stack", "Remove stack shop");
@@ -366,5 +395,14 @@ describe("daily work in the dashboard, without a terminal", function () {
       .waitFor();
     await confirm("swarm stack rm shop");
     await page.getByText("No stacks.").waitFor();
+  });
+}
+
+describe("daily work in the dashboard, without a terminal", () => {
+  describe("as an admin", function () {
+    dailyWork.call(this, true);
+  });
+  describe("as a team's operator, after a login at the provider", function () {
+    dailyWork.call(this, false);
   });
 });
