@@ -29,7 +29,9 @@ export function isOwn(labels: Network["Labels"], ownLabel: string): boolean {
 }
 
 function createLine(kind: string, ownLabel: string, ...rest: readonly string[]): string {
-  return swarmLine(`${kind} create`, ...(ownLabel ? ["--label", ownLabel] : []), ...rest);
+  // The API adds a team's label itself.
+  const isNeeded = ownLabel !== "" && !ownLabel.startsWith(`${TEAM_LABEL}=`);
+  return swarmLine(`${kind} create`, ...(isNeeded ? ["--label", ownLabel] : []), ...rest);
 }
 
 async function create(

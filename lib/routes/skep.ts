@@ -34,8 +34,8 @@ export const SKEP_ROUTES = {
   ),
   /** listChanges: The record of changes. */
   "GET /skep/v1/changes": route<Get<Skep.Changes, Ask.ChangesQuery>>(operate("team"), "dashboard"),
-  /** getUsage: Recent resource usage of all tasks. */
-  "GET /skep/v1/usage": route<Get<Skep.Usage>>(VIEW_ALL, "dashboard"),
+  /** getUsage: Recent resource usage of all tasks, or of the team's. */
+  "GET /skep/v1/usage": route<Get<Skep.Usage>>(view("team"), "dashboard"),
 
   /** planStack: What a deployment would change. With `problems`, errors in the files are the response instead of a refusal. */
   "POST /skep/v1/stacks/:name/plan": route<

@@ -64,7 +64,7 @@ export interface ControlModules {
   ) => { readonly replicas: number; readonly reason: string } | undefined;
   /** The history of resource usage. @default nothing is measured */
   readonly usage?: {
-    report(request: ReportUsageRequest): ReportUsageResponse;
+    report(request: ReportUsageRequest, team?: string): ReportUsageResponse;
     copy(request: CopyUsageRequest): CopyUsageResponse;
   };
   /** The leader's `Dispatcher.evict`; undefined on other managers. @default this manager is not leader */

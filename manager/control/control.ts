@@ -44,7 +44,8 @@ export function openControl({
     ...taskApi(modules),
     ...explainApi(modules),
     ...explainScaleApi(modules),
-    reportUsage: async (request) => modules.usage?.report(request) ?? make("ReportUsageResponse"),
+    reportUsage: async (request, { caller }) =>
+      modules.usage?.report(request, caller.team) ?? make("ReportUsageResponse"),
     copyUsage: async (request) => modules.usage?.copy(request) ?? make("CopyUsageResponse"),
     ...rebalanceApi(modules),
     ...networkApi(modules),

@@ -1,5 +1,6 @@
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { inSlices } from "../../lib/in-slices.ts";
+import { ownerOf } from "../../model/owner.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -107,18 +108,32 @@ export class UsageHistory {
       .map(({ id }) => id);
   }
 
-  /** The history of a service or node. Without an id: the swarm's history, and the last point of all others. */
-  report({ id }: ReportUsageRequest): ReportUsageResponse {
-    const series = this.#series.get(id);
-    const pointOf = (one: Series | undefined, age: number): UsagePoint => ({
-      ...(one?.at(age) ?? NO_USE),
-      atMs: this.#times.at(-1 - age) ?? 0,
-    });
-    const others = id === SWARM ? [...this.#series].filter(([key]) => key !== SWARM) : [];
+  /**
+   * The history of a service or node. Without an id: the swarm's history and the last point of all others, or for a `team`
+   * the sum and the last points of its services.
+   */
+  report({ id }: ReportUsageRequest, team?: string): ReportUsageResponse {
+    const { service } = this.#store.view;
+    const isPart = (key: string): boolean =>
+      id === SWARM && key !== SWARM && (!team || ownerOf(service.get(key)?.spec ?? null) === team);
+    const parts = [...this.#series.keys()].filter(isPart);
+    const pointOf = (keys: readonly string[], age: number): UsagePoint => {
+      const point = { ...NO_USE, atMs: this.#times.at(-1 - age) ?? 0 };
+      for (const key of keys) {
+        const use = this.#series.get(key)?.at(age) ?? NO_USE;
+        point.cpus += use.cpus;
+        point.memoryBytes += use.memoryBytes;
+        point.failures += use.failures;
+      }
+      return point;
+    };
+    const summed = id === SWARM && team ? parts : [id];
     return make("ReportUsageResponse", {
-      points: this.#times.map((_, at, all) => pointOf(series, all.length - 1 - at)),
-      deployments: this.#deployments.filter(({ serviceId }) => id === SWARM || id === serviceId),
-      latest: others.map(([key, one]) => ({ id: key, point: pointOf(one, 0) })),
+      points: this.#times.map((_, at, all) => pointOf(summed, all.length - 1 - at)),
+      deployments: this.#deployments.filter(
+        ({ serviceId }) => id === serviceId || isPart(serviceId),
+      ),
+      latest: parts.map((key) => ({ id: key, point: pointOf([key], 0) })),
     });
   }
 

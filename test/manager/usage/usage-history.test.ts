@@ -51,6 +51,23 @@ describe("the history of resource usage", () => {
     return [cpus, memoryBytes, failures];
   }
 
+  it("shows a team only its own services, and their sum", async () => {
+    await open(4);
+    for (const name of ["a", "b"]) {
+      const service = aService(name, { replicas: 1 });
+      const annotations = { name, labels: { "skep.team": "red" } };
+      await cluster.add({ ...service, spec: { ...service.spec!, annotations } });
+    }
+    await beat(120);
+    const { points, latest, deployments } = history.report({ id: "" }, "red");
+    assert.equal(points.at(-1)?.memoryBytes, 2_000);
+    assert.deepEqual(latest.map(({ id }) => id).toSorted(), ["a", "b"]);
+    assert.deepEqual(
+      deployments.map(({ name }) => name),
+      ["a", "b"],
+    );
+  });
+
   it("is copied by a follower, which continues it as the leader", async () => {
     await open(4);
     await beat(300);
