@@ -65,6 +65,12 @@ secrets:
 
 function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
   this.timeout(4 * WAIT_MS);
+  // Runs before the cluster is removed.
+  after(async () => {
+    await browser?.close();
+    await Promise.all(commands.map((command) => command.stop()));
+    for (const cleanup of cleanups.reverse()) await cleanup();
+  });
   const cluster = useCluster(0, 0);
   const file = (name: string): string => path.join(cluster.root, name);
   const commands: RunningCommand[] = [];
@@ -124,12 +130,6 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
   });
 
   afterEach(() => assert.deepEqual(errors.splice(0), []));
-
-  after(async () => {
-    await browser?.close();
-    await Promise.all(commands.map((command) => command.stop()));
-    for (const cleanup of cleanups.reverse()) await cleanup();
-  });
 
   const button = (name: string, within: Page | Locator = page): Locator =>
     within.getByRole("button", { name, exact: true });
@@ -214,7 +214,7 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
     await page.locator(".title .state.bad").waitFor();
     await page.locator(".log").getByText("DATABASE_URL is not set").first().waitFor();
     await look("service-broken");
-    await button("Edit environment").click();
+    await button("Edit environment", finding).click();
     await dialog()
       .getByRole("textbox", { name: "Variables" })
       .fill("LOG_LEVEL=info\nDATABASE_URL=postgres://db/a b");
@@ -238,7 +238,7 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
     await confirm(/--secret-rm api_key --secret-add source=api_key_v2,target=api_key/);
     await row("api_key_v2").getByRole("link", { name: "shop_api" }).click();
     await page.locator(".log").getByText("signing with second-key").first().waitFor();
-    await button("Roll back").click();
+    await button("Roll back").first().click();
     await confirm("swarm service rollback shop_api");
     assert.doesNotMatch(await specOf("shop_api"), /api_key_v2/);
     await page.getByText("shop_api: rollback completed").waitFor();

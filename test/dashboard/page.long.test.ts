@@ -209,7 +209,10 @@ describe("the dashboard in a browser", function () {
     await page.getByRole("row", { name: /^backend 10\.7\.0\.\d+ attached\.1/ }).waitFor();
     await page.getByRole("button", { name: "Examine all nodes" }).click();
     await page.getByText("3 of 3 nodes examined, 3 faults").waitFor();
-    await page.getByText("on m3: ufw allow 4789/udp", { exact: true }).waitFor();
+    await page
+      .locator(".finding", { hasText: "On m3:" })
+      .getByText("ufw allow 4789/udp", { exact: true })
+      .waitFor();
   });
 
   it("shows markup as text on every screen", async () => {

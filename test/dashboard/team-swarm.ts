@@ -36,6 +36,8 @@ export async function formTeamSwarm(
       .start();
   }
   for (const node of cluster.nodes) await cluster.answering(node);
+  // That ends the fabric's processes, and unmounts the tasks' namespaces.
+  cleanups.push(() => Promise.all(cluster.nodes.map((node) => node.swarm("leave", "--force"))));
   const m1 = cluster.node("m1");
   await cluster.init(m1);
   for (const name of ["w1", "w2"]) await cluster.join(cluster.node(name), "Worker");
