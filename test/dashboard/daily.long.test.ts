@@ -51,7 +51,7 @@ services:
       resources: { limits: { memory: 256M }, reservations: { memory: 64M } }
   db:
     image: process
-    command: [sh, -c, "echo row >>${mount}/rows; exec sleep 86400"]
+    command: [sh, -c, "until echo row >>${mount}/rows; do sleep 1; done; exec sleep 86400"]
     volumes: ["data:${mount}"]
     ${isAdmin ? "networks: [host]" : "user: nobody"}
     deploy: *process
@@ -247,6 +247,10 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
   it("moves a volume, backs it up, and as an admin drains the node that it has left", async () => {
     await go("Volumes");
     const from = await row("shop_db.1").getByRole("link").first().innerText();
+    // A new volume belongs to root, and a process has no image that could give it another owner.
+    const data = file(`${from}/runtime/processes/volumes/shop_data/_data`);
+    fs.chmodSync(data, 0o777);
+    await until("it has a row", async () => fs.existsSync(path.join(data, "rows")) || undefined);
     await button("Move").click();
     await dialog().locator("[type=submit]").click();
     await dialog().getByText(`The old data stays on ${from}`).waitFor();

@@ -30,7 +30,7 @@ const PROCESSES = [
 ] as const;
 const THREADS = [
   ["node/worker.js", "raft/shell/thread/worker.ts", "function main("],
-  ["node/stack-entry.js", "api/stacks/stack-entry.ts", "job.body"],
+  ["node/stack-entry.js", "api/stacks/stack-entry.ts", "{ body } = job"],
 ] as const;
 
 /** Checks that every stack trace names the source file and the line that failed. */

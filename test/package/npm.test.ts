@@ -44,7 +44,7 @@ describe("the npm package, installed without a compiler", function () {
       program,
       `import { Client, type Finding } from "skep";
       export const findings: readonly Finding[] = (await (await Client.open()).health()).Findings;
-      export const wrong: number = findings[0]!.Code;`,
+      export const wrong: number = findings[0]!.Cause;`,
     );
     const types = [
       "--types",
