@@ -187,7 +187,7 @@ describe(`the dashboard's login in a browser${CADDY ? ", behind Caddy" : ""}`, f
     useManager(1);
     await click("Sign in");
     await shows("oidc:ada@example.com operator for web");
-    await page.getByText("through m2").waitFor();
+    await page.getByText("swarm at m2").waitFor();
     await page.getByRole("heading", { name: "web-app" }).waitFor();
     assert.equal(page.url(), link);
     await look("logged-in");
@@ -226,7 +226,7 @@ describe(`the dashboard's login in a browser${CADDY ? ", behind Caddy" : ""}`, f
     useManager(0);
     for (const address of [plainOrigin, origin]) {
       await page.goto(address);
-      await page.getByText("through m1").waitFor();
+      await page.getByText("swarm at m1").waitFor();
       await isLive(page);
     }
   });
