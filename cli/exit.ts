@@ -1,3 +1,4 @@
+import { isErrnoException } from "../lib/errno.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
 import type { Context } from "./context.ts";
 
@@ -24,6 +25,9 @@ function isBug(error: unknown): error is Error {
 
 /** The message for the user. For a bug in this program, `SWARM_DEBUG=1` shows the stack trace. */
 export function errorText(error: unknown, env: Context["env"]): string {
+  // Node's own message for a response that is cut off is only "aborted".
+  if (isErrnoException(error, "ECONNRESET"))
+    return "the connection to swarmd was cut: it has stopped, or your access has ended. See: swarm whoami";
   if (!isBug(error)) return messageOf(error);
   const what = "this is a bug in swarm, not a mistake in your command";
   return env["SWARM_DEBUG"]

@@ -263,7 +263,9 @@ export class Authorizer {
     if (exceedsLabel(person, about))
       throw await this.#refusal(
         person,
-        `may not ${verb}, because it is not limited to the label ${person.label}`,
+        person.team
+          ? `may not ${verb}, which concerns other teams too (for your own tasks, see "swarm ps" and "swarm service exec")`
+          : `may not ${verb}, because it is not limited to the label ${person.label}`,
       );
   }
 
@@ -279,7 +281,8 @@ export class Authorizer {
   }
 
   async #askAdmin(): Promise<string> {
-    const admins = (await this.#file?.list())?.admins ?? [];
+    if (!this.#file) return "ask an admin";
+    const { admins } = await this.#file.list();
     if (admins.length === 0) return "ask this node's administrator";
     return `ask an admin (${admins.slice(0, ADMINS_NAMED).join(", ")})`;
   }

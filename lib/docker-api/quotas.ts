@@ -73,14 +73,20 @@ export function quotaLines(changes: readonly QuotaChange[] = []): readonly strin
  */
 export function checkQuota(changes: readonly QuotaChange[]): void {
   const totals = totalChanges(changes.filter(({ Added }) => Added > 0));
-  const over = totals.find(({ Used, Added, Limit }) => Used + Added > Limit);
-  if (!over) return;
-  const { Team, Resource, Used, Added } = over;
+  const over = totals.filter(({ Used, Added, Limit }) => Used + Added > Limit);
+  const team = over[0]?.Team;
+  if (team === undefined) return;
+  const causes = over.map(
+    (one) =>
+      `of ${one.Resource}: it uses ${useText(one)}, and this needs ${amountText(one.Resource, one.Added)} more`,
+  );
+  const flags = over.map(
+    ({ Resource, Used, Added }) => `--${Resource} ${amountText(Resource, Used + Added)}`,
+  );
   throw new SwarmError(
     "failed-precondition",
-    `team ${Team} would exceed its quota of ${Resource}: it uses ${useText(over)}, and this needs ` +
-      `${amountText(Resource, Added)} more. Scale down or remove something first, or ask an admin for: ` +
-      `swarm team update --${Resource} ${amountText(Resource, Used + Added)} ${Team}`,
+    `team ${team} would exceed its quota ${causes.join("; and ")}. Scale down or remove something first, or ask an ` +
+      `admin for: swarm team update ${flags.join(" ")} ${team}`,
     { details: { reason: "quota-exceeded" } },
   );
 }

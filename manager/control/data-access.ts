@@ -224,6 +224,7 @@ export function withDataAccess(
   if (label) throw denied(`only an admin may set the label ${label}: remove it`);
   const most = Math.ceil(EXPANSIONS_MAX / added.size);
   for (const mount of added.values()) checkMount(view, service, mount, { team, most });
-  if (team) checkImage(view, spec, stored?.spec);
+  // An earlier image of the service may be from before an admin gave it to this team.
+  if (team && !isRollback) checkImage(view, spec, stored?.spec);
   return service;
 }

@@ -60,6 +60,7 @@ describe("a team's quota", () => {
     );
     const Labels = { ...spec.Labels, "skep.autoscale": "min=1,max=5,cpu=70%" };
     await assert.rejects(create({ ...spec, Labels }), /swarm team update --memory 1.25GiB red/);
+    await assert.rejects(create(specOf("a", 40, { Resources })), /--cpus 4 --memory 10GiB red/);
     await create(spec);
     await assert.rejects(update(specOf("a", 2)), /state its share/);
     await create({ ...specOf("b", 3, { Resources }), Labels: { "skep.team": "blue" } });

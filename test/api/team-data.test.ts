@@ -200,5 +200,9 @@ describe("the volumes and images of teams", () => {
     ])
       await assert.rejects(create(blue, spec("image", "", {}, image)), FOREIGN);
     await create(red, spec("image", "", {}, `shop@${id}`));
+    await create(admin, ofRed(spec("given", "", {}, `shop@${id}`)));
+    const given = { ...spec("given", ""), Labels: { "skep.team": "blue" } };
+    await update(admin, given);
+    await update(blue, given, "previous");
   });
 });
