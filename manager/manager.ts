@@ -252,9 +252,13 @@ export class Manager {
     scope.run((inner) => this.#leader.run(inner));
     scope.run((inner) => abortable(this.raft.closed(), inner));
     scope.run((inner) => followRaftSettings(this, inner));
+    const { nodeId, clusterId } = this.#options;
+    const caller = { nodeId, clusterId, role: "manager", addr: "" } as const;
     const leader = (): ControlApi | undefined =>
       this.#link.isElsewhere ? this.#link.api(ControlService) : undefined;
-    scope.run((inner) => followUsage(this.#leader.usage, { ...this.#modules, leader }, inner));
+    scope.run((inner) =>
+      followUsage(this.#leader.usage, { ...this.#modules, caller, leader }, inner),
+    );
     const lock = { ...this.#modules, store: this.store, raft: this.raft };
     scope.run((inner) => followLock(lock, inner));
     await scope.join();

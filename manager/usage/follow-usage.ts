@@ -2,8 +2,8 @@ import { sleep, type Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
+import type { Caller } from "../../proto/call.ts";
 import type { ControlApi } from "../../proto/generated.ts";
-import { decidedBy } from "../store/asker.ts";
 import type { UsageHistory } from "./usage-history.ts";
 
 /** Time between two requests, and the limit for each: half of the shortest time between two points. */
@@ -12,6 +12,8 @@ const COPY_MS = 15_000;
 interface FollowModules {
   readonly clock: Clock;
   readonly log: Logger;
+  /** This manager. */
+  readonly caller: Caller;
   /** Undefined unless another manager leads. */
   readonly leader: () => Pick<ControlApi, "copyUsage"> | undefined;
 }
@@ -19,7 +21,7 @@ interface FollowModules {
 /** Copies the leader's history until `signal` aborts, so that it survives a change of leader without Raft writes. */
 export async function followUsage(
   history: UsageHistory,
-  { clock, log, leader }: FollowModules,
+  { clock, log, caller, leader }: FollowModules,
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
@@ -28,7 +30,7 @@ export async function followUsage(
     try {
       const copy = await leader()?.copyUsage(
         { afterMs: history.lastMs },
-        decidedBy("usage history", limit.signal),
+        { caller, signal: limit.signal },
       );
       if (copy && leader()) history.append(copy);
     } catch (error) {

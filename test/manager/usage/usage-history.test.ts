@@ -77,10 +77,11 @@ describe("the history of resource usage", () => {
       if (calls++ === 0) throw new SwarmError("unimplemented", "an older leader");
       return history.copy(request);
     };
+    const caller = { nodeId: "node2", clusterId: "c", role: "manager", addr: "" } as const;
     const { clock } = cluster;
     followUsage(
       follower,
-      { clock, log: silentLog, leader: () => ({ copyUsage }) },
+      { clock, caller, log: silentLog, leader: () => ({ copyUsage }) },
       ended.signal,
     ).catch(() => {});
     await beat(35);
