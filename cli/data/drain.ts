@@ -46,7 +46,9 @@ async function moveUsers(
 /** What is on the node according to `plan`. Until all managers keep records, the old copies of `moved` look unused. */
 function remaining({ Moves, Left }: MovesPlan, moved: ReadonlySet<string>): readonly LeftData[] {
   const unmoved = Moves.flatMap(({ Replicas, Volumes, LeavesData }) => {
-    const Reason = LeavesData ? "other data would stay behind" : "it has arrived during the drain";
+    const Reason = LeavesData
+      ? "other data would stay behind"
+      : "it has arrived or changed during the drain, so run the command again";
     const { Service = "", Slot = 0 } = Replicas[0] ?? {};
     return Volumes.map((Name) => ({ Kind: "blocked", Name, Service, Slot, Reason }));
   });

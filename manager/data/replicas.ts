@@ -76,7 +76,7 @@ export function mustBeHoldable(store: Store, task: Task): void {
   );
   const now = view.task.get(task.id);
   if (!node || !now || !isWanted(now) || hasEnded(now) || others.length > 0)
-    throw refusal(task, "it is being replaced. Try again when it runs");
+    throw refusal(task, "it is being stopped or replaced. Try again afterwards");
   const obstacle = obstacleOn(store, now, node);
   if (obstacle !== "")
     throw refusal(task, `it could not start again on its node. First ${obstacle}`);
