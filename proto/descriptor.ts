@@ -469,6 +469,39 @@ export const descriptor = JSON.parse(`{
         "paused": {
          "type": "bool",
          "id": 290
+        },
+        "notReady": {
+         "type": "string",
+         "id": 500
+        },
+        "extras": {
+         "rule": "repeated",
+         "type": "ExtraContainerStatus",
+         "id": 501
+        }
+       }
+      },
+      "ExtraContainerStatus": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "containerId": {
+         "type": "string",
+         "id": 2
+        },
+        "state": {
+         "type": "TaskState",
+         "id": 3
+        },
+        "exitCode": {
+         "type": "int32",
+         "id": 4
+        },
+        "restarts": {
+         "type": "uint32",
+         "id": 5
         }
        }
       },
@@ -5799,6 +5832,70 @@ export const descriptor = JSON.parse(`{
         "awaitsAttach": {
          "type": "bool",
          "id": 230
+        },
+        "postStart": {
+         "rule": "repeated",
+         "type": "Hook",
+         "id": 500
+        },
+        "preStop": {
+         "rule": "repeated",
+         "type": "Hook",
+         "id": 501
+        }
+       }
+      },
+      "Hook": {
+       "fields": {
+        "command": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "env": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        },
+        "user": {
+         "type": "string",
+         "id": 3
+        },
+        "dir": {
+         "type": "string",
+         "id": 4
+        },
+        "privileged": {
+         "type": "bool",
+         "id": 5
+        }
+       }
+      },
+      "ExtraContainer": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "container": {
+         "type": "ContainerSpec",
+         "id": 2
+        },
+        "resources": {
+         "type": "ResourceRequirements",
+         "id": 3
+        },
+        "logDriver": {
+         "type": "Driver",
+         "id": 4
+        },
+        "perReplica": {
+         "type": "bool",
+         "id": 5
+        },
+        "noVolumes": {
+         "type": "bool",
+         "id": 6
         }
        }
       },
@@ -6108,6 +6205,16 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 11
+        },
+        "sidecars": {
+         "rule": "repeated",
+         "type": "ExtraContainer",
+         "id": 500
+        },
+        "preStart": {
+         "rule": "repeated",
+         "type": "ExtraContainer",
+         "id": 501
         }
        }
       },

@@ -606,6 +606,20 @@ export interface ContainerStatus {
   readonly outdatedVolumes: readonly string[];
   /** The container was paused with `docker pause`. */
   readonly paused: boolean;
+  /** Why the running task must get no new connections; empty = it is ready. */
+  readonly notReady: string;
+  /** Its init steps and sidecars that have been started. */
+  readonly extras: readonly ExtraContainerStatus[];
+}
+
+export interface ExtraContainerStatus {
+  readonly name: string;
+  readonly containerId: string;
+  /** STARTING, RUNNING, COMPLETE, SHUTDOWN or FAILED. */
+  readonly state: TaskState;
+  /** Of its last run that has ended. */
+  readonly exitCode: number;
+  readonly restarts: number;
 }
 
 export interface TaskStatus {
@@ -2688,6 +2702,37 @@ export interface ContainerSpec {
   readonly deviceCgroupRules: readonly string[];
   /** The container starts only when a client has attached to it. For `swarm run`. */
   readonly awaitsAttach: boolean;
+  /** Run in order after the container has started. A failure stops the container. */
+  readonly postStart: readonly Hook[];
+  /** Run in order before the container gets its stop signal, within its grace period. */
+  readonly preStop: readonly Hook[];
+}
+
+/** A command that runs inside a container. */
+export interface Hook {
+  readonly command: readonly string[];
+  /** KEY=value, added to the container's environment. */
+  readonly env: readonly string[];
+  /** Empty = those of the container. */
+  readonly user: string;
+  readonly dir: string;
+  readonly privileged: boolean;
+}
+
+/** A sidecar or an init step. */
+export interface ExtraContainer {
+  /** Unique in the task. */
+  readonly name: string;
+  /** For an init step, only what differs from the main container (model/containers.ts). Registry credentials are those of the main container. */
+  readonly container: ContainerSpec | null;
+  /** For a sidecar. An init step has those of the main container. */
+  readonly resources: ResourceRequirements | null;
+  /** For a sidecar. Null = that of the task. */
+  readonly logDriver: Driver | null;
+  /** The init step runs in each task, instead of once for the service. */
+  readonly perReplica: boolean;
+  /** The init step does not inherit volumes. */
+  readonly noVolumes: boolean;
 }
 
 /** A plain process supervised by the worker, without a container engine. */
@@ -2785,6 +2830,10 @@ export type TaskSpec = {
   /** Changing it replaces every task. */
   readonly forceUpdate: number;
   readonly resourceReferences: readonly string[];
+  /** Containers in the network namespace of the main one, in the order of their start. */
+  readonly sidecars: readonly ExtraContainer[];
+  /** Containers that run to completion, one after the other, before the main one starts. */
+  readonly preStart: readonly ExtraContainer[];
 } & ({ readonly runtime: "container"; readonly container: ContainerSpec } | { readonly runtime: "process"; readonly process: ProcessSpec } | { readonly runtime: "attachment"; readonly attachment: AttachmentSpec } | { readonly runtime: "generic"; readonly generic: GenericRuntimeSpec } | { readonly runtime?: undefined });
 
 export interface ReplicatedMode {
@@ -4540,6 +4589,7 @@ export interface Messages {
   Driver: Driver;
   PortConfig: PortConfig;
   ContainerStatus: ContainerStatus;
+  ExtraContainerStatus: ExtraContainerStatus;
   TaskStatus: TaskStatus;
   EngineDescription: EngineDescription;
   EngineDescriptionPlugin: EngineDescriptionPlugin;
@@ -4830,6 +4880,8 @@ export interface Messages {
   DnsConfig: DnsConfig;
   Ulimit: Ulimit;
   ContainerSpec: ContainerSpec;
+  Hook: Hook;
+  ExtraContainer: ExtraContainer;
   ProcessSpec: ProcessSpec;
   AttachmentSpec: AttachmentSpec;
   GenericRuntimeSpec: GenericRuntimeSpec;

@@ -10,6 +10,7 @@ import { JsonObject } from "../json-object.ts";
 import { optional, some, type Docker } from "./common.ts";
 import { endpointSpecJson, portLabelsJson, readEndpointSpec, withAddresses } from "./endpoint.ts";
 import { labelsJson, withOptions } from "./extensions.ts";
+import { extraContainerLabels, withExtraContainers } from "./extra-containers.ts";
 import { Names } from "./names.ts";
 import { readNetworkTarget, readTaskSpec, runtimeWord, taskSpecJson } from "./task-spec.ts";
 
@@ -101,7 +102,12 @@ export function serviceSpecJson(spec: ServiceSpec): Docker.ServiceSpec {
   const runtime = task?.runtime === "process" && { "skep.runtime": "process" };
   return {
     Name: some(spec.annotations?.name ?? ""),
-    Labels: { ...labelsJson("ServiceSpec", spec), ...runtime, ...portLabelsJson(spec.endpoint) },
+    Labels: {
+      ...labelsJson("ServiceSpec", spec),
+      ...runtime,
+      ...extraContainerLabels(task),
+      ...portLabelsJson(spec.endpoint),
+    },
     TaskTemplate: task
       ? { ...template, Networks: isBeside ? undefined : Networks, Runtime: runtimeWord(task) }
       : {},
@@ -140,5 +146,9 @@ export function readServiceSpec(
   const defaultReplicas = spec.autoscale
     ? (replicas ?? Math.max(1, spec.autoscale.replicasMin))
     : DEFAULT_REPLICAS;
-  return { ...spec, ...readMode(json.object("Mode") ?? new JsonObject({}), defaultReplicas) };
+  return {
+    ...spec,
+    task: spec.task && withExtraContainers(spec.task, labels),
+    ...readMode(json.object("Mode") ?? new JsonObject({}), defaultReplicas),
+  };
 }

@@ -1,6 +1,8 @@
 /** Settings for which Docker's API has no field. They travel as `skep.` labels and are stored in protobuf fields. */
+import { INIT_STEPS, SIDECARS } from "../docker-api/extra-containers.ts";
 import { briefDuration } from "../units.ts";
 import { AUTOSCALE } from "./autoscale.ts";
+import { HOOKS } from "./hooks.ts";
 import { METRIC_GATE, STEPS } from "./release.ts";
 import * as values from "./values.ts";
 
@@ -82,6 +84,28 @@ export const SERVICE_OPTIONS: OptionTable = {
     field: "task.container.ownEngineSocket",
     type: values.keyword("own"),
     help: "Connect a bind mount of the engine's socket to the engine itself instead of Skep",
+  },
+  "skep.sidecars": {
+    type: SIDECARS,
+    help: "Containers that run in each task beside the main one, as JSON",
+    blocksExport: "run sidecars",
+  },
+  "skep.pre-start": {
+    type: INIT_STEPS,
+    help: "Init steps that run before the main container, as JSON",
+    blocksExport: "run init steps",
+  },
+  "skep.post-start": {
+    field: "task.container.postStart",
+    type: HOOKS,
+    help: "Commands that run in the container after it has started, as JSON",
+    blocksExport: "run post_start hooks",
+  },
+  "skep.pre-stop": {
+    field: "task.container.preStop",
+    type: HOOKS,
+    help: "Commands that run in the container before it is stopped, as JSON",
+    blocksExport: "run pre_stop hooks",
   },
   "skep.strategy": {
     field: "task.placement.strategy",

@@ -105,3 +105,26 @@ export const DEPENDENCIES: ValueType<{ serviceName: string; condition: number }[
       )
       .join(","),
 };
+
+/** Maximum number of entries of a JSON array in a label: sidecars, init steps or hooks. */
+const JSON_ENTRIES_MAX = 16;
+
+/** Parses a JSON array of objects that have no other keys than `keys`. Throws `invalid`. */
+export function jsonObjects(
+  text: string,
+  keys: readonly string[],
+): readonly Readonly<Record<string, unknown>>[] {
+  let list: unknown;
+  try {
+    list = JSON.parse(text);
+  } catch {
+    // The parser's message quotes the text, which may have passwords.
+    refuse("it is not valid JSON");
+  }
+  if (!Array.isArray(list) || !list.every((one) => one && typeof one === "object"))
+    refuse("it must be a JSON array of objects");
+  if (list.length > JSON_ENTRIES_MAX) refuse(`it has more than ${JSON_ENTRIES_MAX} entries`);
+  const unknown = list.flatMap(Object.keys).find((key) => !keys.includes(key));
+  if (unknown !== undefined) refuse(`unknown key "${unknown}": use ${keys.join(", ")}`);
+  return list;
+}

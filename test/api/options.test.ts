@@ -18,6 +18,8 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   grace: ["1m30s", "0s", "never"],
   "skep.autoscale": ["min=2,max=9,cpu=70%,cool-down=5m,dry-run,metric=http://m/a,b / 5"],
   "skep.depends-on": ["a,b:healthy,c:completed"],
+  "skep.post-start": ['[{"Command":["a","b"],"Env":["A=1"],"User":"u","Dir":"/d"}]'],
+  "skep.pre-stop": ['[{"Command":["a"]},{"Command":["b"]}]'],
   "skep.rebalance.warm-up": ["0s", "5m0s"],
   "skep.update.gate.metric": ["http://m <= 0.5"],
   "skep.update.steps": ["10%, pause 5m, wait"],
@@ -69,9 +71,15 @@ describe("the table of skep. options", () => {
       }
     });
 
-  it("names a field for every option but the owner and the two that service-spec.ts reads", () => {
+  it("names a field for every option but the owner and those that service-spec.ts reads", () => {
     const without = Object.keys(SERVICE_OPTIONS).filter((label) => !SERVICE_OPTIONS[label]?.field);
-    assert.deepEqual(without, ["skep.runtime", "skep.team", "skep.publish.PORT/PROTOCOL"]);
+    assert.deepEqual(without, [
+      "skep.runtime",
+      "skep.team",
+      "skep.sidecars",
+      "skep.pre-start",
+      "skep.publish.PORT/PROTOCOL",
+    ]);
   });
 
   it("numbers the words of each choice as its enum does", () => {

@@ -387,6 +387,8 @@ export class TaskRunner {
           exitCode: facts.exitCode,
           outdatedVolumes: facts.outdatedVolumes ?? [],
           paused: facts.isPaused ?? false,
+          notReady: facts.notReady ?? "",
+          extras: facts.extras ?? [],
           ...facts.attached,
         })
       : containerAfter(before, to);

@@ -5,6 +5,7 @@ import type {
   Resources,
   Secret,
   Task,
+  ExtraContainerStatus,
 } from "../../proto/generated.ts";
 import type { Observation } from "../conditions/damper.ts";
 import type { NodeData } from "./node-data.ts";
@@ -128,6 +129,10 @@ export interface TaskFacts {
   readonly outdatedVolumes?: readonly string[];
   /** Whether its processes are frozen. @default false */
   readonly isPaused?: boolean;
+  /** Why it must get no new connections although it runs. @default it is ready */
+  readonly notReady?: string;
+  /** Its init steps and sidecars. @default none */
+  readonly extras?: readonly ExtraContainerStatus[];
   /** For a standalone container: see `ContainerStatus`. */
   readonly attached?: { readonly names: readonly string[]; readonly stopped: boolean };
 }
