@@ -87,7 +87,7 @@ export function containerSpec(
 }
 
 /** A command as a list, or as a line that is split as a shell would. */
-function wordsOf(service: Section, key: string): readonly string[] {
+export function wordsOf(service: Section, key: string): readonly string[] {
   const value = service.value(key);
   if (value?.kind !== "scalar") return service.texts(key);
   return service.parsed(key, splitWords) ?? [];

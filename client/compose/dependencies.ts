@@ -1,4 +1,5 @@
 import { depthFirst } from "../../lib/depth-first.ts";
+import { joinedBy, noService } from "./owners.ts";
 import type { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
 
@@ -8,23 +9,45 @@ const CONDITIONS: Readonly<Record<string, string>> = {
   service_completed_successfully: "completed",
 };
 
-/** `depends_on` as the label that makes the swarm start services in order. */
-export function dependenciesOf(service: Section, context: ServiceContext): string {
+/** Joins `SERVICE[:CONDITION]` entries, with only the strictest condition for each service. */
+export function strictest(entries: readonly string[]): string {
+  const rank = (entry = ""): number => Object.values(CONDITIONS).indexOf(entry.split(":")[1] ?? "");
+  const byName = new Map<string, string>();
+  for (const entry of entries.filter(Boolean)) {
+    const name = entry.replace(/:.*/, "");
+    if (rank(entry) >= rank(byName.get(name))) byName.set(name, entry);
+  }
+  return [...byName.values()].join(",");
+}
+
+/** `depends_on` as the label that makes the swarm start services in order. A sidecar stands for its owner. */
+export function dependenciesOf(key: string, service: Section, context: ServiceContext): string {
   const value = service.value("depends_on");
   if (!value) return "";
   const gate = (name: string, condition = "started"): readonly string[] => {
-    if (context.hasService(name))
-      return [`${context.stack}_${name}${condition === "started" ? "" : `:${condition}`}`];
-    const [profile] = context.profilesOf(name);
-    const why = profile === undefined ? "" : ` without its profile: add --profile ${profile}`;
-    service.error("depends_on", `there is no service ${name}${why}`);
+    const owner = context.ownerOf(name);
+    if (!context.hasService(name)) service.error("depends_on", noService(name, context.profilesOf));
+    else if (owner !== context.ownerOf(key) || name === key)
+      return [`${context.stack}_${owner}${condition === "started" ? "" : `:${condition}`}`];
+    else if (owner === key)
+      service.error(
+        "depends_on",
+        `${name} is a sidecar of ${key} and starts after it: remove the dependency, or let ${key} join the network of ${name} instead`,
+      );
+    else if (condition === "completed")
+      service.error(
+        "depends_on",
+        `${name} runs in the same task and does not complete before it ends: use pre_start of ${owner}`,
+      );
+    else if (condition === "healthy")
+      service.warn(
+        "depends_on",
+        `the sidecar starts after ${name}, but does not wait until it is healthy`,
+      );
     return [];
   };
   if (value.kind !== "mapping")
-    return service
-      .texts("depends_on")
-      .flatMap((name) => gate(name))
-      .join(",");
+    return strictest(service.texts("depends_on").flatMap((name) => gate(name)));
   const dependencies = [...service.sections("depends_on")].flatMap(([name, section]) => {
     const given = section.text("condition") ?? "service_started";
     const condition = Object.hasOwn(CONDITIONS, given) ? CONDITIONS[given] : undefined;
@@ -38,19 +61,28 @@ export function dependenciesOf(service: Section, context: ServiceContext): strin
     section.finish();
     return !isRequired && !context.hasService(name) ? [] : gate(name, condition);
   });
-  return dependencies.join(",");
+  return strictest(dependencies);
 }
 
-function neededBy(service: Section): readonly string[] {
+/** The names in `depends_on`. */
+export function neededBy(service: Section): readonly string[] {
   const value = service.value("depends_on");
   return value?.kind === "mapping" ? [...value.entries.keys()] : service.texts("depends_on");
 }
 
 /** A dependency cycle: each service waits for the next, and the last for the first; undefined if there is none. */
-export function findCircle(services: ReadonlyMap<string, Section>): readonly string[] | undefined {
-  const needed = (name: string): readonly string[] => {
-    const service = services.get(name);
-    return service ? neededBy(service) : [];
-  };
-  return depthFirst(services.keys(), needed).cycle;
+export function findCircle(
+  services: ReadonlyMap<string, Section>,
+  { ownerOf }: ServiceContext,
+): readonly string[] | undefined {
+  const needs = new Map([...services.keys()].map((key): [string, string[]] => [key, []]));
+  for (const [key, service] of services) {
+    const owner = ownerOf(key);
+    if (owner !== key) needs.get(key)?.push(joinedBy(service) ?? owner);
+    for (const name of neededBy(service))
+      if (ownerOf(name) !== owner) needs.get(owner)?.push(ownerOf(name));
+      // An owner that waits for its sidecar has an error of its own.
+      else if (owner !== key || name === key) needs.get(key)?.push(name);
+  }
+  return depthFirst(services.keys(), (key) => needs.get(key) ?? []).cycle;
 }

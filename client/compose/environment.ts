@@ -20,9 +20,11 @@ export function environmentOf(service: Section, context: ServiceContext): readon
     }
   const at = service.place("environment");
   for (const [name, value] of service.pairs("environment")) set(name, value, at);
-  return [...values]
+  const entries = [...values]
     .map(([name, value]) => (value === null ? name : `${name}=${value}`))
     .toSorted();
+  context.onEnvironment(entries);
+  return entries;
 }
 
 interface FileEntry {

@@ -2,6 +2,7 @@
  * Records what Compose files took from their surroundings, so that they can be loaded again elsewhere. The record is
  * not a secret, so it has only values that became part of the stack's readable objects. All others become placeholders.
  */
+import { containersIn } from "../../lib/docker-api/extra-containers.ts";
 import { relative } from "node:path/posix";
 import type { Labels } from "../../lib/docker-api/base-types.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
@@ -27,7 +28,15 @@ export interface StackInputs {
 export const MAIN_SCOPE = "";
 
 /** Keys of a service that select files and services, or have only names, paths and ports. Loading needs them even if they are overridden. */
-const STRUCTURE = new Set(["extends", "profiles", "env_file", "label_file", "volumes", "ports"]);
+const STRUCTURE = new Set([
+  "extends",
+  "profiles",
+  "env_file",
+  "label_file",
+  "volumes",
+  "volumes_from",
+  "ports",
+]);
 
 interface Use {
   readonly scope: string;
@@ -116,6 +125,7 @@ export class InputRecorder {
   readonly #files = new Map<string, string | readonly Mapping[] | undefined>();
   /** The readable texts, by file and position. */
   readonly #readable = new Map<string, Map<string, string>>();
+  readonly #environment = new Set<string>();
   #home: string | undefined;
 
   constructor(directory: string) {
@@ -124,6 +134,11 @@ export class InputRecorder {
 
   variable(use: Use): void {
     this.#uses.push(use);
+  }
+
+  /** The environment of a container or a hook. */
+  environment(entries: readonly string[]): void {
+    for (const entry of entries) this.#environment.add(entry);
   }
 
   /** `~` was replaced in a path. */
@@ -152,13 +167,14 @@ export class InputRecorder {
   ): Pick<StackInputs, "Variables" | "Texts"> {
     if (this.#uses.length + this.#files.size === 0 && this.#home === undefined)
       return { Variables: {}, Texts: {} };
-    const entries = services.flatMap(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Env ?? []);
+    const entries = [...this.#environment];
+    const containers = services.flatMap((spec) => [...containersIn(spec).values()]);
     const names = entries.map((entry) => `${entry.split("=", 1).join()}=`);
-    const strings = stringsOf([services, objects, names]);
+    const strings = stringsOf([containers, objects, entries, names]);
     walk(merged, (scalar, path) => {
       if (isReadable(scalar, path, strings)) this.#mark(scalar.at, scalar.text);
     });
-    const Variables = this.#variables(new Set(entries));
+    const Variables = this.#variables(this.#environment);
     const texts = [...this.#files].map(([full, content]): readonly [string, string] => {
       const path = relative(this.#directory, full);
       if (content === undefined) return [path, `${hiddenValue(`the file ${path}`)}=?`];

@@ -16,10 +16,12 @@ import {
   type StackFile,
   type StackNetwork,
 } from "./objects.ts";
+import { findOwners } from "./owners.ts";
 import { Problems, type Place, type Problem } from "./problems.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
-import { serviceSpec } from "./service.ts";
+import { serviceSpec, withImageLabels } from "./service.ts";
+import { withSidecars, type ReadService } from "./sidecars.ts";
 import { SourceFiles, type ComposeFile, type Surroundings } from "./source-files.ts";
 
 export interface LoadOptions extends Surroundings {
@@ -159,6 +161,8 @@ function readStack(
     budget.spend(0, object?.name.length ?? 0, root.at);
     return object;
   };
+  const inactiveProfiles = (name: string): readonly string[] => inactive.get(name) ?? [];
+  const owners = findOwners(sections, inactiveProfiles);
   const around: ServiceContext = {
     stack,
     problems,
@@ -176,18 +180,20 @@ function readStack(
     file: (kind, name) => usedObject((kind === "secrets" ? secrets : configs).get(name)),
     builtImage: (key) => options.fallback?.image(`${stack}_${key}`),
     hasService: (name) => sections.has(name),
-    profilesOf: (name) => inactive.get(name) ?? [],
+    ownerOf: (name) => owners.get(name) ?? name,
+    onEnvironment: (entries) => sources.inputs.environment(entries),
+    profilesOf: inactiveProfiles,
   };
   const builds: Build[] = [];
-  const keys = new Map<string, KeyFacts>();
-  const specs = [...sections].map(([key, section]) => {
+  const read = [...sections].map(([key, section]): ReadService => {
     const build = options.build ? buildOf(key, section, around) : undefined;
     if (build) builds.push(build);
-    const { spec, facts } = serviceSpec(key, section, around, build);
-    keys.set(spec.Name ?? "", facts);
-    return spec;
+    return { key, section, ...serviceSpec(key, section, around, build) };
   });
-  const circle = findCircle(sections);
+  const services = withSidecars(read, around);
+  const specs = services.map(({ spec }) => withImageLabels(spec));
+  const keys = new Map(services.map(({ spec, facts }) => [spec.Name ?? "", facts]));
+  const circle = findCircle(sections, around);
   if (circle) {
     const [first = ""] = circle;
     sections

@@ -18,6 +18,8 @@ const NAMES = new Set(["networks", "depends_on"]);
 const TEXTS = new Set(["dns", "dns_search", "env_file", "label_file", "tmpfs"]);
 /** Fields that a later file replaces as a whole. */
 const REPLACED = new Set(["command", "entrypoint", "test"]);
+/** Lists of commands; later files append those that are new. */
+const HOOKS = new Set(["pre_start", "post_start", "pre_stop"]);
 /** Lists in which a later entry replaces the one with the same key. */
 const KEYED: Readonly<Record<string, (item: Value) => string>> = {
   volumes: (item) => fieldOf(item, "target") ?? targetOfVolume(textOf(item)),
@@ -115,7 +117,20 @@ function asList(key: string, value: Value): Value {
   return { kind: "list", items, at: value.at };
 }
 
+/** A value as a text, without its positions. */
+function contentOf(value: Value): string {
+  return JSON.stringify(value, (key, part: unknown) => {
+    if (key === "at") return undefined;
+    return part instanceof Map ? [...part] : part;
+  });
+}
+
 function mergeLists(key: string, base: List, over: List): List {
+  if (HOOKS.has(key)) {
+    const known = new Set(base.items.map(contentOf));
+    const added = over.items.filter((item) => !known.has(contentOf(item)));
+    return { ...over, items: [...base.items, ...added] };
+  }
   const keyed = Object.hasOwn(KEYED, key) ? KEYED[key] : undefined;
   const keyOf = keyed ?? ((item: Value): string => textOf(item) || fieldsText(item));
   const items = new Map(base.items.map((item) => [keyOf(item), item]));
@@ -165,9 +180,19 @@ export function settled(value: Value): Value {
   return { ...plain, entries: new Map(entries) };
 }
 
+/** In an init step, `volumes: !reset` removes the volumes that it inherits, as an empty list does. */
+function withResetVolumes(item: Value): Value {
+  if (item.kind !== "mapping") return item;
+  const volumes = item.entries.get("volumes");
+  if (volumes?.value.tag !== "reset") return item;
+  const value: List = { kind: "list", items: [], at: volumes.at };
+  return { ...item, entries: new Map(item.entries).set("volumes", { ...volumes, value }) };
+}
+
 /** `value` without the fields that `!reset` removes, even if no earlier file has them. */
 export function withoutResets<T extends Value>(value: T): T {
-  if (value.kind === "list") return { ...value, items: value.items.map(withoutResets) };
+  if (value.kind === "list")
+    return { ...value, items: value.items.map(withResetVolumes).map(withoutResets) };
   if (value.kind !== "mapping") return value;
   const entries = [...value.entries]
     .filter(([, entry]) => entry.value.tag !== "reset")

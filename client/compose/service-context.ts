@@ -15,6 +15,10 @@ export interface ServiceContext {
   /** The image that an earlier deployment built for a service. */
   readonly builtImage: (key: string) => string | undefined;
   readonly hasService: (key: string) => boolean;
+  /** The service in whose tasks a service runs: itself, unless it is a sidecar. */
+  readonly ownerOf: (key: string) => string;
+  /** Records the `KEY=value` entries that are deployed, for the kept inputs. */
+  readonly onEnvironment: (entries: readonly string[]) => void;
   /** The profiles of a service that is omitted because none of them is selected. */
   readonly profilesOf: (key: string) => readonly string[];
   /** Resolves a path that is relative to the Compose file or begins with `~`. */

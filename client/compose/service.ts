@@ -1,3 +1,4 @@
+import { containersIn, MAIN_CONTAINER } from "../../lib/docker-api/extra-containers.ts";
 import { withPortLabels } from "../../lib/docker-api/port-labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { isSkepLabel, optionOf, unknownLabel } from "../../lib/options/labels.ts";
@@ -19,6 +20,20 @@ import type { ServiceContext } from "./service-context.ts";
 export const IMAGE_LABEL = "com.docker.stack.image";
 /** Label that lists the services that a service waits for. */
 export const DEPENDS_LABEL = "skep.depends-on";
+
+/** {@link IMAGE_LABEL} for any container of a service. */
+export function imageLabel(container: string): string {
+  return container === MAIN_CONTAINER ? IMAGE_LABEL : `${IMAGE_LABEL}.${container}`;
+}
+
+/** The spec with an {@link imageLabel} for each container that names an image. */
+export function withImageLabels(spec: ServiceSpec): ServiceSpec {
+  const Labels = { ...spec.Labels };
+  for (const [name, { TaskTemplate }] of containersIn(spec))
+    if (TaskTemplate.ContainerSpec?.Image)
+      Labels[imageLabel(name)] = TaskTemplate.ContainerSpec.Image;
+  return { ...spec, Labels };
+}
 
 /** The spec of a service in Docker's JSON: what `docker stack deploy` sends, the gates of `depends_on`, and the keys of `keys/`. */
 export function serviceSpec(
@@ -42,11 +57,13 @@ export function serviceSpec(
     service.error("image", `each service needs an image${hint}`);
   }
   service.value("profiles");
-  service.ignore(UNSUPPORTED);
+  const { volumes_from: _, ...inSidecar } = UNSUPPORTED;
+  service.ignore(context.ownerOf(key) === key ? UNSUPPORTED : inSidecar);
+  service.value("volumes_from");
   if (!build) service.ignore({ build: "has no effect without swarm stack deploy --build" });
   const update = updateConfig(deploy.section("update_config"));
   const rollback = updateConfig(deploy.section("rollback_config"));
-  const dependencies = dependenciesOf(service, context);
+  const dependencies = dependenciesOf(key, service, context);
   const logging = service.section("logging");
   const logDriver = logging && {
     ...pick("Name", logging.text("driver")),

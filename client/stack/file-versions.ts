@@ -1,3 +1,4 @@
+import { containersIn, mapContainers } from "../../lib/docker-api/extra-containers.ts";
 import type { Stack } from "../compose/load.ts";
 import { NAMESPACE_LABEL, type StackFile } from "../compose/objects.ts";
 import { isSwarmError } from "../../lib/errors.ts";
@@ -118,6 +119,10 @@ export async function writeVersions(
 
 /** Puts the ids and names of the versions of secrets and configs into a spec. References that have an id stay. */
 export function withVersions(spec: ServiceSpec, versions: FileVersions): ServiceSpec {
+  return mapContainers(spec, (container) => withOwnVersions(container, versions));
+}
+
+function withOwnVersions(spec: ServiceSpec, versions: FileVersions): ServiceSpec {
   const { ContainerSpec: container } = spec.TaskTemplate;
   if (!container) return spec;
   const version = (kind: string, name: string): FileVersion =>
@@ -185,8 +190,11 @@ async function usedByRevisions(
 ): Promise<ReadonlySet<string>> {
   const used = new Set<string>();
   for (const id of serviceIds) {
-    for (const { Spec } of await revisionsIfKept(api, id)) {
-      const { Secrets = [], Configs = [] } = Spec.TaskTemplate.ContainerSpec ?? {};
+    const revisions = await revisionsIfKept(api, id);
+    for (const { TaskTemplate } of revisions.flatMap(({ Spec }) => [
+      ...containersIn(Spec).values(),
+    ])) {
+      const { Secrets = [], Configs = [] } = TaskTemplate.ContainerSpec ?? {};
       for (const { SecretID } of Secrets) used.add(SecretID);
       for (const { ConfigID } of Configs) used.add(ConfigID);
     }

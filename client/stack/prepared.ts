@@ -1,7 +1,9 @@
+import { mapContainers } from "../../lib/docker-api/extra-containers.ts";
 import type { FieldChange, HostAccessChange } from "../../lib/docker-api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
-import { NODE_NETWORKS } from "../../lib/docker-api/host-access.ts";
+import { entriesOf, NODE_NETWORKS } from "../../lib/docker-api/host-access.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { withContainer } from "../calls/edit-service.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
 import type { StackObjects } from "./stack-objects.ts";
 
@@ -49,25 +51,37 @@ export function holdersOf(spec: ServiceSpec, { services }: StackObjects): readon
   );
 }
 
+/** A container without the secrets and configs that are still to be made, and without the variables from them. */
+function withoutNewFiles(spec: ServiceSpec): ServiceSpec {
+  const { Secrets = [], Configs = [], Privileges } = spec.TaskTemplate.ContainerSpec ?? {};
+  const missing = new Set(
+    Secrets.filter(({ SecretID }) => SecretID === "").map(({ File }) => File?.Name),
+  );
+  const existing = withContainer(spec, {
+    ...(Privileges?.CredentialSpec?.Config === "" && {
+      Privileges: { ...Privileges, CredentialSpec: null },
+    }),
+    Secrets: Secrets.filter(({ SecretID }) => SecretID !== ""),
+    Configs: Configs.filter(({ ConfigID }) => ConfigID !== ""),
+  });
+  const variables = entriesOf(spec.Labels?.["skep.secret-env"]);
+  if (variables.length === 0) return existing;
+  const known = variables.filter((entry) => !missing.has(entry.slice(entry.indexOf("=") + 1)));
+  return { ...existing, Labels: { ...spec.Labels, "skep.secret-env": known.join(",") } };
+}
+
 /**
  * The spec for validation before the deployment: without objects that do not exist yet, and without ports that another
  * service of the stack is about to give up.
  */
 export function judgeable(plain: ServiceSpec, { present, versions }: Prepared): ServiceSpec {
-  const { EndpointSpec: endpoint, TaskTemplate, ...spec } = withVersions(plain, versions);
-  const { ContainerSpec: container, Networks = [], ...task } = TaskTemplate;
+  const {
+    EndpointSpec: endpoint,
+    TaskTemplate,
+    ...spec
+  } = mapContainers(withVersions(plain, versions), withoutNewFiles);
+  const { Networks = [], ...task } = TaskTemplate;
   const known = new Set([...NODE_NETWORKS, ...present.networkNames.values()]);
-  const { Secrets = [], Configs = [], Privileges, ...fields } = container ?? {};
-  const ContainerSpec = {
-    ...fields,
-    // A credential spec may name a config that is still to be made.
-    Privileges:
-      Privileges?.CredentialSpec?.Config === ""
-        ? { ...Privileges, CredentialSpec: null }
-        : Privileges,
-    Secrets: Secrets.filter(({ SecretID }) => SecretID !== ""),
-    Configs: Configs.filter(({ ConfigID }) => ConfigID !== ""),
-  };
   const networks = Networks.filter(({ Target = "" }) => known.has(Target));
   const isHandedOver = holdersOf(plain, present).length > 0;
   const labels = Object.entries(spec.Labels ?? {}).filter(
@@ -76,7 +90,7 @@ export function judgeable(plain: ServiceSpec, { present, versions }: Prepared): 
   return {
     ...spec,
     Labels: Object.fromEntries(labels),
-    TaskTemplate: { ...task, ContainerSpec, Networks: networks },
+    TaskTemplate: { ...task, Networks: networks },
     EndpointSpec: isHandedOver
       ? { ...endpoint, Ports: endpoint?.Ports?.map(({ PublishedPort: __, ...port }) => port) }
       : endpoint,

@@ -1,4 +1,5 @@
 /** Docker's spec has one container. Sidecars and init steps are JSON arrays in two labels. */
+import { isSwarmError } from "../errors.ts";
 import { jsonObjects, refuse, type ValueType } from "../options/values.ts";
 import type { ServiceSpec } from "./service-types.ts";
 
@@ -34,3 +35,68 @@ function containerList(...keys: readonly string[]): ValueType<readonly ExtraCont
 
 export const SIDECARS = containerList("Name");
 export const INIT_STEPS = containerList("PerReplica", "NoVolumes");
+
+const LISTS = [
+  { label: PRE_START_LABEL, type: INIT_STEPS },
+  { label: SIDECARS_LABEL, type: SIDECARS },
+] as const;
+
+/** Whether the fields that clients work with have their types. */
+function isWellFormed({ Name, Labels, TaskTemplate }: ExtraContainer): boolean {
+  const {
+    Image = "",
+    Command = [],
+    Args = [],
+    Env = [],
+    Mounts = [],
+    Secrets = [],
+    Configs = [],
+  } = TaskTemplate.ContainerSpec ?? {};
+  const isListOf =
+    (type: string) =>
+    (list: unknown): boolean =>
+      Array.isArray(list) && list.every((one) => one !== null && typeof one === type);
+  return (
+    [[Name ?? "", Image], Object.values(Labels ?? {}), Command, Args, Env].every(
+      isListOf("string"),
+    ) && [Mounts, Secrets, Configs].every(isListOf("object"))
+  );
+}
+
+/** The entries of a label with their names. None if it is malformed: the API says why when it gets the spec. */
+function entriesIn(
+  { Labels }: ServiceSpec,
+  { label, type }: (typeof LISTS)[number],
+): readonly (readonly [string, ExtraContainer])[] {
+  const text = Labels?.[label];
+  try {
+    const list = text ? type.parse(text) : [];
+    return list.every(isWellFormed) ? list.map((one, at) => [one.Name ?? stepName(at), one]) : [];
+  } catch (error) {
+    if (isSwarmError(error, "invalid")) return [];
+    throw error;
+  }
+}
+
+/** The containers of a service by name: `spec` itself as the main one, its init steps as declared, and its sidecars. */
+export function containersIn(spec: ServiceSpec | undefined): ReadonlyMap<string, ExtraContainer> {
+  if (!spec) return new Map();
+  const extras = LISTS.flatMap((list) => entriesIn(spec, list));
+  return new Map([[MAIN_CONTAINER, spec], ...extras.filter(([name]) => name !== MAIN_CONTAINER)]);
+}
+
+/** Applies `change` to each of {@link containersIn}. A label whose containers stay the same keeps its text. */
+export function mapContainers(
+  spec: ServiceSpec,
+  change: (container: ServiceSpec, name: string) => ServiceSpec,
+): ServiceSpec {
+  return LISTS.reduce(
+    (result, list) => {
+      const entries = entriesIn(spec, list);
+      const text = list.type.format(entries.map(([name, one]) => change(one, name)));
+      if (text === list.type.format(entries.map(([, one]) => one))) return result;
+      return { ...result, Labels: { ...result.Labels, [list.label]: text } };
+    },
+    change(spec, MAIN_CONTAINER),
+  );
+}

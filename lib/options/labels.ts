@@ -21,3 +21,8 @@ export function unknownLabel(table: OptionTable, label: string): string {
   const advice = near ? `did you mean ${spellings.get(near)}?` : "docs/api.md lists its labels";
   return `unknown label "${label}": the prefix skep. is reserved; ${advice}`;
 }
+
+/** Whether each container of a task has its own value of the option. */
+export function isContainerOption(table: OptionTable, label: string): boolean {
+  return /^task\.(container|runtime)\./.test(table[label]?.field ?? "");
+}

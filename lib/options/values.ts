@@ -107,7 +107,7 @@ export const DEPENDENCIES: ValueType<{ serviceName: string; condition: number }[
 };
 
 /** Maximum number of entries of a JSON array in a label: sidecars, init steps or hooks. */
-const JSON_ENTRIES_MAX = 16;
+export const JSON_ENTRIES_MAX = 16;
 
 /** Parses a JSON array of objects that have no other keys than `keys`. Throws `invalid`. */
 export function jsonObjects(

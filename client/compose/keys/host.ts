@@ -6,6 +6,7 @@ import {
 } from "../../../lib/docker-api/host-access.ts";
 import { PORT_LABEL_PREFIX } from "../../../lib/docker-api/port-labels.ts";
 import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import { joinedBy } from "../owners.ts";
 import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
 import { isAllowed, warnOverruled, withEntries, withTask } from "./edit.ts";
@@ -55,11 +56,11 @@ export function withNetworkMode(
   context: ServiceContext,
 ): ServiceSpec {
   const mode = service.text("network_mode") ?? "";
-  if (mode === "") return spec;
+  if (mode === "" || joinedBy(service) !== undefined) return spec;
   if (!NODE_NETWORKS.includes(mode)) {
     service.warn(
       "network_mode",
-      `"${mode}" has no effect in a swarm: only ${NODE_NETWORKS.join(" and ")} have`,
+      `"${mode}" has no effect in a swarm: only ${NODE_NETWORKS.join(", ")} and service:NAME have`,
     );
     return spec;
   }

@@ -6,9 +6,11 @@ import type { ServiceContext } from "../service-context.ts";
 import { withDnsOptions, withGroups, withLabelFiles } from "./container.ts";
 import { withDevices, withGpus } from "./devices.ts";
 import type { KeyReader } from "./edit.ts";
+import { withHooks } from "./hooks.ts";
 import { withNamespaces, withNetworkMode, withPrivileged } from "./host.ts";
 import { withLimits } from "./limits.ts";
 import { withPlatform, withRestart, withScale } from "./scheduling.ts";
+import { withSecretVariables } from "./secret-env.ts";
 import { withLessProtection, withMoreProtection } from "./security.ts";
 import { withTmpfs } from "./tmpfs.ts";
 
@@ -44,7 +46,8 @@ export interface KeyFacts {
 
 /**
  * Adds the keys to `base`. An invalid value is only a warning, because such files could be deployed while the key was
- * ignored. With `--allow-privileged`, it is an error in the keys that need that flag.
+ * ignored. With `--allow-privileged`, it is an error in the keys that need that flag. It always is in hooks and init
+ * steps, because a service must not start without its migration.
  */
 export function withKeys(
   base: ServiceSpec,
@@ -54,7 +57,8 @@ export function withKeys(
   const tolerant = service.tolerant();
   const strict = context.allowPrivileged ? service : tolerant;
   const without = PRIVILEGED.reduce((spec, read) => read(spec, strict, context), base);
-  const spec = ORDINARY.reduce((before, read) => read(before, tolerant, context), without);
+  const plain = ORDINARY.reduce((before, read) => read(before, tolerant, context), without);
+  const spec = withHooks(withSecretVariables(plain, service, context), service, context);
   const isChanged = JSON.stringify(spec) !== JSON.stringify(without);
   return {
     spec,
