@@ -64,7 +64,7 @@ const MESSAGE_READERS = [
   "proto/rpc-error.ts bindErrno",
   "raft/shell/log/storage-error.ts storageError",
   "worker/agent/task-store.ts openTaskStore",
-  "worker/runtime/docker/docker-controller.ts isProgramFault",
+  "worker/runtime/docker/container-setup.ts isProgramFault",
   "worker/runtime/docker/engine-client.ts isShortage",
   "worker/runtime/docker/engine-probe.ts probeEngine",
 ];

@@ -6,6 +6,19 @@ import type { ServiceSpec } from "./service-types.ts";
 export const SIDECARS_LABEL = "skep.sidecars";
 export const PRE_START_LABEL = "skep.pre-start";
 
+/** The engine's label, and the detail of a log line, with the name of a sidecar or init step. */
+export const CONTAINER_LABEL = "skep.container";
+
+/** Identifies one container of a task. `name` is empty for the main one. */
+export const containerKey = (taskId: string, name: string = ""): string =>
+  name === "" ? taskId : `${taskId}.${name}`;
+
+/** The name in a {@link containerKey}; empty for the main container. */
+export const containerNameOf = (key: string): string => key.replace(/^[^.]*\.?/, "");
+
+/** The task of a {@link containerKey}. */
+export const taskIdOf = (key: string): string => key.replace(/\..*/, "");
+
 /** The name of a task's main container where containers are listed or selected. */
 export const MAIN_CONTAINER = "main";
 

@@ -257,7 +257,7 @@ export class TaskRunner {
       // The runtime's facts are not needed for a task that was only prepared, or that is to be removed.
       const needsFacts = kind !== "prepare" && !isClearable(to.state, this.#task.desiredState);
       const facts = needsFacts ? await this.controller().facts(link.signal) : null;
-      await this.#record(this.#skipStates(to), facts);
+      await this.#record(this.#skipStates({ ...to, err: to.err || (facts?.warning ?? "") }), facts);
     } catch (error) {
       // Cancelled: the machine decides what is next.
       if (link.signal.aborted) return;

@@ -131,6 +131,8 @@ export interface TaskFacts {
   readonly isPaused?: boolean;
   /** Why it must get no new connections although it runs. @default it is ready */
   readonly notReady?: string;
+  /** What went wrong while it was stopped. @default nothing */
+  readonly warning?: string;
   /** Its init steps and sidecars. @default none */
   readonly extras?: readonly ExtraContainerStatus[];
   /** For a standalone container: see `ContainerStatus`. */
@@ -141,6 +143,8 @@ export interface TaskFacts {
 export type OnFacts = (facts: TaskFacts) => Promise<void>;
 
 export interface LogRead {
+  /** A sidecar or init step. @default the main container */
+  readonly container?: string;
   /** Continue with new lines until the task ends. */
   readonly follow: boolean;
   /** Only the last `tail` lines so far; null = all. */
@@ -199,8 +203,8 @@ export interface TaskController {
   facts(signal: AbortSignal): Promise<TaskFacts | null>;
   /** The lines in the order they were recorded. Ends when no more will come; throws `not-found` if some are gone. */
   logs(read: LogRead, signal: AbortSignal): AsyncIterable<LogLine>;
-  /** Access to the running task: commands, processes, usage, ports. */
-  taskAccess(): TaskAccess;
+  /** Access to the running task: commands, processes, usage, ports. `container` selects a sidecar or init step. */
+  taskAccess(container?: string): TaskAccess;
 }
 
 /** The health of a runtime's dependencies other than swarmd. */

@@ -172,6 +172,13 @@ export class TaskFileDir {
     });
   }
 
+  /** The path for a note that must outlive swarmd, but not the task. */
+  notePath(taskId: string, name: string): string {
+    this.#makeBase();
+    this.#makeDir(join(this.#dir, taskId), null);
+    return join(this.#dir, taskId, name);
+  }
+
   /** Deletes a task's files, and the directory itself with the last of them. */
   remove(taskId: string): void {
     // Most nodes have no task with files: one check instead of two errors.

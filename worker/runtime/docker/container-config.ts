@@ -1,3 +1,4 @@
+import { CONTAINER_LABEL, containerKey } from "../../../lib/docker-api/extra-containers.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import type { ContainerCreateOptions, HealthConfig as EngineHealth } from "dockerode";
 import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
@@ -19,9 +20,17 @@ export function containerSpec(task: Task): ContainerSpec {
   throw new SwarmError("failed-precondition", "the docker runtime runs containers only");
 }
 
-/** `<service>.<slot or node>.<task id>`. */
+const extraName = (task: Task): string => task.annotations?.labels[CONTAINER_LABEL] ?? "";
+
+/** `<service>.<slot or node>.<task id>`. A sidecar or init step has its name before the id. */
 export function containerName(task: Task): string {
-  return `${task.serviceAnnotations?.name ?? ""}.${slotOf(task)}.${task.id}`;
+  const extra = extraName(task);
+  return `${task.serviceAnnotations?.name ?? ""}.${slotOf(task)}.${extra && `${extra}.`}${task.id}`;
+}
+
+/** The name of the files that the node keeps for the container. */
+export function keyOf(task: Task): string {
+  return containerKey(task.id, extraName(task));
 }
 
 /** The entries with their values expanded. An entry without `=` tells the engine to unset the variable. */

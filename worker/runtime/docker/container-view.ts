@@ -23,6 +23,11 @@ export function exitOf({ State: state }: ContainerInspectInfo): TaskExit | null 
   return { code: state.ExitCode, error };
 }
 
+/** Whether the container's spec or image has a health check. */
+export function hasHealthCheck({ Config }: ContainerInspectInfo): boolean {
+  return (Config.Healthcheck?.Test?.[0] ?? "NONE") !== "NONE";
+}
+
 /**
  * Why a container is unhealthy: the last output of its check in one line, or else the check's exit status. Empty if it
  * is not unhealthy. An engine also reports unhealthy when it stops checking, on exit, pause or commit, so the status
@@ -54,7 +59,7 @@ export interface ContainerViewModules {
 }
 
 /**
- * The container of one task as the engine shows it. While it is watched, its state is cached until an event reports
+ * One container of a task as the engine shows it. While it is watched, its state is cached until an event reports
  * a change, as inspecting a container is expensive for the engine.
  */
 export class ContainerView {

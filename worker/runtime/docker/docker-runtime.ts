@@ -2,6 +2,7 @@ import { availableParallelism, networkInterfaces } from "node:os";
 import { cancelled } from "../../../lib/abort.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
+import { taskIdOf } from "../../../lib/docker-api/extra-containers.ts";
 import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
@@ -27,8 +28,9 @@ import { Adoption } from "./adoption.ts";
 import type { ApiSocket } from "./api-socket.ts";
 import { AttachmentController } from "./attachment-controller.ts";
 import { describeEngine } from "./describe-engine.ts";
+import type { DockerModules } from "./docker-modules.ts";
 import { withinCpus } from "./host-config.ts";
-import { DockerController, type DockerModules } from "./docker-controller.ts";
+import { DockerController } from "./docker-controller.ts";
 import { openEngineClient, engineCall } from "./engine-client.ts";
 import { limitRequests } from "./engine-deadlines.ts";
 import { MEMBERSHIP, EngineEvents, taskEvents, type EngineEventsModules } from "./engine-events.ts";
@@ -173,7 +175,7 @@ class DockerRuntime implements Runtime {
         [labels[TASK_ID_LABEL] ?? "", Object.keys(networks ?? {})] as const,
     );
     await overlays.adopt(new Map(held.filter(([id]) => known.has(id))), signal);
-    for (const id of fileDir.tasks()) if (!known.has(id)) fileDir.remove(id);
+    for (const key of fileDir.tasks()) if (!known.has(taskIdOf(key))) fileDir.remove(key);
     await this.#modules.lastOutput?.keepOnly(known);
   }
 

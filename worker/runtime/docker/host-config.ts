@@ -1,7 +1,7 @@
 import type { ContainerInspectInfo, DeviceRequest, HostConfig } from "dockerode";
 import type { HostNamespace } from "../../../lib/docker-api/host-access.ts";
 import { isRestricted } from "../../../model/restricted-ports.ts";
-import { PortProtocol, PublishMode } from "../../../proto/generated.ts";
+import { PortProtocol, PublishMode, type TaskSpec } from "../../../proto/generated.ts";
 import type {
   ContainerSpec,
   Driver,
@@ -218,15 +218,18 @@ function resources(requirements: ResourceRequirements | null): HostConfig {
 }
 
 /**
- * The task with its CPU limit capped at `nanoCpus`, the node's capacity; 0 = unknown. A higher limit would have the
+ * The task with its CPU limits capped at `nanoCpus`, the node's capacity; 0 = unknown. A higher limit would have the
  * same effect, but the engine rejects it.
  */
 export function withinCpus(task: Task, nanoCpus: number): Task {
   const { spec } = task;
-  const limits = spec?.resources?.limits;
-  if (!spec?.resources || !limits || nanoCpus === 0 || limits.nanoCpus <= nanoCpus) return task;
-  const resources = { ...spec.resources, limits: { ...limits, nanoCpus } };
-  return { ...task, spec: { ...spec, resources } };
+  if (!spec || nanoCpus === 0) return task;
+  const capped = <T extends Pick<TaskSpec, "resources">>(one: T): T => {
+    const limits = one.resources?.limits;
+    if (!limits || limits.nanoCpus <= nanoCpus) return one;
+    return { ...one, resources: { ...one.resources, limits: { ...limits, nanoCpus } } };
+  };
+  return { ...task, spec: { ...capped(spec), sidecars: spec.sidecars.map(capped) } };
 }
 
 /** Converts `IP name…` lines to the engine's `name:IP`, one for each name. */

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import type Docker from "dockerode";
 import type { Clock } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
+import { taskIdOf } from "../../../lib/docker-api/extra-containers.ts";
 import { replaceFile } from "../../../lib/durable-file.ts";
 import { isErrnoException, onErrno } from "../../../lib/errno.ts";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";
@@ -41,7 +42,7 @@ function shortened(data: Uint8Array): Buffer {
 
 /**
  * The last lines of failed tasks, kept in case their containers are removed. They are stored on the node, one file per
- * task, and leave it only as the task's log.
+ * container (see `containerKey`), and leave it only as the task's log.
  */
 export class LastOutput {
   readonly #dir: string;
@@ -54,7 +55,7 @@ export class LastOutput {
 
   /** Stores the end of a container's log. A failure is only logged: the log is then reported as gone. */
   async keep(
-    taskId: string,
+    key: string,
     container: { readonly id: string; readonly tty: boolean },
     signal: AbortSignal,
   ): Promise<void> {
@@ -74,16 +75,16 @@ export class LastOutput {
       const hasEarlier = hasLongLine || lines.length > KEPT_LINES_MAX;
       const kept: Kept = { version: 1, hasEarlier, lines: lines.slice(-KEPT_LINES_MAX) };
       await mkdir(this.#dir, { recursive: true, mode: 0o700 });
-      await replaceFile(this.#path(taskId), JSON.stringify(kept));
+      await replaceFile(this.#path(key), JSON.stringify(kept));
     } catch (error) {
-      log.debug({ taskId, reason: messageOf(error) }, "the last output of a task was not kept");
+      log.debug({ key, reason: messageOf(error) }, "the last output of a task was not kept");
     }
   }
 
   /** The log of a task whose container is gone. After the kept lines, throws `not-found` if `read` asks for more. */
-  async *read(taskId: string, read: LogRead): AsyncIterable<LogLine> {
+  async *read(key: string, read: LogRead): AsyncIterable<LogLine> {
     if (read.endedAtMs === undefined || read.sinceMs > read.endedAtMs || read.tail === 0) return;
-    const kept = await this.#load(taskId);
+    const kept = await this.#load(key);
     if (!kept)
       throw new SwarmError("not-found", "they are gone, because its container was removed");
     const recent = kept.lines.filter(({ timestamp }) => Date.parse(timestamp) >= read.sinceMs);
@@ -97,23 +98,23 @@ export class LastOutput {
   }
 
   /** Deletes a task's saved lines. */
-  async remove(taskId: string): Promise<void> {
-    await rm(this.#path(taskId), { force: true });
+  async remove(key: string): Promise<void> {
+    await rm(this.#path(key), { force: true });
   }
 
   /** Deletes the saved lines of all tasks not in `known`. */
   async keepOnly(known: ReadonlySet<string>): Promise<void> {
     const names = await readdir(this.#dir).catch(onErrno([], "ENOENT"));
-    for (const name of names) if (!known.has(name)) await this.remove(name);
+    for (const name of names) if (!known.has(taskIdOf(name))) await this.remove(name);
   }
 
-  #path(taskId: string): string {
-    return join(this.#dir, taskId);
+  #path(key: string): string {
+    return join(this.#dir, key);
   }
 
-  async #load(taskId: string): Promise<Kept | null> {
+  async #load(key: string): Promise<Kept | null> {
     try {
-      return JSON.parse(await readFile(this.#path(taskId), "utf8")) as Kept;
+      return JSON.parse(await readFile(this.#path(key), "utf8")) as Kept;
     } catch (error) {
       if (isErrnoException(error, "ENOENT")) return null;
       throw error;

@@ -14,6 +14,7 @@ const SURVIVAL_MS = 5_000;
 /** A running container. */
 export interface WatchedContainer {
   readonly taskId: string;
+  readonly id: string;
   readonly pid: number;
   /** See {@link fatalSignals}. */
   readonly fatal: ReadonlySet<string>;
@@ -38,7 +39,7 @@ export function fatalSignals({ Config: config }: { readonly Config: object }): R
  * containers. Calls `onChange` with the reason, and with an empty one if the container keeps running after all.
  */
 export function watchOutsideStop(
-  { taskId, pid, fatal, graceMs, isRunning }: WatchedContainer,
+  { taskId, id, pid, fatal, graceMs, isRunning }: WatchedContainer,
   { events, clock }: { readonly events: EngineEvents; readonly clock: Clock },
   onChange: (reason: string) => void,
 ): Cancel {
@@ -62,7 +63,9 @@ export function watchOutsideStop(
     if (process && !isAlive(pid, process.startTime)) notice();
   };
   const unsubscribe = events.subscribe(taskId, (action, _, actor) => {
-    if (action === "kill" && fatal.has(actor?.Attributes?.["signal"] ?? "")) notice();
+    // The events of all containers of a task have the same subject.
+    if (action === "kill" && actor?.ID === id && fatal.has(actor.Attributes?.["signal"] ?? ""))
+      notice();
     if (!events.connected) cancelChecks ??= every(clock, PROCESS_CHECK_MS, checkProcess);
     else {
       cancelChecks?.();

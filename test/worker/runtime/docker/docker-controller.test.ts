@@ -7,7 +7,7 @@ import { cancelled } from "../../../../lib/abort.ts";
 import { make } from "../../../../proto/codec.ts";
 import { TaskState } from "../../../../proto/generated.ts";
 import { DockerController } from "../../../../worker/runtime/docker/docker-controller.ts";
-import type { DockerModules } from "../../../../worker/runtime/docker/docker-controller.ts";
+import type { DockerModules } from "../../../../worker/runtime/docker/docker-modules.ts";
 import type { OverlayNetworks } from "../../../../worker/runtime/docker/overlay-networks.ts";
 import type { Stops } from "../../../../worker/runtime/docker/stops.ts";
 import { Limit } from "../../../../lib/limit.ts";

@@ -6,10 +6,8 @@ import type Docker from "dockerode";
 import { Limit } from "../../../../lib/limit.ts";
 import { taskScope } from "../../../../model/task-scope.ts";
 import { make } from "../../../../proto/codec.ts";
-import {
-  DockerController,
-  type DockerModules,
-} from "../../../../worker/runtime/docker/docker-controller.ts";
+import { DockerController } from "../../../../worker/runtime/docker/docker-controller.ts";
+import type { DockerModules } from "../../../../worker/runtime/docker/docker-modules.ts";
 import { TaskFileDir } from "../../../../worker/runtime/task-files.ts";
 import { skipWhere } from "../../../skip-where.ts";
 import { withEnv } from "../../../with-env.ts";

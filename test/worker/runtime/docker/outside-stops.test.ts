@@ -27,6 +27,7 @@ function watch(more: Partial<WatchedContainer> = {}) {
   };
   const container = {
     taskId: "t1",
+    id: "c1",
     pid: process.pid,
     fatal: fatalSignals({ Config: {} }),
     graceMs: 10_000,
@@ -38,7 +39,8 @@ function watch(more: Partial<WatchedContainer> = {}) {
     { events: events as unknown as EngineEvents, clock },
     (reason) => reasons.push(reason),
   );
-  const signal = (number: string) => listener?.("kill", "t1", { Attributes: { signal: number } });
+  const signal = (number: string, ID = "c1") =>
+    listener?.("kill", "t1", { ID, Attributes: { signal: number } });
   const loseEngine = () => {
     events.connected = false;
     listener?.(null, "");
@@ -53,6 +55,7 @@ describe("a container that is stopped externally", () => {
     });
     signal("1");
     signal("15");
+    signal("3", "a sidecar");
     assert.deepEqual(reasons, []);
     signal("3");
     signal("9");

@@ -1,12 +1,12 @@
 import type { Readable } from "node:stream";
 import type Docker from "dockerode";
-import type { AuthConfig } from "dockerode";
 import { linked, onAbort } from "../../../../lib/abort.ts";
 import { every, type Clock } from "../../../../lib/clock.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
 import { Interruption } from "../../../../proto/generated.ts";
 import { interrupted } from "../../interruption.ts";
 import { fromEngine } from "../engine-client.ts";
+import { authOf } from "./logins.ts";
 
 /** Maximum time without progress before a pull fails. */
 export const STALL_LIMIT_MS = 120_000;
@@ -26,17 +26,6 @@ interface Progress {
 /** When any pull of an engine last made progress, monotonic. A layer may be queued behind those of other pulls. */
 export interface PullActivity {
   atMs: number;
-}
-
-/** Credentials as base64url JSON, in the format of X-Registry-Auth. */
-function authOf(registryAuth: string): AuthConfig | undefined {
-  if (registryAuth === "") return undefined;
-  try {
-    return JSON.parse(Buffer.from(registryAuth, "base64url").toString("utf8"));
-  } catch {
-    // The parser's own message would quote from the credentials.
-    throw new SwarmError("invalid", "the registry credentials of the service are not JSON");
-  }
 }
 
 /** Reads the report to its end; throws an error that it contains. */

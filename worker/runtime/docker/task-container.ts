@@ -1,0 +1,302 @@
+import type { ContainerInspectInfo } from "dockerode";
+import { sleep, type Cancel } from "../../../lib/clock.ts";
+import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
+import type { Task } from "../../../proto/generated.ts";
+import { ADDRESSES_PERIOD_MS } from "../../network/port-addresses.ts";
+import type { BeforeStop, LogLine, LogRead, OnFacts, TaskExit, TaskFacts } from "../runtime.ts";
+import type { TaskAccess } from "../task-access.ts";
+import { containerName, containerSpec, graceSeconds, keyOf } from "./container-config.ts";
+import { ContainerEnd, stoppedByEngine } from "./container-end.ts";
+import { ContainerSetup, type ContainerContext } from "./container-setup.ts";
+import { exitOf, unhealthyReason, ContainerView } from "./container-view.ts";
+import { disconnectedReason, type Endpoints } from "./disconnection.ts";
+import { Attachment } from "./docker-attach.ts";
+import type { DockerModules } from "./docker-modules.ts";
+import { DockerTaskAccess } from "./docker-task-access.ts";
+import { readEngineLog } from "./engine-log.ts";
+import { Hooks } from "./hooks.ts";
+import { boundPorts, outdatedBinding } from "./host-config.ts";
+import { fatalSignals, watchOutsideStop } from "./outside-stops.ts";
+
+/** A shorter pause, as for `docker commit`, only delays the task's clients. */
+const PAUSE_WAIT_MS = 5_000;
+
+/** One container of a task, from its start to its removal. Its `task` has it as the only container. */
+export class TaskContainer {
+  readonly setup: ContainerSetup;
+  readonly view: ContainerView;
+  readonly end: ContainerEnd;
+  readonly #task: Task;
+  readonly #hooks: Hooks;
+  readonly #modules: DockerModules;
+  /** Undefined unless the container waits for a client. */
+  readonly #attachment: Attachment | undefined;
+  /** The process that the container was first seen with; 0 = none yet. */
+  #pid: number;
+  /** The engine was asked to stop the container. */
+  #stopping = false;
+  /** The container is known to have ended or to be gone. */
+  #ended = false;
+  /** The last reported pause state. */
+  #isPaused: boolean;
+  #isRemoved = false;
+
+  constructor(task: Task, context: ContainerContext, modules: DockerModules) {
+    const known = task.status?.container ?? null;
+    const membership = task.networks.length > 0 ? modules.membership : undefined;
+    this.view = new ContainerView(task.id, containerName(task), { ...modules, membership });
+    this.setup = new ContainerSetup(task, this.view, context, modules);
+    this.end = new ContainerEnd(known, modules);
+    this.#task = task;
+    this.#hooks = new Hooks(task, this.view, modules);
+    this.#modules = modules;
+    if (containerSpec(task).awaitsAttach)
+      this.#attachment = new Attachment(modules.docker.getContainer(containerName(task)));
+    this.#pid = known?.pid ?? 0;
+    this.#isPaused = known?.paused ?? false;
+  }
+
+  get hasEnded(): boolean {
+    return this.#ended;
+  }
+
+  /** Why a pre_stop hook has failed; empty if none has. */
+  get stopFailure(): string {
+    return this.#hooks.stopFailure;
+  }
+
+  /** Starts the container unless it has been started before, and runs its hooks. `before` precedes the start. */
+  async launch(signal: AbortSignal, before?: () => Promise<void>): Promise<ContainerInspectInfo> {
+    const { setup, view } = this;
+    view.watch();
+    // A container that was just created need not be inspected. Any other may have run before.
+    if (setup.isFresh || (await view.inspect(signal)).State.Status === "created") {
+      await setup.applyVolumeOptions(signal);
+      setup.isFresh = false;
+      await before?.();
+      await this.run(signal);
+    }
+    const found = await this.#existing(signal);
+    if (found.State.Running) this.end.notEnded(found);
+    this.#pid ||= found.State.Pid;
+    await this.#hooks.afterStart(found, signal);
+    return found;
+  }
+
+  /** Starts the container, which does not run. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { starts, clock } = this.#modules;
+    this.setup.checkBinds();
+    this.end.notEnded();
+    this.#stopping = this.#ended = this.end.isSignalled = false;
+    const run = (): Promise<void> => starts.run(() => this.setup.run(signal), signal);
+    await (this.#attachment?.thenStart(run, clock, signal) ?? run());
+  }
+
+  /** Returns when the container is healthy or has exited with 0; throws if it is unhealthy or has failed. */
+  async untilHealthy(signal: AbortSignal): Promise<void> {
+    await this.view.until(signal, async () => {
+      const found = await this.#existing(signal);
+      const exit = await this.#exitOf(found, signal);
+      if (exit && exit.code !== 0)
+        throw new SwarmError("failed-precondition", `task: non-zero exit (${exit.code})`);
+      if (exit || found.State.Health?.Status === "healthy") return true;
+      const unhealthy = unhealthyReason(found);
+      if (!unhealthy) return null;
+      await this.stop(signal);
+      throw new SwarmError("failed-precondition", unhealthy);
+    });
+  }
+
+  /** See `TaskController.wait`. */
+  async wait(signal: AbortSignal, beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit> {
+    let earlier: Endpoints | undefined;
+    let unwatch: Cancel | undefined;
+    const ending = async (): Promise<TaskExit | null> => {
+      const found = await this.#existing(signal);
+      earlier ??= found.NetworkSettings.Networks ?? {};
+      const exit = await this.#exitOf(found, signal);
+      const unhealthy = unhealthyReason(found);
+      this.#ended = exit !== null;
+      if (exit) return unhealthy ? { ...exit, error: unhealthy } : exit;
+      if (found.State.Paused !== this.#isPaused) await this.#reportPause(onFacts, signal);
+      unwatch ??= this.#watchStop(found, beforeStop, signal);
+      const error =
+        disconnectedReason(this.#task, found, earlier) ||
+        unhealthy ||
+        this.#restartedReason(found) ||
+        outdatedBinding(this.#task, found, this.#modules.interfaces);
+      if (!error) return null;
+      await beforeStop?.(error);
+      await this.stop(signal);
+      return { code: exitOf(await this.view.inspect(signal))?.code ?? 137, error };
+    };
+    const periodMs = hasRestrictedPort(this.#task.endpoint) ? ADDRESSES_PERIOD_MS : undefined;
+    try {
+      const exit = await this.view.until(signal, ending, periodMs);
+      if (exit.code !== 0 || exit.error !== "") await this.keepOutput(signal);
+      return exit;
+    } finally {
+      unwatch?.();
+    }
+  }
+
+  /** Runs the pre_stop hooks if the container runs, each once. They have one grace period together. */
+  async beforeStop(signal: AbortSignal, graceNs?: number): Promise<void> {
+    if (graceNs !== 0) await this.#hooks.beforeStop(this.#graceSeconds(graceNs) * 1_000, signal);
+  }
+
+  async stop(signal: AbortSignal, graceNs?: number): Promise<void> {
+    this.#stopping = true;
+    await this.beforeStop(signal, graceNs);
+    const t = this.#graceSeconds(graceNs);
+    const stop = (): Promise<void> => this.view.change((c) => c.stop({ t }), signal);
+    try {
+      await this.#modules.stops.run(this.#task.id, stop, signal);
+    } catch (error) {
+      if (!isSwarmError(error, "not-found", "failed-precondition")) throw error;
+      if (error.code === "failed-precondition") await this.#deleteUnstarted(signal);
+    }
+    this.#ended = true;
+  }
+
+  /** Deletes the container and its files. That kills what still runs. */
+  async remove(signal: AbortSignal): Promise<void> {
+    this.#isRemoved = true;
+    await this.setup.delete(signal);
+    this.view.unwatch();
+    this.#modules.fileDir.remove(keyOf(this.#task));
+    await this.#modules.lastOutput?.remove(keyOf(this.#task));
+  }
+
+  async factsOf(found: ContainerInspectInfo, signal: AbortSignal): Promise<TaskFacts> {
+    return {
+      ...(found.State.Paused && { isPaused: true }),
+      containerId: found.Id,
+      pid: found.State.Pid,
+      exitCode: found.State.ExitCode,
+      ports: boundPorts(this.#task, found),
+      networkNamespace: "",
+      outdatedVolumes: await this.setup.volumes.outdated(signal),
+    };
+  }
+
+  /** The container's log. With `restarts`, following goes on after each restart. */
+  async *logs(
+    read: LogRead,
+    signal: AbortSignal,
+    restarts: boolean = false,
+  ): AsyncIterable<LogLine> {
+    const { docker, lastOutput } = this.#modules;
+    const mayStart = read.follow && read.endedAtMs === undefined;
+    let found = mayStart ? await this.#started("", signal) : await this.view.find(signal);
+    if (!found) return yield* lastOutput?.read(keyOf(this.#task), read) ?? [];
+    for (let rest = read; found;) {
+      let last = "";
+      for await (const line of readEngineLog(
+        docker,
+        { id: found.Id, tty: found.Config.Tty },
+        rest,
+        signal,
+      )) {
+        last = line.timestamp;
+        yield line;
+      }
+      found = mayStart && restarts && (await this.#started(found.State.StartedAt, signal));
+      if (last !== "") rest = { ...read, tail: null, sinceMs: Date.parse(last) + 1 };
+    }
+  }
+
+  taskAccess(): TaskAccess {
+    return new DockerTaskAccess(containerName(this.#task), this.#modules, this.#attachment);
+  }
+
+  /** Saves the end of the log, in case the container is removed. */
+  async keepOutput(signal: AbortSignal): Promise<void> {
+    const container = { id: containerName(this.#task), tty: containerSpec(this.#task).tty };
+    await this.#modules.lastOutput?.keep(keyOf(this.#task), container, signal);
+  }
+
+  /** A restart gives the container a new network namespace, and leaves its sidecars in the old one. */
+  #restartedReason({ State: { Pid: pid } }: ContainerInspectInfo): string {
+    this.#pid ||= pid;
+    if (pid === this.#pid || !this.#task.spec?.sidecars.length) return "";
+    return "the container was restarted outside the swarm, which disconnects its sidecars";
+  }
+
+  #graceSeconds(graceNs: number | undefined): number {
+    return graceNs === undefined
+      ? graceSeconds(containerSpec(this.#task))
+      : Math.ceil(graceNs / 1e9);
+  }
+
+  /** Waits for a start other than the one at `lastStart`; the container may not exist yet. False if it is removed. */
+  #started(lastStart: string, signal: AbortSignal): Promise<ContainerInspectInfo | false> {
+    return this.view.until(signal, async () => {
+      if (this.#isRemoved) return false;
+      const found = await this.view.find(signal);
+      return found?.State.Status === "created" || found?.State.StartedAt === lastStart
+        ? null
+        : found;
+    });
+  }
+
+  /** Reports a lasting pause of the container, and the end of that pause. */
+  async #reportPause(onFacts: OnFacts | undefined, signal: AbortSignal): Promise<void> {
+    if (!this.#isPaused) await sleep(this.#modules.clock, PAUSE_WAIT_MS, signal);
+    const found = await this.#existing(signal);
+    if (!found.State.Running) return;
+    await onFacts?.(await this.factsOf(found, signal));
+    this.#isPaused = found.State.Paused;
+  }
+
+  /** The exit of the task's program; null while it runs. Throws an interruption if the engine has stopped it. */
+  async #exitOf(found: ContainerInspectInfo, signal: AbortSignal): Promise<TaskExit | null> {
+    const exit = exitOf(found);
+    if (!exit) this.end.notEnded(found);
+    else if (!this.#stopping && (await this.end.isByEngine(found, signal))) throw stoppedByEngine();
+    return exit;
+  }
+
+  /** Takes the task out of the load balancers as soon as its container is stopped externally. */
+  #watchStop(
+    found: ContainerInspectInfo,
+    beforeStop: BeforeStop | undefined,
+    signal: AbortSignal,
+  ): Cancel {
+    const container = {
+      taskId: this.#task.id,
+      id: found.Id,
+      pid: found.State.Pid,
+      fatal: fatalSignals(found),
+      graceMs: graceSeconds(containerSpec(this.#task)) * 1_000,
+      isRunning: () =>
+        this.view.inspect(signal).then(
+          ({ State }) => State.Running,
+          () => false,
+        ),
+    };
+    return watchOutsideStop(container, this.#modules, (reason) => {
+      if (this.#stopping) return;
+      this.end.isSignalled = reason !== "";
+      beforeStop?.(reason).catch((error: unknown) => {
+        // Nothing waits for the other nodes here, so it does not matter if that wait is cut short.
+        if (signal.aborted || isSwarmError(error, "cancelled")) return;
+        const fields = { err: error, task: this.#task.id };
+        this.#modules.log.warn(fields, "a stopping task could not leave the load balancers");
+      });
+    });
+  }
+
+  /** The container. Throws `not-found` if it was removed. */
+  async #existing(signal: AbortSignal): Promise<ContainerInspectInfo> {
+    return (await this.view.look(signal)) ?? this.view.inspect(signal);
+  }
+
+  /** Deletes a container that was never started: a start requested by an earlier swarmd may still be pending. */
+  async #deleteUnstarted(signal: AbortSignal): Promise<void> {
+    const found = await this.view.find(signal);
+    if (found?.State.Status === "created") await this.setup.delete(signal);
+  }
+}
