@@ -23,7 +23,7 @@ const NAMED = { services: "service", stacks: "stack", nodes: "node", deploy: "ed
 export type Route =
   | { readonly screen: "overview" | (typeof PLAIN)[number] }
   | { readonly screen: (typeof NAMED)[keyof typeof NAMED]; readonly name: string }
-  | { readonly screen: "terminal"; readonly taskId: string };
+  | { readonly screen: "terminal"; readonly target: string };
 
 /** The address of a service's page. */
 export function serviceLink(name: string): string {
@@ -45,17 +45,17 @@ export function nodeLink(id: string): string {
   return `#/nodes/${encodeURIComponent(id)}`;
 }
 
-/** The address of a shell in a task. */
-export function terminalLink(taskId: string): string {
-  return `#/tasks/${taskId}/terminal`;
+/** The address of a shell in a task. `target` is a `containerKey`. */
+export function terminalLink(target: string): string {
+  return `#/tasks/${target}/terminal`;
 }
 
 /** Reads the part of an address after `#`; an unknown one is the overview. */
 export function routeOf(hash: string): Route {
   const plain = PLAIN.find((screen) => hash === `#/${screen}`);
   if (plain) return { screen: plain };
-  const taskId = /^#\/tasks\/(\w+)\/terminal$/.exec(hash)?.[1];
-  if (taskId !== undefined) return { screen: "terminal", taskId };
+  const target = /^#\/tasks\/(\w[\w.-]*)\/terminal$/.exec(hash)?.[1];
+  if (target !== undefined) return { screen: "terminal", target };
   const [, word, name = ""] = /^#\/(services|stacks|nodes|deploy)\/([^/]*)$/.exec(hash) ?? [];
   if (word === undefined) return { screen: "overview" };
   try {

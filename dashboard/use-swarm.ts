@@ -2,6 +2,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { followSwarm, type Followed } from "../client/follow/follow.ts";
 import type { Focus } from "../client/follow/large-swarm.ts";
 import { serviceName } from "../client/views/swarm.ts";
+import { taskIdOf } from "../lib/docker-api/extra-containers.ts";
 import { pageApi } from "./api.ts";
 import { browserClock } from "./browser-clock.ts";
 import type { Route } from "./route.ts";
@@ -16,7 +17,7 @@ async function untilWatched(): Promise<void> {
 
 /** The object whose tasks the screen shows. */
 function focusOf(route: Route, { swarm }: Followed): Focus | undefined {
-  if (route.screen === "terminal") return { kind: "task", id: route.taskId };
+  if (route.screen === "terminal") return { kind: "task", id: taskIdOf(route.target) };
   if (route.screen === "node") return { kind: "node", id: route.name };
   if (route.screen !== "service") return undefined;
   const service = swarm?.services.find((one) => serviceName(one) === route.name);

@@ -18,6 +18,16 @@ export function extrasOf(spec: MaybeSpec): readonly ExtraContainer[] {
   return [...spec.preStart, ...spec.sidecars];
 }
 
+/** The extra containers that run in each task: all but the steps that run once for the service. */
+export function taskExtrasOf(spec: MaybeSpec): readonly ExtraContainer[] {
+  return extrasOf(spec).filter((one) => one.perReplica || spec?.sidecars.includes(one));
+}
+
+/** The names by which logs and commands select the containers of a task. The main one has an empty name. */
+export function containerNames(spec: MaybeSpec): readonly string[] {
+  return ["", ...taskExtrasOf(spec).map(({ name }) => name)];
+}
+
 /** All containers as they are declared, the main one first. An init step lacks what it inherits. */
 export function containersOf(spec: MaybeSpec): readonly ContainerSpec[] {
   if (spec?.runtime !== "container") return [];

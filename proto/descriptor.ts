@@ -8620,6 +8620,10 @@ export const descriptor = JSON.parse(`{
         "sinceMs": {
          "type": "int64",
          "id": 2
+        },
+        "container": {
+         "type": "string",
+         "id": 500
         }
        }
       },
@@ -8646,6 +8650,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "LogPosition",
          "id": 5
+        },
+        "containers": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 500
         }
        }
       },
@@ -8662,6 +8671,10 @@ export const descriptor = JSON.parse(`{
         "taskId": {
          "type": "string",
          "id": 3
+        },
+        "container": {
+         "type": "string",
+         "id": 500
         }
        }
       },
@@ -10063,6 +10076,10 @@ export const descriptor = JSON.parse(`{
         "periodMs": {
          "type": "uint32",
          "id": 1
+        },
+        "sidecars": {
+         "type": "bool",
+         "id": 500
         }
        }
       },
@@ -10167,6 +10184,10 @@ export const descriptor = JSON.parse(`{
         "client": {
          "type": "string",
          "id": 6
+        },
+        "container": {
+         "type": "string",
+         "id": 500
         }
        }
       },
@@ -10275,6 +10296,10 @@ export const descriptor = JSON.parse(`{
         "error": {
          "type": "string",
          "id": 11
+        },
+        "container": {
+         "type": "string",
+         "id": 500
         }
        }
       },

@@ -3711,6 +3711,8 @@ export interface LogPosition {
   readonly taskId: string;
   /** Time of the last line, whole milliseconds since the epoch. Lines of that same time are sent again. */
   readonly sinceMs: number;
+  /** As in LogContext. */
+  readonly container: string;
 }
 
 export interface LogOptions {
@@ -3723,12 +3725,16 @@ export interface LogOptions {
   readonly sinceMs: number;
   /** For these tasks, everything from the position on, regardless of tail and since_ms. */
   readonly positions: readonly LogPosition[];
+  /** Only these containers of each task, named as in LogContext; none = all. */
+  readonly containers: readonly string[];
 }
 
 export interface LogContext {
   readonly serviceId: string;
   readonly nodeId: string;
   readonly taskId: string;
+  /** A sidecar or init step; empty = the main container. */
+  readonly container: string;
 }
 
 export interface LogMessage {
@@ -4255,6 +4261,8 @@ export interface TopAsk {}
 export interface StatsAsk {
   /** Milliseconds between samples; 0 = only one sample. */
   readonly periodMs: number;
+  /** Adds a sample for each sidecar. */
+  readonly sidecars: boolean;
 }
 
 export interface DialAsk {
@@ -4286,6 +4294,8 @@ export type AccessRequest = {
   readonly nodeId: string;
   /** The client's description of itself, for the audit log. It is not verified. */
   readonly client: string;
+  /** For exec and top: a sidecar or init step; empty = the main container. */
+  readonly container: string;
 } & ({ readonly kind: "exec"; readonly exec: ExecAsk } | { readonly kind: "top"; readonly top: TopAsk } | { readonly kind: "stats"; readonly stats: StatsAsk } | { readonly kind: "dial"; readonly dial: DialAsk } | { readonly kind: "networks"; readonly networks: NetworksAsk } | { readonly kind: "work"; readonly work: SwarmWork } | { readonly kind: "run"; readonly run: RunAsk } | { readonly kind: "nodeWork"; readonly nodeWork: NodeWork } | { readonly kind: "attach"; readonly attach: ExecAsk } | { readonly kind?: undefined });
 
 /** Messages to the node. The first one is the request (`ask`). */
@@ -4318,6 +4328,8 @@ export interface TaskSample {
   readonly blockWrittenBytes: number;
   /** Why there are no values; empty when there are. */
   readonly error: string;
+  /** A sidecar; empty = the main container. */
+  readonly container: string;
 }
 
 export interface TaskSamples {

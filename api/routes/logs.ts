@@ -11,6 +11,7 @@ import { looseFlag, sinceOf } from "../query.ts";
 import { badRequest, toHttpError } from "../request-error.ts";
 import { param, type Reply, type Handlers, type ReplyTo } from "../route.ts";
 import { optional } from "../translate/common.ts";
+import { selectedContainer } from "../translate/extra-containers.ts";
 import { logError, logLines, type LogFormat } from "../translate/log-lines.ts";
 import { findService } from "./services.ts";
 import { findTask } from "./tasks.ts";
@@ -33,8 +34,10 @@ function readStreams(query: URLSearchParams): readonly LogStream[] {
   return streams;
 }
 
-function readOptions(query: URLSearchParams): LogOptions {
+function readOptions(query: URLSearchParams, task: TaskSpec | null): LogOptions {
+  const container = query.get("container");
   return make("LogOptions", {
+    containers: container ? [selectedContainer(task, container)] : [],
     streams: readStreams(query),
     follow: looseFlag(query, "follow"),
     tail: optional(readTail(query.get("tail") ?? "")),
@@ -75,7 +78,9 @@ function follow(request: ApiRequest, selector: LogSelector, task: TaskSpec | nul
     details: looseFlag(query, "details"),
     raw,
   };
-  const source = request.logs().subscribeLogs({ selector, options: readOptions(query) }, call);
+  const source = request
+    .logs()
+    .subscribeLogs({ selector, options: readOptions(query, task) }, call);
   const isTyped = can(request.version, "log types");
   const type = raw || !isTyped ? "raw-stream" : "multiplexed-stream";
   return {

@@ -9,6 +9,7 @@ import { openAccess } from "../task-access/open.ts";
 import { sampleLines } from "../task-access/samples.ts";
 import { badRequest } from "../request-error.ts";
 import { json, type Handlers } from "../route.ts";
+import { selectedContainer } from "../translate/extra-containers.ts";
 import { findService } from "./services.ts";
 import { findTask } from "./tasks.ts";
 
@@ -31,9 +32,10 @@ function commandIn(body: Decoded<ExecRequest>): ExecAsk {
 
 /** Access to running tasks on any node; Docker has this for local containers only. */
 export const taskAccessRoutes = {
-  "GET /skep/v1/tasks/:id/top": async (request, { id: ref }) => {
-    const { id } = await findTask(request, ref);
-    const taskAccess = openAccess(request, { kind: "top", top: {}, taskIds: [id] });
+  "GET /skep/v1/tasks/:id/top": async (request, { id: ref, query }) => {
+    const { id, spec } = await findTask(request, ref);
+    const container = selectedContainer(spec, query.container);
+    const taskAccess = openAccess(request, { kind: "top", top: {}, taskIds: [id], container });
     for await (const output of taskAccess.outputs) {
       if (output.kind !== "processes") continue;
       const { titles, rows } = output.processes;
@@ -51,13 +53,14 @@ export const taskAccessRoutes = {
     return {
       kind: "stream",
       headers: { "Content-Type": "application/x-ndjson" },
-      chunks: sampleLines(request, tasks, periodMs),
+      chunks: sampleLines(request, tasks, { periodMs, sidecars: query.sidecars }),
     };
   },
 
-  "POST /skep/v1/tasks/:id/exec": async (request, { id: ref, body }) => {
-    const { id } = await findTask(request, ref);
-    const ask = { kind: "exec", exec: commandIn(body), taskIds: [id] } as const;
+  "POST /skep/v1/tasks/:id/exec": async (request, { id: ref, body, query }) => {
+    const { id, spec } = await findTask(request, ref);
+    const container = selectedContainer(spec, query.container);
+    const ask = { kind: "exec", exec: commandIn(body), taskIds: [id], container } as const;
     return execTakeover(openAccess(request, ask));
   },
 

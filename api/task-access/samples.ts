@@ -4,7 +4,7 @@ import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
 import { make } from "../../proto/codec.ts";
-import type { Task, TaskSample } from "../../proto/generated.ts";
+import type { Task, TaskSample, StatsAsk } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { openAccess } from "./open.ts";
 
@@ -14,9 +14,11 @@ function known(value: number): number | undefined {
 
 /** The usage of one task in our JSON format, without unknown values. */
 function sampleJson(sample: TaskSample): Skep.Sample {
-  if (sample.error !== "") return { TaskID: sample.taskId, Error: sample.error };
+  if (sample.error !== "")
+    return { TaskID: sample.taskId, Container: sample.container || undefined, Error: sample.error };
   return {
     TaskID: sample.taskId,
+    Container: sample.container || undefined,
     Time: new Date(sample.atMs).toISOString(),
     CPUNanoseconds: sample.cpuNs,
     MemoryBytes: sample.memoryBytes,
@@ -33,11 +35,10 @@ function sampleJson(sample: TaskSample): Skep.Sample {
 async function* ofNode(
   request: ApiRequest,
   taskIds: readonly string[],
-  periodMs: number,
+  stats: StatsAsk,
 ): AsyncIterable<readonly TaskSample[]> {
   const { call } = request;
   try {
-    const stats = make("StatsAsk", { periodMs });
     for await (const output of openAccess(request, { kind: "stats", stats, taskIds }).outputs)
       if (output.kind === "samples") yield output.samples.samples;
   } catch (error) {
@@ -92,17 +93,17 @@ async function* merged(
 }
 
 /**
- * The usage of the tasks as lines of JSON, in batches by node: once, or every `periodMs` until the client
+ * The usage of the tasks as lines of JSON, in batches by node: once, or every `stats.periodMs` until the client
  * disconnects.
  */
 export async function* sampleLines(
   request: ApiRequest,
   tasks: readonly Task[],
-  periodMs: number,
+  stats: StatsAsk,
 ): AsyncIterable<string> {
   const byNode = new Map<string, string[]>();
   for (const { id, nodeId } of tasks) byNode.set(nodeId, [...(byNode.get(nodeId) ?? []), id]);
-  const nodes = [...byNode.values()].map((ids) => ofNode(request, ids, periodMs));
+  const nodes = [...byNode.values()].map((ids) => ofNode(request, ids, stats));
   for await (const batch of merged(nodes, request.call.signal))
     yield batch.map((sample) => `${JSON.stringify(sampleJson(sample))}\n`).join("");
 }

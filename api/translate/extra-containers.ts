@@ -6,8 +6,10 @@ import {
   SIDECARS_LABEL,
   stepName,
   type ExtraContainer as ExtraJson,
+  MAIN_CONTAINER,
 } from "../../lib/docker-api/extra-containers.ts";
 import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
+import { containerNames } from "../../model/containers.ts";
 import { make } from "../../proto/codec.ts";
 import type { ExtraContainer, TaskSpec } from "../../proto/generated.ts";
 import { JsonObject } from "../json-object.ts";
@@ -80,4 +82,13 @@ export function extraContainerLabels(task: TaskSpec | null): Labels {
     ...(sidecars.length > 0 && { [SIDECARS_LABEL]: SIDECARS.format(sidecars) }),
     ...(steps.length > 0 && { [PRE_START_LABEL]: INIT_STEPS.format(steps) }),
   };
+}
+
+/** The container that a request selects, as `containerNames` has it. Throws 400 if the task has no such container. */
+export function selectedContainer(task: TaskSpec | null, given: string): string {
+  const names = containerNames(task);
+  const name = given === MAIN_CONTAINER ? "" : given;
+  if (names.includes(name)) return name;
+  const known = names.map((one) => one || MAIN_CONTAINER).join(", ");
+  throw badRequest(`no container named "${given}" runs in the task: use one of ${known}`);
 }

@@ -1,3 +1,4 @@
+import { CONTAINER_LABEL } from "../../lib/docker-api/extra-containers.ts";
 import { LogStream, type LogMessage } from "../../proto/generated.ts";
 import { FRAME_HEADER_BYTES, LOG_FRAMES, writeFrameHeader } from "../../lib/frames.ts";
 
@@ -35,6 +36,7 @@ function queryEscape(text: string): string {
 function detailsText({ context, attrs }: LogMessage): string {
   const all: Readonly<Record<string, string>> = {
     ...attrs,
+    ...(context?.container && { [CONTAINER_LABEL]: context.container }),
     "com.docker.swarm.node.id": context?.nodeId ?? "",
     "com.docker.swarm.service.id": context?.serviceId ?? "",
     "com.docker.swarm.task.id": context?.taskId ?? "",

@@ -1,7 +1,14 @@
+import { imagesOf, taskExtrasOf } from "../../model/containers.ts";
 import { waitReason } from "../../model/wait-reason.ts";
-import { stateOf } from "../../model/task-state.ts";
+import { stateOf, hasEnded } from "../../model/task-state.ts";
 import { TaskState } from "../../proto/generated.ts";
-import type { Network, NetworkAttachment, Task, TaskStatus } from "../../proto/generated.ts";
+import type {
+  ExtraContainer,
+  Network,
+  NetworkAttachment,
+  Task,
+  TaskStatus,
+} from "../../proto/generated.ts";
 import { annotationsJson, metaJson, some, timeText, type Docker } from "./common.ts";
 import { portJson } from "./endpoint.ts";
 import { taskExtensionLabels } from "./extensions.ts";
@@ -20,6 +27,26 @@ function containerJson({
     return { ContainerID: container.containerId, PID: container.pid, ExitCode: container.exitCode };
   if (state !== TaskState.STARTING || createdContainerId === "") return undefined;
   return { ContainerID: createdContainerId, PID: 0, ExitCode: 0 };
+}
+
+function extraJson(
+  task: Task,
+  { name, perReplica, container }: ExtraContainer,
+): Docker.TaskContainer {
+  const status = task.status?.container?.extras.find((one) => one.name === name);
+  const state = status?.state ?? TaskState.PENDING;
+  return {
+    Name: name,
+    Kind: perReplica ? "init" : "sidecar",
+    Image: container?.image || (imagesOf(task.spec)[0] ?? ""),
+    // A task can end without a last report, as when its node is lost.
+    State: TASK_STATES.word(
+      hasEnded(task) && state <= TaskState.RUNNING ? TaskState.SHUTDOWN : state,
+    ),
+    ContainerID: status?.containerId || undefined,
+    ExitCode: status?.exitCode,
+    Restarts: status?.restarts,
+  };
 }
 
 function statusJson(status: TaskStatus | null): Docker.Task["Status"] {
@@ -65,6 +92,7 @@ export function taskJson(task: Task, networks: ReadonlyMap<string, Network>): Do
     Status: statusJson(task.status),
     Waiting: waitReason(task),
     Paused: some(stateOf(task) === TaskState.RUNNING && task.status?.container?.paused === true),
+    Containers: some(taskExtrasOf(task.spec).map((extra) => extraJson(task, extra))),
     DesiredState: TASK_STATES.word(task.desiredState),
     NetworksAttachments: some(
       task.networks.map((attachment) =>

@@ -1,4 +1,5 @@
 import { send, callTo, type Api } from "../../client/api.ts";
+import { failedContainer } from "../../client/views/task-containers.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { TaskVerdicts } from "../../lib/docker-api/skep-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
@@ -12,13 +13,14 @@ import type { Trouble } from "../../client/progress/trouble.ts";
 const OUTPUT_LINES = 5;
 
 /** Lines that show the end of a task's output, or say why it cannot be shown. */
-export async function lastOutput(api: Api, { ID, Spec }: Task): Promise<readonly string[]> {
+export async function lastOutput(api: Api, task: Task): Promise<readonly string[]> {
+  const { ID, Spec } = task;
   let [text, failure] = ["", ""];
   try {
     const stream = await api.stream(
       callTo("GET /tasks/:id/logs", {
         id: ID,
-        query: { stdout: 1, stderr: 1, tail: OUTPUT_LINES },
+        query: { stdout: 1, stderr: 1, tail: OUTPUT_LINES, container: failedContainer(task) },
       }),
     );
     const reader = new FrameReader();

@@ -1,3 +1,5 @@
+import { isWanted } from "../../client/views/swarm.ts";
+import { containerRemarks } from "../../client/views/task-containers.ts";
 import { shortId } from "../../lib/ids.ts";
 import { byTime } from "../../client/views/by-time.ts";
 import { placeOf } from "../../client/views/task-place.ts";
@@ -70,6 +72,23 @@ export function taskRows(tasks: readonly Task[], view: TaskView): readonly Row[]
     Error: errorOf(task, view),
     Ports: formatPorts(task.Status.PortStatus?.Ports ?? []),
   }));
+}
+
+/** The row of a task, followed by one for each of its init steps and sidecars unless the task was replaced. */
+export function withContainerRows(row: Row, noTrunc: boolean): readonly Row[] {
+  const task = row[OBJECT] as Task;
+  const containers = isWanted(task) ? (task.Containers ?? []) : [];
+  const rows = containers.map((one): Row => {
+    const remarks = containerRemarks(one);
+    return {
+      ...Object.fromEntries(Object.keys(row).map((field) => [field, ""])),
+      [OBJECT]: { ...task, Status: { State: one.State, ContainerStatus: one } } satisfies Task,
+      Name: `  + ${one.Name}`,
+      Image: noTrunc ? one.Image : familiarImage(one.Image),
+      CurrentState: `${capitalize(one.State)}${remarks && ` (${remarks})`}`,
+    };
+  });
+  return [row, ...rows];
 }
 
 /** `service.slot`, or `service.node` for a task of a global service; the ID for a task without a service. */

@@ -11,7 +11,7 @@ import { addListFlags, groupFilters, type ListFlags } from "../flags/list.ts";
 import { boolFlag } from "../flags/option.ts";
 import { leftVolumesText, volumesLeftOn } from "../../client/views/volumes.ts";
 import { isTableFormat, renderListing } from "../render/listing.ts";
-import { TASK_LISTING, taskName, taskRows } from "../render/task-rows.ts";
+import { TASK_LISTING, taskName, taskRows, withContainerRows } from "../render/task-rows.ts";
 import { releaseText } from "../../client/views/rollout.ts";
 import { PartialFailure } from "./each.ts";
 
@@ -45,7 +45,12 @@ export async function printTasks(
     isTable: isTableFormat(flags.format),
     now: context.clock.now(),
   });
-  context.out.write(renderListing(TASK_LISTING, rows, flags));
+  // Other formats are read by programs, which expect one entry for each task.
+  const isDefault = !flags.quiet && !flags.format && (flags.output ?? "wide") === "wide";
+  const shown = isDefault
+    ? rows.flatMap((row) => withContainerRows(row, flags.trunc === false))
+    : rows;
+  context.out.write(renderListing(TASK_LISTING, shown, flags));
   if (flags.quiet || flags.format) return;
   // Printed to standard error, so that the table matches Docker's.
   for (const task of tasks) {

@@ -50,6 +50,8 @@ export interface Command extends ExecMode {
 /** A command for a running task. */
 export interface TaskCommand extends Command {
   readonly taskId: string;
+  /** A sidecar or init step. @default the main container */
+  readonly container?: string | undefined;
 }
 
 /** A command for a one-off task based on a service. */
@@ -76,7 +78,10 @@ export function startExec(
   client: string,
 ): Promise<Duplex> {
   const input = { body: bodyOf(command, size), headers: { [CLIENT_HEADER]: client } };
-  return api.upgrade(callTo("POST /skep/v1/tasks/:id/exec", { id: command.taskId, ...input }));
+  const query = { container: command.container };
+  return api.upgrade(
+    callTo("POST /skep/v1/tasks/:id/exec", { id: command.taskId, query, ...input }),
+  );
 }
 
 /** Like {@link startExec}, in a one-off task based on the service. It is removed with the connection. */

@@ -1,3 +1,4 @@
+import { CONTAINER_LABEL } from "../../lib/docker-api/extra-containers.ts";
 import { SwarmError } from "../../lib/errors.ts";
 
 /** Keys of the details that identify the origin of a line. */
@@ -13,6 +14,8 @@ export interface LogLine {
   readonly nodeId: string;
   readonly serviceId: string;
   readonly taskId: string;
+  /** The sidecar or init step that wrote it. */
+  readonly container?: string;
   /** Details of the log driver, `key=value,…`, still escaped; empty without any. */
   readonly details: string;
   readonly text: string;
@@ -32,12 +35,14 @@ export function parseLogLine(line: string, hasTimestamp: boolean): LogLine {
       throw new SwarmError("internal", `missing ${key} in the details of a log line`);
     return value;
   };
-  const own = [NODE_KEY, SERVICE_KEY, TASK_KEY];
+  const own = [NODE_KEY, SERVICE_KEY, TASK_KEY, CONTAINER_LABEL];
+  const container = pairs.find(([name]) => name === CONTAINER_LABEL)?.[1];
   return {
     timestamp,
     nodeId: valueOf(NODE_KEY),
     serviceId: valueOf(SERVICE_KEY),
     taskId: valueOf(TASK_KEY),
+    ...(container && { container }),
     details: pairs
       .filter(([name]) => !own.includes(name))
       .map(([, , pair]) => pair)

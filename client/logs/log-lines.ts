@@ -18,6 +18,8 @@ export interface Line {
   readonly time: string;
   /** Empty for a message from the server. */
   readonly taskId: string;
+  /** The sidecar or init step that wrote it. */
+  readonly container?: string;
   readonly text: string;
 }
 
@@ -51,8 +53,8 @@ export class LogReader {
   #line(text: string, isError: boolean): Line {
     const key = this.#count++;
     if (isError) return { key, time: "", taskId: "", text };
-    const { timestamp = "", taskId, text: own } = parseLogLine(text, true);
-    return { key, time: timestamp, taskId, text: own };
+    const { timestamp = "", taskId, container, text: own } = parseLogLine(text, true);
+    return { key, time: timestamp, taskId, ...(container && { container }), text: own };
   }
 }
 

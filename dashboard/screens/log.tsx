@@ -63,11 +63,11 @@ export function ServiceLog(props: {
         {found
           .slice(-SHOWN_MAX)
           .toReversed()
-          .map(({ key, time, taskId, text }) => (
+          .map(({ key, time, taskId, container, text }) => (
             <li key={key}>
               <time>{time && new Date(time).toTimeString().slice(0, 8)}</time>
               <b>{places.get(taskId) ?? taskId.slice(0, 6)}</b>
-              <LogText text={text} search={search} />
+              <LogText text={container ? `[${container}] ${text}` : text} search={search} />
             </li>
           ))}
         {found.length === 0 && <li class="quiet">No lines{search && ` with “${search}”`}</li>}

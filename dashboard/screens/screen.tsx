@@ -84,6 +84,6 @@ export function Screen({ known, route }: { known: Followed; route: Route }): JSX
     case "teams":
       return <TeamsScreen {...view} />;
     case "terminal":
-      return <TerminalScreen key={route.taskId} taskId={route.taskId} swarm={swarm} />;
+      return <TerminalScreen key={route.target} target={route.target} swarm={swarm} />;
   }
 }

@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { hasFailed, isWanted, reasonOf, type Slot } from "../../client/views/swarm.ts";
+import { containerRemarks } from "../../client/views/task-containers.ts";
 import { ago } from "../../lib/ago.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { taskState } from "../core/states.ts";
@@ -56,6 +57,21 @@ function Earlier({ tasks, now }: { tasks: readonly Task[]; now: number }): JSX.E
   );
 }
 
+/** The init steps and sidecars of a task. */
+function Containers({ task }: { readonly task: Task }): JSX.Element {
+  return (
+    <>
+      {task.Containers?.map((one) => (
+        <div key={one.Name} title={one.Image}>
+          {one.Name}: <span class={one.State === "failed" ? "short" : "quiet"}>{one.State}</span>{" "}
+          <span class="quiet">{containerRemarks(one)}</span>{" "}
+          {one.State === "running" && <TerminalLink task={task} container={one.Name} />}
+        </div>
+      ))}
+    </>
+  );
+}
+
 /** One row for each slot of a service, with its newest task. */
 export function SlotTable(props: {
   readonly outdated: ReadonlySet<string> | undefined;
@@ -86,6 +102,9 @@ export function SlotTable(props: {
       cell: (row) => nodeOf(row) && <a href={nodeLink(row.task.NodeID ?? "")}>{nodeOf(row)}</a>,
     },
     ...taskColumns<Row>(({ task }) => task, now),
+    ...(rows.some(({ task }) => task.Containers)
+      ? [{ title: "Containers", cell: ({ task }: Row) => <Containers task={task} /> }]
+      : []),
     { title: "Details", class: "rest", cell: ({ tasks }) => <Earlier tasks={tasks} now={now} /> },
     { title: "Terminal", class: "tools", cell: ({ task }) => <TerminalLink task={task} /> },
   ];

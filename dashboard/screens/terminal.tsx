@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { placeOf } from "../../client/views/task-place.ts";
+import { containerKey, containerNameOf, taskIdOf } from "../../lib/docker-api/extra-containers.ts";
 import { SHELLS, type EndMessage } from "../server/terminal-messages.ts";
 import { nodeName, serviceName, type Slot, type Swarm } from "../../client/views/swarm.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
@@ -14,9 +15,15 @@ import { useKey } from "../use-key.ts";
 const EXEC = "POST /skep/v1/tasks/:id/exec";
 
 /** A link to a shell in a running task. */
-export function TerminalLink({ task }: { readonly task: Task }): JSX.Element {
+export function TerminalLink({
+  task,
+  container,
+}: {
+  readonly task: Task;
+  readonly container?: string;
+}): JSX.Element {
   const isOffered = usePage().may(EXEC) && task.Status.State === "running";
-  return <>{isOffered && <a href={terminalLink(task.ID)}>Terminal</a>}</>;
+  return <>{isOffered && <a href={terminalLink(containerKey(task.ID, container))}>Terminal</a>}</>;
 }
 
 /** Opens a shell in the first running task of a service when `t` is pressed. */
@@ -63,10 +70,12 @@ function focus(element: HTMLElement | null): void {
 
 /** A shell in a task. It ends when the page shows something else. */
 export function TerminalScreen(props: {
-  readonly taskId: string;
+  /** See `containerKey`. */
+  readonly target: string;
   readonly swarm: Swarm;
 }): JSX.Element {
-  const { taskId, swarm } = props;
+  const { target, swarm } = props;
+  const [taskId, container] = [taskIdOf(target), containerNameOf(target)];
   const host = useRef<HTMLDivElement>(null);
   const [shell, setShell] = useState<string>(SHELLS[0]);
   const [end, setEnd] = useState<EndMessage>();
@@ -77,14 +86,14 @@ export function TerminalScreen(props: {
     const run = async (): Promise<EndMessage> => {
       const { openTerminal } = await import("../terminal/open.ts");
       if (!host.current || signal.aborted) return { error: "" };
-      return openTerminal(host.current, taskId, setShell, signal);
+      return openTerminal(host.current, target, setShell, signal);
     };
     setEnd(undefined);
     void run()
       .catch(() => ({ error: ENDED }))
       .then((how) => signal.aborted || setEnd(how));
     return () => closing.abort();
-  }, [taskId, attempt]);
+  }, [target, attempt]);
 
   const task = swarm.tasks.find(({ ID }) => ID === taskId);
   const service = swarm.services.find(({ ID }) => ID === task?.ServiceID);
@@ -98,11 +107,14 @@ export function TerminalScreen(props: {
       <h1>
         {service ? <a href={serviceLink(name)}>{name}</a> : "A task"}{" "}
         <span class="quiet">
+          {container && `${container} `}
           {task && placeOf(task) !== task.NodeID && `slot ${placeOf(task)} `}
           {node && `on ${nodeName(node)}`}
         </span>
       </h1>
-      <Command text={`swarm task exec -it ${taskId} ${shell}`} />
+      <Command
+        text={`swarm task exec -it ${container && `--container ${container} `}${taskId} ${shell}`}
+      />
       {end && (
         <p role="status">
           {task?.Status.State === "running" ? (

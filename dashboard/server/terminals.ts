@@ -2,6 +2,7 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { WebSocketServer, type WebSocket } from "ws";
 import { onAbort } from "../../lib/abort.ts";
+import { containerNameOf, taskIdOf } from "../../lib/docker-api/extra-containers.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { runExec, startExec } from "../../client/calls/exec.ts";
 import { endTerminal, isCount, PageTerminal } from "./page-terminal.ts";
@@ -13,21 +14,21 @@ const TERMINALS_MAX = 16;
 
 /** The shell that a page asks for. */
 interface Asked {
-  readonly taskId: string;
+  readonly target: string;
   readonly shell: Shell;
   readonly size: Size;
 }
 
-/** Reads `/TASK?shell=sh&rows=24&columns=80`. Throws `invalid`. */
+/** Reads `/TASK[.CONTAINER]?shell=sh&rows=24&columns=80`. Throws `invalid`. */
 function readAsked(url: string): Asked {
   const [path = "", search = ""] = url.split("?", 2);
-  const taskId = /^\/(\w+)$/.exec(path)?.[1];
+  const target = /^\/(\w[\w.-]*)$/.exec(path)?.[1];
   const query = new URLSearchParams(search);
   const shell = SHELLS.find((name) => name === query.get("shell"));
   const [rows, columns] = [Number(query.get("rows")), Number(query.get("columns"))];
-  if (taskId === undefined || shell === undefined || !isCount(rows) || !isCount(columns))
+  if (target === undefined || shell === undefined || !isCount(rows) || !isCount(columns))
     throw new SwarmError("invalid", "a terminal needs a task, a shell and a size");
-  return { taskId, shell, size: { rows, columns } };
+  return { target, shell, size: { rows, columns } };
 }
 
 /** Shells in tasks. Each runs as long as its WebSocket. */
@@ -64,7 +65,7 @@ export class Terminals {
     });
   }
 
-  async #serve(socket: WebSocket, { taskId, shell, size }: Asked, asker: Asker): Promise<void> {
+  async #serve(socket: WebSocket, { target, shell, size }: Asked, asker: Asker): Promise<void> {
     const { api, signal, client } = asker;
     const gone = new AbortController();
     socket.once("close", () => gone.abort());
@@ -74,7 +75,8 @@ export class Terminals {
       gone.abort();
     });
     const mode = { stdin: true, tty: true };
-    const command = { ...mode, taskId, words: [shell], env: [], user: "", dir: "" };
+    const place = { taskId: taskIdOf(target), container: containerNameOf(target) || undefined };
+    const command = { ...mode, ...place, words: [shell], env: [], user: "", dir: "" };
     try {
       const far = await startExec(api, command, size, client);
       endTerminal(socket, { exit: await runExec(far, mode, terminal, gone.signal) });

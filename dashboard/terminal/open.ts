@@ -58,7 +58,7 @@ function leaveClipboardKeys(terminal: Terminal): void {
  */
 export async function openTerminal(
   host: HTMLElement,
-  taskId: string,
+  target: string,
   onShell: (shell: Shell) => void,
   signal: AbortSignal,
 ): Promise<EndMessage> {
@@ -87,7 +87,7 @@ export async function openTerminal(
     resized.disconnect();
     terminal.dispose();
   });
-  const end = await runShell(terminal, taskId, onShell, signal);
+  const end = await runShell(terminal, target, onShell, signal);
   terminal.options.disableStdin = true;
   return end;
 }

@@ -26,13 +26,13 @@ interface Ended {
 /** Connects `terminal` to a shell in the task until one of them ends, or `signal` aborts. */
 function connect(
   terminal: Terminal,
-  taskId: string,
+  target: string,
   shell: Shell,
   signal: AbortSignal,
 ): Promise<Ended> {
   const size = { rows: String(terminal.rows), columns: String(terminal.cols) };
   const query = new URLSearchParams({ shell, ...size, team: chosenTeam() }).toString();
-  const url = new URL(sessionPath(`terminal/${taskId}?${query}`), location.href);
+  const url = new URL(sessionPath(`terminal/${target}?${query}`), location.href);
   url.protocol = url.protocol === "https:" ? "wss:" : "ws:";
   url.hash = "";
   const socket = new WebSocket(url);
@@ -71,13 +71,13 @@ function connect(
 /** Runs the best shell that the task has, and returns how it ended. `onShell` is called with each one that is tried. */
 export async function runShell(
   terminal: Terminal,
-  taskId: string,
+  target: string,
   onShell: (shell: Shell) => void,
   signal: AbortSignal,
 ): Promise<EndMessage> {
   for (const shell of SHELLS) {
     onShell(shell);
-    const { end, isUsed } = await connect(terminal, taskId, shell, signal);
+    const { end, isUsed } = await connect(terminal, target, shell, signal);
     const isMissing = "exit" in end && MISSING.includes(end.exit) && !isUsed;
     if (!isMissing || signal.aborted) return end;
     terminal.reset();

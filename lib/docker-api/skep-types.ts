@@ -381,6 +381,8 @@ export interface NodeLoad {
 /** One measurement of a task in `GET /skep/v1/stats`. Unknown values are omitted. */
 export interface Sample {
   readonly TaskID: string;
+  /** A sidecar; absent for the main container. */
+  readonly Container?: string;
   readonly Error?: string;
   readonly Time?: string;
   readonly CPUNanoseconds?: number;

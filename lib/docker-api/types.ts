@@ -182,6 +182,8 @@ export interface Task extends Stored {
   readonly Waiting?: string;
   /** Whether its container is frozen. */
   readonly Paused?: boolean;
+  /** Its init steps and sidecars, in the order of their start. */
+  readonly Containers?: readonly TaskContainer[];
   readonly DesiredState: string;
   readonly JobIteration?: Partial<Version>;
   readonly NetworksAttachments?: readonly Attachment[] | null;
@@ -308,4 +310,17 @@ export interface LostAddress {
   readonly Interface: string;
   /** The address or interface that can replace it, if there is an obvious one. */
   readonly Successor?: string;
+}
+
+/** An init step or a sidecar of a task. */
+export interface TaskContainer {
+  readonly Name: string;
+  readonly Kind: "init" | "sidecar";
+  readonly Image: string;
+  /** As the state of a task; `pending` until it is started. */
+  readonly State: string;
+  readonly ContainerID?: string;
+  /** Of its last run that has ended. */
+  readonly ExitCode?: number;
+  readonly Restarts?: number;
 }

@@ -18,7 +18,9 @@ type NewService = { body: ServiceRequest; response: Warned & { ID: string } };
 type ServiceUpdate = { rollback?: string | number; registryAuthFrom?: string; restart?: Flag };
 type Rotation = `rotate${"WorkerToken" | "ManagerToken" | "ManagerUnlockKey"}`;
 type LogFlag = "stdout" | "stderr" | "follow" | "timestamps" | "details" | "warnings";
-type Logs = { query: Partial<Record<LogFlag, Flag> & Record<"tail" | "since", string | number>> };
+type Logs = {
+  query: Partial<Record<LogFlag, Flag> & Record<"tail" | "since" | "container", string | number>>;
+};
 type Events = One<Docker.SwarmEvent, Partial<Record<"filters" | "since" | "until", string>>>;
 /** JSON that the local engine reads or writes. */
 type Opaque = { body: object; response: unknown };

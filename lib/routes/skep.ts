@@ -103,19 +103,18 @@ export const SKEP_ROUTES = {
   /** removeTask: Deletes a task. Its service replaces it if needed. */
   "DELETE /skep/v1/tasks/:id": route(operate("task"), 204),
   /** listProcesses: The processes of a running task. */
-  "GET /skep/v1/tasks/:id/top": route<Get<Skep.Processes>>(operate("task")),
+  "GET /skep/v1/tasks/:id/top": route<Get<Skep.Processes, { container?: string }>>(operate("task")),
   /** execCommand: Runs a command in a task. */
-  "POST /skep/v1/tasks/:id/exec": route<{ body: Ask.ExecRequest }>(
+  "POST /skep/v1/tasks/:id/exec": route<{ body: Ask.ExecRequest; query: { container?: string } }>(
     operate("task", "command"),
     "upgrades",
   ),
   /** dialTask: Connects to a TCP port of a task. */
   "POST /skep/v1/tasks/:id/dial": route<{ query: { port: number } }>(operate("task"), "upgrades"),
-  /** getStats: Resource usage of up to 1,000 running tasks; with `stream`, every second. */
-  "GET /skep/v1/stats": route<Get<Skep.Sample, { task: Ask.Refs; stream?: boolean }>>(
-    operate("tasks"),
-    "streams",
-  ),
+  /** getStats: Resource usage of up to 1,000 running tasks; with `stream`, every second; with `sidecars`, of those too. */
+  "GET /skep/v1/stats": route<
+    Get<Skep.Sample, { task: Ask.Refs; stream?: boolean; sidecars?: boolean }>
+  >(operate("tasks"), "streams"),
 
   /** planNodeLoss: Which services survive the loss of the nodes in `down`. */
   "GET /skep/v1/nodes/what-if": route<Get<Skep.NodeLoss, { down?: Ask.Refs }>>(

@@ -1,3 +1,4 @@
+import { containerKey } from "../../lib/docker-api/extra-containers.ts";
 import { make } from "../../proto/codec.ts";
 import type { LogMessage, LogPosition } from "../../proto/generated.ts";
 
@@ -18,8 +19,10 @@ function comparable(timestamp: string): string | null {
   return `${seconds}.${fraction.padEnd(9, "0")}`;
 }
 
-/** How far the log of one task has been read. */
+/** How far the log of one container has been read. */
 interface Position {
+  readonly taskId: string;
+  readonly container: string;
   /** Millisecond of the last line. */
   ms: string;
   /** Time of the earliest line read in that millisecond. */
@@ -45,10 +48,11 @@ export class LogPositions {
       this.#parsed = { text: timestamp, at: comparable(timestamp) };
     const { at } = this.#parsed;
     if (at === null) return true;
-    const taskId = context?.taskId ?? "";
+    const { taskId = "", container = "" } = context ?? {};
+    const key = containerKey(taskId, container);
     const ms = at.slice(0, MS_LENGTH);
-    const known = this.#tasks.get(taskId);
-    if (!known) this.#add(taskId, { ms, first: at, count: 1, repeats: null });
+    const known = this.#tasks.get(key);
+    if (!known) this.#add(key, { taskId, container, ms, first: at, count: 1, repeats: null });
     else if (isRepeated(known, ms, at)) return false;
     else advance(known, ms, at);
     return true;
@@ -56,19 +60,24 @@ export class LogPositions {
 
   /** Where to resume each task's log. From now on, lines that are repeated are left out. */
   resume(): readonly LogPosition[] {
-    return [...this.#tasks].map(([taskId, position]) => {
+    return [...this.#tasks.values()].map((position) => {
+      const { taskId, container } = position;
       position.repeats = position.count;
       // A node may have sent a date that does not exist.
-      return make("LogPosition", { taskId, sinceMs: Date.parse(`${position.ms}Z`) || 0 });
+      return make("LogPosition", {
+        taskId,
+        container,
+        sinceMs: Date.parse(`${position.ms}Z`) || 0,
+      });
     });
   }
 
-  #add(taskId: string, position: Position): void {
+  #add(key: string, position: Position): void {
     if (this.#tasks.size >= TASKS_MAX) {
       const [first = ""] = this.#tasks.keys();
       this.#tasks.delete(first);
     }
-    this.#tasks.set(taskId, position);
+    this.#tasks.set(key, position);
   }
 }
 

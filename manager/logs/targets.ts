@@ -1,4 +1,5 @@
 import { noSuchObject, SwarmError } from "../../lib/errors.ts";
+import { containerNames } from "../../model/containers.ts";
 import { make } from "../../proto/codec.ts";
 import {
   NodeState,
@@ -46,7 +47,7 @@ export function selectsTask(selector: LogSelector, task: Task): boolean {
 }
 
 /**
- * Finds the nodes that have what `selector` asks for. Tasks of a service that do not run yet have no logs, so a
+ * Finds the nodes that have what `selector` asks for. Tasks of a service that have not started have no logs, so a
  * reader that does not follow need not wait for them.
  */
 export function targetsOf(view: StoreView, selector: LogSelector, follow: boolean): Targets {
@@ -62,7 +63,7 @@ export function targetsOf(view: StoreView, selector: LogSelector, follow: boolea
   }
   for (const id of selector.serviceIds)
     for (const task of view.task.by("service", id))
-      if (follow || stateOf(task) >= TaskState.RUNNING) add(task);
+      if (follow || stateOf(task) >= TaskState.RUNNING || task.status?.container) add(task);
   return { nodeIds, unplaced };
 }
 
@@ -92,7 +93,11 @@ export function endsOfReplaced(
       if (isNewer) newest.set(key, task);
       if (other) replaced.push(isNewer ? other : task);
     }
-  return replaced.map(({ id: taskId }) => make("LogPosition", { taskId, sinceMs: nowMs }));
+  return replaced.flatMap(({ id: taskId, spec }) =>
+    containerNames(spec).map((container) =>
+      make("LogPosition", { taskId, container, sinceMs: nowMs }),
+    ),
+  );
 }
 
 /** Whether the node can answer: it exists, and is READY or UNKNOWN. */

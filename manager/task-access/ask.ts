@@ -157,6 +157,7 @@ export function auditFields({
     tasks: tasks.map(({ id }) => id),
     services: [...new Set(tasks.map(({ serviceId }) => serviceId))],
     node: nodeId,
+    ...(ask.container !== "" && { subject: ask.container }),
   };
   if (ask.kind === "dial") return { ...fields, port: ask.dial.port };
   if (ask.kind === "work") return { ...fields, ...workFields(ask.work) };

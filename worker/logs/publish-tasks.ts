@@ -1,6 +1,8 @@
 import { sleep, type Clock } from "../../lib/clock.ts";
+import { containerKey } from "../../lib/docker-api/extra-containers.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
+import { containerNames } from "../../model/containers.ts";
 import { make } from "../../proto/codec.ts";
 import { LogStream, TaskState } from "../../proto/generated.ts";
 import type {
@@ -64,26 +66,40 @@ export async function* publishTasks(
   const selector = subscription.selector ?? make("LogSelector");
   const read = readOf(subscription.options);
   const positions = new Map(
-    subscription.options?.positions.map(({ taskId, sinceMs }) => [taskId, sinceMs]),
+    subscription.options?.positions.map((at) => [
+      containerKey(at.taskId, at.container),
+      at.sinceMs,
+    ]),
   );
   const queue = new LineQueue();
   const scope = new Scope(signal);
   let readers = 0;
-  const add = (runner: TaskRunner, { tail }: Pick<LogRead, "tail">): void => {
-    if (!selects(selector, runner.task)) return;
+  const addContainer = (runner: TaskRunner, container: string, tail: LogRead["tail"]): void => {
+    const key = containerKey(runner.task.id, container);
     readers++;
-    const sinceMs = positions.get(runner.task.id);
+    const sinceMs = positions.get(key);
     const own = sinceMs === undefined ? { ...read, tail } : { ...read, tail: null, sinceMs };
     scope.run(async (inner) => {
       try {
-        await copy(runner, own, { clock, queue, nodeId }, inner);
+        await copy(
+          runner,
+          { ...own, ...(container && { container }) },
+          { clock, queue, nodeId },
+          inner,
+        );
       } catch (error) {
         inner.throwIfAborted();
-        queue.warn(`logs of task ${runner.task.id} could not be read: ${messageOf(error)}`);
+        queue.warn(`logs of task ${key} could not be read: ${messageOf(error)}`);
       }
       readers--;
       if (readers === 0 && !read.follow) queue.end();
     });
+  };
+  const wanted = subscription.options?.containers ?? [];
+  const add = (runner: TaskRunner, { tail }: Pick<LogRead, "tail">): void => {
+    if (!selects(selector, runner.task)) return;
+    for (const name of containerNames(runner.task.spec))
+      if (wanted.length === 0 || wanted.includes(name)) addContainer(runner, name, tail);
   };
   const release = read.follow ? tasks.onTask((runner) => add(runner, { tail: null })) : null;
   try {
@@ -134,7 +150,12 @@ async function copy(
 ): Promise<void> {
   const rate = new LineRate(clock);
   const { id: taskId, serviceId } = runner.task;
-  const context = make("LogContext", { taskId, serviceId, nodeId });
+  const context = make("LogContext", {
+    taskId,
+    serviceId,
+    nodeId,
+    container: read.container ?? "",
+  });
   for await (const line of runner
     .controller()
     .logs({ ...read, endedAtMs: endOf(runner) }, signal)) {

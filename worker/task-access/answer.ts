@@ -34,8 +34,8 @@ export interface AnswerModules {
 }
 
 /** Access to a task of this node. Throws `not-found` if the task is not here. */
-export function accessOf(tasks: AccessibleTasks, taskId: string): TaskAccess {
+export function accessOf(tasks: AccessibleTasks, taskId: string, container?: string): TaskAccess {
   const runner = tasks.get(taskId);
-  if (runner) return runner.controller().taskAccess();
+  if (runner) return runner.controller().taskAccess(container);
   throw new SwarmError("not-found", `task ${taskId} is not on this node`);
 }

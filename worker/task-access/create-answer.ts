@@ -1,7 +1,7 @@
 import { sleep } from "../../lib/clock.ts";
 import { SwarmError, messageOf } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
-import type { AccessRequest, AccessOutput, TaskSample } from "../../proto/generated.ts";
+import type { AccessRequest, AccessOutput, TaskSample, StatsAsk } from "../../proto/generated.ts";
 import { dataAnswer } from "../data/data-answer.ts";
 import type { ExecRequest, ExecSession } from "../runtime/task-access.ts";
 import { accessOf, type Answer, type AnswerModules } from "./answer.ts";
@@ -22,7 +22,11 @@ export function createAnswer(
   const [taskId = ""] = ask.taskIds;
   switch (ask.kind) {
     case "exec":
-      return new ExecAnswer(ask.exec, (run) => accessOf(tasks, taskId).exec(run, signal), signal);
+      return new ExecAnswer(
+        ask.exec,
+        (run) => accessOf(tasks, taskId, ask.container).exec(run, signal),
+        signal,
+      );
     case "attach":
       return new ExecAnswer(ask.attach, (run) => attach(taskId, run, modules, signal), signal);
     case "nodeWork":
@@ -34,9 +38,9 @@ export function createAnswer(
     case "dial":
       return new DialAnswer(ask.dial.port, () => accessOf(tasks, taskId), signal);
     case "top":
-      return speaking(() => processes(taskId, modules, signal));
+      return speaking(() => processes(taskId, ask.container, modules, signal));
     case "stats":
-      return speaking(() => samples(ask.taskIds, ask.stats.periodMs, modules, signal));
+      return speaking(() => samples(ask.taskIds, ask.stats, modules, signal));
     case "networks":
       return speaking(() => report(ask.networks.fix, modules, signal));
     default:
@@ -77,23 +81,26 @@ async function* report(
 
 async function* processes(
   taskId: string,
+  container: string,
   { tasks }: AnswerModules,
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {
-  const found = await accessOf(tasks, taskId).top(signal);
+  const found = await accessOf(tasks, taskId, container).top(signal);
   const rows = found.processes.map((cells) => ({ cells }));
   yield { kind: "processes", processes: make("TaskProcesses", { titles: found.titles, rows }) };
 }
 
 async function sampleOf(
   taskId: string,
+  container: string,
   { tasks, clock }: AnswerModules,
   signal: AbortSignal,
 ): Promise<TaskSample> {
   try {
-    const usage = await accessOf(tasks, taskId).usage(signal);
+    const usage = await accessOf(tasks, taskId, container).usage(signal);
     return make("TaskSample", {
       taskId,
+      container,
       atMs: Math.round(usage.atMs),
       cpuNs: Math.round(usage.cpuNs),
       memoryBytes: usage.memoryBytes,
@@ -106,7 +113,7 @@ async function sampleOf(
     });
   } catch (error) {
     signal.throwIfAborted();
-    return make("TaskSample", { taskId, atMs: clock.now(), error: messageOf(error) });
+    return make("TaskSample", { taskId, container, atMs: clock.now(), error: messageOf(error) });
   }
 }
 
@@ -116,12 +123,18 @@ async function sampleOf(
  */
 async function* samples(
   taskIds: readonly string[],
-  periodMs: number,
+  { periodMs, sidecars }: StatsAsk,
   modules: AnswerModules,
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {
+  const containers = taskIds.flatMap((id) => {
+    const more = (sidecars && modules.tasks.get(id)?.task.spec?.sidecars) || [];
+    return [{ name: "" }, ...more].map(({ name }) => ({ id, name }));
+  });
   for (;;) {
-    const all = await Promise.all(taskIds.map((id) => sampleOf(id, modules, signal)));
+    const all = await Promise.all(
+      containers.map(({ id, name }) => sampleOf(id, name, modules, signal)),
+    );
     yield { kind: "samples", samples: { samples: all } };
     if (periodMs === 0) return;
     await sleep(modules.clock, Math.max(periodMs, PERIOD_MS_MIN), signal);

@@ -2,6 +2,7 @@ import { runExec, startExec } from "../../../client/calls/exec.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { QuietExit } from "../../exit.ts";
+import { textFlag } from "../../flags/option.ts";
 import { addCommandFlags, commandOf, type CommandFlags } from "../../task-access/command-flags.ts";
 import { choiceFlags, findTask, type ChoiceFlags } from "../../task-access/find-task.ts";
 
@@ -12,19 +13,21 @@ export function addExec(parent: SwarmCommand, context: Context, noun: "SERVICE|T
     .description("Run a command in a running task, wherever it runs")
     .argument(noun) as SwarmCommand;
   addCommandFlags(command);
+  command.addOption(textFlag("container", "Run it in this sidecar or init step (default main)"));
   if (noun !== "TASK") for (const flag of choiceFlags()) command.addOption(flag);
   command.action(
     async (
       name: string,
       program: string,
       args: readonly string[],
-      flags: CommandFlags & ChoiceFlags,
+      flags: CommandFlags & ChoiceFlags & { readonly container?: string },
     ) => {
       const { terminal, client, signal } = context;
       const run = commandOf([program, ...args], flags, context);
       const api = await apiOf(command, context);
       const { ID: taskId } = await findTask(api, name, flags);
-      const socket = await startExec(api, { ...run, taskId }, terminal.size(), client);
+      const inTask = { ...run, taskId, container: flags.container };
+      const socket = await startExec(api, inTask, terminal.size(), client);
       const code = await runExec(socket, run, terminal, signal);
       if (code !== 0) throw new QuietExit(code);
     },

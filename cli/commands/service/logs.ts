@@ -17,6 +17,7 @@ import { forAllNames } from "../../verbs/each.ts";
 import { type Service } from "../../../lib/docker-api/service-types.ts";
 
 export interface LogFlags extends LogNameFlags {
+  readonly container?: string;
   readonly details?: boolean;
   readonly follow?: boolean;
   readonly raw?: boolean;
@@ -50,6 +51,7 @@ export function completeLogs(command: SwarmCommand, context: Context, noun: LogN
 /** Adds {@link LogFlags}. */
 export function addLogFlags(command: SwarmCommand): SwarmCommand {
   return command
+    .addOption(textFlag("container", "Show only this container: main, a sidecar or an init step"))
     .addOption(boolFlag("details", "Show extra details provided to logs"))
     .addOption(boolFlag("f,follow", "Follow log output"))
     .addOption(boolFlag("no-resolve", "Do not map IDs to Names in output"))
@@ -76,6 +78,7 @@ export async function runLogs(
   if (source.tty && !flags.raw)
     throw new SwarmError("invalid", "logs of a service with a TTY are only shown with --raw");
   const query = {
+    container: flags.container,
     details: flags.raw && !flags.details ? undefined : 1,
     follow: flags.follow ? 1 : undefined,
     since: flags.since === undefined ? undefined : sinceSeconds(flags.since, context.clock.now()),
@@ -168,5 +171,6 @@ async function formatLine(text: string, flags: LogFlags, names: LogNames): Promi
   const prefix = await names.of(line);
   const stamp = line.timestamp === undefined ? "" : `${line.timestamp} `;
   const details = flags.details && line.details !== "" ? `${line.details} ` : "";
-  return `${stamp}${prefix}    | ${details}${line.text}`;
+  const container = line.container ? ` [${line.container}]` : "";
+  return `${stamp}${prefix}${container}    | ${details}${line.text}`;
 }

@@ -1,4 +1,5 @@
 import { createInterface } from "node:readline";
+import { containerKey } from "../../../lib/docker-api/extra-containers.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { send, callTo, type Api } from "../../../client/api.ts";
 import { CLIENT_HEADER } from "../../../lib/docker-api/extensions.ts";
@@ -85,9 +86,10 @@ async function watch(
   context: Context,
 ): Promise<void> {
   const measured = await unmeasured(api, tasks);
+  const hasSidecars = tasks.some(({ Containers }) => Containers);
   const stream = await api.stream(
     callTo("GET /skep/v1/stats", {
-      query: { task: [...measured.keys()], stream: 1 },
+      query: { task: tasks.map(({ ID }) => ID), stream: 1, sidecars: hasSidecars ? 1 : undefined },
       headers: { [CLIENT_HEADER]: context.client },
     }),
   );
@@ -96,15 +98,21 @@ async function watch(
   try {
     for await (const line of createInterface({ input: stream })) {
       const sample = JSON.parse(line) as Sample;
-      const known = measured.get(sample.TaskID);
-      if (!known) continue;
-      if (sampled.has(known.id)) {
+      const main = measured.get(sample.TaskID);
+      if (!main) continue;
+      const key = containerKey(sample.TaskID, sample.Container);
+      const known = measured.get(key) ?? {
+        id: main.id,
+        name: `${main.name} [${sample.Container}]`,
+        node: main.node,
+      };
+      if (sampled.has(key)) {
         if (flags.stream !== false) print([...measured.values()], flags, context);
         sampled.clear();
       }
-      sampled.add(known.id);
+      sampled.add(key);
       const { latest: before } = known;
-      measured.set(known.id, { ...known, latest: sample, ...(before ? { before } : {}) });
+      measured.set(key, { ...known, latest: sample, ...(before ? { before } : {}) });
       if (flags.stream === false && isComplete(measured.values())) break;
     }
     print([...measured.values()], flags, context);

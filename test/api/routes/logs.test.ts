@@ -57,7 +57,7 @@ class ScriptedLogs implements LogsApi {
 
 function line(text: string, fields: Partial<LogMessage> = {}): LogMessage {
   return make("LogMessage", {
-    context: { nodeId: "N", serviceId: "S", taskId: "T" },
+    context: { nodeId: "N", serviceId: "S", taskId: "T", container: "" },
     timestamp: "2026-01-02T03:04:05.67Z",
     stream: LogStream.STDOUT,
     data: Buffer.from(text),

@@ -128,7 +128,7 @@ describe("log broker", () => {
 
   const line = (text: string, nodeId = "n1", taskId = "t1", fields: Fields<LogMessage> = {}) =>
     make("LogMessage", {
-      context: { nodeId, taskId, serviceId: "s1" },
+      context: { nodeId, taskId, serviceId: "s1", container: "" },
       data: Buffer.from(text),
       ...fields,
     });
@@ -401,7 +401,9 @@ describe("log broker", () => {
       feed.end();
       await published;
       const sinceMs = Date.parse(timestamp);
-      assert.deepEqual(again.items[0]?.options?.positions, [{ taskId: "t1", sinceMs }]);
+      assert.deepEqual(again.items[0]?.options?.positions, [
+        { taskId: "t1", container: "", sinceMs },
+      ]);
       await publish(
         "n1",
         lines(id, line("one", "n1", "t1", { timestamp })),

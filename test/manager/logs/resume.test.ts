@@ -95,8 +95,8 @@ describe("logs across leaders", () => {
     // Each task resumes at its own last line: a task that ended long ago does not make the nodes send everything
     // since then.
     assert.deepEqual(second?.positions, [
-      { taskId: "a", sinceMs: Date.parse(at("2")) },
-      { taskId: "b", sinceMs: Date.parse(at("15")) },
+      { taskId: "a", container: "", sinceMs: Date.parse(at("2")) },
+      { taskId: "b", container: "", sinceMs: Date.parse(at("15")) },
     ]);
   });
 
@@ -112,7 +112,7 @@ describe("logs across leaders", () => {
       "a2",
       "a3",
     ]);
-    const positions = [{ taskId: "a", sinceMs: Date.parse(at("2")) }];
+    const positions = [{ taskId: "a", container: "", sinceMs: Date.parse(at("2")) }];
     assert.deepEqual(asked[1]?.options?.positions, positions);
   });
 

@@ -298,7 +298,11 @@ describe("access to running tasks", () => {
 
   it("reports task statistics once or as a stream", async () => {
     const every = (periodMs: number): AccessRequest =>
-      make("AccessRequest", { kind: "stats", stats: { periodMs }, taskIds: ["t1"] });
+      make("AccessRequest", {
+        kind: "stats",
+        stats: { sidecars: false, periodMs },
+        taskIds: ["t1"],
+      });
     const asker = await run(new Asker(every(0)));
     const samples = asker.outputs.map((output) => output.kind === "samples" && output.samples);
     assert.equal(samples.length, 1);

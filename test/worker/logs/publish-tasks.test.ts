@@ -81,7 +81,7 @@ describe("publishing logs", () => {
     hold("t1");
     hold("t2");
     for (const text of ["a", "b", "c"]) for (const id of ["t1", "t2"]) machine.print(id, text + id);
-    await publish({ tail: { value: 1 }, positions: [{ taskId: "t2", sinceMs: 1 }] });
+    await publish({ tail: { value: 1 }, positions: [{ container: "", taskId: "t2", sinceMs: 1 }] });
     assert.deepEqual(texts().sort(), ["bt2", "ct1", "ct2"]);
   });
 
