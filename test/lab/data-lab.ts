@@ -24,7 +24,8 @@ function postgresDirectory(): string {
   return path.join(POSTGRES_ROOT, fs.readdirSync(POSTGRES_ROOT).toSorted().at(-1) ?? "");
 }
 
-const program = (name: string): string => path.join(postgresDirectory(), "bin", name);
+export const postgresProgram = (name: string): string =>
+  path.join(postgresDirectory(), "bin", name);
 
 /** Copies this machine's `rsync` to a running lab machine. */
 export async function addRsync(machine: Machine): Promise<void> {
@@ -40,9 +41,13 @@ function equip(machine: Machine): Promise<void> {
 }
 
 /** PostgreSQL finds its files by its own path, so they are where this machine has them. */
-async function makePostgresTar(dir: string): Promise<string> {
-  const programs = ["postgres", "initdb"].map(program);
-  const tar = await makeImageTar(dir, { programs, scripts: [], hasNode: false });
+export async function makePostgresTar(dir: string, more: readonly string[] = []): Promise<string> {
+  const programs = ["postgres", "initdb"].map(postgresProgram);
+  const tar = await makeImageTar(dir, {
+    programs: [...programs, ...more],
+    scripts: [],
+    hasNode: false,
+  });
   const own = postgresDirectory();
   const modules = ["plpgsql", "dict_snowball"].map((name) => `${own}/lib/${name}.so`);
   const files = [...programs, ...modules, own.replace("/lib/", "/share/")];
@@ -87,9 +92,9 @@ export class Postgres {
     const start = [
       "echo nobody:x:65534:65534::/:/bin/sh >>/etc/passwd && chmod 1777 /tmp",
       "[ -e /data/pg/PG_VERSION ] || { mkdir -p /data/pg && chown nobody /data/pg",
-      `su nobody -s /bin/sh -c '${program("initdb")} -N -A trust -U postgres /data/pg'`,
+      `su nobody -s /bin/sh -c '${postgresProgram("initdb")} -N -A trust -U postgres /data/pg'`,
       "echo host all all all trust >>/data/pg/pg_hba.conf; }",
-      `exec su nobody -s /bin/sh -c 'exec ${program("postgres")} -D /data/pg -h "*" -k /tmp -c max_wal_size=128MB'`,
+      `exec su nobody -s /bin/sh -c 'exec ${postgresProgram("postgres")} -D /data/pg -h "*" -k /tmp -c max_wal_size=128MB'`,
     ].join("\n");
     const flags = `--quiet --no-resolve-image --name db --stop-signal SIGINT --restart-delay 1s
       --constraint node.role==worker --label skep.volume=sticky --mount source=pgdata,target=/data
@@ -156,7 +161,7 @@ export class Postgres {
   #psql(...args: readonly string[]): readonly string[] {
     const hosts = ["w1", "w2"].map((name) => this.#lab.member(name).host.address).join();
     const server = `host=${hosts} user=postgres connect_timeout=2 sslmode=disable`;
-    return this.#lab.outside(program("psql"), "-qAtX", server, ...args);
+    return this.#lab.outside(postgresProgram("psql"), "-qAtX", server, ...args);
   }
 }
 

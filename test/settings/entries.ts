@@ -294,6 +294,18 @@ swarm service wait
   cli/wait: --quiet=-q --timeout
 swarm stack deploy
   cli/stack: --planned
+swarm logs
+  docker/lab/sidecars: --container
+swarm service exec
+  docker/lab/sidecars: --container
+swarm service logs
+  docker/lab/sidecars: --container
+swarm task exec
+  docker/lab/sidecars: --container
+swarm task logs
+  docker/lab/sidecars: --container
+swarm task top
+  docker/lab/sidecars: --container
 swarm task stats
   system/task-access.long: --no-stream
 swarm uninstall

@@ -37,6 +37,9 @@ export function addLogs(parent: SwarmCommand, context: Context, noun: LogNoun): 
 /** Adds arguments, flags and the action to a command that prints logs. */
 export function completeLogs(command: SwarmCommand, context: Context, noun: LogNoun): void {
   command.argument(noun).argument(`[${noun}...]`);
+  command.addOption(
+    textFlag("container", "Show only this container: main, a sidecar or an init step"),
+  );
   addLogFlags(command).action(async (first: string, rest: readonly string[], flags: LogFlags) => {
     const api = await apiOf(command, context);
     await forAllNames([first, ...rest], context, async (name) => {
@@ -51,7 +54,6 @@ export function completeLogs(command: SwarmCommand, context: Context, noun: LogN
 /** Adds {@link LogFlags}. */
 export function addLogFlags(command: SwarmCommand): SwarmCommand {
   return command
-    .addOption(textFlag("container", "Show only this container: main, a sidecar or an init step"))
     .addOption(boolFlag("details", "Show extra details provided to logs"))
     .addOption(boolFlag("f,follow", "Follow log output"))
     .addOption(boolFlag("no-resolve", "Do not map IDs to Names in output"))

@@ -9,15 +9,15 @@ import type { LogMessage, LogsApi, SubscribeLogsRequest } from "../../../proto/g
 import { SimClock } from "../../fakes/sim-clock.ts";
 import { refused } from "../control/harness.ts";
 
-type Line = readonly [taskId: string, timestamp: string, text: string];
+type Line = readonly [taskId: string, timestamp: string, text: string, container?: string];
 /** What one leader sends before it is lost, or before its logs end. */
 type Term = { readonly lines: readonly Line[]; readonly lost?: SwarmError };
 
 const LOST = new SwarmError("not-leader", "this manager is no longer the leader");
 const at = (fraction: string): string => `2026-01-02T03:04:05.${fraction}Z`;
 
-function message([taskId, timestamp, text]: Line): LogMessage {
-  const context = make("LogContext", { taskId });
+function message([taskId, timestamp, text, container = ""]: Line): LogMessage {
+  const context = make("LogContext", { taskId, container });
   return make("LogMessage", { context, timestamp, data: Buffer.from(text) });
 }
 
@@ -98,6 +98,18 @@ describe("logs across leaders", () => {
       { taskId: "a", container: "", sinceMs: Date.parse(at("2")) },
       { taskId: "b", container: "", sinceMs: Date.parse(at("15")) },
     ]);
+  });
+
+  it("resume each container of a task at its own line", async () => {
+    const first: Line[] = [
+      ["a", at("1"), "p1", "proxy"],
+      ["a", at("5"), "m1"],
+    ];
+    const texts = await read([
+      { lines: first, lost: LOST },
+      { lines: [...first, ["a", at("2"), "p2", "proxy"]] },
+    ]);
+    assert.deepEqual(texts, ["p1", "m1", "p2"]);
   });
 
   it("resume correctly on nodes whose engine is in another time zone", async () => {
