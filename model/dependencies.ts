@@ -9,7 +9,7 @@ import {
 import { importedCompletions } from "./imported.ts";
 import { newestOf } from "./newest-task.ts";
 import { replicasOf } from "./scale.ts";
-import { hasEnded, indexOf, isLost, isWanted, stateOf } from "./task-state.ts";
+import { hasEnded, indexOf, isAvailable, isLost, isWanted, stateOf } from "./task-state.ts";
 import { isJob } from "./workload.ts";
 
 /** The part of the store that is needed to evaluate dependencies. */
@@ -50,11 +50,11 @@ function currentTasks(service: Service, view: DependencyView): readonly Task[] {
   return tasks.filter((task) => indexOf(task.jobIteration) === run);
 }
 
-/** Whether every wanted task runs. A task with a health check is RUNNING only once it is healthy. */
+/** Whether every wanted task runs and is ready. A task with a health check is RUNNING only once it is healthy. */
 function isHealthy(service: Service, tasks: readonly Task[]): boolean {
   const wanted = tasks.filter((task) => isWanted(task) && !hasEnded(task));
   const least = service.spec?.mode === "replicated" ? replicasOf(service) : 1;
-  return wanted.length >= least && wanted.every(runs);
+  return wanted.length >= least && wanted.every(isAvailable);
 }
 
 /** The minimum number of slots that have to complete. */

@@ -13,6 +13,21 @@ export function stateOf(task: Task): TaskState {
   return task.status?.state ?? TaskState.NEW;
 }
 
+/** Why a running task must get no new connections; empty if it is ready, or does not run. */
+export function notReadyReason({ status }: Pick<Task, "status">): string {
+  return status?.state === TaskState.RUNNING ? (status.container?.notReady ?? "") : "";
+}
+
+/** Whether the task runs, but is not ready for connections. */
+export function isUnready(task: Pick<Task, "status">): boolean {
+  return notReadyReason(task) !== "";
+}
+
+/** Whether the task runs and is ready for connections. Unrelated to the state READY, which precedes the start. */
+export function isAvailable(task: Task): boolean {
+  return stateOf(task) === TaskState.RUNNING && !isUnready(task);
+}
+
 /** Whether the task has ended, for whatever reason. */
 export function hasEnded(task: Task): boolean {
   return stateOf(task) > TaskState.RUNNING;

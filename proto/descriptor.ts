@@ -3037,6 +3037,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "DependencyStatus",
          "id": 210
+        },
+        "notReady": {
+         "type": "uint64",
+         "id": 520
         }
        }
       },

@@ -1703,6 +1703,8 @@ export interface ServiceTaskCounts {
   readonly running: number;
   readonly completed: number;
   readonly dependencies: readonly DependencyStatus[];
+  /** How many of the running tasks are not ready. */
+  readonly notReady: number;
 }
 
 export interface DependencyStatus {

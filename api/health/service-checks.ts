@@ -122,6 +122,20 @@ function stranded({ service, name, slots, down }: Examined): Found | undefined {
   };
 }
 
+function unready({ name, slots, down }: Examined): Found | undefined {
+  const task = slots
+    .flatMap(({ tasks }) => tasks)
+    .find((one) => one.NotReady && isWanted(one) && !down.has(one.NodeID ?? ""));
+  if (!task?.NotReady) return undefined;
+  return {
+    Code: "task-not-ready",
+    Cause: `${name}.${placeOf(task)} is not ready, and gets no new connections`,
+    Evidence: task.NotReady,
+    Next: `swarm task logs ${task.ID}`,
+    TaskID: task.ID,
+  };
+}
+
 function short({ service, name, word }: Examined): Found | undefined {
   const { RunningTasks: running = 0, DesiredTasks: wanted = 0 } = service.ServiceStatus ?? {};
   // Jobs do not run all the time.
@@ -168,9 +182,10 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
     failure && ofUpdate?.Code === "update-paused"
       ? [{ ...failure, ...ofUpdate, Evidence: `its tasks keep failing: ${failure.Evidence}` }]
       : [failure, ofUpdate];
-  const { RunningTasks = 0, DesiredTasks = 0 } = service.ServiceStatus ?? {};
-  const isDown = !isJob(service) && RunningTasks === 0 && DesiredTasks > 0;
-  return [...explained, waits ?? (failure ? undefined : short(examined))].flatMap((found) =>
+  const { RunningTasks = 0, NotReadyTasks = 0, DesiredTasks = 0 } = service.ServiceStatus ?? {};
+  const isDown = !isJob(service) && RunningTasks === NotReadyTasks && DesiredTasks > 0;
+  const missing = waits ?? (failure ? undefined : short(examined));
+  return [...explained, missing, unready(examined)].flatMap((found) =>
     found
       ? [{ Level: isDown ? "broken" : "warning", Subject: aboutService(service), ...found }]
       : [],

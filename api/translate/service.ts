@@ -80,6 +80,7 @@ function countsJson(counts: ServiceTaskCounts | undefined): Docker.Service["Serv
   if (!counts) return undefined;
   return {
     RunningTasks: counts.running,
+    NotReadyTasks: some(counts.notReady),
     DesiredTasks: counts.desired,
     CompletedTasks: counts.completed,
     Dependencies: some(

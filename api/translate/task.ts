@@ -1,6 +1,6 @@
 import { imagesOf, taskExtrasOf } from "../../model/containers.ts";
 import { waitReason } from "../../model/wait-reason.ts";
-import { stateOf, hasEnded } from "../../model/task-state.ts";
+import { hasEnded, notReadyReason, stateOf } from "../../model/task-state.ts";
 import { TaskState } from "../../proto/generated.ts";
 import type {
   ExtraContainer,
@@ -93,6 +93,7 @@ export function taskJson(task: Task, networks: ReadonlyMap<string, Network>): Do
     Waiting: waitReason(task),
     Paused: some(stateOf(task) === TaskState.RUNNING && task.status?.container?.paused === true),
     Containers: some(taskExtrasOf(task.spec).map((extra) => extraJson(task, extra))),
+    NotReady: some(notReadyReason(task)),
     DesiredState: TASK_STATES.word(task.desiredState),
     NetworksAttachments: some(
       task.networks.map((attachment) =>

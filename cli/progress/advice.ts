@@ -74,7 +74,7 @@ export async function adviceOn(
   api: Api,
 ): Promise<readonly string[]> {
   const name = Spec.Name ?? ID;
-  if (kind === "waits") {
+  if (kind === "waits" && !task.NotReady) {
     const change = (await verdictsOn(api, task))?.SmallestChange ?? "";
     return [
       text,

@@ -61,6 +61,7 @@ function replicas({ Spec, ServiceStatus: status }: Service): string {
     const total = (status?.DesiredTasks ?? 0) + (status?.CompletedTasks ?? 0);
     return `${running} (${status?.CompletedTasks ?? 0}/${total} completed)`;
   }
+  if (status?.NotReadyTasks) return `${running} (${status.NotReadyTasks} not ready)`;
   const most = Spec.TaskTemplate.Placement?.MaxReplicas ?? 0;
   return most > 0 ? `${running} (max ${most} per node)` : running;
 }

@@ -98,8 +98,9 @@ export function taskName(task: Task, view: Pick<TaskView, "serviceName">): strin
   return `${service}.${placeOf(task) || task.ID}`;
 }
 
-function currentState({ Status }: Task, { now }: TaskView): string {
-  return `${capitalize(Status.State)} ${ago(Status.Timestamp, now).toLowerCase()}`.trimEnd();
+function currentState({ Status, NotReady }: Task, { now }: TaskView): string {
+  const state = NotReady ? "Running (not ready)" : capitalize(Status.State);
+  return `${state} ${ago(Status.Timestamp, now).toLowerCase()}`.trimEnd();
 }
 
 function imageOf(task: Task, view: TaskView): string {
@@ -108,7 +109,7 @@ function imageOf(task: Task, view: TaskView): string {
 }
 
 function errorOf(task: Task, view: TaskView): string {
-  const text = task.Status.Err ?? "";
+  const text = task.Status.Err || task.NotReady || "";
   if (text === "") return "";
   return `"${view.noTrunc ? text : ellipsis(text, ERROR_COLUMNS)}"`;
 }

@@ -79,7 +79,7 @@ export function taskLine(id: string, task: Task | undefined, failures: Failures)
   const failure = failures.get(placeOf(task));
   if (failure && failure.times > 0 && stateRank(task.Status.State) !== stateRank("running"))
     return { id, text: failureText(failure), step: 0 };
-  const reason = task.Status.Err ?? "";
+  const reason = task.Status.Err || task.NotReady || "";
   if (reason !== "") return { id, text: reason.replaceAll("\n", " "), step: 0 };
   const step = Math.min(stateRank(task.Status.State) + 1, STEPS_TOTAL);
   return { id, text: task.Status.State, step };

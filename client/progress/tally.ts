@@ -61,7 +61,11 @@ function isBefore(task: Task, other: Task): boolean {
 }
 
 function isRunningAsWanted(task: Task): boolean {
-  return stateRank(task.DesiredState) <= stateRank("running") && task.Status.State === "running";
+  return (
+    stateRank(task.DesiredState) <= stateRank("running") &&
+    task.Status.State === "running" &&
+    !task.NotReady
+  );
 }
 
 function tallyGlobal(snapshot: Snapshot, failures: Failures): Tally {
@@ -72,7 +76,7 @@ function tallyGlobal(snapshot: Snapshot, failures: Failures): Tally {
     const best = byNode.get(task.NodeID);
     if (!best || isBefore(task, best)) byNode.set(task.NodeID, task);
   }
-  const done = [...byNode.values()].filter((task) => task.Status.State === "running").length;
+  const done = [...byNode.values()].filter(isRunningAsWanted).length;
   return {
     done,
     total: byNode.size,

@@ -28,7 +28,18 @@ function nameOf(task: Task, { service }: Snapshot): string {
   return `${service.Spec.Name ?? service.ID}.${placeOf(task)}`;
 }
 
-/** Finds a task that fits on no node, or else the place with the most failures; undefined without problems. */
+function findUnready(snapshot: Snapshot): Trouble | undefined {
+  const task = snapshot.tasks.find((one) => one.NotReady && one.DesiredState === "running");
+  return (
+    task && {
+      kind: "waits",
+      task,
+      text: `${nameOf(task, snapshot)} is not ready: ${task.NotReady}`,
+    }
+  );
+}
+
+/** Finds a task that fits on no node, the place with the most failures, or an unready task; undefined without problems. */
 export function findTrouble(snapshot: Snapshot, failures: Failures): Trouble | undefined {
   const waits = snapshot.tasks.find(
     ({ DesiredState: desired, Status: { State, Err } }) =>
@@ -45,7 +56,7 @@ export function findTrouble(snapshot: Snapshot, failures: Failures): Trouble | u
   let worst: Failure | undefined;
   for (const failure of failures.values())
     if (failure.times >= Math.max(FAILURES_MIN, (worst?.times ?? 0) + 1)) worst = failure;
-  if (!worst) return undefined;
+  if (!worst) return findUnready(snapshot);
   const { task } = worst;
   return { kind: "fails", task, text: `${nameOf(task, snapshot)} ${failureText(worst)}` };
 }

@@ -75,6 +75,8 @@ function waitsFor(service: Service, all: readonly Task[], swarm: Swarm): string 
   const idle = tasks.filter((task) => isWanted(task) && task.Status.State !== "running");
   const reason = idle.map(reasonOf).find((text) => text !== "");
   if (running < goal) return reason ?? `${running} of ${goal} tasks run`;
+  const unready = tasks.find((task) => isWanted(task) && task.NotReady);
+  if (unready) return reasonOf(unready);
   if (isJob(service)) return "its run has not ended yet";
   return releaseText(service) ?? (State === "updating" ? "its update is in progress" : "");
 }

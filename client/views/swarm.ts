@@ -74,8 +74,8 @@ export function restartsOf({ Labels }: Task): number {
 }
 
 /** The task's own reason for its state; empty without one. */
-export function reasonOf({ Status }: Task): string {
-  return (Status.Err || "").trim();
+export function reasonOf({ Status, NotReady }: Task): string {
+  return (Status.Err || NotReady || "").trim();
 }
 
 const created = ({ CreatedAt, OrderedAt }: Task): number => Date.parse(OrderedAt ?? CreatedAt);

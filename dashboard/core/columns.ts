@@ -26,8 +26,8 @@ export interface Column {
   readonly allocated: Load;
 }
 
-function stateOf({ Status }: Task): Tile["state"] {
-  if (Status.State === "running") return "running";
+function stateOf({ Status, NotReady }: Task): Tile["state"] {
+  if (Status.State === "running" && !NotReady) return "running";
   return Status.State === "failed" || Status.State === "rejected" ? "failed" : "starting";
 }
 

@@ -57,6 +57,7 @@ export function nodeState(node: Node): State {
 export function taskState(task: Task): State {
   const { State: text } = task.Status;
   if (hasFailed(task)) return { tone: "bad", text };
+  if (task.NotReady) return { tone: "warn", text: "not ready" };
   if (text === "running") return { tone: "good", text };
   if (text === "unknown" || text === "orphaned") return { tone: "warn", text };
   return { tone: ["complete", "shutdown", "remove"].includes(text) ? "idle" : "busy", text };

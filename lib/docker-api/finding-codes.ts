@@ -53,6 +53,7 @@ export type FindingCode =
   | "volumes-unpinned"
   | "receiver-failing"
   | "job-failed"
+  | "task-not-ready"
   | "task-paused"
   | "tasks-failing"
   | "tasks-unscheduled"

@@ -18,6 +18,8 @@ export interface Service extends Stored {
   };
   readonly ServiceStatus?: {
     readonly RunningTasks: number;
+    /** How many of the running tasks are not ready. */
+    readonly NotReadyTasks?: number;
     readonly DesiredTasks: number;
     readonly CompletedTasks?: number;
     readonly Dependencies?: readonly DependencyStatus[];

@@ -80,7 +80,17 @@ export function countTasks(
       met: isMet(dependency, view),
     }));
     const { desired, running, completed } = countsOf(service, view, lost.get(serviceId) ?? 0);
-    return make("ServiceTaskCounts", { serviceId, desired, running, completed, dependencies });
+    const notReady = [...view.task.by("unready", serviceId)].filter(
+      ({ nodeId }) => view.node.get(nodeId)?.status?.state !== NodeState.DOWN,
+    ).length;
+    return make("ServiceTaskCounts", {
+      serviceId,
+      desired,
+      running,
+      notReady,
+      completed,
+      dependencies,
+    });
   });
 }
 

@@ -1,11 +1,19 @@
 import { SLOTS_SHOWN_MAX } from "../../lib/docker-api/extensions.ts";
 import { leftVolumesOf } from "../../model/task-data.ts";
-import { hasEnded, isLost, isWanted, stateOf } from "../../model/task-state.ts";
+import { hasEnded, isLost, isUnready, isWanted, stateOf } from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
 
-type Cause = "failed" | "waits" | "lost" | "paused" | "volumes" | "options" | "restarted";
+type Cause =
+  | "failed"
+  | "waits"
+  | "lost"
+  | "paused"
+  | "unready"
+  | "volumes"
+  | "options"
+  | "restarted";
 
 function hasFailed(task: Task): boolean {
   return stateOf(task) === TaskState.FAILED || stateOf(task) === TaskState.REJECTED;
@@ -19,6 +27,7 @@ function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
   if (!runs) return open.length > 0 ? "waits" : undefined;
   if (open.some(({ nodeId }) => isLost(view.node.get(nodeId)))) return "lost";
   if (open.some(({ status }) => status?.container?.paused)) return "paused";
+  if (open.some(isUnready)) return "unready";
   if (open.some((task) => leftVolumesOf(task) !== null)) return "volumes";
   if (open.some(({ status }) => status?.container?.outdatedVolumes.length)) return "options";
   return tasks.some(hasFailed) ? "restarted" : undefined;

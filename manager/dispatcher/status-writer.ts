@@ -2,6 +2,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { DispatcherModules } from "./options.ts";
+import { isUnready, stateSince } from "../../model/task-state.ts";
 
 /** Maximum number of reports waiting to be written. Beyond that, agents are asked to retry. */
 const QUEUE_MAX = 100_000;
@@ -109,8 +110,10 @@ export class StatusWriter {
   #write(tx: Transaction, taskId: string, status: TaskStatus): void {
     const task: Task | undefined = tx.view.task.get(taskId);
     if (!task || !isNews(task.status, status)) return;
-    const now = this.#modules.clock.now();
-    const applied = { ...status, appliedBy: this.#managerId, appliedAtMs: now };
+    // Deadlines count from when the task turned unready. Each restart of a sidecar would otherwise extend them.
+    const staysUnready = isUnready(task) && isUnready({ status });
+    const appliedAtMs = staysUnready ? stateSince(task) : this.#modules.clock.now();
+    const applied = { ...status, appliedBy: this.#managerId, appliedAtMs };
     tx.update("task", { ...task, status: applied });
   }
 }

@@ -25,6 +25,7 @@ import {
   type RoleBinding,
   type Team,
 } from "../../proto/generated.ts";
+import { isUnready } from "../../model/task-state.ts";
 
 /** Every kind of object, by the name of its table. */
 export interface Objects {
@@ -308,6 +309,11 @@ export const SCHEMAS = {
       running: {
         keysOf: (task: Task) => (task.serviceId && isRunning(task) ? [task.serviceId] : NONE),
         isSame: (a: Task, b: Task) => isRunning(a) === isRunning(b) && isSameService(a, b),
+      },
+      /** By service: the running tasks that are not ready. */
+      unready: {
+        keysOf: (task: Task) => (task.serviceId && isUnready(task) ? [task.serviceId] : NONE),
+        isSame: (a: Task, b: Task) => isUnready(a) === isUnready(b) && isSameService(a, b),
       },
       slot: {
         keysOf: (task: Task) => (task.serviceId ? [slotKey(task)] : NONE),

@@ -34,9 +34,9 @@ function needsReplacement(state: TaskState, desired: TaskState): boolean {
   return state > TaskState.RUNNING && desired < TaskState.REMOVE;
 }
 
-/** Whether a running task has an error, so that it should get no new connections. */
-function hasError({ state, err }: TaskStatus): boolean {
-  return state === TaskState.RUNNING && err !== "";
+/** Whether a running task has an error or is not ready, so that it should get no new connections. */
+function hasError({ state, err, container }: TaskStatus): boolean {
+  return state === TaskState.RUNNING && (err !== "" || Boolean(container?.notReady));
 }
 
 /** Sends statuses to the leader; resolves when it has them. */

@@ -44,6 +44,7 @@ async function findTask(api: Api, name: string): Promise<Task> {
   const task =
     tasks.find((one) => !isRunning(one) && Boolean(one.Status.Err)) ??
     tasks.find((one) => !isRunning(one)) ??
+    tasks.find((one) => one.NotReady) ??
     tasks[0];
   if (task) return task;
   throw new SwarmError(

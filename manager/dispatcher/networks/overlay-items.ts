@@ -24,7 +24,7 @@ import { taskName } from "../../../model/task-name.ts";
 import { VXLAN_IDS } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { hasLostUnderlay, isEncrypted, underlayOf } from "../../../model/overlay.ts";
-import { isLost, stateOf } from "../../../model/task-state.ts";
+import { isLost, isUnready, stateOf } from "../../../model/task-state.ts";
 import { namesOf, shortIdOf } from "./task-names.ts";
 
 /** An item on the map of an overlay, as it is sent to nodes. */
@@ -142,7 +142,7 @@ function carriesIpv6(network: OverlayNetwork, node: Node | undefined): boolean {
 export function isServing({ status, desiredState }: Task): boolean {
   if (status?.state !== TaskState.RUNNING || status.err !== "" || status.container?.paused)
     return false;
-  return desiredState <= TaskState.COMPLETE;
+  return desiredState <= TaskState.COMPLETE && !isUnready({ status });
 }
 
 /** Whether the node may be lost or shutting down. A restart of swarmd does not count: its tasks keep serving. */

@@ -2,8 +2,11 @@ import {
   createdAt,
   endedByItself,
   indexOf,
+  isAvailable,
   isShuttingDown,
+  isUnready,
   stateOf,
+  stateSince,
 } from "../../../model/task-state.ts";
 import { TaskState, UpdateConfigOrder, type Service, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
@@ -30,7 +33,7 @@ export const DRAIN_ATTEMPTS_MAX = 5;
  * Moves running tasks away from nodes that are drained or shut down. `unsettled` holds the slots that may have such tasks. With
  * start-first order, each task runs until its successor does, and {@link planSurplus} then ends it. With stop-first
  * order, the service keeps its last running task until another one runs. Both waits are limited, so that a drained
- * node always becomes empty.
+ * node always becomes empty. An unready task does not count as running.
  */
 export function planDrain(
   ctx: ServiceContext,
@@ -43,10 +46,13 @@ export function planDrain(
   const slots = sorted.all;
   const startFirst = startsFirst(ctx.service);
   let running = countRunning(slots);
-  for (const slot of leaving) {
+  // Unready tasks go first, so that the last ready one can wait for their successors.
+  const rank = ({ wanted }: Slot): number => Number(wanted.some(isAvailable));
+  for (const slot of leaving.sort((a, b) => rank(a) - rank(b))) {
     const task = slot.wanted.find((other) => isLeaving(ctx, other));
     if (!task || draft.full) return;
     if (startFirst) moveStartFirst(ctx, slot, task, draft);
+    else if (isUnready(task)) moveStopFirst(ctx, slot, task, draft);
     else if (running > 1 || slots.length === 1 || waitedForOthers(ctx, slots, task, draft)) {
       moveStopFirst(ctx, slot, task, draft);
       running--;
@@ -63,15 +69,14 @@ function startsFirst({ spec }: Service): boolean {
 
 function countRunning(slots: readonly Slot[]): number {
   let running = 0;
-  for (const slot of slots)
-    if (slot.wanted.some((task) => stateOf(task) === TaskState.RUNNING)) running++;
+  for (const slot of slots) if (slot.wanted.some(isAvailable)) running++;
   return running;
 }
 
 function moveStartFirst(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
   const successor = slot.wanted.find((other) => other !== task && !isLeaving(ctx, other));
   if (successor) {
-    if (stateOf(successor) === TaskState.RUNNING) return;
+    if (isAvailable(successor)) return;
     const attempts = restartsOf(ctx, successor) - restartsOf(ctx, task);
     const hasGivenUp = attempts >= DRAIN_ATTEMPTS_MAX;
     if (hasGivenUp || isWaitOver(ctx, task, successor, draft))
@@ -110,7 +115,7 @@ function waitedForOthers(
 ): boolean {
   const coming = slots
     .flatMap((slot) => slot.wanted)
-    .filter((task) => stateOf(task) < TaskState.RUNNING);
+    .filter((task) => stateOf(task) < TaskState.RUNNING || isUnready(task));
   return coming.every((task) => isWaitOver(ctx, last, task, draft));
 }
 
@@ -124,7 +129,8 @@ function waitMs({ node }: ServiceContext, leaving: Task, isPlaced: boolean): num
 /** Whether `leaving` has waited long enough for `coming`. */
 function isWaitOver(ctx: ServiceContext, leaving: Task, coming: Task, draft: Draft): boolean {
   const placed = stateOf(coming) >= TaskState.ASSIGNED;
-  const until = ctx.timeline.deadline(createdAt(coming, ctx.now), waitMs(ctx, leaving, placed));
+  const since = isUnready(coming) ? stateSince(coming) : createdAt(coming, ctx.now);
+  const until = ctx.timeline.deadline(since, waitMs(ctx, leaving, placed));
   if (ctx.now >= until) return true;
   draft.wake(until);
   draft.awaitRunning();

@@ -1,11 +1,13 @@
 import {
   createdAt,
   hasEnded,
+  isAvailable,
   isDrained,
   isLost,
   isMoving,
   isShuttingDown,
   isStranded,
+  notReadyReason,
   stateOf,
   stateSince,
 } from "../../../model/task-state.ts";
@@ -79,7 +81,7 @@ function follow(
   const successor = slot.wanted.find(({ origin }) => task && origin?.movedTaskId === task.id);
   // If the slot has another wanted task, a drain or an update is already replacing the task, and takes precedence.
   if (!task || !successor) return slot.wanted.length > 1;
-  if (stateOf(successor) >= TaskState.RUNNING) return true;
+  if (isAvailable(successor) || hasEnded(successor)) return true;
   const isPlaced = stateOf(successor) >= TaskState.ASSIGNED;
   const until = ctx.timeline.deadline(
     createdAt(successor, ctx.now),
@@ -106,7 +108,8 @@ function underWay(
   for (const { wanted } of slots) {
     for (const task of wanted) {
       if (!task.origin?.movedTaskId || hasEnded(task)) continue;
-      const isRunning = stateOf(task) === TaskState.RUNNING;
+      // An unready task counts only while its predecessor waits for it: it may have moved long ago.
+      const isRunning = wanted.length > 1 ? isAvailable(task) : stateOf(task) === TaskState.RUNNING;
       const doneAt = isRunning ? ctx.timeline.at(stateSince(task)) + delayMs : Infinity;
       if (doneAt <= ctx.now) continue;
       count++;
@@ -150,7 +153,7 @@ function isPaused({ service }: ServiceContext): boolean {
 }
 
 function errorOf({ status }: Task, otherwise: string): string {
-  return status?.err || otherwise;
+  return status?.err || notReadyReason({ status }) || otherwise;
 }
 
 function canBegin(ctx: ServiceContext, slot: Slot, task: Task): boolean {

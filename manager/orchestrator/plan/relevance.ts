@@ -3,6 +3,7 @@ import {
   hasEnded,
   isLost,
   isStandIn,
+  isUnready,
   isVacated,
   stateOf,
   type NodeLookup,
@@ -25,6 +26,7 @@ export function isTaskChange(
   if (old.move?.requestedAtMs !== task.move?.requestedAtMs) return true;
   if (task.blockedByPredecessor && !old.blockedByPredecessor) return true;
   if (hasEnded(task)) return !hasEnded(old);
+  if (isUnready(old) !== isUnready(task)) return true;
   if (old.nodeId !== task.nodeId) {
     const host = node(task.nodeId);
     if (isLost(host) || isVacated(host) || isStandIn(task)) return true;

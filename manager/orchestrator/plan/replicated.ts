@@ -1,6 +1,6 @@
 import { assert } from "../../../lib/assert.ts";
 import { replicasOf } from "../../../model/scale.ts";
-import { stateOf } from "../../../model/task-state.ts";
+import { isAvailable } from "../../../model/task-state.ts";
 import { TaskState, UpdateStatusState, type Service } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { planHolds } from "./holds.ts";
@@ -85,7 +85,7 @@ function holdsPlace(slot: Slot, service: Service): boolean {
  */
 export function bySeniority(slots: readonly Slot[]): Slot[] {
   const sorted = slots
-    .map((slot) => ({ slot, running: slot.wanted.some((t) => stateOf(t) === TaskState.RUNNING) }))
+    .map((slot) => ({ slot, running: slot.wanted.some(isAvailable) }))
     .sort((a, b) => Number(b.running) - Number(a.running) || a.slot.slot - b.slot.slot);
   const perNode = new Map<string, number>();
   const ranked = sorted.map(({ slot }) => {

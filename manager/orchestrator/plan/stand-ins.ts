@@ -1,4 +1,4 @@
-import { endedByItself, isCompleted, isStandIn, stateOf } from "../../../model/task-state.ts";
+import { endedByItself, isAvailable, isCompleted, isStandIn } from "../../../model/task-state.ts";
 import { isJob } from "../../../model/workload.ts";
 import { TaskState, type Task, type TaskOrigin } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
@@ -15,7 +15,7 @@ export function followStandIn(ctx: ServiceContext, slot: Slot, draft: Draft): vo
   const standIn = slot.wanted.find(isStandIn);
   if (!standIn?.origin) return;
   const original = slot.wanted.find(({ id }) => id === standIn.origin?.standsInFor);
-  const hasRun = stateOf(standIn) === TaskState.RUNNING || isCompleted(standIn);
+  const hasRun = isAvailable(standIn) || isCompleted(standIn);
   if (original && !hasRun) {
     if (originalIn(ctx, slot) === original) return draft.awaitRunning();
     if (!isAbandoned(ctx, original)) return draft.end(slot, standIn, TaskState.REMOVE);

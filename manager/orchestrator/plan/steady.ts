@@ -4,6 +4,7 @@ import {
   isMoving,
   isStandIn,
   isStranded,
+  isUnready,
   isVacated,
   stateOf,
   type NodeLookup,
@@ -43,7 +44,7 @@ export function steadyOf({ wanted, past }: Slot, node: NodeLookup): Steady | und
   if (!task || wanted.length > 1) return undefined;
   if (task.desiredState !== TaskState.RUNNING || stateOf(task) > TaskState.RUNNING)
     return undefined;
-  if (isMoving(task) || isStranded(task) || isStandIn(task)) return undefined;
+  if (isMoving(task) || isStranded(task) || isStandIn(task) || isUnready(task)) return undefined;
   if (task.nodeId !== "") {
     const host = node(task.nodeId);
     if (isLost(host) || isVacated(host)) return undefined;

@@ -1,4 +1,11 @@
-import { isMoving, isStandIn, isStranded, isVacated, stateOf } from "../../../model/task-state.ts";
+import {
+  isAvailable,
+  isMoving,
+  isStandIn,
+  isStranded,
+  isVacated,
+  stateOf,
+} from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
@@ -7,7 +14,7 @@ import { newestOf } from "../../../model/newest-task.ts";
 import { type Slot } from "./slot.ts";
 
 /**
- * Reduces each slot to one wanted task, the successor, which is up to date. Running tasks end when the successor runs,
+ * Reduces each slot to one wanted task, the successor, which is up to date. Running tasks end when the successor is ready,
  * others at once. If the successor fits nowhere without their resources, they end first.
  */
 export function planSurplus(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
@@ -15,7 +22,7 @@ export function planSurplus(ctx: ServiceContext, slots: Iterable<Slot>, draft: D
     if (slot.wanted.length < 2 || slot.wanted.some(isStandIn)) continue;
     if (draft.full) return;
     const successor = successorOf(ctx, slot);
-    const runs = successor !== undefined && isRunning(successor);
+    const runs = successor !== undefined && isAvailable(successor);
     const needsRoom = successor !== undefined && isBlocked(successor);
     const others = slot.wanted.filter((task) => task !== successor);
     for (const task of others)
@@ -50,7 +57,7 @@ function explainStopFirst(
 export function planSucceeded(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   if (slot.wanted.length < 2) return;
   const successor = successorOf(ctx, slot);
-  if (successor && isRunning(successor)) planSurplus(ctx, [slot], draft);
+  if (successor && isAvailable(successor)) planSurplus(ctx, [slot], draft);
   else draft.awaitRunning();
 }
 
@@ -59,7 +66,7 @@ export function successorOf(ctx: ServiceContext, slot: Slot): Task | undefined {
   const current = slot.wanted.filter((task) => !ctx.isDirty(task));
   const stays = current.filter((task) => !isVacated(ctx.node(task.nodeId)) && !isMoving(task));
   const candidates = [stays, current, slot.wanted].find((tasks) => tasks.length > 0) ?? [];
-  return candidates.find(isRunning) ?? newestOf(candidates);
+  return candidates.find(isAvailable) ?? candidates.find(isRunning) ?? newestOf(candidates);
 }
 
 function isRunning(task: Task): boolean {

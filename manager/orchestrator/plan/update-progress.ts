@@ -1,5 +1,4 @@
-import { indexOf, stateOf } from "../../../model/task-state.ts";
-import { TaskState } from "../../../proto/generated.ts";
+import { indexOf, isAvailable } from "../../../model/task-state.ts";
 import type { Draft } from "./draft.ts";
 import type { ServiceContext } from "./service-context.ts";
 import type { Slot } from "./slot.ts";
@@ -69,7 +68,7 @@ function byNumber(a: Slot, b: Slot): number {
 }
 
 function hasRunning({ wanted }: Slot): boolean {
-  for (const task of wanted) if (stateOf(task) === TaskState.RUNNING) return true;
+  for (const task of wanted) if (isAvailable(task)) return true;
   return false;
 }
 

@@ -3,8 +3,10 @@ import {
   createdAt,
   endedByItself,
   indexOf,
+  isAvailable,
+  isUnready,
   isWanted,
-  stateOf,
+  notReadyReason,
   stateSince,
 } from "../../../model/task-state.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
@@ -70,7 +72,7 @@ export function handoverOf(
   const successor = successorOf(ctx, slot);
   if (!successor || ctx.isDirty(successor)) return undefined;
   // If the successor runs, the next step ends the others.
-  if (stateOf(successor) === TaskState.RUNNING) return {};
+  if (isAvailable(successor)) return {};
   const [made, begun] = [createdAt(successor, ctx.now), runningUpdate(ctx.service)];
   return awaitDeadline(ctx, successor, ctx.timeline.between(made, begun) > 0 ? begun : made, plan);
 }
@@ -115,14 +117,44 @@ function judge(
   const { timeline } = ctx;
   const made = createdAt(task, ctx.now);
   const { settledAtMs, updateFailedTask } = task.origin ?? { settledAtMs: 0, updateFailedTask: "" };
-  if (updateFailedTask !== "") return earlyEnd(updateFailedTask, timeline.at(settledAtMs));
+  if (updateFailedTask !== "") {
+    const at = timeline.at(settledAtMs);
+    return updateFailedTask === task.id ? turnedUnready(task, at) : earlyEnd(updateFailedTask, at);
+  }
   if (failedEarly(task, options.failureWindowMs, timeline))
     return earlyEnd(task.id, timeline.at(stateSince(task)));
+  if (settledAtMs !== 0 && isWanted(task) && isUnready(task))
+    return judgeUnready(ctx, slot, task, plan);
   if (settledAtMs !== 0) return { doneAt: timeline.at(settledAtMs) };
   // The task was on a lost node and has no successor. If the slot is outdated, the update starts it again.
   if (!isWanted(task)) return isOutOfDate(ctx, slot) ? undefined : { doneAt: timeline.at(made) };
-  if (stateOf(task) === TaskState.RUNNING) return { doneAt: noteRunning(ctx, slot, task, draft) };
+  if (isAvailable(task)) return { doneAt: noteRunning(ctx, slot, task, draft) };
   return awaitDeadline(ctx, task, made, plan);
+}
+
+/**
+ * A task that turns unready within the monitor period has failed, even if it recovers. After that period its slot
+ * counts as in progress again, so that the update does not stop more old tasks in the meantime.
+ */
+function judgeUnready(
+  ctx: ServiceContext,
+  slot: Slot,
+  task: Task,
+  plan: PlanOfUpdate,
+): SlotVerdict {
+  const { origin } = task;
+  const since = stateSince(task);
+  if (!origin || ctx.timeline.between(origin.settledAtMs, since) > plan.options.failureWindowMs)
+    return awaitDeadline(ctx, task, since, plan);
+  const failed = { ...origin, updateFailedTask: task.id, settledAtMs: since };
+  if (!plan.draft.full) plan.draft.replace(slot, task, { ...task, origin: failed });
+  return turnedUnready(task, ctx.timeline.at(since));
+}
+
+function turnedUnready(task: Task, at: number): SlotVerdict {
+  const why = notReadyReason(task);
+  const text = `because task ${task.id} did not stay ready${why && `: ${why}`}`;
+  return { doneAt: at, failure: { at, overdue: false, text } };
 }
 
 /** Waits for `task` to run, up to the deadline of the update. */
@@ -158,6 +190,8 @@ function overdue(task: Task, options: UpdateOptions, at: number): UpdateFailure 
   const limit = formatDuration(options.deadlineMs * NS_PER_MS);
   const waits = task.desiredState === TaskState.READY ? (task.origin?.reason ?? "") : "";
   const why = task.status?.err || waits || task.status?.message || "no reason is known";
-  const text = `because task ${task.id} did not run within ${limit}: ${why}`;
+  const text = isUnready(task)
+    ? `because task ${task.id} was not ready within ${limit}: ${notReadyReason(task)}`
+    : `because task ${task.id} did not run within ${limit}: ${why}`;
   return { at, overdue: true, text };
 }

@@ -6,7 +6,7 @@ import {
   releaseOf,
   slotsOf,
 } from "../../../model/release.ts";
-import { stateOf } from "../../../model/task-state.ts";
+import { isAvailable } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   TaskState,
@@ -207,9 +207,9 @@ function beginSlots(
   }
 }
 
-/** Whether `task` keeps running until its successor runs. Of a task and its replacement, only the running one does. */
+/** Whether `task` keeps running until its successor runs. Of a task and its replacement, only the ready one does. */
 function keeps({ wanted }: Slot, task: Task): boolean {
-  return wanted.length === 1 || stateOf(task) === TaskState.RUNNING;
+  return wanted.length === 1 || isAvailable(task);
 }
 
 /** The service with a new state of its update. An update that begins gets its own start time. */

@@ -17,7 +17,7 @@ const MOVE: readonly Mutant[] = [
     ["move-stops-first", "a task that is moved is ended before its successor runs"],
     [
       "orchestrator/plan/moves.ts",
-      "if (stateOf(successor) >= TaskState.RUNNING) return true;",
+      "if (isAvailable(successor) || hasEnded(successor)) return true;",
       "if (stateOf(successor) >= TaskState.ASSIGNED) draft.end(slot, task, TaskState.SHUTDOWN);\n" +
         "  if (stateOf(successor) >= TaskState.ASSIGNED) return true;",
     ],
