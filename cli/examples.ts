@@ -155,6 +155,14 @@ const EXAMPLES: readonly Example[] = [
     "swarm service create --name api --runtime process -- node /srv/server.js",
     "a plain process, without Docker",
   ],
+  [
+    "swarm service create --name app --sidecar name=proxy,image=nginx --publish 8080:80 app",
+    "a second container in each task, on the same localhost",
+  ],
+  [
+    "swarm service create --name app --pre-start 'app migrate' --pre-stop 'app drain' app",
+    "migrate once before the tasks start, and drain each before it stops",
+  ],
   ["swarm service exec -it web sh", "a shell in the first running task"],
   ["swarm service history web", "the latest revisions; * marks the current one"],
   ["swarm service inspect --pretty web", "describe a service"],
@@ -173,6 +181,10 @@ const EXAMPLES: readonly Example[] = [
   ["swarm service scale web=5", "run five tasks"],
   ["swarm service update --image nginx:1.27 web", "replace the tasks one after the other"],
   ["swarm service update --env-add DEBUG=1 --plan web", "only show which tasks that would replace"],
+  [
+    "swarm service update --sidecar-add name=proxy,image=nginx:1.27 app",
+    "change the image of a sidecar",
+  ],
   ["swarm service wait --timeout 5m web api", "let a script continue when both have converged"],
   ["swarm stack cat shop", "print the Compose file that was deployed"],
   ["swarm stack config -c compose.yaml", "check a Compose file"],

@@ -6,7 +6,9 @@ import { MAIN_SCOPE, type StackInputs } from "../../client/compose/inputs.ts";
 import type { Stack } from "../../client/compose/load.ts";
 import { hiddenValue, placeholdersIn, unknownValue } from "../../client/compose/placeholder.ts";
 import { ProblemsError } from "../../client/compose/problems.ts";
-import { IMAGE_LABEL } from "../../client/compose/service.ts";
+import { sidecarsIn } from "../../client/views/containers.ts";
+import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { IMAGE_LABEL, imageLabel } from "../../client/compose/service.ts";
 import type { Fallback } from "../../client/compose/source-files.ts";
 import type { StackEdit } from "../../client/stack/edit.ts";
 import { readRevision } from "../../client/stack/kept-files.ts";
@@ -35,6 +37,19 @@ const UNKNOWN_INPUTS: StackInputs = {
 
 function own<T>(record: Readonly<Record<string, T>> | undefined, key: string): T | undefined {
   return record && Object.hasOwn(record, key) ? record[key] : undefined;
+}
+
+/** The image of each service of the files, including those that are sidecars. */
+function imagesOf(stack: string, specs: readonly ServiceSpec[]): Images {
+  const ofSidecars = specs.flatMap((spec) =>
+    sidecarsIn(spec).map(
+      ({ Name = "" }) => [`${stack}_${Name}`, spec.Labels?.[imageLabel(Name)]] as const,
+    ),
+  );
+  return new Map([
+    ...ofSidecars,
+    ...specs.map(({ Name = "", Labels }) => [Name, Labels?.[IMAGE_LABEL]] as const),
+  ]);
 }
 
 function fallbackOf(inputs: StackInputs, directory: string, images: Images): Fallback {
@@ -150,7 +165,10 @@ export async function readEdit(
   const kept = await readRevision(api, name, revision);
   if (!kept) return { stack: readStack(name, body), edit: { revision, revert, base: undefined } };
   const services = await listServices(api, stackFilters(name), false);
-  const images = new Map(services.map(({ Spec }) => [Spec.Name ?? "", Spec.Labels?.[IMAGE_LABEL]]));
+  const images = imagesOf(
+    name,
+    services.map(({ Spec }) => Spec),
+  );
   const { inputs, needed } = kept.Inputs
     ? { inputs: kept.Inputs, needed: [] }
     : recoverInputs(name, body, kept.Files, images);
@@ -164,9 +182,7 @@ export async function readEdit(
   const AllowPrivileged =
     body.AllowPrivileged || (inputs.AllowPrivileged && !Unset?.AllowPrivileged);
   const unset = new Set(Unset?.Variables);
-  const earlier = new Map(
-    base.services.map(({ Name = "", Labels }) => [Name, Labels?.[IMAGE_LABEL]]),
-  );
+  const earlier = imagesOf(name, base.services);
   const fallback = fallbackOf(inputs, Directory, earlier);
   const stack = readStack(
     name,

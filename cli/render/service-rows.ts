@@ -1,3 +1,4 @@
+import { plainLabels } from "../../client/views/containers.ts";
 import { shortId } from "../../lib/ids.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import { byName } from "../../lib/by-name.ts";
@@ -21,7 +22,7 @@ export const SERVICE_LISTING: Listing<Service> = {
   wide: {
     UPDATE: ({ UpdateStatus }) => UpdateStatus?.State ?? "",
     CONSTRAINTS: ({ Spec }) => Spec.TaskTemplate.Placement?.Constraints?.join(", ") ?? "",
-    LABELS: ({ Spec }) => labelText(Spec.Labels),
+    LABELS: ({ Spec }) => labelText(plainLabels(Spec)),
   },
 };
 

@@ -1,3 +1,5 @@
+import { commandText, extrasIn, hooksIn, plainLabels } from "../../client/views/containers.ts";
+import type { ExtraContainer } from "../../lib/docker-api/extra-containers.ts";
 import { formatBytes, formatDuration } from "../../lib/units.ts";
 import type {
   ContainerSpec,
@@ -24,21 +26,49 @@ export function serviceText(service: Service, networkNames: ReadonlyMap<string, 
   const lines: readonly Line[] = [
     field("ID", service.ID),
     field("Name", spec.Name),
-    ...block("Labels", pairs(spec.Labels)),
+    ...block("Labels", pairs(plainLabels(spec))),
     field("Service Mode", capitalize(modeName(service))),
     ...modeLines(service),
     ...updateStatusLines(service),
     ...block("Placement", placementLines(task)),
     ...rollout("UpdateConfig", spec.UpdateConfig),
     ...rollout("RollbackConfig", spec.RollbackConfig),
-    ...block("ContainerSpec", containerLines(task.ContainerSpec ?? {})),
-    ...block("Mounts", (task.ContainerSpec?.Mounts ?? []).map(mountLine)),
-    ...block("Resources", resourceLines(task.Resources ?? {})),
+    ...containerBlocks(spec),
+    ...[...extrasIn(spec)].flatMap(([name, extra]) => extraBlock(name, extra)),
     field("Networks", networks.join(" ")),
     field("Endpoint Mode", spec.EndpointSpec?.Mode),
     ...block("Ports", (service.Endpoint?.Ports ?? []).map(portLine)),
   ];
   return lines.filter((line) => line !== undefined).join("\n");
+}
+
+function containerBlocks(spec: Service["Spec"]): readonly Line[] {
+  const { ContainerSpec: container = {}, Resources: resources = {} } = spec.TaskTemplate;
+  return [
+    ...block("ContainerSpec", containerLines(container)),
+    ...block("Mounts", (container.Mounts ?? []).map(mountLine)),
+    ...block("Resources", resourceLines(resources)),
+    ...hooksIn(spec).flatMap(([name, hook]) =>
+      block(name, [
+        field("Command", commandText(hook.command)),
+        field("Env", hook.env.join(" ")),
+        field("Dir", hook.dir),
+        field("User", hook.user),
+        field("Privileged", hook.privileged ? "true" : ""),
+      ]),
+    ),
+  ];
+}
+
+function extraBlock(name: string, extra: ExtraContainer): readonly Line[] {
+  const lines = [...block("Labels", pairs(plainLabels(extra))), ...containerBlocks(extra)];
+  if (extra.Name !== undefined) return block("Sidecar", [field("Name", name), ...lines]);
+  return block("Init Step", [
+    field("Name", name),
+    field("Runs", extra.PerReplica ? "in each task" : "once for the service"),
+    field("Inherits Volumes", extra.NoVolumes ? "false" : ""),
+    ...lines,
+  ]);
 }
 
 function modeLines({ Spec: { Mode } }: Service): readonly Line[] {

@@ -1,4 +1,5 @@
 import type { SwarmCommand } from "../command.ts";
+import { parseHook, parseStep } from "../flags/containers.ts";
 import {
   boolFlag,
   bytesFlag,
@@ -8,6 +9,7 @@ import {
   intFlag,
   listFlag,
   ratioFlag,
+  repeatedFlag,
   textFlag,
   uintFlag,
   unlimitedBytesFlag,
@@ -37,6 +39,7 @@ export function addSharedFlags(command: SwarmCommand): SwarmCommand {
   addRunFlags(command);
   addContainerFlags(command);
   addHealthFlags(command);
+  addHookFlags(command);
   addRolloutFlags(command, "update", [...ACTIONS, "rollback"]);
   addRolloutFlags(command, "rollback", ACTIONS);
   addRestartFlags(command);
@@ -183,5 +186,25 @@ function addRolloutFlags(
         `${kind}-parallelism`,
         `Maximum number of tasks in ${kind} simultaneously (0 for all at once) (default 1)`,
       ),
+    );
+}
+
+function addHookFlags(command: SwarmCommand): void {
+  const note = command.name() === "update" ? '; replaces all, "" removes them' : "";
+  const hook = `(COMMAND, or command=COMMAND,user=USER,...)${note}`;
+  command
+    .addOption(
+      repeatedFlag(
+        "pre-start",
+        "step",
+        `Init step, run once for the service (COMMAND, or command=COMMAND,image=IMAGE,per-replica,...)${note}`,
+        parseStep,
+      ),
+    )
+    .addOption(
+      repeatedFlag("post-start", "hook", `Run in the container after its start ${hook}`, parseHook),
+    )
+    .addOption(
+      repeatedFlag("pre-stop", "hook", `Run in the container before its stop ${hook}`, parseHook),
     );
 }

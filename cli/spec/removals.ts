@@ -1,8 +1,5 @@
-import type {
-  ContainerSpec,
-  NetworkAttachment,
-  ServiceSpec,
-} from "../../lib/docker-api/service-types.ts";
+import { containerSpecs, sidecarsIn } from "../../client/views/containers.ts";
+import type { NetworkAttachment, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { splitPair } from "../flags/fields.ts";
 import type { UpdateFlags } from "./service-flags.ts";
 
@@ -29,14 +26,18 @@ export function removedNames(
   return wanted.map((text) => attached.find(({ id }) => id === text)?.name ?? text);
 }
 
-/** The secrets of a container. */
-export function secretsOf({ Secrets = [] }: ContainerSpec): readonly Attached[] {
-  return Secrets.map(({ SecretID, SecretName }) => ({ id: SecretID, name: SecretName }));
+/** The secrets of all containers. */
+export function secretsOf(spec: ServiceSpec): readonly Attached[] {
+  return containerSpecs(spec)
+    .flatMap(({ Secrets = [] }) => Secrets)
+    .map(({ SecretID, SecretName }) => ({ id: SecretID, name: SecretName }));
 }
 
-/** The configs of a container. */
-export function configsOf({ Configs = [] }: ContainerSpec): readonly Attached[] {
-  return Configs.map(({ ConfigID, ConfigName }) => ({ id: ConfigID, name: ConfigName }));
+/** The configs of all containers. */
+export function configsOf(spec: ServiceSpec): readonly Attached[] {
+  return containerSpecs(spec)
+    .flatMap(({ Configs = [] }) => Configs)
+    .map(({ ConfigID, ConfigName }) => ({ id: ConfigID, name: ConfigName }));
 }
 
 /** Returns a predicate that matches attachments by the network's ID or name. */
@@ -56,11 +57,12 @@ const keys = (map: object | null | undefined): readonly string[] => Object.keys(
 
 /** For each `-rm` flag: the values given, and the service's current entries. */
 function removals(
-  { TaskTemplate: task, Labels, EndpointSpec }: ServiceSpec,
+  spec: ServiceSpec,
   flags: UpdateFlags,
 ): readonly (readonly [string, readonly string[] | undefined, readonly string[]])[] {
+  const { TaskTemplate: task, Labels, EndpointSpec } = spec;
   const container = task.ContainerSpec ?? {};
-  const [secrets, configs] = [secretsOf(container), configsOf(container)];
+  const [secrets, configs] = [secretsOf(spec), configsOf(spec)];
   const dns = container.DNSConfig ?? {};
   const hosts = (container.Hosts ?? []).flatMap((line) => {
     const [address = "", ...names] = line.split(" ");
@@ -96,6 +98,7 @@ function removals(
     ],
     ["publish", flags.publishRm?.flat().map(port), (EndpointSpec?.Ports ?? []).map(port)],
     ["secret", removedNames(secrets, flags.secretRm), secrets.map(({ name }) => name)],
+    ["sidecar", flags.sidecarRm, sidecarsIn(spec).map(({ Name = "" }) => Name)],
     ["sysctl", flags.sysctlRm, keys(container.Sysctls)],
     ["ulimit", flags.ulimitRm, (container.Ulimits ?? []).map((ulimit) => ulimit.Name)],
   ];

@@ -5,6 +5,7 @@ import type {
   Ulimit,
 } from "../../lib/docker-api/service-types.ts";
 import type { Port } from "../../lib/docker-api/types.ts";
+import type { ContainerFields } from "../flags/containers.ts";
 import type { FileReference } from "../flags/references.ts";
 
 /**
@@ -37,6 +38,9 @@ export interface SharedFlags {
   /** -1 = the node's setting. */
   readonly memorySwappiness?: number;
   readonly oomScoreAdj?: number;
+  readonly postStart?: readonly (readonly ContainerFields[])[];
+  readonly preStart?: readonly (readonly ContainerFields[])[];
+  readonly preStop?: readonly (readonly ContainerFields[])[];
   readonly readOnly?: boolean;
   readonly replicas?: number;
   readonly replicasMaxPerNode?: number;
@@ -89,6 +93,7 @@ export interface CreateFlags extends SharedFlags {
   readonly placementPref?: readonly string[];
   readonly publish?: readonly (readonly Port[])[];
   readonly secret?: readonly FileReference[];
+  readonly sidecar?: readonly ContainerFields[];
   readonly sysctl?: readonly string[];
   readonly ulimit?: readonly Ulimit[];
 }
@@ -136,6 +141,8 @@ export interface UpdateFlags extends SharedFlags {
   readonly publishRm?: readonly (readonly Port[])[];
   readonly secretAdd?: readonly FileReference[];
   readonly secretRm?: readonly string[];
+  readonly sidecarAdd?: readonly ContainerFields[];
+  readonly sidecarRm?: readonly string[];
   readonly sysctlAdd?: readonly string[];
   readonly sysctlRm?: readonly string[];
   readonly ulimitAdd?: readonly Ulimit[];

@@ -19,6 +19,7 @@ import type {
 import type { Port } from "../../lib/docker-api/types.ts";
 import { PROCESS_IMAGE, withDefaultTag } from "../../lib/docker-api/image.ts";
 import { editByKey, editMap, editCapabilities, editPairs, editWords } from "./edit.ts";
+import { editFiles } from "./files.ts";
 import { present } from "./present.ts";
 import {
   isOn,
@@ -45,12 +46,16 @@ export function updateServiceSpec(
   lookups: UpdateLookups,
 ): ServiceSpec {
   const shared = applyShared(updatePorts(withNetworksInTask(spec, flags), flags), flags);
-  return {
+  const edited = {
     ...shared,
     Labels: editMap(shared.Labels, flags.labelAdd, flags.labelRm),
     TaskTemplate: updateTask(shared.TaskTemplate, flags, lookups),
     ...(shared.Mode ? { Mode: updateMode(shared.Mode, flags) } : {}),
   };
+  const secretsRm = removedNames(secretsOf(spec), flags.secretRm);
+  const configsRm = removedNames(configsOf(spec), flags.configRm);
+  const withSecrets = editFiles(edited, "Secrets", lookups.secretsAdd, secretsRm);
+  return editFiles(withSecrets, "Configs", lookups.configsAdd, configsRm);
 }
 
 /** Older clients set `Spec.Networks`. Editing the networks moves them to `TaskTemplate.Networks`. */
@@ -64,7 +69,7 @@ function updateTask(task: TaskTemplate, flags: UpdateFlags, lookups: UpdateLooku
   const { Networks, ...rest } = task;
   return {
     ...rest,
-    ContainerSpec: updateContainer(task.ContainerSpec ?? {}, flags, lookups),
+    ContainerSpec: updateContainer(task.ContainerSpec ?? {}, flags),
     Resources: {
       ...task.Resources,
       Reservations: present({
@@ -172,13 +177,7 @@ export interface UpdateReferences {
 }
 
 /** Applies the `-add`, `-rm` and replacing flags of `service update` to a container spec. */
-export function updateContainer(
-  container: ContainerSpec,
-  flags: UpdateFlags,
-  references: UpdateReferences,
-): ContainerSpec {
-  const secretsRm = removedNames(secretsOf(container), flags.secretRm);
-  const configsRm = removedNames(configsOf(container), flags.configRm);
+export function updateContainer(container: ContainerSpec, flags: UpdateFlags): ContainerSpec {
   const changed: ContainerSpec = {
     ...container,
     ...(flags.image === undefined ? {} : { Image: imageOf(flags.image) }),
@@ -200,14 +199,6 @@ export function updateContainer(
         Options: editWords(container.DNSConfig?.Options, flags.dnsOptionAdd, flags.dnsOptionRm),
       }),
     },
-    Secrets: [
-      ...(container.Secrets ?? []).filter(({ SecretName }) => !secretsRm.includes(SecretName)),
-      ...references.secretsAdd,
-    ],
-    Configs: [
-      ...(container.Configs ?? []).filter(({ ConfigName }) => !configsRm.includes(ConfigName)),
-      ...references.configsAdd,
-    ],
     Sysctls: editMap(container.Sysctls, flags.sysctlAdd, flags.sysctlRm),
     Ulimits: editByKey(
       container.Ulimits,

@@ -1,15 +1,12 @@
 import type { Api } from "../../client/api.ts";
 import { pushImage } from "../../client/calls/images.ts";
-import { withImage } from "../../client/calls/pin-image.ts";
+import { withImages, type Pin } from "../../client/calls/pin-image.ts";
 import type { Stack } from "../../client/compose/load.ts";
-import { IMAGE_LABEL } from "../../client/compose/service.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { withImageLabels } from "../../client/compose/service.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 import { dataWorkOf } from "../data/data-work.ts";
 import { buildImage, ownImage } from "../data/own-docker.ts";
-
-type Pin = (spec: ServiceSpec) => ServiceSpec;
 
 /** Gives one node the image. The others fetch it when they need it. */
 async function distribute(api: Api, name: string, context: Context): Promise<Pin> {
@@ -22,10 +19,7 @@ async function distribute(api: Api, name: string, context: Context): Promise<Pin
   using work = dataWorkOf(api, context, {});
   const pinned = await pushImage(work, { name, upload, toOneNode: true });
   const { OS, Architecture } = upload.image;
-  return (spec) => ({
-    ...withImage(spec, pinned, [{ OS, Architecture }]),
-    Labels: { ...spec.Labels, [IMAGE_LABEL]: pinned },
-  });
+  return { image: pinned, platforms: [{ OS, Architecture }] };
 }
 
 /** Builds the stack's images and sends them to the swarm. Returns the stack with its services pinned to them. */
@@ -37,8 +31,8 @@ export async function buildStack(api: Api, stack: Stack, context: Context): Prom
   const pins = new Map<string, Pin>();
   for (const name of new Set(builds.map(({ image }) => image)))
     pins.set(name, await distribute(api, name, context));
-  const services = stack.services.map(
-    (spec) => pins.get(spec.Labels?.[IMAGE_LABEL] ?? "")?.(spec) ?? spec,
+  const services = stack.services.map((spec) =>
+    withImageLabels(withImages(spec, (image) => pins.get(image))),
   );
   return { ...stack, services };
 }

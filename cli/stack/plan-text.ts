@@ -1,5 +1,6 @@
 import { hostAccessLines } from "../../client/stack/host-access.ts";
-import { shortImage } from "../../client/views/service-changes.ts";
+import { sidecarsIn } from "../../client/views/containers.ts";
+import { extraChanges, shortImage } from "../../client/views/service-changes.ts";
 import { changeText } from "../../client/views/spec-changes.ts";
 import { PROCESS_IMAGE } from "../../lib/docker-api/image.ts";
 import { quotaLines } from "../../lib/docker-api/quotas.ts";
@@ -25,7 +26,14 @@ const NO_NEEDS: Needs = { tasks: 0, nanoCpus: 0, bytes: 0, others: new Map() };
 const count = (number: number, noun: string): string =>
   `${number} ${noun}${number === 1 ? "" : "s"}`;
 
-function needsOf(tasks: number, { Reservations = {} }: Resources = {}): Needs {
+function needsOf(tasks: number, spec: ServiceSpec): Needs {
+  const each = [spec, ...sidecarsIn(spec)].map((one) =>
+    ownNeeds(tasks, one.TaskTemplate.Resources),
+  );
+  return { ...sum(each), tasks };
+}
+
+function ownNeeds(tasks: number, { Reservations = {} }: Resources = {}): Needs {
   const kinds = (Reservations.GenericResources ?? []).flatMap(
     ({ DiscreteResourceSpec: discrete }) =>
       discrete ? [[discrete.Kind ?? "", tasks * (discrete.Value ?? 0)] as const] : [],
@@ -75,9 +83,10 @@ function placesOf(shares: ServicePlan["Placements"]): Places {
 }
 
 /** The resources needed while tasks are being replaced. */
-function surgeOf({ UpdateConfig: update, TaskTemplate }: ServiceSpec, replaced: number): Needs {
+function surgeOf(spec: ServiceSpec, replaced: number): Needs {
+  const { UpdateConfig: update } = spec;
   if (update?.Order !== "start-first") return NO_NEEDS;
-  return needsOf(Math.min(replaced, update.Parallelism || replaced), TaskTemplate.Resources);
+  return needsOf(Math.min(replaced, update.Parallelism || replaced), spec);
 }
 
 /** The effects on the tasks of an existing service, one per line. */
@@ -151,12 +160,18 @@ function serviceLines({
     ];
   const placed = placesOf(Tasks.Placements);
   const total = [...placed.values()].reduce((all, tasks) => all + tasks, 0);
-  const needs = needsOf(total + Tasks.Waiting, Spec.TaskTemplate.Resources);
+  const needs = needsOf(total + Tasks.Waiting, Spec);
   const where = total === 0 ? "" : `: ${placesText(placed)}`;
   const added = `tasks: ${needs.tasks} added${where}, reserving ${reservesText(needs)}`;
   return [
     `+ service ${Name}`,
-    ...indented([whatRuns(Spec), added, ...waitLines(Tasks), ...hostAccessLines(HostAccess)]),
+    ...indented([
+      whatRuns(Spec),
+      ...extraChanges(undefined, Spec).map(changeText),
+      added,
+      ...waitLines(Tasks),
+      ...hostAccessLines(HostAccess),
+    ]),
   ];
 }
 

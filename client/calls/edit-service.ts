@@ -1,4 +1,5 @@
 /** Changes of a single part of a service. */
+import { mapContainers } from "../../lib/docker-api/extra-containers.ts";
 import type { ContainerSpec, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Requests } from "../api.ts";
@@ -37,23 +38,25 @@ export function withContainer(spec: ServiceSpec, fields: ContainerSpec): Service
   };
 }
 
-/** The spec with the secret or config of id `old` replaced, at the same path. */
+/** The spec with the secret or config of id `old` replaced, at the same path, in every container. */
 export function withReplaced(
   spec: ServiceSpec,
   old: string,
   { ID, Name }: { readonly ID: string; readonly Name: string },
 ): ServiceSpec {
-  const { Secrets, Configs } = spec.TaskTemplate.ContainerSpec ?? {};
-  return withContainer(spec, {
-    ...(Secrets && {
-      Secrets: Secrets.map((one) =>
-        one.SecretID === old ? { ...one, SecretID: ID, SecretName: Name } : one,
-      ),
-    }),
-    ...(Configs && {
-      Configs: Configs.map((one) =>
-        one.ConfigID === old ? { ...one, ConfigID: ID, ConfigName: Name } : one,
-      ),
-    }),
+  return mapContainers(spec, (container) => {
+    const { Secrets, Configs } = container.TaskTemplate.ContainerSpec ?? {};
+    return withContainer(container, {
+      ...(Secrets && {
+        Secrets: Secrets.map((one) =>
+          one.SecretID === old ? { ...one, SecretID: ID, SecretName: Name } : one,
+        ),
+      }),
+      ...(Configs && {
+        Configs: Configs.map((one) =>
+          one.ConfigID === old ? { ...one, ConfigID: ID, ConfigName: Name } : one,
+        ),
+      }),
+    });
   });
 }

@@ -1,10 +1,12 @@
+import { containersIn, mapContainers } from "../../lib/docker-api/extra-containers.ts";
 import type { NodeImage } from "../../lib/docker-api/data-types.ts";
 import { pinnedId, PROCESS_IMAGE, registryOf, withDefaultTag } from "../../lib/docker-api/image.ts";
 import type { Placement, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { RegistryLogin } from "../../lib/docker-api/stack-types.ts";
-import { isSwarmError, type SwarmError } from "../../lib/errors.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { send, type Requests } from "../api.ts";
 import type { Work } from "../work.ts";
+import { withContainer } from "./edit-service.ts";
 import { listImages } from "./inventory.ts";
 import type { Distribution } from "../../lib/docker-api/engine-types.ts";
 
@@ -12,57 +14,127 @@ import type { Distribution } from "../../lib/docker-api/engine-types.ts";
 export type RegistryLogins = (registry: string) => RegistryLogin | undefined;
 
 export interface PinOptions {
-  readonly headers: Readonly<Record<string, string>>;
+  readonly logins?: RegistryLogins | undefined;
   /** The service's current spec. */
   readonly before?: ServiceSpec | undefined;
+  /** The names of the containers to pin. @default all */
+  readonly only?: readonly string[];
 }
 
-const imageOf = (spec: ServiceSpec | undefined): string =>
+type Headers = Readonly<Record<string, string>>;
+type Platforms = Placement["Platforms"];
+type PinWork = Pick<Work, "onWarning"> & { readonly api: Requests };
+
+/** An image, and its platforms if they are known. */
+export interface Pin {
+  readonly image: string;
+  readonly platforms?: Platforms;
+}
+
+/** The image of a container. Empty for an init step that has the main one's. */
+export const imageOf = (spec: ServiceSpec | undefined): string =>
   spec?.TaskTemplate.ContainerSpec?.Image ?? "";
 
-/** The header with the login for the spec's image; none without one. */
-export function registryHeaders(
-  spec: ServiceSpec,
-  logins: RegistryLogins | undefined,
-): PinOptions["headers"] {
-  const image = imageOf(spec);
-  const serveraddress = registryOf(image);
-  const login = image === PROCESS_IMAGE ? undefined : logins?.(serveraddress);
-  if (!login) return {};
+/** The header with the login for the main image, and under `others` those for other registries; none without any. */
+export function registryHeaders(spec: ServiceSpec, logins: RegistryLogins | undefined): Headers {
+  return headersFor([...containersIn(spec).values()].map(imageOf).filter(Boolean), logins);
+}
+
+function headersFor(images: readonly string[], logins: RegistryLogins | undefined): Headers {
+  if (images[0] === PROCESS_IMAGE) return {};
+  const [main, ...rest] = [...new Set(images.map(registryOf))].map((serveraddress) => {
+    const login = logins?.(serveraddress);
+    return login && { ...login, serveraddress };
+  });
+  const others = rest.flatMap((login) => (login ? [[login.serveraddress, login] as const] : []));
+  if (!main && others.length === 0) return {};
+  const json = { ...main, ...(others.length > 0 && { others: Object.fromEntries(others) }) };
   // Go decodes it only with its padding.
-  const encoded = Buffer.from(JSON.stringify({ ...login, serveraddress })).toString("base64");
+  const encoded = Buffer.from(JSON.stringify(json)).toString("base64");
   return { "X-Registry-Auth": encoded.replaceAll("+", "-").replaceAll("/", "_") };
 }
 
-/** The spec with another image, which runs on `Platforms` only. */
-export function withImage(
+/** The platforms that all images have; undefined if none is known. Throws `invalid` if they share none. */
+function commonPlatforms(pins: readonly Pin[]): Platforms {
+  // Registries list attestations as the platform unknown/unknown.
+  const namesOf = (list: Platforms): readonly string[] =>
+    (list ?? []).flatMap(({ OS, Architecture }) =>
+      Architecture && OS !== "unknown" ? `${OS}/${Architecture}` : [],
+    );
+  const known = pins.filter(({ platforms }) => namesOf(platforms).length > 0);
+  if (known.length === 0) return pins.find(({ platforms }) => platforms?.length)?.platforms;
+  const common = known[0]?.platforms?.filter((one) =>
+    namesOf([one]).every((name) =>
+      known.every(({ platforms }) => namesOf(platforms).includes(name)),
+    ),
+  );
+  if (namesOf(common).length > 0) return common;
+  const each = known.map(
+    ({ image, platforms }) => `${image.replace(/@.*/, "")} (${namesOf(platforms).join(", ")})`,
+  );
+  throw new SwarmError(
+    "invalid",
+    `the containers of a task run on one node, but their images have no platform in common: ${each.join(", ")}. Choose images for one platform, and give all of them in one command`,
+  );
+}
+
+/**
+ * The spec with other images for some containers, restricted to the platforms that all have. The spec's own platforms
+ * stand for the pinned images that stay.
+ */
+export function withImages(
   spec: ServiceSpec,
-  Image: string,
-  Platforms: Placement["Platforms"],
+  pinOf: (image: string, container: string) => Pin | undefined,
 ): ServiceSpec {
-  const { ContainerSpec: container, Placement: placement } = spec.TaskTemplate;
+  const { Placement: placement } = spec.TaskTemplate;
+  const [pins, staying]: [Pin[], Pin[]] = [[], []];
+  const pinned = mapContainers(spec, (container, name) => {
+    const image = imageOf(container);
+    const pin = image === "" ? undefined : pinOf(image, name);
+    if (pin) pins.push(pin);
+    else if (image.includes("@")) staying.push({ image, platforms: placement?.Platforms });
+    return pin ? withContainer(container, { Image: pin.image }) : container;
+  });
+  if (pins.length === 0) return spec;
+  const Platforms = commonPlatforms([...pins, ...staying]);
   return {
-    ...spec,
+    ...pinned,
     TaskTemplate: {
-      ...spec.TaskTemplate,
-      ContainerSpec: { ...container, Image },
-      Placement: Platforms?.length ? { ...placement, Platforms } : { ...placement },
+      ...pinned.TaskTemplate,
+      Placement: { ...placement, ...(Platforms && { Platforms }) },
     },
   };
 }
 
 /**
- * Pins the spec's image to the registry's current digest, and restricts placement to the image's platforms. When the
+ * Pins each image of the spec to the registry's current digest, and restricts placement to their platforms. When the
  * registry cannot be queried, it is pinned to the image that was built on a node or pushed to one under that name. Failing
  * that, the service keeps the digest that it has for this tag, or else the tag stays.
  */
-export async function pinImage(
-  { api, onWarning }: Pick<Work, "onWarning"> & { readonly api: Requests },
+export async function pinImages(
+  work: PinWork,
   spec: ServiceSpec,
-  { headers, before }: PinOptions,
+  { logins, before, only }: PinOptions,
 ): Promise<ServiceSpec> {
-  const image = imageOf(spec);
-  if (image === PROCESS_IMAGE || image.includes("@")) return spec;
+  const isAsked = (name: string): boolean => only?.includes(name) ?? true;
+  const [earlier, platforms] = [containersIn(before), before?.TaskTemplate.Placement?.Platforms];
+  const pins = new Map<string, Pin | undefined>();
+  for (const [name, container] of containersIn(spec)) {
+    const image = imageOf(container);
+    if (!isAsked(name) || pins.get(image)) continue;
+    const current = { image: imageOf(earlier.get(name)), platforms };
+    pins.set(image, await findPin(work, image, headersFor([image], logins), current));
+  }
+  return withImages(spec, (image, name) => (isAsked(name) ? pins.get(image) : undefined));
+}
+
+async function findPin(
+  { api, onWarning }: PinWork,
+  image: string,
+  headers: Headers,
+  before: Pin,
+): Promise<Pin | undefined> {
+  if (image === "" || image === PROCESS_IMAGE || image.includes("@")) return undefined;
   const found = await readDistribution(api, image, headers);
   const { Descriptor, Platforms } = isSwarmError(found) ? {} : found;
   const digest = Descriptor?.digest ?? Descriptor?.Digest;
@@ -71,15 +143,15 @@ export async function pinImage(
       Architecture: platform.architecture ?? platform.Architecture ?? "",
       OS: platform.os ?? platform.OS ?? "",
     }));
-    return withImage(spec, `${image}@${digest}`, platforms);
+    return { image: `${image}@${digest}`, platforms };
   }
-  const [tag = "", pinned] = imageOf(before).split("@");
+  const [tag = "", pinned] = before.image.split("@");
   const isKept = pinned !== undefined && withDefaultTag(tag) === withDefaultTag(image);
-  const built = await findBuilt(api, image, isKept ? imageOf(before) : undefined);
+  const built = await findBuilt(api, image, isKept ? before.image : undefined);
   if (built) {
     const { ID, OS, Architecture, NodeID } = built;
     onWarning(`No registry has answered for ${image}: using the image of node ${NodeID}.`);
-    return withImage(spec, `${withDefaultTag(image)}@${ID}`, [{ OS, Architecture }]);
+    return { image: `${withDefaultTag(image)}@${ID}`, platforms: [{ OS, Architecture }] };
   }
   onWarning(
     `The registry could not be queried for the digest of ${image}: ` +
@@ -88,9 +160,7 @@ export async function pinImage(
         : "each node will look it up separately, and nodes may run different versions of it.") +
       (isSwarmError(found) ? ` (${found.message})` : ""),
   );
-  return isKept
-    ? withImage(spec, imageOf(before), before?.TaskTemplate.Placement?.Platforms)
-    : spec;
+  return isKept ? before : undefined;
 }
 
 /** The manager may be older, or the user may not list images. */
@@ -138,7 +208,7 @@ async function findBuilt(
 async function readDistribution(
   api: Requests,
   image: string,
-  headers: PinOptions["headers"],
+  headers: Headers,
 ): Promise<Distribution | SwarmError> {
   try {
     return await send(api, "GET /distribution/:image/json", { image, headers });

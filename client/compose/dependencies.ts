@@ -39,7 +39,7 @@ export function dependenciesOf(key: string, service: Section, context: ServiceCo
         "depends_on",
         `${name} runs in the same task and does not complete before it ends: use pre_start of ${owner}`,
       );
-    else if (condition === "healthy")
+    else if (condition === "healthy" && name === owner)
       service.warn(
         "depends_on",
         `the sidecar starts after ${name}, but does not wait until it is healthy`,

@@ -18,7 +18,7 @@ import { newKeyWarnings } from "./keys.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { planIdOf } from "./plan.ts";
 import { prepare, REQUESTS_MAX, type DeployOptions } from "./prepare.ts";
-import { holdersOf, type Prepared, type PreparedService } from "./prepared.ts";
+import { holdersOf, removedBy, type Prepared, type PreparedService } from "./prepared.ts";
 import type { StackWork } from "./steps.ts";
 
 export interface PlannedOptions extends DeployOptions {
@@ -48,7 +48,7 @@ export async function deployStack(
     for (const warning of newKeyWarnings(prepared)) work.onWarning(warning);
   const isChanged =
     prepared.services.some(({ service, changes }) => !service || changes.length > 0) ||
-    (prepared.prune && prepared.leftOver.length > 0);
+    removedBy(prepared).length > 0;
   if (edit)
     return keepEdit(work, prepared.stack, { ...edit, isChanged }, () => carryOut(work, prepared));
   const deployed = await carryOut(work, prepared);
@@ -60,7 +60,7 @@ async function carryOut(work: StackWork, prepared: Prepared): Promise<readonly D
   const { stack } = prepared;
   await createNetworks(work, prepared);
   const versions = await writeVersions(work, stack, prepared.versions);
-  const pruned = prepared.prune ? prepared.leftOver : [];
+  const pruned = removedBy(prepared);
   const holders = new Set(
     prepared.services.flatMap(({ spec }) => holdersOf(spec, prepared.present)),
   );

@@ -2,12 +2,13 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Stack } from "../compose/load.ts";
 import type { StackFile } from "../compose/objects.ts";
-import { placeholdersIn } from "../compose/placeholder.ts";
+import { describePlaceholders, placeholdersIn } from "../compose/placeholder.ts";
 import { Problems } from "../compose/problems.ts";
-import { IMAGE_LABEL } from "../compose/service.ts";
+import { imageLabel } from "../compose/service.ts";
+import { containersIn } from "../../lib/docker-api/extra-containers.ts";
 import { withDefaultTag } from "../../lib/docker-api/image.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import { withImage } from "../calls/pin-image.ts";
+import { imageOf, withImages, type Pin } from "../calls/pin-image.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import type { Work } from "../work.ts";
 import {
@@ -41,20 +42,31 @@ export interface Edited {
 
 type Kind = "secrets" | "configs";
 type Specs = ReadonlyMap<string | undefined, ServiceSpec>;
-type Reference = FileVersion & { readonly target: string | undefined };
+type Reference = FileVersion & { readonly target: string };
 
 const KINDS = ["secrets", "configs"] as const;
 
-const imageOf = (spec: ServiceSpec): string => spec.TaskTemplate.ContainerSpec?.Image ?? "";
-const tagOf = (spec: ServiceSpec): string => withDefaultTag(imageOf(spec).replace(/@.*/, ""));
+const tagOf = (spec: ServiceSpec | undefined): string =>
+  withDefaultTag(imageOf(spec).replace(/@.*/, ""));
 const byName = (specs: readonly ServiceSpec[]): Specs =>
   new Map(specs.map((spec) => [spec.Name, spec]));
 
 function referencesOf(spec: ServiceSpec | undefined, kind: Kind): readonly Reference[] {
-  const { Secrets = [], Configs = [] } = spec?.TaskTemplate.ContainerSpec ?? {};
-  return kind === "secrets"
-    ? Secrets.map((one) => ({ ID: one.SecretID, name: one.SecretName, target: one.File?.Name }))
-    : Configs.map((one) => ({ ID: one.ConfigID, name: one.ConfigName, target: one.File?.Name }));
+  return [...containersIn(spec)].flatMap(([container, { TaskTemplate }]) => {
+    const { Secrets = [], Configs = [] } = TaskTemplate.ContainerSpec ?? {};
+    const at = (path = ""): string => `${container} ${path}`;
+    return kind === "secrets"
+      ? Secrets.map((one) => ({
+          ID: one.SecretID,
+          name: one.SecretName,
+          target: at(one.File?.Name),
+        }))
+      : Configs.map((one) => ({
+          ID: one.ConfigID,
+          name: one.ConfigName,
+          target: at(one.File?.Name),
+        }));
+  });
 }
 
 /** The deployed specs, with the names of their networks, as files have them. */
@@ -88,21 +100,31 @@ function deployedVersion(
   return found.toSorted((a, b) => number(b) - number(a))[0];
 }
 
-/** Gives a spec the digest or the build that the stack has for its image. */
+/** Gives a spec the digest or the build that the stack has for each of its images. */
 function imagePinner(base: Stack, live: Specs): (spec: ServiceSpec) => ServiceSpec {
-  const pins = new Map<string, ServiceSpec>();
+  const pins = new Map<string, Pin & { readonly label: string }>();
   for (const spec of base.services) {
     const now = live.get(spec.Name);
-    if (now && !imageOf(spec).includes("@") && tagOf(now) === tagOf(spec))
-      pins.set(imageOf(spec), now).set(`${spec.Name} ${imageOf(spec)}`, now);
+    const deployed = containersIn(now);
+    for (const [name, container] of containersIn(spec)) {
+      const image = imageOf(container);
+      if (!now || image.includes("@") || tagOf(deployed.get(name)) !== tagOf(container)) continue;
+      const pin = {
+        image: imageOf(deployed.get(name)),
+        platforms: now.TaskTemplate.Placement?.Platforms,
+        label: now.Labels?.[imageLabel(name)] ?? image,
+      };
+      pins.set(image, pin).set(`${spec.Name} ${name} ${image}`, pin);
+    }
   }
   return (spec) => {
-    const now = pins.get(`${spec.Name} ${imageOf(spec)}`) ?? pins.get(imageOf(spec));
-    if (!now) return spec;
-    return {
-      ...withImage(spec, imageOf(now), now.TaskTemplate.Placement?.Platforms),
-      Labels: { ...spec.Labels, [IMAGE_LABEL]: now.Labels?.[IMAGE_LABEL] ?? imageOf(spec) },
-    };
+    const labels: Record<string, string> = {};
+    const pinned = withImages(spec, (image, name) => {
+      const pin = pins.get(`${spec.Name} ${name} ${image}`) ?? pins.get(image);
+      if (pin) labels[imageLabel(name)] = pin.label;
+      return pin;
+    });
+    return { ...pinned, Labels: { ...pinned.Labels, ...labels } };
   };
 }
 
@@ -133,7 +155,7 @@ function driftOf(spec: ServiceSpec, wanted: ServiceSpec): readonly string[] {
   const fieldsOf = (other: ServiceSpec): readonly string[] =>
     serviceChanges(other, wanted, new Map()).map(({ Field }) => Field);
   const known = JSON.stringify(wanted, (_, value: unknown) =>
-    typeof value === "string" && placeholdersIn(value).length > 0 ? "?" : value,
+    typeof value === "string" ? describePlaceholders(value) : value,
   );
   // A placeholder in a key hides the whole map or list. The API sets the team's label.
   const unknown = fieldsOf(JSON.parse(known) as ServiceSpec);

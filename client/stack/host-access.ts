@@ -4,8 +4,9 @@ import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { HostAccessChange } from "../../lib/docker-api/stack-types.ts";
 import { isHarmlessTmpfsOption } from "../../lib/docker-api/tmpfs.ts";
+import { extrasIn, hooksIn } from "../views/containers.ts";
 
-function accessOf(
+function ownAccess(
   spec: ServiceSpec | undefined,
   networkNames: ReadonlyMap<string, string>,
 ): ReadonlySet<string> {
@@ -26,6 +27,7 @@ function accessOf(
         ? entriesOf(labels?.[label]).map((value) => adminOnly(value)[0])
         : [],
     ),
+    ...hooksIn(spec).flatMap(([name, hook]) => (hook.privileged ? `privileged hook ${name}` : [])),
     ...networks.filter((name) => NODE_NETWORKS.includes(name)).map((name) => `network=${name}`),
     ...(gpus > 0 ? [`gpus=${gpus}`] : []),
     ...(seccomp === "default" ? [] : [`seccomp=${seccomp}`]),
@@ -36,6 +38,16 @@ function accessOf(
     ...tmpfs.filter((option) => !isHarmlessTmpfsOption(option)).map((option) => `tmpfs=${option}`),
     ...(labels?.["skep.runtime"] === "process" ? Groups.map((group) => `group=${group}`) : []),
   ]);
+}
+
+function accessOf(
+  spec: ServiceSpec | undefined,
+  networkNames: ReadonlyMap<string, string>,
+): ReadonlySet<string> {
+  const ofExtras = [...extrasIn(spec)].flatMap(([name, extra]) =>
+    [...ownAccess(extra, networkNames)].map((access) => `${access} (${name})`),
+  );
+  return new Set([...ownAccess(spec, networkNames), ...ofExtras]);
 }
 
 /** What writing `wanted` over `present` changes; undefined if nothing. */

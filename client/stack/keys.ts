@@ -1,13 +1,16 @@
 /** Deployment support for the Compose keys that `docker stack` ignores. */
+import { mapContainers } from "../../lib/docker-api/extra-containers.ts";
 import type { Stack } from "../compose/load.ts";
-import { GPU_KIND, isGpuKind } from "../../lib/docker-api/host-access.ts";
+import { GPU_KIND, isGpuKind, reservedGpus } from "../../lib/docker-api/host-access.ts";
 import type { GenericResource, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { send, type Api } from "../api.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import { changeText } from "../views/spec-changes.ts";
+import { absorbedWarning } from "./absorbed.ts";
 import type { Prepared } from "./prepared.ts";
 
 function withGpuKind(spec: ServiceSpec, Kind: string): ServiceSpec {
+  if (reservedGpus(spec) === 0) return spec;
   const { Resources: resources } = spec.TaskTemplate;
   const GenericResources = (resources?.Reservations?.GenericResources ?? []).map(
     (one): GenericResource =>
@@ -35,15 +38,22 @@ export async function withOfferedGpus(
     .map((one) => (one.NamedResourceSpec ?? one.DiscreteResourceSpec)?.Kind ?? "")
     .filter(isGpuKind);
   const [kind = GPU_KIND] = kinds.includes(GPU_KIND) ? [] : kinds.toSorted();
-  return services.map((spec) => (reserves(spec) ? withGpuKind(spec, kind) : spec));
+  return services.map((spec) =>
+    reserves(spec) ? mapContainers(spec, (one) => withGpuKind(one, kind)) : spec,
+  );
 }
 
 /** A warning for each existing service that was deployed without the effect of such keys, and gets it now. */
-export function newKeyWarnings({ stack, services, present }: Prepared): readonly string[] {
+export function newKeyWarnings({
+  stack,
+  services,
+  present,
+  absorbed,
+}: Prepared): readonly string[] {
   const fieldsOf = (a: ServiceSpec, b: ServiceSpec): ReadonlySet<string> =>
     new Set(serviceChanges(a, b, present.networkNames).map(({ Field }) => Field));
   const wanted = new Map(stack.services.map((spec) => [spec.Name, spec]));
-  return services.flatMap(({ name, service, changes }) => {
+  const warnings = services.flatMap(({ name, service, changes }) => {
     const [without, spec] = [stack.keys?.get(name)?.without, wanted.get(name)];
     if (!service || !without || !spec || changes.length === 0) return [];
     const [byKeys, byOthers] = [fieldsOf(without, spec), fieldsOf(service.Spec, without)];
@@ -54,4 +64,5 @@ export function newKeyWarnings({ stack, services, present }: Prepared): readonly
     const isJob = spec.Mode?.ReplicatedJob ?? spec.Mode?.GlobalJob;
     return `Service ${name} gets settings from keys that docker stack and Skep 0.3.0 ignore: ${fresh.map(changeText).join("; ")}. ${isJob ? "The job runs again. " : ""}To run it without them, remove those keys from the file.`;
   });
+  return [...warnings, ...absorbed.map(absorbedWarning)];
 }

@@ -2,6 +2,14 @@
 import { isDeepStrictEqual } from "node:util";
 import { placeholdersIn } from "../compose/placeholder.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import {
+  INIT_STEPS,
+  PRE_START_LABEL,
+  SIDECARS,
+  SIDECARS_LABEL,
+  type ExtraContainer,
+} from "../../lib/docker-api/extra-containers.ts";
+import { extrasIn } from "../views/containers.ts";
 
 type Tree = Readonly<Record<string, unknown>>;
 type KeyOf = (item: unknown) => string;
@@ -72,7 +80,29 @@ function merge(key: string, base: unknown, next: unknown, live: unknown): unknow
   return Object.fromEntries(mergeEntries(of(base), of(next), of(live)));
 }
 
+/** The merged JSON of the sidecars or of the init steps. */
+function mergeContainers(label: string, specs: readonly ServiceSpec[]): string {
+  const isSidecars = label === SIDECARS_LABEL;
+  const of = (spec: ServiceSpec | undefined): Entries =>
+    new Map([...extrasIn(spec)].filter(([, { Name }]) => (Name !== undefined) === isSidecars));
+  const [base, next, live] = [of(specs[0]), of(specs[1]), of(specs[2])];
+  // Steps are known only by their positions.
+  const isAligned = isSidecars || (base.size === next.size && base.size === live.size);
+  const merged = isAligned ? mergeEntries(base, next, live) : next;
+  const names = [...new Set([...next.keys(), ...merged.keys()])];
+  const list = names.flatMap((name) => (merged.get(name) as ExtraContainer | undefined) ?? []);
+  return list.length === 0 ? "" : (isSidecars ? SIDECARS : INIT_STEPS).format(list);
+}
+
 /** Applies the difference between `base` and `next` to `live`. Where both have changed a field, `next` wins. */
 export function mergeSpec(base: ServiceSpec, next: ServiceSpec, live: ServiceSpec): ServiceSpec {
-  return merge("", base, next, live) as ServiceSpec;
+  return [SIDECARS_LABEL, PRE_START_LABEL]
+    .filter((label) => base.Labels?.[label] !== next.Labels?.[label])
+    .reduce(
+      (spec, label) => {
+        const json = mergeContainers(label, [base, next, live]);
+        return json === "" ? spec : { ...spec, Labels: { ...spec.Labels, [label]: json } };
+      },
+      merge("", base, next, live) as ServiceSpec,
+    );
 }

@@ -10,7 +10,7 @@ import type { Work } from "../work.ts";
 import { withVersions } from "./file-versions.ts";
 import { newKeyWarnings } from "./keys.ts";
 import { prepare, type DeployOptions } from "./prepare.ts";
-import { judgeable, type Prepared } from "./prepared.ts";
+import { judgeable, removedBy, type Prepared } from "./prepared.ts";
 import { listTasks } from "../calls/tasks.ts";
 
 const PLAN_ID_CHARS = 12;
@@ -110,7 +110,7 @@ export async function planStack(
     ID: planIdOf(prepared),
     Objects: [...objectChanges(prepared)],
     Services,
-    Removed: prepared.prune ? names : [],
+    Removed: removedBy(prepared).map(serviceName),
     LeftOver: prepared.prune ? [] : names,
   };
 }

@@ -1,12 +1,21 @@
+import { containersIn, mapContainers } from "../../lib/docker-api/extra-containers.ts";
 import type { FieldChange } from "../../lib/docker-api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
-import { IMAGE_LABEL } from "../compose/service.ts";
+import { imageLabel } from "../compose/service.ts";
 import { PROCESS_IMAGE, withDefaultTag } from "../../lib/docker-api/image.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { Limit } from "../../lib/limit.ts";
-import { pinImage, registryHeaders, withImage, type RegistryLogins } from "../calls/pin-image.ts";
+import { withContainer } from "../calls/edit-service.ts";
+import {
+  imageOf,
+  pinImages,
+  registryHeaders,
+  withImages,
+  type RegistryLogins,
+} from "../calls/pin-image.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import type { Work } from "../work.ts";
+import { findAbsorbed } from "./absorbed.ts";
 import { applyEdit, type StackEdit } from "./edit.ts";
 import { findVersions, withVersions } from "./file-versions.ts";
 import { hostAccessChange } from "./host-access.ts";
@@ -35,20 +44,21 @@ export interface DeployOptions {
 export const REQUESTS_MAX = 8;
 
 /** The spec to write over `service`: values set by the swarm or by earlier deployments are preserved. */
-function specOver({ Spec }: Service, spec: ServiceSpec, keepsImage: boolean): ServiceSpec {
-  const { TaskTemplate: before } = Spec;
-  const { TaskTemplate: task } = spec;
-  const platforms = before.Placement?.Platforms;
+function specOver(
+  { Spec }: Service,
+  spec: ServiceSpec,
+  keepsImage: (container: string) => boolean,
+): ServiceSpec {
+  const { ForceUpdate, Placement } = Spec.TaskTemplate;
+  const live = containersIn(Spec);
+  const kept = withImages(spec, (_, name) =>
+    keepsImage(name)
+      ? { image: imageOf(live.get(name)), platforms: Placement?.Platforms }
+      : undefined,
+  );
   return {
-    ...spec,
-    TaskTemplate: {
-      ...task,
-      ...(before.ForceUpdate !== undefined && { ForceUpdate: before.ForceUpdate }),
-      ...(keepsImage && {
-        ContainerSpec: { ...task.ContainerSpec, Image: before.ContainerSpec?.Image ?? "" },
-        Placement: { ...task.Placement, ...(platforms && { Platforms: platforms }) },
-      }),
-    },
+    ...kept,
+    TaskTemplate: { ...kept.TaskTemplate, ...(ForceUpdate !== undefined && { ForceUpdate }) },
   };
 }
 
@@ -75,22 +85,22 @@ function asStored(
   };
 }
 
-/** The spec with a tag in its image's name, as Docker's client sends it. */
+/** The spec with a tag in each image's name, as Docker's client sends it. */
 function withTag(spec: ServiceSpec): ServiceSpec {
-  const { ContainerSpec: container } = spec.TaskTemplate;
-  const image = container?.Image ?? "";
-  if (image === PROCESS_IMAGE) return spec;
-  const ContainerSpec = { ...container, Image: withDefaultTag(image) };
-  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
+  return mapContainers(spec, (container) => {
+    const image = imageOf(container);
+    if (image === "" || image === PROCESS_IMAGE) return container;
+    return withContainer(container, { Image: withDefaultTag(image) });
+  });
 }
 
-const imageOf = (spec: ServiceSpec | undefined): string =>
-  spec?.TaskTemplate.ContainerSpec?.Image ?? "";
-
-/** The spec without a digest that came from a registry. That of a build, or of the files, is in the label too. */
+/** The spec without digests that came from a registry. That of a build, or of the files, is in the label too. */
 function unpinned(spec: ServiceSpec): ServiceSpec {
-  if (spec.Labels?.[IMAGE_LABEL]?.includes("@")) return spec;
-  return withImage(spec, imageOf(spec).replace(/@.*/, ""), undefined);
+  return withImages(spec, (image, name) =>
+    spec.Labels?.[imageLabel(name)]?.includes("@")
+      ? undefined
+      : { image: image.replace(/@.*/, "") },
+  );
 }
 
 async function prepareService(
@@ -106,13 +116,17 @@ async function prepareService(
   },
   { resolveImage = "always", logins }: DeployOptions,
 ): Promise<PreparedService> {
-  const isSameTag = untouched
-    ? imageOf(service?.Spec) === imageOf(wanted)
-    : service?.Spec.Labels?.[IMAGE_LABEL] === wanted.Labels?.[IMAGE_LABEL];
-  const keepsImage = resolveImage !== "always" && isSameTag;
+  const [live, containers] = [containersIn(service?.Spec), containersIn(wanted)];
+  const keepsImage = (container: string): boolean => {
+    const [now, image] = [imageOf(live.get(container)), imageOf(containers.get(container))];
+    if (resolveImage === "always") return false;
+    if (untouched || now === "") return now === image;
+    return service?.Spec.Labels?.[imageLabel(container)] === wanted.Labels?.[imageLabel(container)];
+  };
+  const only = [...containers.keys()].filter((container) => !keepsImage(container));
   const merged = service ? specOver(service, wanted, keepsImage) : wanted;
   const headers = registryHeaders(merged, logins);
-  const isAsked = !keepsImage && resolveImage !== "never";
+  const isAsked = only.length > 0 && resolveImage !== "never";
   const asked = untouched && resolveImage === "always" ? unpinned(merged) : merged;
   const name = wanted.Name ?? "";
   if (untouched?.has(name) && !isAsked && Object.keys(headers).length === 0)
@@ -126,7 +140,7 @@ async function prepareService(
       isUntouched: true,
     };
   const spec = withTag(
-    isAsked ? await pinImage(work, asked, { headers, before: service?.Spec }) : merged,
+    isAsked ? await pinImages(work, asked, { logins, before: service?.Spec, only }) : merged,
   );
   const changes: readonly FieldChange[] = service
     ? serviceChanges(
@@ -171,9 +185,13 @@ export async function prepare(
     ),
   );
   const wanted = new Set(services.map(({ name }) => name));
-  const leftOver = present.services.filter(({ Spec }) => !wanted.has(Spec.Name ?? ""));
+  const others = present.services.filter(({ Spec }) => !wanted.has(Spec.Name ?? ""));
+  const joiners = new Set(findAbsorbed(others, loaded.services).map(({ service }) => service));
+  const leftOver = others.filter((service) => !joiners.has(service));
+  // An edit that does not touch such a service leaves it as it was deployed.
+  const absorbed = findAbsorbed([...joiners], stack.services);
   const prune = options.prune === true;
-  const prepared = { stack, present, versions, services, leftOver, prune };
+  const prepared = { stack, present, versions, services, leftOver, absorbed, prune };
   await validate(work, prepared, limit);
   return prepared;
 }

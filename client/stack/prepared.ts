@@ -4,6 +4,7 @@ import type { Stack } from "../compose/load.ts";
 import { entriesOf, NODE_NETWORKS } from "../../lib/docker-api/host-access.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { withContainer } from "../calls/edit-service.ts";
+import type { Absorbed } from "./absorbed.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
 import type { StackObjects } from "./stack-objects.ts";
 
@@ -32,7 +33,13 @@ export interface Prepared {
   readonly services: readonly PreparedService[];
   /** The services that the files no longer name. */
   readonly leftOver: readonly Service[];
+  readonly absorbed: readonly Absorbed[];
   readonly prune: boolean;
+}
+
+/** The services that the deployment removes. */
+export function removedBy({ absorbed, leftOver, prune }: Prepared): readonly Service[] {
+  return [...absorbed.map(({ service }) => service), ...(prune ? leftOver : [])];
 }
 
 /** The ports that a spec publishes on every node, as `8080/tcp`. */

@@ -1,3 +1,4 @@
+import { containerSpecs } from "../views/containers.ts";
 import type { StackStep } from "../../lib/docker-api/stack-types.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
@@ -51,8 +52,13 @@ async function stopped(
   needed: string,
 ): Promise<void> {
   const { api, clock, onWarning } = work;
-  const graces = users.map(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.StopGracePeriod);
-  const graceMs = Math.max(...graces.map((ns) => (ns ? ns / NS_PER_MS : DEFAULTS.stopGraceMs)));
+  // The containers of a task stop one after the other.
+  const graceOf = ({ Spec }: Service): number =>
+    containerSpecs(Spec).reduce(
+      (ms, { StopGracePeriod: ns }) => ms + (ns ? ns / NS_PER_MS : DEFAULTS.stopGraceMs),
+      0,
+    );
+  const graceMs = Math.max(...users.map(graceOf));
   const deadline = clock.monotonic() + graceMs + STOP_MARGIN_MS;
   const ids = new Set(users.map(({ ID }) => ID));
   const query = { filters: stackFilters(stack) };

@@ -4,6 +4,8 @@ import { isSwarmError, type ErrorCode } from "../../lib/errors.ts";
 import type { Limit } from "../../lib/limit.ts";
 import { readNetwork } from "../calls/networks.ts";
 import type { Work } from "../work.ts";
+import { serviceName } from "../views/swarm.ts";
+import { whyNotAbsorbed } from "./absorbed.ts";
 import { ingressPorts, judgeable, type Prepared } from "./prepared.ts";
 import { send, ifFound } from "../api.ts";
 
@@ -70,6 +72,10 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
   for (const { name } of stack.networks.filter(({ isExternal }) => isExternal))
     if (!(await ifFound(readNetwork(api, name)))) refuse("network", name, missing);
   checkPorts(prepared, refuse);
+  for (const one of prepared.absorbed) {
+    const why = whyNotAbsorbed(one);
+    if (why) refuse("service", serviceName(one.service), why);
+  }
   const results = await Promise.allSettled(
     services.map(async ({ spec, service, isUntouched }) => {
       if (isUntouched) return undefined;

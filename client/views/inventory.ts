@@ -5,6 +5,7 @@ import { isCopyTag, pinnedId, withDefaultTag } from "../../lib/docker-api/image.
 import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import { containerSpecs } from "./containers.ts";
 
 /** One name of an image, with the nodes that have the image under that name. */
 export interface SwarmImage {
@@ -37,8 +38,11 @@ export function swarmImages(images: readonly NodeImage[]): readonly SwarmImage[]
 }
 
 /** Whether the service's spec names the image, by its id, a digest, or else its tag. */
-export function usesImage({ Spec }: Service, { ID, Name, copies }: SwarmImage): boolean {
-  const reference = Spec.TaskTemplate.ContainerSpec?.Image ?? "";
+export function usesImage({ Spec }: Service, image: SwarmImage): boolean {
+  return containerSpecs(Spec).some(({ Image = "" }) => refersTo(Image, image));
+}
+
+function refersTo(reference: string, { ID, Name, copies }: SwarmImage): boolean {
   const pinned = pinnedId(reference);
   if (pinned === undefined) return withDefaultTag(reference) === Name;
   const isMeant = ({ EngineID, Digests }: NodeImage): boolean =>
@@ -48,8 +52,10 @@ export function usesImage({ Spec }: Service, { ID, Name, copies }: SwarmImage): 
 
 /** Whether the service has the secret or config with that id. */
 export function usesObject({ Spec }: Service, id: string): boolean {
-  const { Secrets = [], Configs = [] } = Spec.TaskTemplate.ContainerSpec ?? {};
-  return Secrets.some((one) => one.SecretID === id) || Configs.some((one) => one.ConfigID === id);
+  return containerSpecs(Spec).some(
+    ({ Secrets = [], Configs = [] }) =>
+      Secrets.some((one) => one.SecretID === id) || Configs.some((one) => one.ConfigID === id),
+  );
 }
 
 /** Whether no service needs the volume, and its node has said that no container has it. */

@@ -1,5 +1,6 @@
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
+import { sidecarsIn } from "./containers.ts";
 import { tasksByNode, type Swarm } from "./swarm.ts";
 
 /** CPUs and memory, in the units of the API. */
@@ -17,9 +18,11 @@ export function capacityOf({ Description: { Resources } }: Node): Room {
   return { cpu: Resources?.NanoCPUs ?? 0, memory: Resources?.MemoryBytes ?? 0 };
 }
 
-function reservedBy(service: Service): Room {
-  const { NanoCPUs = 0, MemoryBytes = 0 } = service.Spec.TaskTemplate.Resources?.Reservations ?? {};
-  return { cpu: NanoCPUs, memory: MemoryBytes };
+function reservedBy({ Spec }: Service): Room {
+  return [Spec, ...sidecarsIn(Spec)].reduce((room, { TaskTemplate }) => {
+    const { NanoCPUs = 0, MemoryBytes = 0 } = TaskTemplate.Resources?.Reservations ?? {};
+    return sum(room, { cpu: NanoCPUs, memory: MemoryBytes });
+  }, NONE);
 }
 
 /** How many tasks are to run on a node, and what they reserve together. */

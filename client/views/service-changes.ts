@@ -8,6 +8,8 @@ import type {
   ServiceSpec,
 } from "../../lib/docker-api/service-types.ts";
 import type { Port } from "../../lib/docker-api/types.ts";
+import type { ExtraContainer } from "../../lib/docker-api/extra-containers.ts";
+import { commandText, extrasIn, hooksIn, plainLabels, sidecarsIn } from "./containers.ts";
 import { specChanges } from "./spec-changes.ts";
 
 /** Values that are equivalent to unset, by field. */
@@ -37,7 +39,8 @@ const MEANINGFUL = new Set([
   "TotalCompletions",
 ]);
 /** Fields that duplicate the image or come from the registry. */
-const IGNORED = new Set(["Platforms", IMAGE_LABEL]);
+const isIgnored = (key: string): boolean =>
+  key === "Platforms" || `${key}.`.startsWith(`${IMAGE_LABEL}.`);
 
 const isTree = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === "object" && value !== null && !Array.isArray(value);
@@ -54,7 +57,7 @@ function plain(value: unknown, other: unknown): unknown {
   if (!isTree(value)) return value;
   const known = isTree(other) ? other : {};
   const entries = Object.entries(value)
-    .filter(([key]) => !IGNORED.has(key))
+    .filter(([key]) => !isIgnored(key))
     .map(([key, item]) => [key, plain(item, known[key])] as const)
     .filter(([key, item]) => !isNothing(key, item) || (key in known && !isTree(item)));
   return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
@@ -80,10 +83,12 @@ export function shortImage(image: string): string {
 }
 
 /** The spec with its lists in a form that shows well what has changed: by their targets, or as short texts. */
-function readable(
-  { TaskTemplate: task, EndpointSpec: endpoint, ...spec }: ServiceSpec,
-  networkNames: ReadonlyMap<string, string>,
-): object {
+function readable(whole: ServiceSpec, networkNames: ReadonlyMap<string, string>): object {
+  const { TaskTemplate: task, EndpointSpec: endpoint, ...spec } = whole;
+  const hooks = hooksIn(whole).map(([name, { command, env, user, dir, privileged }]) => [
+    name,
+    { Command: commandText(command), Env: env, User: user, Dir: dir, Privileged: privileged },
+  ]);
   const { ContainerSpec: container, Networks = [], ...template } = task;
   const { Secrets = [], Configs = [], Mounts = [], ...fields } = container ?? {};
   const network = ({ Target = "", ...rest }: NetworkAttachment): readonly [string, object] => [
@@ -93,6 +98,8 @@ function readable(
   const mount = ({ Target = "", ...rest }: Mount): readonly [string, object] => [Target, rest];
   return {
     ...spec,
+    Labels: plainLabels(whole),
+    ...Object.fromEntries(hooks),
     TaskTemplate: {
       ...template,
       ContainerSpec: {
@@ -118,6 +125,44 @@ export function serviceChanges(
   const { Labels, Mode } = wanted;
   const isKept = Labels?.["skep.autoscale"] && Mode?.Replicated?.Replicas === undefined;
   const written = isKept && present.Mode ? { ...wanted, Mode: present.Mode } : wanted;
-  const [before, after] = [readable(present, networkNames), readable(written, networkNames)];
+  return [...ownChanges(present, written, networkNames), ...extraChanges(present, wanted)];
+}
+
+function ownChanges(
+  present: ServiceSpec,
+  wanted: ServiceSpec,
+  networkNames: ReadonlyMap<string, string>,
+): readonly FieldChange[] {
+  const [before, after] = [readable(present, networkNames), readable(wanted, networkNames)];
   return specChanges(plain(before, after) as object, plain(after, before) as object);
+}
+
+function summary({ Name, PerReplica, TaskTemplate }: ExtraContainer): string {
+  const { Image = "", Command = [], Args = [] } = TaskTemplate.ContainerSpec ?? {};
+  const when = Name === undefined && (PerReplica ? "(per replica)" : "(once)");
+  return [when, shortImage(Image), commandText([...Command, ...Args])].filter(Boolean).join(" ");
+}
+
+/** The changes of init steps and sidecars, as `PreStart.1.Args` or `Sidecars.proxy.Image`. One that comes or goes has one line. */
+export function extraChanges(
+  present: ServiceSpec | undefined,
+  wanted: ServiceSpec,
+): readonly FieldChange[] {
+  const [before, after] = [extrasIn(present), extrasIn(wanted)];
+  const changes = [...new Map([...before, ...after])].flatMap(([name, { Name }]) => {
+    const [old, now] = [before.get(name), after.get(name)];
+    const path = Name === undefined ? name.replace("pre-start-", "PreStart.") : `Sidecars.${name}`;
+    if (!old || !now)
+      return specChanges({ [path]: old && summary(old) }, { [path]: now && summary(now) });
+    return ownChanges(old, now, new Map()).map((one) => ({
+      ...one,
+      Field: `${path}.${one.Field}`,
+    }));
+  });
+  const order = (spec: ServiceSpec | undefined): object => ({
+    Sidecars: sidecarsIn(spec).flatMap(({ Name = "" }) =>
+      before.has(Name) && after.has(Name) ? Name : [],
+    ),
+  });
+  return [...changes, ...specChanges(order(present), order(wanted))];
 }

@@ -19,7 +19,7 @@ function textOf(value: unknown): string {
 /** A list entry as it is shown. Environment variables show only their name, because the value may be a password. */
 function entryOf(name: string, entry: unknown): string {
   const text = textOf(entry);
-  return name === "Env" ? text.replace(/=.*$/s, "") : text;
+  return /(?:^|\.)Env$/.test(name) ? text.replace(/=.*$/s, "") : text;
 }
 
 function listChanges(name: string, before: readonly unknown[], after: readonly unknown[]): string {

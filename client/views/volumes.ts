@@ -3,6 +3,7 @@ import type { Mount, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { LEFT_VOLUMES_LABEL, VOLUME_POLICY_LABEL } from "../../lib/docker-api/labels.ts";
 import { isLocalVolume } from "../../lib/local-volume.ts";
+import { containerSpecs } from "./containers.ts";
 import { isWanted } from "./swarm.ts";
 
 /** The label that keeps each replica with its volumes. */
@@ -26,10 +27,9 @@ export function waitsForVolumes(
 }
 
 /** The sources of the service's mounts of local volumes. They may be templates. */
-export function localVolumes({ TaskTemplate }: ServiceSpec): readonly string[] {
-  return (TaskTemplate.ContainerSpec?.Mounts ?? [])
-    .filter(isLocal)
-    .map(({ Source = "" }) => Source);
+export function localVolumes(spec: ServiceSpec): readonly string[] {
+  const mounts = containerSpecs(spec).flatMap(({ Mounts = [] }) => Mounts.filter(isLocal));
+  return [...new Set(mounts.map(({ Source = "" }) => Source))];
 }
 
 /** The local volumes that the service leaves behind when a node is lost; none if it is pinned to its nodes. */

@@ -1,4 +1,5 @@
 /** Secrets, configs and networks. */
+import { containerSpecs } from "../../client/views/containers.ts";
 import { withReplaced } from "../../client/calls/edit-service.ts";
 import { usesObject } from "../../client/views/inventory.ts";
 import { stackOf } from "../../client/views/stacks.ts";
@@ -57,11 +58,13 @@ export function createObject(kind: ObjectKind): Action {
 
 /** The update that replaces a service's references to `old` with `name`. */
 function updateLine(kind: ObjectKind, service: Service, old: SecretOrConfig, name: string): string {
-  const { Secrets = [], Configs = [] } = service.Spec.TaskTemplate.ContainerSpec ?? {};
-  const files = [
-    ...Secrets.filter(({ SecretID }) => SecretID === old.ID),
-    ...Configs.filter(({ ConfigID }) => ConfigID === old.ID),
-  ].flatMap(({ File }) => File ?? []);
+  const all = containerSpecs(service.Spec)
+    .flatMap(({ Secrets = [], Configs = [] }) => [
+      ...Secrets.filter(({ SecretID }) => SecretID === old.ID),
+      ...Configs.filter(({ ConfigID }) => ConfigID === old.ID),
+    ])
+    .flatMap(({ File }) => File ?? []);
+  const files = all.filter((file) => file === all.find(({ Name }) => Name === file.Name));
   const added = files.flatMap(({ Name, UID, GID, Mode }) => [
     `--${kind}-add`,
     `source=${name},target=${Name},uid=${UID || 0},gid=${GID || 0},mode=0${Mode.toString(8)}`,

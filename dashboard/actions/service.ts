@@ -1,6 +1,7 @@
+import { MAIN_CONTAINER } from "../../lib/docker-api/extra-containers.ts";
 import { send, type Requests } from "../../client/api.ts";
 import { editService, scaled, withContainer } from "../../client/calls/edit-service.ts";
-import { pinImage } from "../../client/calls/pin-image.ts";
+import { pinImages } from "../../client/calls/pin-image.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
 import { differs, revisionBefore } from "../../client/calls/rollback-target.ts";
 import { readService, revisionsIfKept, writeService } from "../../client/calls/services.ts";
@@ -66,7 +67,7 @@ function changeImage(service: Service, image: string): Action {
     run: (values, work) =>
       edit(service, work, (before) => {
         const spec = withContainer(before, { Image: values("image").trim() });
-        return pinImage(work, spec, { headers: {}, before });
+        return pinImages(work, spec, { before, only: [MAIN_CONTAINER] });
       }),
   };
 }

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { hostAccessLines } from "../../client/stack/host-access.ts";
-import { shortImage } from "../../client/views/service-changes.ts";
+import { extraChanges, shortImage } from "../../client/views/service-changes.ts";
 import { quotaLines } from "../../lib/docker-api/quotas.ts";
 import type { ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.ts";
 import { counted } from "../core/text.ts";
@@ -24,7 +24,8 @@ function tasksText({ Tasks }: ServiceChange): string {
 function serviceLines(change: ServiceChange): readonly Line[] {
   const { Action, Name, Spec, Fields, Tasks } = change;
   const image = shortImage(Spec.TaskTemplate.ContainerSpec?.Image ?? "");
-  const fields = Fields.flatMap(({ Field, Before, After, Entries }): Line[] => [
+  const changes = Action === "create" ? extraChanges(undefined, Spec) : Fields;
+  const fields = changes.flatMap(({ Field, Before, After, Entries }): Line[] => [
     ...(Before === undefined ? [] : [["-", `  ${Field}: ${Before}`] as const]),
     ...(After === undefined ? [] : [["+", `  ${Field}: ${After}`] as const]),
     ...(Entries === undefined ? [] : [["~", `  ${Field}: ${Entries}`] as const]),

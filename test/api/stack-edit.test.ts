@@ -6,9 +6,11 @@ import { readOptions } from "../../api/stacks/read-stack.ts";
 import { withSteps } from "../../api/stacks/with-steps.ts";
 import { send, type Api } from "../../client/api.ts";
 import { withReplaced } from "../../client/calls/edit-service.ts";
-import { withImage } from "../../client/calls/pin-image.ts";
+import { withImages } from "../../client/calls/pin-image.ts";
 import { readService, writeService } from "../../client/calls/services.ts";
 import { loadStack } from "../../client/compose/load.ts";
+import { withImageLabels } from "../../client/compose/service.ts";
+import { containerSpecs } from "../../client/views/containers.ts";
 import { deployStack } from "../../client/stack/deploy.ts";
 import { readKeptStack } from "../../client/stack/kept-files.ts";
 import { planIdOf } from "../../client/stack/plan.ts";
@@ -107,11 +109,12 @@ describe("an edit of a stack's kept files", () => {
       },
     });
     const services = stack.services.map((spec) => {
-      const image = spec.TaskTemplate.ContainerSpec!.Image!;
-      if (image.includes(":")) return withImage(spec, image + DIGEST, undefined);
-      const built = `${image}:latest${DIGEST}`;
-      const Labels = { ...spec.Labels, "com.docker.stack.image": built };
-      return { ...withImage(spec, built, undefined), Labels };
+      const built = withImages(spec, (image) =>
+        image.includes(":") ? undefined : { image: `${image}:latest${DIGEST}` },
+      );
+      return withImages(withImageLabels(built), (image) =>
+        image.includes("@") ? undefined : { image: image + DIGEST },
+      );
     });
     const pinned = { ...stack, services, ...(format === 2 && inputs && { inputs }) };
     await run((work) => deployStack(work, pinned, { resolveImage: "never" }));
@@ -185,6 +188,28 @@ describe("an edit of a stack's kept files", () => {
     assert.deepEqual(await state(), after);
     return Warnings;
   }
+
+  it("changes only the edited field of a sidecar", async () => {
+    await deploy(`services:
+  api: { image: "api:1", deploy: { replicas: 0 }, pre_start: [{ image: "tool:1", environment: [SHELL_ONLY] }] }
+  side: { build: ., network_mode: "service:api", user: ann, env_file: app.env, secrets: [pw] }
+secrets: { pw: { file: secrets/pw.txt } }`);
+    const service = await readService(api, `${name}_api`);
+    const Name = `${name}_rotated`;
+    const { ID } = await send(api, "POST /secrets/create", { body: { Name, Data: btoa("new") } });
+    const old = containerSpecs(service.Spec)[2]!.Secrets![0]!.SecretID;
+    await writeService(api, service, withReplaced(service.Spec, old, { ID, Name }));
+    const before = await specOf();
+    assert.deepEqual(
+      (await edit()).Warnings.filter((text) => text.includes("outside")),
+      [],
+    );
+    assert.deepEqual(await specOf(), before);
+    await edit("user: ann", "user: bob");
+    const [main, step, side] = containerSpecs(before);
+    assert.equal(side?.Secrets?.[0]?.SecretID, ID);
+    assert.deepEqual(containerSpecs(await specOf()), [main, step, { ...side, User: "bob" }]);
+  });
 
   it("changes only what was edited, from the stored format 2", async () => {
     await deploy(SHOP);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { containerSpecs } from "../../client/views/containers.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { runSwarm } from "../cli/harness.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
@@ -50,6 +51,37 @@ describe("an image in a private registry", () => {
       assert.equal(written().image, `${IMAGE}@${digest("2")}`);
       assert.deepEqual(JSON.parse(written().login), { ...sent, serveraddress });
     });
+
+  it("is pinned for a sidecar with its own login, on the platforms that all images have", async () => {
+    api.script(({ path }) => {
+      if (path === "/services/create") return { status: 201, json: { ID: "new" } };
+      if (!path.startsWith("/distribution/")) return undefined;
+      const names = path.match(/a[mr][dm]64/g) ?? ["arm64"];
+      const Platforms = names.map((architecture) => ({ os: "linux", architecture }));
+      return { json: { Descriptor: { digest: digest("3") }, Platforms } };
+    });
+    const create = (image: string) =>
+      swarm(`service create -d --with-registry-auth --sidecar name=a,image=${IMAGE} ${image}`, {
+        [serveraddress]: password,
+      });
+    await create("app:amd64-arm64");
+    const spec = api.received("POST", "/services/")[0]!.body as ServiceSpec;
+    assert.equal(containerSpecs(spec)[1]?.Image, `${IMAGE}@${digest("3")}`);
+    assert.deepEqual(spec.TaskTemplate.Placement?.Platforms, [
+      { Architecture: "arm64", OS: "linux" },
+    ]);
+    assert.deepEqual(JSON.parse(written().login), {
+      others: { [serveraddress]: { ...password, serveraddress } },
+    });
+    assert.deepEqual(
+      api.received("GET", "/distribution/").map(({ headers }) => "x-registry-auth" in headers),
+      [false, true],
+    );
+    assert.match(
+      (await create("app:amd64")).err,
+      /no platform in common: app:amd64 \(linux\/amd64\)/,
+    );
+  });
 
   it("is pinned, and runs on any platform, if it is a single OCI manifest", async () => {
     const json = { Descriptor: { digest: digest("3") }, Platforms: null };

@@ -275,6 +275,7 @@ swarm service create
     --read-only --replicas --replicas-max-per-node --reserve-cpu --reserve-memory --restart-condition --restart-max-attempts --rollback-order
     --secret --stop-grace-period --stop-signal --sysctl --tty=-t --ulimit --update-delay --update-failure-action --update-max-failure-ratio
     --update-monitor --update-order --update-parallelism --user=-u --workdir=-w
+  cli/sidecars: --post-start --pre-start --pre-stop --sidecar
   cli/service-create: --affinity --depends-on --device --memory-swap --privileged --runtime --schedule
   cli/forecast: --plan
 swarm service inspect
@@ -288,6 +289,7 @@ swarm service update
     --read-only --replicas --replicas-max-per-node --reserve-cpu --reserve-memory --restart-condition --restart-max-attempts --rollback-order
     --secret-add --secret-rm --stop-grace-period --stop-signal --sysctl-add --sysctl-rm --tty --ulimit-add --ulimit-rm --update-delay
     --update-failure-action --update-max-failure-ratio --update-monitor --update-order --update-parallelism --user --workdir
+  cli/sidecars: --post-start --pre-start --pre-stop --sidecar-add --sidecar-rm
   cli/service-update: --affinity --depends-on --device --memory-swap --privileged --rollback --schedule
   cli/forecast: --plan
 swarm service wait

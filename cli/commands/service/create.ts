@@ -1,6 +1,7 @@
 import type { Api } from "../../../client/api.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
+import { parseSidecar } from "../../flags/containers.ts";
 import { parseMount } from "../../flags/mount.ts";
 import { choiceFlag, listFlag, repeatedFlag, textFlag } from "../../flags/option.ts";
 import { parsePublish } from "../../flags/port.ts";
@@ -14,6 +15,7 @@ import {
   parseUlimit,
 } from "../../flags/references.ts";
 import { watchService } from "../../progress/watch.ts";
+import { withContainerFlags } from "../../service/containers.ts";
 import { addSharedFlags, type RunFlags } from "../../service/flags.ts";
 import {
   fromEnvironment,
@@ -22,7 +24,7 @@ import {
   resolveNetworks,
   resolveSecrets,
 } from "../../service/lookups.ts";
-import { pinImage, registryHeaders } from "../../../client/calls/pin-image.ts";
+import { pinImages, registryHeaders } from "../../../client/calls/pin-image.ts";
 import { printPlan } from "../../service/plan.ts";
 import { createService } from "../../../client/calls/services.ts";
 import { readLogins } from "../../service/registry-logins.ts";
@@ -99,6 +101,14 @@ function addListFlags(command: SwarmCommand): SwarmCommand {
         parseFileReference,
       ),
     )
+    .addOption(
+      repeatedFlag(
+        "sidecar",
+        "sidecar",
+        "Run another container in each task (name=NAME,image=IMAGE,command=COMMAND,env=KEY=VALUE,...)",
+        parseSidecar,
+      ),
+    )
     .addOption(listFlag("sysctl", "Sysctl options"))
     .addOption(repeatedFlag("ulimit", "ulimit", "Ulimit options", parseUlimit)) as SwarmCommand;
 }
@@ -124,13 +134,12 @@ async function runCreate(
     resolveConfigs(api, flags.config),
   ]);
   const lookups = { networks, secrets, configs, fileEnv };
-  const built = buildServiceSpec(flags as CreateFlags, operands, lookups);
-  const headers = registryHeaders(
-    built,
-    flags.withRegistryAuth ? await readLogins(context) : undefined,
-  );
+  const main = buildServiceSpec(flags as CreateFlags, operands, lookups);
+  const built = await withContainerFlags(main, given, api, context);
+  const logins = flags.withRegistryAuth ? await readLogins(context) : undefined;
+  const headers = registryHeaders(built, logins);
   const spec =
-    flags.resolveImage === false ? built : await pinImage(workOf(api, context), built, { headers });
+    flags.resolveImage === false ? built : await pinImages(workOf(api, context), built, { logins });
   if (flags.plan) return printPlan(api, spec, undefined, context);
   const { ID, Warnings } = await createService(api, spec, headers);
   for (const warning of Warnings) context.err.write(`${warning}\n`);

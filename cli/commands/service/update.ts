@@ -4,6 +4,7 @@ import type { Service } from "../../../lib/docker-api/service-types.ts";
 import { readService, writeService, type WriteOptions } from "../../../client/calls/services.ts";
 import { apiOf, givenFlags, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
+import { parseSidecar } from "../../flags/containers.ts";
 import { parseMount } from "../../flags/mount.ts";
 import { boolFlag, listFlag, repeatedFlag, textFlag, valueFlag } from "../../flags/option.ts";
 import { parsePublish } from "../../flags/port.ts";
@@ -19,6 +20,7 @@ import {
 import { SwarmError } from "../../../lib/errors.ts";
 import { splitWords } from "../../../lib/words.ts";
 import { watchService } from "../../progress/watch.ts";
+import { containersToPin, withContainerFlags } from "../../service/containers.ts";
 import { addSharedFlags, type RunFlags } from "../../service/flags.ts";
 import {
   fromEnvironment,
@@ -26,7 +28,7 @@ import {
   resolveNetworks,
   resolveSecrets,
 } from "../../service/lookups.ts";
-import { pinImage, registryHeaders } from "../../../client/calls/pin-image.ts";
+import { pinImages, registryHeaders } from "../../../client/calls/pin-image.ts";
 import { printPlan } from "../../service/plan.ts";
 import { readLogins } from "../../service/registry-logins.ts";
 import { workOf } from "../../work.ts";
@@ -144,25 +146,24 @@ async function specOf(
 }> {
   if (flags.rollback) return { spec: service.PreviousSpec ?? service.Spec };
   await refuseUnknownRemovals(service, flags, api);
-  const spec = updateServiceSpec(service.Spec, flags, lookups);
-  const headers = registryHeaders(
-    spec,
-    flags.withRegistryAuth ? await readLogins(context) : undefined,
-  );
-  if (flags.image === undefined || flags.resolveImage === false) return { spec, headers };
+  const updated = updateServiceSpec(service.Spec, flags, lookups);
+  const spec = await withContainerFlags(updated, flags, api, context);
+  const logins = flags.withRegistryAuth ? await readLogins(context) : undefined;
+  const headers = registryHeaders(spec, logins);
+  const only = containersToPin(flags);
+  if (flags.resolveImage === false) return { spec, headers };
   return {
-    spec: await pinImage(workOf(api, context), spec, { headers, before: service.Spec }),
+    spec: await pinImages(workOf(api, context), spec, { logins, only, before: service.Spec }),
     headers,
   };
 }
 
 /** Throws when the swarm has no secret or config with a name that is to be removed: the name was mistyped. */
 async function refuseUnknownRemovals(
-  { Spec: { TaskTemplate: task } }: Service,
+  { Spec }: Service,
   { secretRm = [], configRm = [] }: UpdateFlags,
   api: Api,
 ): Promise<void> {
-  const container = task.ContainerSpec ?? {};
   const refuse = (
     kind: "secret" | "config",
     attached: readonly Attached[],
@@ -172,8 +173,8 @@ async function refuseUnknownRemovals(
       .filter((text) => !attached.some(({ id, name }) => text === id || text === name))
       .map((text) => send(api, `GET /${kind}s/:id`, { id: text }));
   await Promise.all([
-    ...refuse("secret", secretsOf(container), secretRm),
-    ...refuse("config", configsOf(container), configRm),
+    ...refuse("secret", secretsOf(Spec), secretRm),
+    ...refuse("config", configsOf(Spec), configRm),
   ]);
 }
 
@@ -279,6 +280,15 @@ function addParsedEdits(command: SwarmCommand): void {
     )
     .addOption(repeatedFlag("secret-add", "secret", "Add a secret", parseFileReference))
     .addOption(listFlag("secret-rm", "Remove a secret"))
+    .addOption(
+      repeatedFlag(
+        "sidecar-add",
+        "sidecar",
+        "Add a sidecar, or update the given fields of one (name=NAME,image=IMAGE,command=COMMAND,env=KEY=VALUE,...)",
+        parseSidecar,
+      ),
+    )
+    .addOption(listFlag("sidecar-rm", "Remove a sidecar by its name"))
     .addOption(repeatedFlag("ulimit-add", "ulimit", "Add or update a ulimit option", parseUlimit))
     .addOption(listFlag("ulimit-rm", "Remove a ulimit option"));
 }

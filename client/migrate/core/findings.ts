@@ -1,4 +1,6 @@
 /** Obstacles to a migration, and warnings about it. */
+import { PRE_START_LABEL, SIDECARS_LABEL } from "../../../lib/docker-api/extra-containers.ts";
+import { extrasIn } from "../../views/containers.ts";
 import { isDockersTmpfsOption } from "../../../lib/docker-api/tmpfs.ts";
 import { STICKY, unpinnedVolumes } from "../../views/volumes.ts";
 import type { Obstacle } from "../../hosts/prerequisites.ts";
@@ -35,6 +37,14 @@ function essential(label: string): string | undefined {
   return optionOf(SERVICE_OPTIONS, label)?.blocksExport;
 }
 
+/** A label, with the names of the containers in it. */
+function withNames(label: string, spec: MovedService["spec"]): string {
+  const names = [...extrasIn(spec)].flatMap(([name, { Name }]) =>
+    label === (Name === undefined ? PRE_START_LABEL : SIDECARS_LABEL) ? name : [],
+  );
+  return names.length === 0 ? label : `${label}: ${names.join(", ")}`;
+}
+
 function serviceBlockers(service: MovedService, target: Product): readonly Obstacle[] {
   const { name, spec, completions } = service;
   const cli = target === "skep" ? "docker" : "swarm";
@@ -68,7 +78,7 @@ function serviceBlockers(service: MovedService, target: Product): readonly Obsta
     ],
     ...inexpressible.map((label): Rule => [
       true,
-      `Docker cannot ${essential(label)} (${label})`,
+      `Docker cannot ${essential(label)} (${withNames(label, spec)})`,
       `remove that setting, or the service: swarm service rm ${name}`,
     ]),
   ]);
