@@ -16,6 +16,7 @@ import { nomadSuite } from "./nomad/suite.ts";
 import { orchestratorSuite } from "./orchestrator/suite.ts";
 import { pageSuite } from "./page.ts";
 import { parsersSuite } from "./parsers/suite.ts";
+import { probesSuite } from "./probes.ts";
 import { processesSuite } from "./processes/suite.ts";
 import { raftSuite } from "./raft/suite.ts";
 import { movingSuite } from "./moving.ts";
@@ -39,6 +40,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["writes", writesSuite],
   ["cluster", clusterSuite],
   ["processes", processesSuite],
+  ["probes", probesSuite],
   ["containers", containersSuite],
   ["nomad", nomadSuite],
   ["data", dataSuite],

@@ -16,6 +16,9 @@ export const DEFAULTS = {
   healthTimeoutMs: 30_000,
   healthStartIntervalMs: 5_000,
   healthRetries: 3,
+  probeIntervalMs: 10_000,
+  probeTimeoutMs: 2_000,
+  probeRetries: 3,
   /** Number of ended tasks kept for each slot. */
   taskHistoryLimit: 5,
   heartbeatPeriodMs: 5_000,

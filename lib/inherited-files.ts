@@ -9,6 +9,9 @@ import { closeSync, openSync, readdirSync, readFileSync, readlinkSync } from "no
 const O_CLOEXEC = 0o2_000_000;
 const STANDARD_STREAMS = 3;
 
+/** Descriptors that need not be examined. Whoever holds thousands of sockets lists them while they are open. */
+export const KNOWN_SOCKETS: Set<number> = new Set();
+
 let devNull = -1;
 
 /** `stdio`, with `/dev/null` for each further file that a child would inherit. */
@@ -54,7 +57,7 @@ function inheritedFiles(): readonly number[] {
 }
 
 function isInheritedFile(fd: number): boolean {
-  if (fd < STANDARD_STREAMS) return false;
+  if (fd < STANDARD_STREAMS || KNOWN_SOCKETS.has(fd)) return false;
   try {
     // Sockets and pipes have no path.
     if (!readlinkSync(`/proc/self/fd/${fd}`).startsWith("/")) return false;

@@ -14,6 +14,7 @@ export const NODE_FEATURES = [
   "image-configs",
   "container-options",
   "volume-access",
+  "probes",
 ] as const;
 
 export type NodeFeature = (typeof NODE_FEATURES)[number];

@@ -13,14 +13,15 @@ export function stateOf(task: Task): TaskState {
   return task.status?.state ?? TaskState.NEW;
 }
 
-/** Why a running task must get no new connections; empty if it is ready, or does not run. */
+/** Why a starting or running task is not ready for connections; empty if its node gives no reason. */
 export function notReadyReason({ status }: Pick<Task, "status">): string {
-  return status?.state === TaskState.RUNNING ? (status.container?.notReady ?? "") : "";
+  const isUp = status?.state === TaskState.RUNNING || status?.state === TaskState.STARTING;
+  return isUp ? (status.container?.notReady ?? "") : "";
 }
 
 /** Whether the task runs, but is not ready for connections. */
 export function isUnready(task: Pick<Task, "status">): boolean {
-  return notReadyReason(task) !== "";
+  return task.status?.state === TaskState.RUNNING && notReadyReason(task) !== "";
 }
 
 /** Whether the task runs and is ready for connections. Unrelated to the state READY, which precedes the start. */

@@ -6219,6 +6219,38 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "ExtraContainer",
          "id": 501
+        },
+        "readiness": {
+         "type": "Probe",
+         "id": 520
+        },
+        "liveness": {
+         "type": "Probe",
+         "id": 521
+        }
+       }
+      },
+      "Probe": {
+       "fields": {
+        "target": {
+         "type": "string",
+         "id": 1
+        },
+        "intervalNs": {
+         "type": "int64",
+         "id": 2
+        },
+        "timeoutNs": {
+         "type": "int64",
+         "id": 3
+        },
+        "retries": {
+         "type": "uint32",
+         "id": 4
+        },
+        "startPeriodNs": {
+         "type": "int64",
+         "id": 5
         }
        }
       },

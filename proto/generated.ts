@@ -606,7 +606,7 @@ export interface ContainerStatus {
   readonly outdatedVolumes: readonly string[];
   /** The container was paused with `docker pause`. */
   readonly paused: boolean;
-  /** Why the running task must get no new connections; empty = it is ready. */
+  /** Why the running or starting task must get no new connections; empty = it is ready. */
   readonly notReady: string;
   /** Its init steps and sidecars that have been started. */
   readonly extras: readonly ExtraContainerStatus[];
@@ -2836,7 +2836,21 @@ export type TaskSpec = {
   readonly sidecars: readonly ExtraContainer[];
   /** Containers that run to completion, one after the other, before the main one starts. */
   readonly preStart: readonly ExtraContainer[];
+  /** While it fails, the task gets no new connections. */
+  readonly readiness: Probe | null;
+  /** When it fails, the task is stopped. */
+  readonly liveness: Probe | null;
 } & ({ readonly runtime: "container"; readonly container: ContainerSpec } | { readonly runtime: "process"; readonly process: ProcessSpec } | { readonly runtime: "attachment"; readonly attachment: AttachmentSpec } | { readonly runtime: "generic"; readonly generic: GenericRuntimeSpec } | { readonly runtime?: undefined });
+
+/** A check of a task's port by its node. 0 = the default. */
+export interface Probe {
+  /** `http:PORT/PATH` or `tcp:PORT`. */
+  readonly target: string;
+  readonly intervalNs: number;
+  readonly timeoutNs: number;
+  readonly retries: number;
+  readonly startPeriodNs: number;
+}
 
 export interface ReplicatedMode {
   readonly replicas: number;
@@ -4905,6 +4919,7 @@ export interface Messages {
   Placement: Placement;
   NetworkAttachmentConfig: NetworkAttachmentConfig;
   TaskSpec: TaskSpec;
+  Probe: Probe;
   ReplicatedMode: ReplicatedMode;
   GlobalMode: GlobalMode;
   ReplicatedJobMode: ReplicatedJobMode;

@@ -99,7 +99,7 @@ export function taskName(task: Task, view: Pick<TaskView, "serviceName">): strin
 }
 
 function currentState({ Status, NotReady }: Task, { now }: TaskView): string {
-  const state = NotReady ? "Running (not ready)" : capitalize(Status.State);
+  const state = `${capitalize(Status.State)}${NotReady ? " (not ready)" : ""}`;
   return `${state} ${ago(Status.Timestamp, now).toLowerCase()}`.trimEnd();
 }
 

@@ -182,7 +182,7 @@ export interface Task extends Stored {
   readonly Waiting?: string;
   /** Whether its container is frozen. */
   readonly Paused?: boolean;
-  /** Why the running task gets no new connections. Absent if it is ready. */
+  /** Why the starting or running task is not ready, and gets no new connections. */
   readonly NotReady?: string;
   /** Its init steps and sidecars, in the order of their start. */
   readonly Containers?: readonly TaskContainer[];

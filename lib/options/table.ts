@@ -5,6 +5,7 @@ import { AUTOSCALE } from "./autoscale.ts";
 import { HOOKS } from "./hooks.ts";
 import { METRIC_GATE, STEPS } from "./release.ts";
 import * as values from "./values.ts";
+import { PROBE_TARGET } from "./probe.ts";
 
 /** One row. Flags, API translation, role checks, `migrate export` and the manual derive from it. */
 export interface SkepOption {
@@ -31,6 +32,49 @@ export interface SkepOption {
 export type OptionTable = Readonly<Record<string, SkepOption>>;
 
 const STRATEGY = values.choice("", "spread", "binpack", "random");
+
+/** The rows of a probe and its settings. */
+function probeOptions(flag: string, kind: string, help: string): OptionTable {
+  const label = `skep.${flag}`;
+  const setting = (
+    name: string,
+    field: string,
+    type: values.ValueType,
+    text: string,
+  ): OptionTable => ({
+    [`${label}.${name}`]: {
+      field: `task.${kind}.${field}`,
+      type,
+      flag: `${flag}-${name}`,
+      help: text,
+      needs: label,
+    },
+  });
+  const { DURATION } = values;
+  return {
+    [label]: {
+      field: `task.${kind}.target`,
+      type: PROBE_TARGET,
+      flag,
+      help,
+      blocksExport: `run ${kind} probes`,
+    },
+    ...setting("interval", "intervalNs", DURATION, `Time between ${kind} probes (default 10s)`),
+    ...setting("timeout", "timeoutNs", DURATION, `Timeout of a ${kind} probe (default 2s)`),
+    ...setting(
+      "retries",
+      "retries",
+      values.count(1, 9999),
+      `Consecutive failures after which a task is not ${flag} (default 3)`,
+    ),
+    ...setting(
+      "start-period",
+      "startPeriodNs",
+      DURATION,
+      `Time for a task to start before failed ${kind} probes count`,
+    ),
+  };
+}
 
 export const SERVICE_OPTIONS: OptionTable = {
   "skep.runtime": {
@@ -165,6 +209,16 @@ export const SERVICE_OPTIONS: OptionTable = {
     help: "How late a missed run may still start",
     needs: "skep.schedule",
   },
+  ...probeOptions(
+    "ready",
+    "readiness",
+    "Send a task connections only while this probe passes (http:PORT/PATH or tcp:PORT)",
+  ),
+  ...probeOptions(
+    "live",
+    "liveness",
+    "Replace a task when this probe fails (http:PORT/PATH or tcp:PORT)",
+  ),
   "skep.depends-on": {
     field: "dependsOn",
     type: values.DEPENDENCIES,

@@ -1,6 +1,6 @@
 import { conditionText } from "../../lib/node-conditions.ts";
 import { refusingConditions } from "../../model/conditions.ts";
-import { hasEnded, isUnready, isWanted, notReadyReason, stateOf } from "../../model/task-state.ts";
+import { hasEnded, isWanted, notReadyReason, stateOf } from "../../model/task-state.ts";
 import { waitReason } from "../../model/wait-reason.ts";
 import { NodeState, TaskState, type Node, type Task } from "../../proto/generated.ts";
 
@@ -36,7 +36,7 @@ export function waitText(task: Task, node: Node | undefined): string {
     return isWanted(task) ? (UNPLACED[waitReason(task) ?? ""] ?? "a node that suits it") : "";
   if (node?.status?.state !== NodeState.READY) return `${name}, which is not ready`;
   if (!isWanted(task)) return where ?? `${name} to stop it`;
-  if (isUnready(task))
+  if (notReadyReason(task))
     return `readiness, and gets no new connections until then: ${notReadyReason(task)}`;
   if (state === TaskState.RUNNING) return "";
   if (state === TaskState.READY && task.desiredState === TaskState.READY) return holdOf(task);

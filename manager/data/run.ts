@@ -83,6 +83,8 @@ export function oneOffSpec(
     annotations: { name, labels: team ? { [TEAM_LABEL]: team } : {} },
     task: {
       ...own,
+      readiness: null,
+      liveness: null,
       restart: make("RestartPolicy", { condition: RestartPolicyCondition.NONE }),
       placement: own.placement && { ...own.placement, stickyVolumes: false },
       networks: own.networks.map((network) => ({ ...network, aliases: [], addresses: [] })),

@@ -17,6 +17,8 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   duration: ["1m30s"],
   grace: ["1m30s", "0s", "never"],
   "skep.autoscale": ["min=2,max=9,cpu=70%,cool-down=5m,dry-run,metric=http://m/a,b / 5"],
+  "skep.ready": ["http:80/a?b=c", "http:80"],
+  "skep.live": ["tcp:5432"],
   "skep.depends-on": ["a,b:healthy,c:completed"],
   "skep.post-start": ['[{"Command":["a","b"],"Env":["A=1"],"User":"u","Dir":"/d"}]'],
   "skep.pre-stop": ['[{"Command":["a"]},{"Command":["b"]}]'],
@@ -33,7 +35,7 @@ function samplesOf(label: string, { type, needs, field }: SkepOption): Record<st
   return (SAMPLES[label] ?? texts).map((text) => ({
     own: "kept",
     [label]: text,
-    ...(needs && { [needs]: "text" }),
+    ...(needs && { [needs]: SAMPLES[needs]?.[0] ?? "text" }),
     ...(field?.startsWith("task.process.") && { "skep.runtime": "process" }),
   }));
 }

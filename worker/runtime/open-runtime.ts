@@ -71,7 +71,7 @@ export async function openRuntime(
   const container = await openContainers({ ...options, node }, modules, signal);
   const processes = { dir: join(dir, PROCESSES_DIR), node, cdiDirs, launchProcess: true };
   const process = await openProcessRuntime(processes, modules);
-  return new RuntimeSet({ container, process }, modules.log);
+  return new RuntimeSet({ container, process }, modules);
 }
 
 async function openContainers(

@@ -9,6 +9,8 @@ import type {
   TaskFiles,
   TaskNetworking,
 } from "./runtime.ts";
+import { ProbedController, type ProbeModules } from "./probes/probed-controller.ts";
+import { Prober } from "./probes/prober.ts";
 
 /** The runtimes of a node, by the kind of task that they run. */
 export interface RuntimesByKind {
@@ -17,11 +19,12 @@ export interface RuntimesByKind {
   readonly process: Runtime;
 }
 
-/** Combines the runtimes of a node: each task goes to the one for its kind. */
+/** Combines the runtimes of a node: each task goes to the one for its kind, and gets its probes here. */
 export class RuntimeSet implements Runtime {
   readonly #kinds: RuntimesByKind;
   readonly #all: readonly Runtime[];
   readonly #log: Logger;
+  readonly #probes: ProbeModules;
   readonly onEngine: Runtime["onEngine"];
   readonly onRunning: Runtime["onRunning"];
   readonly data: NodeData;
@@ -29,7 +32,8 @@ export class RuntimeSet implements Runtime {
   /** Why the node's engine offers no containers, so that each reason is logged once; empty if it does. */
   #refusal = "";
 
-  constructor(kinds: RuntimesByKind, log: Logger) {
+  constructor(kinds: RuntimesByKind, { clock, log }: Omit<ProbeModules, "prober">) {
+    this.#probes = { clock, log, prober: new Prober(clock) };
     this.#kinds = kinds;
     this.#log = log;
     const { container } = kinds;
@@ -64,7 +68,9 @@ export class RuntimeSet implements Runtime {
   }
 
   controller(task: Task, files: TaskFiles, network?: TaskNetworking): TaskController {
-    return this.#runtimeOf(task).controller(task, files, network);
+    const inner = this.#runtimeOf(task).controller(task, files, network);
+    const hasProbes = task.spec?.readiness ?? task.spec?.liveness;
+    return hasProbes ? new ProbedController(task, inner, this.#probes) : inner;
   }
 
   async close(): Promise<void> {

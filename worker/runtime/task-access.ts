@@ -1,4 +1,5 @@
 import type { Duplex, Writable } from "node:stream";
+import type { PortConfig } from "../../proto/generated.ts";
 
 /** Size of a terminal in characters. */
 export interface TerminalSize {
@@ -71,6 +72,16 @@ export interface TaskUsage {
   readonly blockWrittenBytes: number | null;
 }
 
+/** The way into a task's network namespace. */
+export interface NetworkLocation {
+  /** The process from which the task's others descend. */
+  readonly pid: number;
+  /** Command prefix for running in the namespace. @default `nsenter` alone */
+  readonly enter?: readonly string[] | undefined;
+  /** Ports of the node on which the program may listen instead of their targets. @default none */
+  readonly ports?: readonly PortConfig[] | undefined;
+}
+
 /** Access to a running task. Each method throws `failed-precondition` if the task does not run. */
 export interface TaskAccess {
   /**
@@ -87,4 +98,6 @@ export interface TaskAccess {
    * `unavailable` if nothing listens there.
    */
   dial(port: number, signal: AbortSignal): Promise<Duplex>;
+  /** For probes. Never cached. @default not supported */
+  locate?(signal: AbortSignal): Promise<NetworkLocation>;
 }

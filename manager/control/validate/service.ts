@@ -40,6 +40,7 @@ import { checkConstraints } from "../../../model/constraint.ts";
 import { hasLocalVolume } from "../../../model/task-data.ts";
 import { make } from "../../../proto/codec.ts";
 import { isJob } from "../../../model/workload.ts";
+import { checkProbes } from "./probes.ts";
 
 /** The smallest share of a CPU that the kernel accepts. */
 const NANO_CPUS_MIN = 1e6;
@@ -267,6 +268,7 @@ export function checkService(
   checkEndpoint(spec.endpoint);
   if (spec.clientPolicy) checkClientPolicy(spec.clientPolicy, spec.endpoint);
   checkMode(spec);
+  checkProbes(spec);
   checkAutoscale(spec);
   checkUpdate(spec.update);
   checkUpdate(spec.rollback);

@@ -190,7 +190,7 @@ function overdue(task: Task, options: UpdateOptions, at: number): UpdateFailure 
   const limit = formatDuration(options.deadlineMs * NS_PER_MS);
   const waits = task.desiredState === TaskState.READY ? (task.origin?.reason ?? "") : "";
   const why = task.status?.err || waits || task.status?.message || "no reason is known";
-  const text = isUnready(task)
+  const text = notReadyReason(task)
     ? `because task ${task.id} was not ready within ${limit}: ${notReadyReason(task)}`
     : `because task ${task.id} did not run within ${limit}: ${why}`;
   return { at, overdue: true, text };

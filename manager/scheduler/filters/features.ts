@@ -14,6 +14,7 @@ const PURPOSES = {
   "native-networks": "non-overlay networks",
   "port-addresses": "ports on certain addresses",
   "volume-access": "volumes that were not mounted by an admin",
+  probes: "readiness and liveness probes",
   data: "one-off tasks",
   "container-options": "host namespaces, device cgroup rules and tmpfs options",
 } as const satisfies Partial<Record<NodeFeature, string>>;
@@ -28,6 +29,10 @@ function hasContainerOptions({ spec }: Task): boolean {
   return hostNamespaces.length + deviceCgroupRules.length > 0 || mounts.some(isCustomTmpfs);
 }
 
+function hasProbes({ spec }: Task): boolean {
+  return Boolean(spec?.readiness ?? spec?.liveness);
+}
+
 function hasGuardedVolume(task: Task): boolean {
   const mounts = workloadOf(task.spec)?.mounts ?? [];
   return mounts.some((mount) => mount.type === MountType.VOLUME && guardOf(task, mount));
@@ -37,6 +42,7 @@ function lackOf(task: Task, { node, facts }: NodeInfo): keyof typeof PURPOSES | 
   if (!hasFeature(node, "port-addresses") && hasRestrictedPort(task.endpoint))
     return "port-addresses";
   if (!hasFeature(node, "volume-access") && hasGuardedVolume(task)) return "volume-access";
+  if (hasProbes(task) && !hasFeature(node, "probes")) return "probes";
   if (awaitsAttach(task) && !hasFeature(node, "data")) return "data";
   if (!hasFeature(node, "container-options") && hasContainerOptions(task))
     return "container-options";
@@ -50,7 +56,11 @@ export const featureFilter: Filter = {
   name: "version",
   about: "node",
   prepare(task) {
-    const isPlain = !awaitsAttach(task) && !hasContainerOptions(task) && !hasGuardedVolume(task);
+    const isPlain =
+      !awaitsAttach(task) &&
+      !hasProbes(task) &&
+      !hasContainerOptions(task) &&
+      !hasGuardedVolume(task);
     if (isPlain && !hasNetworks(task.spec) && !hasRestrictedPort(task.endpoint)) return undefined;
     return (info) => !lackOf(task, info);
   },

@@ -169,7 +169,10 @@ describe("the runtimes of a node", () => {
   });
 
   it("reject a container if there is no engine, and suggest a fix", () => {
-    const set = new RuntimeSet({ container: null, process: new FakeRuntime() }, silentLog);
+    const set = new RuntimeSet(
+      { container: null, process: new FakeRuntime() },
+      { clock: systemClock, log: silentLog },
+    );
     assert.throws(
       () => set.controller(containerTask("t1", { image: "nginx" }), noFiles),
       (error) =>
@@ -185,7 +188,7 @@ describe("the runtimes of a node", () => {
   it("dispatch each task to the runtime for its kind", async () => {
     const container = new FakeRuntime();
     const process = new FakeRuntime();
-    const set = new RuntimeSet({ container, process }, silentLog);
+    const set = new RuntimeSet({ container, process }, { clock: systemClock, log: silentLog });
     await set.controller(containerTask("t1", { image: "nginx" }), noFiles).start(signal);
     await set.controller(processTask("t2", { command: ["true"] }), noFiles).start(signal);
     assert.deepEqual(container.running(), ["t1"]);
@@ -205,7 +208,10 @@ describe("the runtimes of a node", () => {
       engineVersion: "28.0.0",
     };
     engine.describe = () => Promise.resolve(described);
-    const both = await new RuntimeSet({ container: engine, process }, silentLog).describe(signal);
+    const both = await new RuntimeSet(
+      { container: engine, process },
+      { clock: systemClock, log: silentLog },
+    ).describe(signal);
     assert.deepEqual(both.runtimes, ["docker", "process"]);
     assert.equal(both.engineVersion, "28.0.0");
     assert.deepEqual(both.labels, { a: "engine", b: "process" });

@@ -7,6 +7,7 @@ import type { NetworkDialer } from "../network-dialer.ts";
 import type {
   ExecRequest,
   ExecSession,
+  NetworkLocation,
   ProcessList,
   TaskAccess,
   TaskUsage,
@@ -116,6 +117,10 @@ export class DockerTaskAccess implements TaskAccess {
   async dial(port: number, signal: AbortSignal): Promise<Duplex> {
     const { State: state } = await this.#running(signal);
     return this.#modules.dialer.dial(state.Pid, port, signal);
+  }
+
+  async locate(signal: AbortSignal): Promise<NetworkLocation> {
+    return { pid: (await this.#running(signal)).State.Pid };
   }
 
   async #running(signal: AbortSignal): Promise<ContainerInspectInfo> {

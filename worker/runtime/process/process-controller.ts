@@ -175,6 +175,7 @@ export class ProcessController implements TaskController {
     const taskProcess = {
       pid: () => table.pid(id),
       ended: () => table.ended(id),
+      ports: () => this.#modules.ports.of(id),
       enterNetwork: (pid: number) => isolation.enterNetwork?.(id, pid),
       enter: async (request: ExecRequest, init: number) => {
         const task = taskFor(request, this.#running());

@@ -8,6 +8,7 @@ import type { NetworkDialer } from "../network-dialer.ts";
 import type {
   ExecRequest,
   ExecSession,
+  NetworkLocation,
   ProcessList,
   TaskAccess,
   TaskUsage,
@@ -33,6 +34,7 @@ export interface TaskProcess {
   readonly enter: (request: ExecRequest, init: number) => Promise<CommandLine>;
   /** Command prefix for running in the network of the task's process `pid`. @default `nsenter` alone */
   readonly enterNetwork?: (pid: number) => readonly string[] | undefined;
+  readonly ports?: () => NetworkLocation["ports"];
 }
 
 export interface ProcessTaskAccessModules {
@@ -83,6 +85,11 @@ export class ProcessTaskAccess implements TaskAccess {
   async dial(port: number, signal: AbortSignal): Promise<Duplex> {
     const pid = innerProcess(this.#pid());
     return this.#modules.dialer.dial(pid, port, signal, this.#task.enterNetwork?.(pid));
+  }
+
+  async locate(): Promise<NetworkLocation> {
+    const pid = innerProcess(this.#pid());
+    return { pid, enter: this.#task.enterNetwork?.(pid), ports: this.#task.ports?.() };
   }
 
   #pid(): number {

@@ -1,0 +1,125 @@
+import assert from "node:assert/strict";
+import { abortable } from "../../../../lib/abort.ts";
+import { silentLog } from "../../../../lib/log.ts";
+import { make } from "../../../../proto/codec.ts";
+import { TaskState, type Probe } from "../../../../proto/generated.ts";
+import { ProbedController } from "../../../../worker/runtime/probes/probed-controller.ts";
+import type { ProbeResult } from "../../../../worker/runtime/probes/verdict.ts";
+import type { TaskController, TaskExit, TaskFacts } from "../../../../worker/runtime/runtime.ts";
+import { SimClock } from "../../../fakes/sim-clock.ts";
+
+const probe = make("Probe", { target: "http:80/?token=x", intervalNs: 1e9, retries: 2 });
+const UNREADY = "readiness probe http:80/: 503";
+const KINDS = { "+": "passed", "-": "failed", "?": "unknown" } as const;
+
+function open(
+  step: "start" | "wait",
+  probes: { readiness?: Probe; liveness?: Probe },
+  notReady = "",
+) {
+  const clock = new SimClock();
+  const seen = {
+    notReady,
+    events: [] as string[],
+    outcome: "pending" as unknown,
+    own: {} as Partial<TaskFacts>,
+  };
+  let kind: ProbeResult["kind"] = "failed";
+  let end!: (exit: TaskExit) => void;
+  const ended = new Promise<TaskExit>((resolve) => (end = resolve));
+  const inner: Partial<TaskController> = {
+    start: async () => {},
+    wait: (signal) => abortable(ended, signal),
+    facts: async () => ({ pid: 1, ...seen.own }) as TaskFacts,
+    async shutdown() {
+      seen.events.push("stop");
+      end({ code: 0, error: "" });
+    },
+  };
+  const status = make("TaskStatus", {
+    state: TaskState.RUNNING,
+    container: make("ContainerStatus", { notReady }),
+  });
+  const task = make("Task", { spec: make("TaskSpec", probes), status });
+  const prober = { of: () => ({ probe: async () => ({ kind, reason: "503" }), release() {} }) };
+  const controller = new ProbedController(task, inner as TaskController, {
+    clock,
+    prober,
+    log: silentLog,
+  });
+  const { signal } = new AbortController();
+  const onFacts = async (facts: TaskFacts) => void (seen.notReady = facts.notReady ?? "");
+  const leave = async () => void seen.events.push("leave");
+  const note = (outcome: unknown) => (seen.outcome = outcome);
+  (step === "start"
+    ? controller.start(signal, onFacts)
+    : controller.wait(signal, leave, onFacts)
+  ).then(note, note);
+  /** Plays one result per second. Returns `r` for each second after which the task was ready, otherwise `.`. */
+  async function play(results: string): Promise<string> {
+    let states = "";
+    await clock.advance(0);
+    for (const sign of results) {
+      kind = KINDS[sign as keyof typeof KINDS];
+      await clock.advance(1_000);
+      states += seen.notReady === "" ? "r" : ".";
+    }
+    return states;
+  }
+  return { seen, play, end, facts: () => controller.facts(signal) };
+}
+
+describe("a task with probes", () => {
+  it("starts until it is first ready, and says why after its start period", async () => {
+    const { seen, play, facts } = open("start", { readiness: { ...probe, startPeriodNs: 5e9 } });
+    assert.equal(await play("--------"), "rrrrrr..");
+    assert.deepEqual([seen.outcome, seen.notReady], ["pending", UNREADY]);
+    await play("+");
+    assert.deepEqual([seen.outcome, (await facts())?.notReady], [undefined, ""]);
+  });
+
+  it("fails to start if it exits or is not live before it is ready", async () => {
+    const exits = open("start", { readiness: probe });
+    exits.end({ code: 3, error: "" });
+    await exits.play("-");
+    assert.match(String(exits.seen.outcome), /exit \(3\): it ended before it was ready/);
+    const hangs = open("start", { readiness: probe, liveness: probe });
+    await hangs.play("--");
+    assert.match(String(hangs.seen.outcome), /liveness probe/);
+  });
+
+  it("turns unready without being stopped, and returns more slowly while it flaps", async () => {
+    const { seen, play } = open("wait", { readiness: probe });
+    assert.equal(await play("-+--+--++--++++"), "rrr.rr..rr....r");
+    await play("+".repeat(30));
+    assert.equal(await play("--+"), "r.r");
+    assert.deepEqual(seen.events, []);
+  });
+
+  it("keeps its verdict across a restart of swarmd and faults of the prober", async () => {
+    const { seen, play } = open("wait", { readiness: probe, liveness: probe }, UNREADY);
+    assert.equal(await play("???+???"), "...rrrr");
+    assert.deepEqual(seen.events, []);
+  });
+
+  it("stays unready for its runtime's reason", async () => {
+    const { seen, play, facts } = open("wait", { readiness: probe });
+    seen.own = { notReady: "a sidecar restarts" };
+    await play("+");
+    assert.equal((await facts())?.notReady, "a sidecar restarts");
+  });
+
+  it("is stopped by its liveness probe, but not while it starts, is paused or lacks a sidecar", async () => {
+    const { seen, play } = open("wait", { liveness: { ...probe, startPeriodNs: 60e9 } });
+    await play("----+");
+    for (const own of [{ isPaused: true }, { notReady: "a sidecar restarts" }]) {
+      seen.own = own;
+      await play("---");
+    }
+    assert.deepEqual(seen.events, []);
+    seen.own = {};
+    await play("--");
+    assert.deepEqual(seen.events, ["leave", "stop"]);
+    assert.deepEqual(seen.outcome, { code: 0, error: "liveness probe http:80/: 503" });
+  });
+});

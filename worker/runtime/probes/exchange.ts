@@ -1,0 +1,77 @@
+import type { Socket } from "node:net";
+import { onAbort } from "../../../lib/abort.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import { isErrnoException } from "../../../lib/errno.ts";
+import type { ProbePlan, ProbeResult } from "./verdict.ts";
+
+const HOST = "127.0.0.1";
+/** Bytes of a response that are read. Closing earlier would fill the server's log with errors. */
+const RESPONSE_BYTES_MAX = 16 << 10;
+/** The final status, after any informational responses. */
+const STATUS = /^(?:HTTP\/1\.1 1[^\r]*\r\n(?:[^\r]+\r\n)*\r\n)*HTTP\/1\.[01] ([2-5]\d\d)\s/;
+/** A timeout that fires this late means that swarmd was stalled, and the answer may be waiting. */
+const LATE_MS = 50;
+
+const failed = (reason: string): ProbeResult => ({ kind: "failed", reason });
+
+/** The result if nothing listens. */
+export const REFUSED: ProbeResult = failed(
+  `connection refused (the task must listen on ${HOST} or on all addresses)`,
+);
+
+/** Only the status is used: the rest of a response may be confidential. */
+function resultOf(response: string): ProbeResult | undefined {
+  const status = STATUS.exec(response)?.[1];
+  if (status === undefined) return undefined;
+  return Number(status) < 400 ? { kind: "passed" } : failed(`HTTP status ${status}`);
+}
+
+/** Probes once through an unconnected socket, on the loopback address of its network namespace, and closes it. */
+export function exchange(
+  socket: Socket,
+  { port, path, timeoutMs }: ProbePlan,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<ProbeResult> {
+  return new Promise((resolve) => {
+    let response = "";
+    let otherwise: ProbeResult | undefined;
+    const end = (result: ProbeResult): void => {
+      otherwise ??= result;
+      socket.destroy();
+    };
+    let stalls = 0;
+    let dueMs = clock.monotonic() + timeoutMs;
+    const expire = (): void => {
+      const now = clock.monotonic();
+      if (now - dueMs <= LATE_MS) return end(failed(`no answer within ${timeoutMs / 1_000}s`));
+      if (stalls++ > 0) return end({ kind: "unknown", reason: "swarmd is overloaded" });
+      dueMs = now + timeoutMs;
+      cancel = clock.after(timeoutMs, expire);
+    };
+    let cancel = clock.after(timeoutMs, expire);
+    socket.on("error", (error) => {
+      if (isErrnoException(error, "ECONNREFUSED")) end(REFUSED);
+      else if (isErrnoException(error, "ECONNRESET", "EPIPE", "ETIMEDOUT"))
+        end(failed("connection lost"));
+      else end({ kind: "unknown", reason: error.message });
+    });
+    socket.connect(port, HOST, () => {
+      if (path === undefined) return end({ kind: "passed" });
+      socket.on("data", (data: Buffer) => {
+        response += data.toString("latin1", 0, RESPONSE_BYTES_MAX - response.length);
+        if (response.length >= RESPONSE_BYTES_MAX) socket.destroy();
+      });
+      socket.once("end", () => socket.destroy());
+      socket.write(
+        `GET ${path} HTTP/1.1\r\nHost: localhost:${port}\r\nUser-Agent: skep-probe\r\nAccept: */*\r\nConnection: close\r\n\r\n`,
+      );
+    });
+    const release = onAbort(signal, () => end({ kind: "unknown", reason: "cancelled" }));
+    socket.once("close", () => {
+      cancel();
+      release();
+      resolve(resultOf(response) ?? otherwise ?? failed("no HTTP response"));
+    });
+  });
+}
