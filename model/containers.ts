@@ -6,7 +6,9 @@ import {
   type ExtraContainer,
   type Mount,
   type TaskSpec,
+  type Hook,
 } from "../proto/generated.ts";
+import { mergeVariables } from "./secret-env.ts";
 
 type MaybeSpec = TaskSpec | null | undefined;
 
@@ -20,7 +22,10 @@ export function extrasOf(spec: MaybeSpec): readonly ExtraContainer[] {
 
 /** The extra containers that run in each task: all but the steps that run once for the service. */
 export function taskExtrasOf(spec: MaybeSpec): readonly ExtraContainer[] {
-  return extrasOf(spec).filter((one) => one.perReplica || spec?.sidecars.includes(one));
+  const extras = extrasOf(spec);
+  return extras === NONE
+    ? NONE
+    : extras.filter((one) => one.perReplica || spec?.sidecars.includes(one));
 }
 
 /** The names by which logs and commands select the containers of a task. The main one has an empty name. */
@@ -32,6 +37,11 @@ export function containerNames(spec: MaybeSpec): readonly string[] {
 export function containersOf(spec: MaybeSpec): readonly ContainerSpec[] {
   if (spec?.runtime !== "container") return [];
   return [spec.container, ...extrasOf(spec).flatMap(({ container }) => container ?? [])];
+}
+
+/** The hooks of a container. */
+export function hooksOf({ postStart, preStop }: ContainerSpec): readonly Hook[] {
+  return [...postStart, ...preStop];
 }
 
 /** The images of all containers, each once. */
@@ -62,7 +72,7 @@ export function stepContainer(main: ContainerSpec, step: ExtraContainer): Contai
     user: own.user || base.user,
     dir: own.dir || main.dir,
     privileged: own.privileged || main.privileged,
-    env: overlaid(main.env, own.env, (entry) => entry.split("=", 1)[0]),
+    ...mergeVariables(main, own),
     mounts: overlaid(mounts, own.mounts, ({ target }) => target),
     secrets: overlaid(main.secrets, own.secrets, ({ file }) => file?.name),
     configs: overlaid(main.configs, own.configs, (one) => one.target === "file" && one.file.name),

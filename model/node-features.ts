@@ -1,4 +1,5 @@
-import type { Node } from "../proto/generated.ts";
+import type { Node, TaskSpec } from "../proto/generated.ts";
+import { taskExtrasOf } from "./containers.ts";
 
 /**
  * Settings that an older version of swarmd would ignore instead of refusing. A node lists those that it supports in its
@@ -15,6 +16,7 @@ export const NODE_FEATURES = [
   "container-options",
   "volume-access",
   "probes",
+  "extra-containers",
 ] as const;
 
 export type NodeFeature = (typeof NODE_FEATURES)[number];
@@ -22,4 +24,12 @@ export type NodeFeature = (typeof NODE_FEATURES)[number];
 /** Whether the node has reported the feature. */
 export function hasFeature(node: Node | undefined, feature: NodeFeature): boolean {
   return node?.description?.features.includes(feature) ?? false;
+}
+
+/** Whether a task needs the feature "extra-containers", which came with hooks and secret variables. */
+export function needsExtraContainers(spec: TaskSpec | null): boolean {
+  if (spec?.runtime === "process") return spec.process.secretEnv.length > 0;
+  if (spec?.runtime !== "container") return false;
+  const { postStart, preStop, secretEnv } = spec.container;
+  return taskExtrasOf(spec).length + postStart.length + preStop.length + secretEnv.length > 0;
 }

@@ -1,8 +1,17 @@
 import type { GenericResource, Resources, Task } from "../proto/generated.ts";
 
-/** The resources that a task reserves. Limits do not affect placement. */
-export function reservationOf(task: Task): Resources | null {
-  return task.spec?.resources?.reservations ?? null;
+/** The resources that a task reserves, with its sidecars. Limits do not affect placement. */
+export function reservationOf({ spec }: Task): Resources | null {
+  const main = spec?.resources?.reservations ?? null;
+  if (!spec || spec.sidecars.length === 0) return main;
+  let { nanoCpus = 0, memoryBytes = 0 } = main ?? {};
+  for (const { resources } of spec.sidecars) {
+    nanoCpus += resources?.reservations?.nanoCpus ?? 0;
+    memoryBytes += resources?.reservations?.memoryBytes ?? 0;
+  }
+  return nanoCpus + memoryBytes === 0
+    ? main
+    : { pids: 0, generic: [], ...main, nanoCpus, memoryBytes };
 }
 
 /** The kind of a generic resource; empty if it is not set. */

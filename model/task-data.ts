@@ -7,12 +7,12 @@ import {
   type Task,
   type TaskSpec,
 } from "../proto/generated.ts";
-import { workloadOf } from "./workload.ts";
+import { taskMounts } from "./workload.ts";
 
 type MaybeSpec = TaskSpec | null | undefined;
 
 function mounts(spec: MaybeSpec, test: (mount: Mount) => boolean): boolean {
-  return workloadOf(spec)?.mounts.some(test) ?? false;
+  return taskMounts(spec).some(test);
 }
 
 /** Whether the mount is a bind mount that may receive data. A socket, such as the Docker Engine's, holds none. */

@@ -5,15 +5,15 @@ import type { Node, Service, Task, TaskSpec, VolumeName } from "../proto/generat
 import { isLocalMount } from "./task-data.ts";
 import { taskScope, type NodeScope } from "./task-scope.ts";
 import { expand, NAME_LIMITS } from "./template.ts";
-import { workloadOf } from "./workload.ts";
+import { taskMounts } from "./workload.ts";
 
 const NONE: readonly string[] = [];
 const sources = new WeakMap<TaskSpec, readonly string[]>();
 
 /** The sources of the spec's local volumes, each once, in the order of its mounts. */
 export function volumeSources(spec: TaskSpec | null | undefined): readonly string[] {
-  const mounts = workloadOf(spec)?.mounts;
-  if (!spec || !mounts?.length) return NONE;
+  const mounts = taskMounts(spec);
+  if (!spec || !mounts.length) return NONE;
   let found = sources.get(spec);
   if (!found) {
     found = [...new Set(mounts.filter(isLocalMount).map(({ source }) => source))];

@@ -6,20 +6,44 @@ import {
   type ServiceSpec,
   type Task,
   type TaskSpec,
+  type ExtraContainer,
 } from "../proto/generated.ts";
+import { extrasOf, taskExtrasOf } from "./containers.ts";
 
 /** What a task runs: a container or a plain process. */
 export type Workload = ContainerSpec | ProcessSpec;
 
 type MaybeSpec = TaskSpec | null | undefined;
 
-const NONE: readonly string[] = [];
-const NO_MOUNTS: readonly Mount[] = [];
+const NONE: readonly never[] = [];
 
 /** The container or process of a task; null for attachments and for generic runtimes, which plugins implement. */
 export function workloadOf(spec: MaybeSpec): Workload | null {
   if (spec?.runtime === "container") return spec.container;
   return spec?.runtime === "process" ? spec.process : null;
+}
+
+type ListField = "mounts" | "secrets" | "configs" | "env" | "secretEnv" | "devices";
+type Entries<K extends ListField> = readonly Workload[K][number][];
+
+function joined<K extends ListField>(
+  spec: MaybeSpec,
+  field: K,
+  extras: readonly ExtraContainer[],
+): Entries<K> {
+  const own: Entries<K> = workloadOf(spec)?.[field] ?? NONE;
+  if (extras.length === 0) return own;
+  return [...own, ...extras.flatMap(({ container }): Entries<K> => container?.[field] ?? NONE)];
+}
+
+/** The entries of a list in the process or in all containers, the main one first. */
+export function allOf<K extends ListField>(spec: MaybeSpec, field: K): Entries<K> {
+  return joined(spec, field, extrasOf(spec));
+}
+
+/** What each task mounts. A step that runs once for the service has a task of its own. */
+export function taskMounts(spec: MaybeSpec): readonly Mount[] {
+  return joined(spec, "mounts", taskExtrasOf(spec));
 }
 
 /** Whether the service's tasks run to completion. */
@@ -41,12 +65,12 @@ function ids<T>(items: readonly T[] | undefined, idOf: (item: T) => string): rea
 
 /** Ids of the secrets that a task uses. */
 export function secretIds(spec: MaybeSpec): readonly string[] {
-  return ids(workloadOf(spec)?.secrets, (reference) => reference.secretId);
+  return ids(allOf(spec, "secrets"), (reference) => reference.secretId);
 }
 
 /** Ids of the configs that a task uses. */
 export function configIds(spec: MaybeSpec): readonly string[] {
-  return ids(workloadOf(spec)?.configs, (reference) => reference.configId);
+  return ids(allOf(spec, "configs"), (reference) => reference.configId);
 }
 
 /** Ids of the networks a task attaches to. */
@@ -54,11 +78,22 @@ export function networkIds(spec: MaybeSpec): readonly string[] {
   return ids(spec?.networks, (network) => network.target);
 }
 
-/** The mounts of a task that need a cluster volume (CSI). */
+const isCluster = ({ type }: Mount): boolean => type === MountType.CLUSTER;
+
+/** The mounts of a task that each need a cluster volume (CSI). Containers that name the same source share its volume. */
 export function clusterMounts({ spec }: Task): readonly Mount[] {
-  const mounts = workloadOf(spec)?.mounts ?? NO_MOUNTS;
-  if (mounts.length === 0) return NO_MOUNTS;
-  return mounts.filter(({ type }) => type === MountType.CLUSTER);
+  if (!taskMounts(spec).some(isCluster)) return NONE;
+  let mounts = workloadOf(spec)?.mounts.filter(isCluster) ?? [];
+  for (const { container } of taskExtrasOf(spec)) {
+    const own = container?.mounts.filter(isCluster) ?? [];
+    const known = new Set(mounts.map(({ source }) => source));
+    const written = new Set(own.filter(({ readOnly }) => !readOnly).map(({ source }) => source));
+    mounts = [
+      ...mounts.map((one) => (written.has(one.source) ? { ...one, readOnly: false } : one)),
+      ...own.filter(({ source }) => !known.has(source)),
+    ];
+  }
+  return mounts;
 }
 
 /** The registry credentials for pulling the image; empty for none. */

@@ -5846,6 +5846,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "Hook",
          "id": 501
+        },
+        "secretEnv": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 580
         }
        }
       },
@@ -6009,6 +6014,11 @@ export const descriptor = JSON.parse(`{
         "dnsConfig": {
          "type": "DnsConfig",
          "id": 23
+        },
+        "secretEnv": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 580
         }
        }
       },
@@ -8123,6 +8133,10 @@ export const descriptor = JSON.parse(`{
         "search": {
          "type": "bool",
          "id": 2
+        },
+        "image": {
+         "type": "string",
+         "id": 580
         }
        }
       },

@@ -2708,6 +2708,8 @@ export interface ContainerSpec {
   readonly postStart: readonly Hook[];
   /** Run in order before the container gets its stop signal, within its grace period. */
   readonly preStop: readonly Hook[];
+  /** VARIABLE=TARGET: the variable gets the content of the entry of `secrets` with that target. */
+  readonly secretEnv: readonly string[];
 }
 
 /** A command that runs inside a container. */
@@ -2768,6 +2770,8 @@ export interface ProcessSpec {
   /** "IP name…" lines of /etc/hosts. */
   readonly hosts: readonly string[];
   readonly dnsConfig: DnsConfig | null;
+  /** As for containers. */
+  readonly secretEnv: readonly string[];
 }
 
 /** Represents a container that `docker run` has attached to a network. */
@@ -3515,6 +3519,8 @@ export interface ObtainImageRequest {
   readonly taskId: string;
   /** Whether nodes are searched for the image. Otherwise it is sent only if the leader knows a node that has it. */
   readonly search: boolean;
+  /** One of the task's images; empty = that of its main container. */
+  readonly image: string;
 }
 
 export interface ObtainImageResponse {

@@ -1,7 +1,7 @@
 import { isHarmlessTmpfsOption } from "../../lib/docker-api/tmpfs.ts";
 import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
 import { tmpfsOptionsOf } from "../../model/tmpfs.ts";
-import { codec } from "../../proto/codec.ts";
+import { codec, make } from "../../proto/codec.ts";
 import {
   MountType,
   type ContainerSpec,
@@ -11,6 +11,7 @@ import {
 } from "../../proto/generated.ts";
 import { withRegistryAuth, type Workload } from "../../model/workload.ts";
 import { optionValue } from "../translate/extensions.ts";
+import { containersOf, hooksOf } from "../../model/containers.ts";
 
 /** Options of a volume driver can mount any path or device of the node. */
 function mountPrivileges(mount: Mount): readonly string[] {
@@ -32,13 +33,23 @@ function commonPrivileges({ mounts, capabilityAdd, sysctls }: Workload): readonl
   ];
 }
 
+function optionPrivileges(task: TaskSpec): readonly string[] {
+  return Object.values(SERVICE_OPTIONS).flatMap((option) =>
+    [optionValue({ task }, option) ?? []]
+      .flat()
+      .flatMap((value) => option.adminOnly?.(typeof value === "string" ? value : "")[1] ?? []),
+  );
+}
+
 function containerPrivileges(container: ContainerSpec): readonly string[] {
   const { seccomp, apparmor, selinuxContext } = container.privileges ?? {};
   // An SELinux type such as spc_t is unconfined, and a level gives access to the files of other containers.
   const isRelabelled = Object.values(selinuxContext ?? {}).some(Boolean);
   const isOpen = seccomp || apparmor?.mode === "disabled" || isRelabelled;
   return [
+    ...optionPrivileges(make("TaskSpec", { runtime: "container", container })),
     ...commonPrivileges(container),
+    ...(hooksOf(container).some(({ privileged }) => privileged) ? ["a privileged hook"] : []),
     ...(isOpen ? ["a container with reduced protection"] : []),
   ];
 }
@@ -75,15 +86,11 @@ export function hostPrivileges(
   networks: readonly string[],
 ): readonly string[] {
   const host = networks.includes("host") ? ["the node's own network"] : [];
-  for (const option of Object.values(SERVICE_OPTIONS))
-    if (option.adminOnly)
-      for (const value of [optionValue({ task }, option) ?? []].flat())
-        host.push(option.adminOnly(typeof value === "string" ? value : "")[1]);
   switch (task?.runtime) {
     case "container":
-      return [...host, ...containerPrivileges(task.container)];
+      return [...host, ...new Set(containersOf(task).flatMap(containerPrivileges))];
     case "process":
-      return [...host, ...processPrivileges(task.process)];
+      return [...host, ...optionPrivileges(task), ...processPrivileges(task.process)];
     case "generic":
       return [`a task of the kind ${task.generic.kind}`];
     default:

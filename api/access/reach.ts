@@ -1,7 +1,7 @@
 /** What the members of a team see of other owners' objects, and which names they may take on a shared network. */
 import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
 import { isShared, labelOf, ownerOf } from "../../model/owner.ts";
-import { networkIds, workloadOf } from "../../model/workload.ts";
+import { networkIds, workloadOf, secretIds, configIds } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import type { ListFilter, NetworkAttachmentConfig, ServiceSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
@@ -24,12 +24,7 @@ export async function serviceSpecs(
 /** The ids of the networks, secrets and configs that a service uses. */
 export function usedBy(spec: ServiceSpec | null): readonly string[] {
   const task = spec?.task ?? null;
-  const { secrets = [], configs = [] } = workloadOf(task) ?? {};
-  return [
-    ...networkIds(task),
-    ...secrets.map(({ secretId }) => secretId),
-    ...configs.map(({ configId }) => configId),
-  ];
+  return [...networkIds(task), ...secretIds(task), ...configIds(task)];
 }
 
 /** Whether the caller is limited to teams. */

@@ -17,7 +17,7 @@ import { findTask } from "../routes/tasks.ts";
 import { withoutNewEmptySections } from "../../model/empty-sections.ts";
 import { isEquivalent, hostPrivileges } from "./host-privileges.ts";
 import type { Person } from "./person.ts";
-import { workloadOf } from "../../model/workload.ts";
+import { allOf } from "../../model/workload.ts";
 import { noSuchObject } from "../../lib/errors.ts";
 import { isShared, ownerOf, withLabel } from "../../model/owner.ts";
 import { serviceSpecs, usedBy, visible, withFreeNames } from "./reach.ts";
@@ -301,10 +301,9 @@ class ScopeCheck {
     const check = (object: Owned, what: string): void => {
       if (!team || !(kept.has(object.id) || isShared(object.spec))) this.#own(object.spec, what);
     };
-    const { secrets = [], configs = [] } = workloadOf(spec.task) ?? {};
-    for (const { secretId, secretName } of secrets)
+    for (const { secretId, secretName } of allOf(spec.task, "secrets"))
       check(await this.#blob("secret", secretId), `the secret ${secretName}`);
-    for (const { configId, configName } of configs)
+    for (const { configId, configName } of allOf(spec.task, "configs"))
       check(await this.#blob("config", configId), `the config ${configName}`);
     if (!team) return;
     for (const { target } of spec.task?.networks ?? [])

@@ -6,12 +6,12 @@ import type { ApiRequest } from "../api-request.ts";
 import { volumeJson } from "../translate/volume.ts";
 import { isShared, ownerOf } from "../../model/owner.ts";
 import { guardOf, resolvesTo } from "../../model/volume-access.ts";
-import { workloadOf } from "../../model/workload.ts";
+import { allOf } from "../../model/workload.ts";
 import { isLocalMount } from "../../model/task-data.ts";
 
 /** The task's volumes that bind a directory or device on some node, as host privileges. A guarded mount never gets one. */
 export async function boundVolumes(request: ApiRequest, task: Task): Promise<readonly string[]> {
-  const mounts = (workloadOf(task.spec)?.mounts ?? []).filter(
+  const mounts = allOf(task.spec, "mounts").filter(
     (mount) => isLocalMount(mount) && !guardOf(task, mount),
   );
   if (mounts.length === 0) return [];

@@ -6,6 +6,7 @@ import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, aboutService, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
+import { containersIn, MAIN_CONTAINER } from "../../lib/docker-api/extra-containers.ts";
 
 const imageOf = (spec: ServiceSpec | undefined): string =>
   spec?.TaskTemplate.ContainerSpec?.Image ?? "";
@@ -40,27 +41,37 @@ function troubleOf(
 
 function findingsOf(
   service: Service,
+  container: string,
   kept: ReadonlyMap<string, KeptImage>,
   facts: Facts,
 ): readonly KnownFinding[] {
   const [name, Subject] = [serviceName(service), aboutService(service)];
   const [current, previous] = [service.Spec, service.PreviousSpec].map((spec) =>
-    kept.get(imageOf(spec)),
+    kept.get(imageOf(containersIn(spec).get(container))),
   );
-  const now = current && troubleOf(current, `service ${name}`, facts);
+  const isMain = container === MAIN_CONTAINER;
+  const user = isMain ? `service ${name}` : `container ${container} of service ${name}`;
+  const now = current && troubleOf(current, user, facts);
   if (now?.Code === "image-missing") {
     const image = shellWord(nameIn(imageOf(service.Spec)) || "IMAGE");
-    const Next = `build it again, then: swarm image push ${image} && swarm service update --image ${image} ${name}`;
+    const Next = !isMain
+      ? "build it again, and deploy the service with it: swarm stack deploy --build"
+      : `build it again, then: swarm image push ${image} && swarm service update --image ${image} ${name}`;
     return [{ ...now, Level: "warning", Subject, Next }];
   }
   if (now) return [{ ...now, Level: "warning", Subject }];
-  const before = previous && troubleOf(previous, `a rollback of service ${name}`, facts);
+  const before = previous && troubleOf(previous, `a rollback of ${user}`, facts);
   return before ? [{ ...before, Level: "note", Subject }] : [];
 }
 
 /** Finds images that exist only on nodes, and that the next start of a task or a rollback may not get. */
 export const images: Check = (facts) => {
   const kept = new Map(facts.keptImages?.map((one) => [one.Image, one]));
-  const findings = (facts.services ?? []).flatMap((service) => findingsOf(service, kept, facts));
+  const findings = (facts.services ?? []).flatMap((service) => {
+    const names = [service.Spec, service.PreviousSpec].flatMap((spec) => [
+      ...containersIn(spec).keys(),
+    ]);
+    return [...new Set(names)].flatMap((name) => findingsOf(service, name, kept, facts));
+  });
   return { well: "", findings };
 };

@@ -4,6 +4,7 @@ import { hasEnded } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { list, type Handlers } from "../route.ts";
+import { reservationOf } from "../../model/reservation.ts";
 
 const WANTED = [TaskState.READY, TaskState.RUNNING, TaskState.COMPLETE];
 
@@ -17,7 +18,7 @@ export const nodeLoadRoutes = {
     const add = (task: Task): void => {
       if (task.nodeId === "" || task.serviceId === "" || hasEnded(task)) return;
       const { Tasks = 0, NanoCPUs = 0, MemoryBytes = 0 } = loads.get(task.nodeId) ?? {};
-      const { nanoCpus = 0, memoryBytes = 0 } = task.spec?.resources?.reservations ?? {};
+      const { nanoCpus = 0, memoryBytes = 0 } = reservationOf(task) ?? {};
       loads.set(task.nodeId, {
         ID: task.nodeId,
         Tasks: Tasks + 1,

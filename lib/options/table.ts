@@ -22,7 +22,7 @@ export interface SkepOption {
   readonly help: string;
   /** A label that must be set too. Clearing that one with its flag also clears this one. */
   readonly needs?: string;
-  /** Requires the admin role. Describes the access to the node that one value gives. The field must be in `task`. */
+  /** Requires the admin role. Describes the access to the node that one value gives. The field must be of a container or process. */
   readonly adminOnly?: (value: string) => readonly [inPlan: string, inRefusal: string];
   /** Set if Docker would run the service wrongly without the option. Completes "Docker cannot …". */
   readonly blocksExport?: string;
@@ -128,6 +128,13 @@ export const SERVICE_OPTIONS: OptionTable = {
     field: "task.container.ownEngineSocket",
     type: values.keyword("own"),
     help: "Connect a bind mount of the engine's socket to the engine itself instead of Skep",
+  },
+  "skep.secret-env": {
+    field: "task.runtime.secretEnv",
+    type: values.LIST,
+    flag: "secret-env",
+    help: "Set a variable to the content of a mounted secret (VARIABLE=TARGET)",
+    blocksExport: "set variables from secrets",
   },
   "skep.sidecars": {
     type: SIDECARS,

@@ -14,7 +14,7 @@ import {
 } from "../../model/volume-access.ts";
 import { isOutdated, liveClaims, volumeKey } from "../../model/volume-copies.ts";
 import { nodeScopeOf, replicaOf, volumeAt } from "../../model/volume-mounts.ts";
-import { workloadOf } from "../../model/workload.ts";
+import { allOf } from "../../model/workload.ts";
 import type { Caller } from "../../proto/call.ts";
 import { codec, make } from "../../proto/codec.ts";
 import {
@@ -31,6 +31,7 @@ import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { ownerOf } from "../../model/owner.ts";
+import { imagesOf } from "../../model/containers.ts";
 
 /** Maximum number of expansions of templates for one request. The scheduler and the nodes check the rest. */
 const EXPANSIONS_MAX = 1_000;
@@ -49,7 +50,7 @@ function teamOf(view: StoreView, spec: MaybeSpec): Team | undefined {
 
 /** The mounts of named volumes, by their keys. */
 function mountsOf(spec: MaybeSpec): ReadonlyMap<string, Mount> {
-  const named = (workloadOf(spec?.task)?.mounts ?? []).filter(
+  const named = allOf(spec?.task, "mounts").filter(
     ({ type, source }) =>
       source !== "" && (type === MountType.VOLUME || type === MountType.CLUSTER),
   );
@@ -115,7 +116,7 @@ function checkMount(
 
 /** The labels with which a spec would give away or share the volumes that it creates. */
 function accessLabels(spec: MaybeSpec): readonly string[] {
-  return (workloadOf(spec?.task)?.mounts ?? []).flatMap(({ source, volume }) =>
+  return allOf(spec?.task, "mounts").flatMap(({ source, volume }) =>
     Object.entries(volume?.labels ?? {})
       .filter(
         ([key, value]) =>
@@ -128,11 +129,11 @@ function accessLabels(spec: MaybeSpec): readonly string[] {
 }
 
 function checkImage(view: StoreView, spec: MaybeSpec, before: MaybeSpec): void {
-  const [image = "", had] = [spec, before].map((one) =>
-    one?.task?.runtime === "container" ? one.task.container.image : "",
+  const [team, had] = [teamOf(view, spec), imagesOf(before?.task)];
+  const image = imagesOf(spec?.task).find(
+    (one) => team && !had.includes(one) && isForeignImage(one, team, [...view.team.all()]),
   );
-  const team = teamOf(view, spec);
-  if (team && image !== had && isForeignImage(image, team, [...view.team.all()]))
+  if (image)
     throw denied(
       `image ${image} does not belong to team ${teamNameOf(spec)}: build your own with swarm stack deploy --build`,
     );

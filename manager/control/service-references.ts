@@ -19,7 +19,7 @@ import { checkRestrictedPorts } from "./restricted-ports.ts";
 import { checkSize } from "./size-limits.ts";
 import { forbidden, invalid } from "./validate/check.ts";
 import { PREDEFINED_LABEL } from "./validate/network.ts";
-import { workloadOf } from "../../model/workload.ts";
+import { allOf } from "../../model/workload.ts";
 
 function resolveAttachment(
   view: StoreView,
@@ -101,7 +101,7 @@ export function references(task: TaskSpec | null): {
   readonly secrets: readonly SecretReference[];
   readonly configs: readonly ConfigReference[];
 } {
-  return workloadOf(task) ?? { secrets: [], configs: [] };
+  return { secrets: allOf(task, "secrets"), configs: allOf(task, "configs") };
 }
 
 function notFound(noun: string, names: readonly string[]): void {

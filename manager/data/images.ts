@@ -14,7 +14,6 @@ import {
   type NodeImage,
   type ObtainImageRequest,
   type PushImageWork,
-  type Task,
 } from "../../proto/generated.ts";
 import {
   copiesOf,
@@ -28,6 +27,7 @@ import { engineNodes, hasOlderEngineNodes, listImages } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { Feed, hostnameOf } from "./node-calls.ts";
 import { hasBuilt } from "../../model/team-images.ts";
+import { imagesOf } from "../../model/containers.ts";
 
 /** Maximum number of concurrent copies in the whole swarm: they all pass through the leader. */
 const COPIES_MAX = 4;
@@ -42,11 +42,6 @@ type Archive = (knownLayers: number, signal: AbortSignal) => AsyncIterable<Uint8
 
 /** The client that waits for a copy. */
 type Waiter = Pick<Client, "signal" | "report">;
-
-/** The image of a task; empty for a process. */
-export function imageOf(task: Task | undefined): string {
-  return task?.spec?.runtime === "container" ? task.spec.container.image : "";
-}
 
 /** Copies images between nodes. */
 export class ImageCopies {
@@ -93,7 +88,7 @@ export class ImageCopies {
 
   /** Sends a node the image of one of its tasks. Returns its id; empty if no node provided it. */
   async obtain(
-    { taskId, search }: ObtainImageRequest,
+    { taskId, search, image }: ObtainImageRequest,
     nodeId: string,
     signal: AbortSignal,
   ): Promise<string> {
@@ -102,9 +97,12 @@ export class ImageCopies {
     const node = store.view.node.get(nodeId);
     if (!task || !node || task.nodeId !== nodeId || hasEnded(task))
       throw new SwarmError("denied", `task ${taskId} is not one of node ${nodeId}`);
-    const reference = imageOf(task);
+    const own = imagesOf(task.spec);
+    if (image !== "" && !own.includes(image))
+      throw new SwarmError("denied", `task ${taskId} does not use the image ${image}`);
+    const reference = image || (own[0] ?? "");
     const known = this.#known.get(pinnedId(reference) ?? "") ?? [];
-    const sources = search && reference !== "" ? await this.#sourcesFor(task, node) : known;
+    const sources = search && reference !== "" ? await this.#sourcesFor(reference, node) : known;
     if (sources.length === 0) return "";
     try {
       const work = { name: nameIn(reference), isPushed: false, isBuilt: false };
@@ -120,11 +118,15 @@ export class ImageCopies {
   }
 
   /** Copies a task's image to the node of its successor in advance, so that the successor need not wait. */
-  async sendAhead(task: Task, nodeId: string, waiter: Waiter): Promise<void> {
-    const reference = imageOf(task);
+  async sendAhead(
+    reference: string,
+    fromId: string,
+    nodeId: string,
+    waiter: Waiter,
+  ): Promise<void> {
     const { node } = this.#modules.store.view;
-    const [from, to] = [node.get(task.nodeId), node.get(nodeId)];
-    if (reference === "" || !from || !to) return;
+    const [from, to] = [node.get(fromId), node.get(nodeId)];
+    if (!from || !to) return;
     const { images } = await listImages(this.#modules, reference, [from, to], waiter.signal);
     if (images.some((image) => image.nodeId === nodeId)) return;
     const sources = images.filter((image) => isRunnableOn(image, to));
@@ -210,8 +212,7 @@ export class ImageCopies {
     );
   }
 
-  async #sourcesFor(task: Task, target: Node): Promise<readonly NodeImage[]> {
-    const reference = imageOf(task);
+  async #sourcesFor(reference: string, target: Node): Promise<readonly NodeImage[]> {
     const search =
       this.#searches.get(reference) ??
       this.list(reference, this.#life)
@@ -222,7 +223,7 @@ export class ImageCopies {
     const { view } = this.#modules.store;
     const isTrusted = (nodeId: string): boolean =>
       view.node.get(nodeId)?.role === NodeRole.MANAGER ||
-      [...view.task.by("node", nodeId)].some((other) => imageOf(other) === reference);
+      [...view.task.by("node", nodeId)].some((other) => imagesOf(other.spec).includes(reference));
     return sourcesOf(reference, copies, isTrusted);
   }
 

@@ -20,6 +20,7 @@ import {
   type Found,
 } from "./keep-plan.ts";
 import type { DataModules } from "./modules.ts";
+import { imagesOf } from "../../model/containers.ts";
 
 /** The interval between rounds, between checks of a kept image, and between checks of other images that may change. */
 const ROUND_MS = 3_000;
@@ -44,7 +45,7 @@ function referencesIn(view: StoreView): ReadonlyMap<string, string> {
   const references = new Map<string, string>();
   for (const { id, spec, previousSpec } of view.service.all())
     for (const task of [spec?.task, previousSpec?.task])
-      if (task?.runtime === "container") references.set(task.container.image, id);
+      for (const image of imagesOf(task)) references.set(image, id);
   return references;
 }
 
@@ -52,8 +53,7 @@ function referencesIn(view: StoreView): ReadonlyMap<string, string> {
 function runnersOf(view: StoreView, serviceId: string, reference: string): readonly string[] {
   const ids = new Set<string>();
   for (const { spec, nodeId } of view.task.by("service", serviceId)) {
-    if (nodeId && spec?.runtime === "container" && spec.container.image === reference)
-      ids.add(nodeId);
+    if (nodeId && imagesOf(spec).includes(reference)) ids.add(nodeId);
     if (ids.size === COPIES_KEPT) break;
   }
   return [...ids];
@@ -83,7 +83,7 @@ export class ImageKeeper {
       // Examined at once, because the next build may delete an image that has only its own name.
       mark: (event) => {
         const task = event.kind === "service" ? event.object.spec?.task : undefined;
-        if (task?.runtime === "container" && !this.#visits.has(task.container.image)) roundAtMs = 0;
+        if (imagesOf(task).some((image) => !this.#visits.has(image))) roundAtMs = 0;
       },
       act: async () => {
         if (clock.monotonic() >= roundAtMs) {

@@ -5,7 +5,7 @@ import { isLocalMount, isWritableBind } from "../../model/task-data.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import { isOutdated, replicaKey, volumeKey } from "../../model/volume-copies.ts";
 import { replicaOf, volumesOf } from "../../model/volume-mounts.ts";
-import { workloadOf } from "../../model/workload.ts";
+import { taskMounts } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import {
   MountType,
@@ -113,7 +113,7 @@ function isPerTask(mount: Mount): boolean {
 /** The targets of the task's anonymous volumes that may have data. Only its node knows of those that the image declares. */
 function anonymousTargets(task: Task, { listed }: NodeContents): readonly string[] {
   const own = [...listed.values()].filter(({ taskId }) => taskId === task.id);
-  const declared = (workloadOf(task.spec)?.mounts ?? []).filter(isPerTask);
+  const declared = taskMounts(task.spec).filter(isPerTask);
   const targets = new Set([...declared, ...own].map(({ target }) => target));
   for (const { target, isEmpty, isRemote } of own) if (isEmpty || isRemote) targets.delete(target);
   return [...targets];
@@ -126,7 +126,7 @@ function isDevice(found: NodeVolume | undefined): boolean {
 function leftBy(member: Resident, contents: NodeContents): readonly LeftData[] {
   const { service, slot, tasks, volumes } = member;
   const { spec } = tasks[0] ?? replicaOf(service, slot);
-  const binds = (workloadOf(spec)?.mounts ?? []).filter(isWritableBind);
+  const binds = taskMounts(spec).filter(isWritableBind);
   const devices = [...volumes].filter(([key]) => isDevice(contents.listed.get(key)));
   const anonymous = new Set(tasks.flatMap((task) => anonymousTargets(task, contents)));
   return [

@@ -6,12 +6,11 @@ import { isAnonymousName } from "../../lib/local-volume.ts";
 import { hasFeature } from "../../model/node-features.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import { volumeKey } from "../../model/volume-copies.ts";
-import { replicaOf } from "../../model/volume-mounts.ts";
 import type { LeftData, MoveWork } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { imageOf, type ImageCopies } from "./images.ts";
+import type { ImageCopies } from "./images.ts";
 import { discardIncoming, leaseVolume } from "./incoming.ts";
 import { LeaseSet, slotLease } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
@@ -38,6 +37,7 @@ import { hostnameOf } from "./node-calls.ts";
 import { hold, replicaName, untilRunsAgain } from "./replicas.ts";
 import { untilStored } from "./until-stored.ts";
 import { refusal } from "./refusal.ts";
+import { imagesOf } from "../../model/containers.ts";
 
 /** How long a move waits for a job that uses one of its volumes. */
 const JOB_WAIT_MS = 300_000;
@@ -112,12 +112,13 @@ class ReplicaMove {
   async #sendImages(images: ImageCopies): Promise<void> {
     const { group, source, target } = this.#plan;
     const byImage = new Map(
-      group.members.map((one) => [imageOf(replicaOf(one.service, one.slot)), one]),
+      group.members.flatMap(({ service, name }) =>
+        imagesOf(service.spec?.task).map((image) => [image, name] as const),
+      ),
     );
-    for (const { service, slot, name } of byImage.values())
+    for (const [image, name] of byImage)
       try {
-        const task = { ...replicaOf(service, slot), nodeId: source.id };
-        await images.sendAhead(task, target.id, this.#client);
+        await images.sendAhead(image, source.id, target.id, this.#client);
       } catch (error) {
         if (this.#client.signal.aborted || !isSwarmError(error)) throw error;
         const message = `the image of ${name} was not sent ahead, so it may take longer to start: ${error.message}`;

@@ -2,6 +2,7 @@ import { isCopyTag, listedName, splitTag } from "../../lib/docker-api/image.ts";
 import { codec } from "../../proto/codec.ts";
 import type { NodeImage, TaskSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
+import { imagesOf } from "../../model/containers.ts";
 
 /** Digits of an id in the tag of a copy. */
 const SHORT_ID_LENGTH = 12;
@@ -10,7 +11,7 @@ const SHORT_ID_LENGTH = 12;
 function referencesIn(view: StoreView): readonly string[] {
   const references = new Set<string>();
   const add = (spec: TaskSpec | null | undefined): void => {
-    if (spec?.runtime === "container") references.add(spec.container.image);
+    for (const image of imagesOf(spec)) references.add(image);
   };
   for (const { spec, previousSpec, revisions } of view.service.all()) {
     add(spec?.task);

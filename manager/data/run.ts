@@ -16,6 +16,7 @@ import {
   type ServiceSpec,
   type Task,
   type TaskSpec,
+  type ContainerSpec,
 } from "../../proto/generated.ts";
 import { chargeQuota } from "../store/quota.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -24,6 +25,7 @@ import { withVolumesOf, accessOfRun } from "./run-volumes.ts";
 import { untilStored } from "./until-stored.ts";
 import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 import { ownerOf } from "../../model/owner.ts";
+import { mergeVariables } from "../../model/secret-env.ts";
 
 /** How long the task may wait for a node. Pulling its image is not limited. */
 const PLACE_WAIT_MS = 30_000;
@@ -36,6 +38,12 @@ const IDLE = ["sleep", "2147483647"];
 /** Omits volumes: the service's own task may be writing to them, or they may be on another node. */
 function withoutVolumes(mounts: readonly Mount[]): readonly Mount[] {
   return mounts.filter(({ type }) => type !== MountType.VOLUME && type !== MountType.CLUSTER);
+}
+
+/** A container without what concerns the service's own tasks. */
+function detached(container: ContainerSpec): ContainerSpec {
+  const mounts = withoutVolumes(container.mounts);
+  return { ...container, mounts, labels: {}, postStart: [], preStop: [] };
 }
 
 function workloadFor(task: TaskSpec, { exec, replacesEntrypoint }: RunAsk): TaskSpec {
@@ -52,19 +60,22 @@ function workloadFor(task: TaskSpec, { exec, replacesEntrypoint }: RunAsk): Task
     );
   const { container: own } = task;
   const container = {
-    ...own,
+    ...detached(own),
     ...(replacesEntrypoint ? { command, args: [] } : { args: command }),
-    env: [...own.env, ...env],
+    ...mergeVariables(own, { env, secretEnv: [] }),
     user: user || own.user,
     dir: dir || own.dir,
     tty: terminal !== null,
     openStdin: stdin,
     awaitsAttach: true,
     healthcheck: make("HealthConfig", { test: ["NONE"] }),
-    labels: {},
-    mounts: withoutVolumes(own.mounts),
   };
-  return { ...task, container };
+  // The command may need them: a proxy for the database, for example.
+  const sidecars = task.sidecars.map((one) => ({
+    ...one,
+    container: one.container && detached(one.container),
+  }));
+  return { ...task, sidecars, preStart: [], container };
 }
 
 /**

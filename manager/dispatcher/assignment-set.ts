@@ -10,7 +10,7 @@ import {
 } from "../../proto/generated.ts";
 import { versionOf } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
-import { taskForOlderNode } from "./older-nodes.ts";
+import { taskForOlderNode, stoppedIfUnsupported } from "./older-nodes.ts";
 import { VolumeAssignments } from "./volume-assignments.ts";
 import { nativeNetworksOf } from "../../model/native-network.ts";
 import { hasFeature } from "../../model/node-features.ts";
@@ -58,8 +58,9 @@ function withOwners(task: Task, view: StoreView): Task {
 
 /** The task as its node gets it. */
 function asSent(stored: Task, view: StoreView): Task {
-  const isOlder = !hasFeature(view.node.get(stored.nodeId), "port-addresses");
-  const task = withOwners(isOlder ? taskForOlderNode(stored) : stored, view);
+  const node = view.node.get(stored.nodeId);
+  const known = hasFeature(node, "port-addresses") ? stored : taskForOlderNode(stored);
+  const task = withOwners(stoppedIfUnsupported(known, node), view);
   const nativeNetworks = nativeNetworksOf(task.spec, (id) => view.network.get(id));
   return nativeNetworks.length === 0 ? task : { ...task, nativeNetworks };
 }

@@ -1,6 +1,13 @@
-/** Hides address-restricted ports from older nodes, which would open them on all addresses. */
+/** Keeps from older nodes what they would run wrongly. They would open address-restricted ports on all addresses. */
 import { hasRestrictedPort, withoutRestrictedPorts } from "../../model/restricted-ports.ts";
-import type { NetworkMapMessage, OverlayChange, Task } from "../../proto/generated.ts";
+import {
+  type NetworkMapMessage,
+  type OverlayChange,
+  type Task,
+  TaskState,
+  type Node,
+} from "../../proto/generated.ts";
+import { hasFeature, needsExtraContainers } from "../../model/node-features.ts";
 
 /** A task for such a node. The scheduler gives it none with these ports, but it may have been downgraded. */
 export function taskForOlderNode(task: Task): Task {
@@ -8,6 +15,14 @@ export function taskForOlderNode(task: Task): Task {
   if (!endpoint || !hasRestrictedPort(endpoint)) return task;
   const spec = endpoint.spec && withoutRestrictedPorts(endpoint.spec);
   return { ...task, endpoint: { ...withoutRestrictedPorts(endpoint), spec } };
+}
+
+/** A downgraded node would run only a part of such a task. It is told to stop it, and the task is replaced. */
+export function stoppedIfUnsupported(task: Task, node: Node | undefined): Task {
+  if (!needsExtraContainers(task.spec) || hasFeature(node, "extra-containers")) return task;
+  return task.desiredState < TaskState.SHUTDOWN
+    ? { ...task, desiredState: TaskState.SHUTDOWN }
+    : task;
 }
 
 function isKept(change: OverlayChange): boolean {

@@ -211,8 +211,10 @@ export class NodeInfo {
 
   #useVolumes(task: Task, sign: 1 | -1): void {
     const mounts = clusterMounts(task);
-    for (const { id, target } of task.volumes) {
-      const readOnly = mounts.find((mount) => mount.target === target)?.readOnly ?? false;
+    for (const { id, source, target } of task.volumes) {
+      const readOnly =
+        mounts.find((mount) => mount.source === source && mount.target === target)?.readOnly ??
+        false;
       if (sign > 0) this.use.add(id, task.id, { nodeId: this.id, readOnly });
       else this.use.remove(id, task.id, this.id);
     }

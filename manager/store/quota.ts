@@ -22,13 +22,26 @@ function tasksAtOnce(spec: ServiceSpec, nodes: number): number {
   return Math.min(spec.replicatedJob.maxConcurrent, spec.replicatedJob.totalCompletions);
 }
 
+/** What the main container and each sidecar may use; 0 if it is not stated. Init steps use the main container's share. */
+function sharesOf({ task }: ServiceSpec, resource: "cpus" | "memory"): readonly number[] {
+  const field = resource === "cpus" ? "nanoCpus" : "memoryBytes";
+  return [task, ...(task?.sidecars ?? [])].map((one) =>
+    Math.max(one?.resources?.limits?.[field] ?? 0, one?.resources?.reservations?.[field] ?? 0),
+  );
+}
+
+/** The number of containers that state no share of a resource. */
+function unstated(spec: ServiceSpec | null, resource: QuotaResource, nodes: number): number {
+  if (!spec || (resource !== "cpus" && resource !== "memory")) return 0;
+  return tasksAtOnce(spec, nodes) * sharesOf(spec, resource).filter((share) => share === 0).length;
+}
+
 function chargeOf(spec: ServiceSpec | null, nodes: number): Readonly<Amounts> {
   if (!spec) return NOTHING;
-  const { limits, reservations } = spec.task?.resources ?? {};
   const tasks = tasksAtOnce(spec, nodes);
   return {
-    cpus: tasks * Math.max(limits?.nanoCpus ?? 0, reservations?.nanoCpus ?? 0),
-    memory: tasks * Math.max(limits?.memoryBytes ?? 0, reservations?.memoryBytes ?? 0),
+    cpus: tasks * sharesOf(spec, "cpus").reduce((a, b) => a + b),
+    memory: tasks * sharesOf(spec, "memory").reduce((a, b) => a + b),
     tasks,
     ports: spec.endpoint?.ports.length ?? 0,
   };
@@ -66,15 +79,15 @@ export function planQuota(
   if (!quota) return [];
   const Team = ownerOf(spec);
   const used = usageByTeam(view)(Team);
-  const before = chargeOf(ownerOf(stored) === Team ? stored : null, view.node.size);
+  const charged = ownerOf(stored) === Team ? stored : null;
+  const before = chargeOf(charged, view.node.size);
   const after = chargeOf(spec, view.node.size);
   const changes = quota.map(({ resource, amount: Limit }): QuotaChange => {
     const Resource = resource as QuotaResource;
-    const unstated = (one: Amounts): number => (one[Resource] === 0 ? one.tasks : 0);
-    if (Resource !== "ports" && unstated(after) > unstated(before))
+    if (unstated(spec, Resource, view.node.size) > unstated(charged, Resource, view.node.size))
       throw new SwarmError(
         "failed-precondition",
-        `team ${Team} has a quota of ${Resource}, so each task has to state its share: use ` +
+        `team ${Team} has a quota of ${Resource}, so each ${spec?.task?.sidecars.length ? "task and each sidecar" : "task"} has to state its share: use ` +
           `--limit-${Resource === "cpus" ? "cpu" : Resource}, or deploy.resources.limits.${Resource} in a Compose file`,
       );
     return {

@@ -31,9 +31,9 @@ export function placeClusterMounts(
 ): readonly Mount[] {
   return mounts.map((mount) => {
     if (mount.type !== MountType.CLUSTER) return mount;
-    const given = volumes.find(
-      ({ source, target }) => source === mount.source && target === mount.target,
-    );
+    const ofSource = volumes.filter(({ source }) => source === mount.source);
+    // Another container of the task may have it at another target.
+    const given = ofSource.find(({ target }) => target === mount.target) ?? ofSource[0];
     if (!given)
       throw new SwarmError("failed-precondition", `no volume was assigned for ${mount.source}`);
     return { ...mount, type: MountType.BIND, source: files.volume(given.id), volume: null };

@@ -1,6 +1,6 @@
 import { nextRunAt, type Schedule } from "../../../lib/cron.ts";
 import { messageOf } from "../../../lib/errors.ts";
-import { workloadOf } from "../../../model/workload.ts";
+import { allOf } from "../../../model/workload.ts";
 import { MountType, type ServiceSpec } from "../../../proto/generated.ts";
 import { invalid } from "./check.ts";
 
@@ -22,7 +22,7 @@ function checkRuns({ cron }: Schedule): void {
 
 /** The names of local volumes. Other drivers have their own rules, and templates are expanded later. */
 function volumeNames(spec: ServiceSpec | null): readonly string[] {
-  return (workloadOf(spec?.task ?? null)?.mounts ?? [])
+  return allOf(spec?.task, "mounts")
     .filter(
       ({ type, volume }) =>
         type === MountType.VOLUME && (volume?.driver?.name || "local") === "local",

@@ -16,7 +16,7 @@ import {
 } from "../../../model/volume-copies.ts";
 import { lastUsed } from "../../../model/volume-location.ts";
 import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
-import { workloadOf } from "../../../model/workload.ts";
+import { taskMounts } from "../../../model/workload.ts";
 import {
   NodeState,
   TaskState,
@@ -170,7 +170,7 @@ export function labelsOf(
 ): Readonly<Record<string, string>> {
   const mounts = tasks.flatMap((task) => {
     const own = sourceOf(view, task, copy);
-    return (workloadOf(task.spec)?.mounts ?? []).filter(({ source }) => source === own);
+    return taskMounts(task.spec).filter(({ source }) => source === own);
   });
   return mounts[0]?.volume?.labels ?? {};
 }

@@ -7,7 +7,7 @@ import {
   type PendingTask,
   type Task,
 } from "../../../proto/generated.ts";
-import { genericKind } from "../../../model/reservation.ts";
+import { genericKind, reservationOf } from "../../../model/reservation.ts";
 import { runtimeOf } from "../filters/runtime.ts";
 import type { NodeInfo } from "../node-info.ts";
 
@@ -20,7 +20,7 @@ export function pendingTask(task: Task): PendingTask {
     serviceLabels: task.serviceAnnotations?.labels ?? {},
     slot: task.slot,
     nodeId: task.nodeId,
-    reservations: task.spec?.resources?.reservations ?? null,
+    reservations: reservationOf(task),
     placement: task.spec?.placement ?? null,
     ports: task.endpoint?.spec?.ports ?? [],
     runtime: runtimeOf(task) ?? "",

@@ -1,11 +1,11 @@
 import type { Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
-import { workloadOf } from "../../../model/workload.ts";
+import { allOf } from "../../../model/workload.ts";
 
 /** The devices that a task needs, by the names under which nodes report them. */
 function devicesOf({ spec }: Task): readonly string[] {
-  const asked = workloadOf(spec)?.devices ?? [];
+  const asked = allOf(spec, "devices");
   return asked.map((text) => (text.startsWith("/") ? (text.split(":")[0] ?? text) : text));
 }
 

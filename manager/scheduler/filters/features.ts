@@ -1,5 +1,9 @@
 import { nativeNetworksOf } from "../../../model/native-network.ts";
-import { hasFeature, type NodeFeature } from "../../../model/node-features.ts";
+import {
+  hasFeature,
+  type NodeFeature,
+  needsExtraContainers,
+} from "../../../model/node-features.ts";
 import { hasNetworks } from "../../../model/overlay.ts";
 import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
 import { isCustomTmpfs } from "../../../model/tmpfs.ts";
@@ -7,7 +11,7 @@ import { type Task, MountType } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 import { guardOf } from "../../../model/volume-access.ts";
-import { workloadOf } from "../../../model/workload.ts";
+import { taskMounts } from "../../../model/workload.ts";
 
 /** Human-readable purpose of each feature. */
 const PURPOSES = {
@@ -15,6 +19,7 @@ const PURPOSES = {
   "port-addresses": "ports on certain addresses",
   "volume-access": "volumes that were not mounted by an admin",
   probes: "readiness and liveness probes",
+  "extra-containers": "sidecars, init steps, hooks and secret variables",
   data: "one-off tasks",
   "container-options": "host namespaces, device cgroup rules and tmpfs options",
 } as const satisfies Partial<Record<NodeFeature, string>>;
@@ -34,7 +39,7 @@ function hasProbes({ spec }: Task): boolean {
 }
 
 function hasGuardedVolume(task: Task): boolean {
-  const mounts = workloadOf(task.spec)?.mounts ?? [];
+  const mounts = taskMounts(task.spec);
   return mounts.some((mount) => mount.type === MountType.VOLUME && guardOf(task, mount));
 }
 
@@ -43,6 +48,8 @@ function lackOf(task: Task, { node, facts }: NodeInfo): keyof typeof PURPOSES | 
     return "port-addresses";
   if (!hasFeature(node, "volume-access") && hasGuardedVolume(task)) return "volume-access";
   if (hasProbes(task) && !hasFeature(node, "probes")) return "probes";
+  if (!hasFeature(node, "extra-containers") && needsExtraContainers(task.spec))
+    return "extra-containers";
   if (awaitsAttach(task) && !hasFeature(node, "data")) return "data";
   if (!hasFeature(node, "container-options") && hasContainerOptions(task))
     return "container-options";
@@ -60,7 +67,8 @@ export const featureFilter: Filter = {
       !awaitsAttach(task) &&
       !hasProbes(task) &&
       !hasContainerOptions(task) &&
-      !hasGuardedVolume(task);
+      !hasGuardedVolume(task) &&
+      !needsExtraContainers(task.spec);
     if (isPlain && !hasNetworks(task.spec) && !hasRestrictedPort(task.endpoint)) return undefined;
     return (info) => !lackOf(task, info);
   },

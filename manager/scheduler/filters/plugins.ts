@@ -1,6 +1,7 @@
-import { MountType, type ContainerSpec, type Node, type Task } from "../../../proto/generated.ts";
+import { MountType, type Node, type Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
+import { taskMounts } from "../../../model/workload.ts";
 
 function has(node: Node, type: string, name: string): boolean {
   return (node.description?.engine?.plugins ?? []).some(
@@ -8,8 +9,8 @@ function has(node: Node, type: string, name: string): boolean {
   );
 }
 
-function volumeDrivers(container: ContainerSpec): readonly string[] {
-  return container.mounts
+function volumeDrivers({ spec }: Task): readonly string[] {
+  return taskMounts(spec)
     .filter((mount) => mount.type === MountType.VOLUME)
     .map((mount) => mount.volume?.driver?.name ?? "")
     .filter((name) => name !== "" && name !== "local");
@@ -32,9 +33,11 @@ interface Plugin {
 /** The required plugins that do not depend on the node. */
 function pluginsOf(task: Task): readonly Plugin[] {
   if (task.spec?.runtime !== "container") return [];
-  const volumes = volumeDrivers(task.spec.container).map((name) => ({ type: "Volume", name }));
-  const log = task.logDriver?.name ?? "";
-  return log === "" || log === "none" ? volumes : [...volumes, { type: "Log", name: log }];
+  const volumes = volumeDrivers(task).map((name) => ({ type: "Volume", name }));
+  const logs = [task, ...task.spec.sidecars]
+    .map(({ logDriver }) => ({ type: "Log", name: logDriver?.name ?? "" }))
+    .filter(({ name }) => name !== "" && name !== "none");
+  return [...volumes, ...logs];
 }
 
 function networkPlugins(networkIds: readonly string[], { facts }: NodeInfo): readonly Plugin[] {

@@ -4,7 +4,7 @@ import { VolumeWait, type Task, type VolumeCopy, type Node } from "../../../prot
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 import { hasKnownOwner, mountRefusal } from "../../../model/volume-access.ts";
-import { workloadOf } from "../../../model/workload.ts";
+import { taskMounts } from "../../../model/workload.ts";
 
 /** Refuses nodes on which the task would mount a copy for which `isBarred` is true. */
 function copyFilter(
@@ -51,7 +51,7 @@ export const lockedCopyFilter: Filter = copyFilter("locked-volume", ({ isLocked 
 
 function isForbidden(copy: VolumeCopy, task: Task, node: Node): boolean {
   if (!task.volumeAccess || !hasKnownOwner(copy)) return false;
-  return (workloadOf(task.spec)?.mounts ?? []).some(
+  return taskMounts(task.spec).some(
     (mount) =>
       volumeAt(mount.source, task, nodeScopeOf(node)).name === copy.name &&
       mountRefusal(task, mount, copy) !== "",

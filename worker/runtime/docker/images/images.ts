@@ -94,7 +94,7 @@ export class Images {
     const own = async (reference: string): Promise<string | undefined> =>
       (await this.#modules.engine.find(reference, signal))?.id;
     const fromPeers = async (search: boolean): Promise<string | undefined> => {
-      const id = await this.#peers?.({ taskId, search }, signal);
+      const id = await this.#peers?.({ taskId, search, image }, signal);
       return id ? own(id) : undefined;
     };
     const byId = !present && pinnedId(image) && ((await own(image)) ?? (await fromPeers(false)));
