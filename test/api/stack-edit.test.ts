@@ -192,7 +192,7 @@ describe("an edit of a stack's kept files", () => {
   it("changes only the edited field of a sidecar", async () => {
     await deploy(`services:
   api: { image: "api:1", deploy: { replicas: 0 }, pre_start: [{ image: "tool:1", environment: [SHELL_ONLY] }] }
-  side: { build: ., network_mode: "service:api", user: ann, env_file: app.env, secrets: [pw] }
+  side: { build: ., network_mode: "service:api", user: ann, env_file: app.env, environment: { PW: "secret://pw" } }
 secrets: { pw: { file: secrets/pw.txt } }`);
     const service = await readService(api, `${name}_api`);
     const Name = `${name}_rotated`;

@@ -15,8 +15,7 @@ const SHOP = `services:
   proxy:
     image: proxy
     network_mode: service:web
-    environment: { TOKEN: hidden1 }
-    secrets: [pw]
+    environment: { TOKEN: hidden1, B: "secret://pw", A: "secret://pw" }
     volumes: ["cache:/cache", /sockets]
     mem_reservation: 16m
     healthcheck: { test: "true" }
@@ -90,7 +89,7 @@ describe("sidecars, init steps and hooks in commands", () => {
     await swarm("secret create old file", "1");
     await swarm("secret create new file", "2");
     await swarm(`service create -d --no-resolve-image --name c --replicas 0 --pre-start 'migrate --to=a,b' --pre-start image=tool,per-replica
-      --sidecar 'name=log,image=log:1,command=tail -F /l/a,"env=A=1,2",volume=/l:ro,secret=old:pw,reserve-memory=16M'
+      --sidecar 'name=log,image=log:1,command=tail -F /l/a,"env=A=1,2",volume=/l:ro,secret=old:pw,secret-env=PW=pw,reserve-memory=16M'
       --post-start command=warm,user=root --pre-stop 'sleep 5' web`);
     const update = (flags: string, isRefused = false) =>
       swarm(`service update -d --no-resolve-image ${flags} c`, "", isRefused);

@@ -144,3 +144,45 @@ describe("init steps and hooks in a Compose file", () => {
     assert.throws(() => load(file("post_start: [{ user: a }]")), /needs a command/);
   });
 });
+
+describe("secret:// in an environment", () => {
+  it("uses the mounted secret or mounts it, in each kind of container", () => {
+    const env = "environment: { A: 'secret://pw' }";
+    const { all, container } = load(
+      file(
+        `${env}, secrets: [{ source: pw, target: t }], pre_start: [{ command: a, ${env} }]`,
+        env,
+      ),
+    );
+    assert.deepEqual(
+      [...all].map(([name, { Labels }]) => [
+        Labels?.["skep.secret-env"],
+        container(name).Secrets?.map(({ File }) => File?.Name),
+        container(name).Env,
+      ]),
+      [
+        ["A=t", ["t"], []],
+        ["A=t", ["t"], []],
+        ["A=pw", ["pw"], []],
+      ],
+    );
+  });
+
+  it("stays a plain value, with a warning, if the file has no such secret", () => {
+    const { container, warnings } = load(file("environment: { A: 'secret://vault/a' }"));
+    assert.deepEqual(container("main").Env, ["A=secret://vault/a"]);
+    assert.match(warnings, /A is passed on as it is written/);
+  });
+
+  it("is refused in a hook, and where it would hide another secret", () => {
+    const env = "environment: { A: 'secret://pw' }";
+    assert.throws(
+      () => load(file(`pre_stop: [{ command: a, ${env} }]`)),
+      /move A to the service's environment/,
+    );
+    assert.throws(
+      () => load(file(`${env}, secrets: [{ source: key, target: pw }]`)),
+      /another one is mounted/,
+    );
+  });
+});
