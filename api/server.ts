@@ -38,6 +38,7 @@ import { Responder } from "./respond.ts";
 import { findRoute, type Found } from "./router.ts";
 import { Upgrades, type Upgrade } from "./upgrades.ts";
 import { can } from "./version-changes.ts";
+import { checkPsArgs } from "./local/secret-variables.ts";
 
 /** Time limit of a request that does not stream; the same as in Docker. */
 const REQUEST_TIME_MS = 20_000;
@@ -251,6 +252,7 @@ export class ApiServer {
     const step = found?.traits.find((trait) => trait === "login" || trait === "logout");
     const person = await this.#authorizer.personOf(request, step);
     await this.#authorizer.check(person, right, verb);
+    if (person.role !== "admin") checkPsArgs(target.query);
     if (!step) this.#authorizer.guard(person, response);
     if (!found && method === "OPTIONS")
       return running.responder.reply({ kind: "empty", status: 200 }, () => {});

@@ -39,6 +39,13 @@ export function containersOf(spec: MaybeSpec): readonly ContainerSpec[] {
   return [spec.container, ...extrasOf(spec).flatMap(({ container }) => container ?? [])];
 }
 
+/** All containers as they run, the main one first. */
+export function effectiveContainers(spec: MaybeSpec): readonly ContainerSpec[] {
+  if (spec?.runtime !== "container") return [];
+  const steps = spec.preStart.map((step) => stepContainer(spec.container, step));
+  return [spec.container, ...steps, ...spec.sidecars.flatMap(({ container }) => container ?? [])];
+}
+
 /** The hooks of a container. */
 export function hooksOf({ postStart, preStop }: ContainerSpec): readonly Hook[] {
   return [...postStart, ...preStop];

@@ -28,7 +28,6 @@ export function hasFeature(node: Node | undefined, feature: NodeFeature): boolea
 
 /** Whether a task needs the feature "extra-containers", which came with hooks and secret variables. */
 export function needsExtraContainers(spec: TaskSpec | null): boolean {
-  if (spec?.runtime === "process") return spec.process.secretEnv.length > 0;
   if (spec?.runtime !== "container") return false;
   const { postStart, preStop, secretEnv } = spec.container;
   return taskExtrasOf(spec).length + postStart.length + preStop.length + secretEnv.length > 0;

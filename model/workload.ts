@@ -23,7 +23,7 @@ export function workloadOf(spec: MaybeSpec): Workload | null {
   return spec?.runtime === "process" ? spec.process : null;
 }
 
-type ListField = "mounts" | "secrets" | "configs" | "env" | "secretEnv" | "devices";
+type ListField = "mounts" | "secrets" | "configs" | "env" | "devices";
 type Entries<K extends ListField> = readonly Workload[K][number][];
 
 function joined<K extends ListField>(

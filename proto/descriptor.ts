@@ -6014,11 +6014,6 @@ export const descriptor = JSON.parse(`{
         "dnsConfig": {
          "type": "DnsConfig",
          "id": 23
-        },
-        "secretEnv": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 580
         }
        }
       },

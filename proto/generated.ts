@@ -2770,8 +2770,6 @@ export interface ProcessSpec {
   /** "IP name…" lines of /etc/hosts. */
   readonly hosts: readonly string[];
   readonly dnsConfig: DnsConfig | null;
-  /** As for containers. */
-  readonly secretEnv: readonly string[];
 }
 
 /** Represents a container that `docker run` has attached to a network. */

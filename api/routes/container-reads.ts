@@ -6,6 +6,7 @@ import { overlayParts, partsOf, type OverlayPart } from "../local/overlays-here.
 import type { LocalReply } from "../local/passthrough.ts";
 import { rewriteJson } from "../local/rewrite-json.ts";
 import { param, type Reply, type Handlers, type ReplyTo } from "../route.ts";
+import { redacted, type Configured } from "../local/secret-variables.ts";
 
 const IS_TASK_VALUES: ReadonlyMap<string, boolean> = new Map([
   ["true", true],
@@ -79,10 +80,9 @@ async function list(request: ApiRequest): Promise<ReplyTo<"GET /containers/json"
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /containers/:id/json">> {
   const parts = await partsHere(request);
-  if (parts.length === 0) return { kind: "local" };
   const path = `/containers/${encodeURIComponent(param(request, "id"))}/json`;
   const reply = await requireLocal(request, { method: "GET", path });
-  return changed(reply, (one: LocalContainer) => onOverlays(one, parts));
+  return changed(reply, (one: LocalContainer & Configured) => onOverlays(redacted(one), parts));
 }
 
 /** The engine's containers, with overlays shown under the swarm's ids. */

@@ -25,6 +25,8 @@ import { readImported, serviceJson } from "../translate/service.ts";
 import { can, knownBody } from "../version-changes.ts";
 import { withOwner } from "../access/ownership.ts";
 import { withFreeNames, type WarnedSpec } from "../access/reach.ts";
+import { omittedLabels } from "../../lib/options/labels.ts";
+import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
 
 const FILTER_KEYS = ["id", "name", "label", "mode", "runtime"];
 
@@ -102,12 +104,27 @@ export function readSpec(request: ApiRequest, stored: Service | null = null): Wa
   return { spec, warnings: warning ? [warning] : [] };
 }
 
+/** Throws 400 if an update would remove sidecars or the like only because the client does not know of them. */
+function checkRemovals({ body }: ApiRequest, spec: ServiceSpec, stored: ServiceSpec): void {
+  // The spec has no empty labels, and a restart has no body.
+  const wanted = { ...body.map("Labels"), ...serviceSpecJson(spec).Labels };
+  const omitted = omittedLabels(SERVICE_OPTIONS, serviceSpecJson(stored).Labels, wanted);
+  if (omitted.length === 0) return;
+  const name = stored.annotations?.name;
+  const flags = omitted.map((label) => `--label-add ${label}=`).join(" ");
+  throw badRequest(
+    `service ${name} has ${omitted.join(", ")}, which this update omits and would remove. Deploy the full Compose file ` +
+      `with swarm stack deploy, or remove on purpose with an empty label: docker service update ${flags} ${name}`,
+  );
+}
+
 /** The spec to store in place of `stored`: with its owner, and its networks as the swarm knows them. Throws 400 and 403. */
 export async function admit(
   request: ApiRequest,
   given: WarnedSpec,
   stored: ServiceSpec | null,
 ): Promise<WarnedSpec> {
+  if (stored) checkRemovals(request, given.spec, stored);
   const owned = await withOwner(request, await withSwarmNetworks(request, given.spec), stored);
   const { spec, warnings } = await withFreeNames(request, owned, stored);
   return { spec, warnings: [...given.warnings, ...warnings] };

@@ -19,7 +19,7 @@ import {
 /** The fields that containers and processes share, under Docker's names for those of a container. */
 export type Workload = Pick<
   ContainerSpec,
-  keyof ContainerSpec & keyof Omit<ProcessSpec, "command" | "devices" | "secretEnv">
+  keyof ContainerSpec & keyof Omit<ProcessSpec, "command" | "devices">
 >;
 
 function healthJson(health: HealthConfig | null): Docker.Healthcheck | undefined {

@@ -1,6 +1,8 @@
 import { send, ifFound, type Requests, type Filters } from "../api.ts";
-import type { Revision } from "../../lib/docker-api/skep-types.ts";
+import type { Revision, ServicePlan } from "../../lib/docker-api/skep-types.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { omittedLabels } from "../../lib/options/labels.ts";
+import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
 
 /** Reads the service that `name` refers to: an ID, a name or a prefix of an ID. */
 export function readService(api: Requests, name: string, insertDefaults = false): Promise<Service> {
@@ -36,6 +38,25 @@ export async function createService(
   return { ID, Warnings: Warnings ?? [] };
 }
 
+/** `spec` with an empty label for each option that the API removes only on purpose. */
+function withRemovals(spec: ServiceSpec, service: Service | undefined): ServiceSpec {
+  const omitted = omittedLabels(SERVICE_OPTIONS, service?.Spec.Labels, spec.Labels);
+  if (omitted.length === 0) return spec;
+  const empty = Object.fromEntries(omitted.map((label) => [label, ""]));
+  return { ...spec, Labels: { ...spec.Labels, ...empty } };
+}
+
+/** The effects of writing `spec` to `service`, or of creating it. With `check`, it is only validated. */
+export function planService(
+  api: Requests,
+  service: Service | undefined,
+  spec: ServiceSpec,
+  check?: true,
+): Promise<ServicePlan> {
+  const body = withRemovals(spec, service);
+  return send(api, "POST /skep/v1/services/plan", { query: { id: service?.ID, check }, body });
+}
+
 /** Writes a service's changed spec. Fails when the service has changed since it was read. */
 export async function writeService(
   api: Requests,
@@ -46,7 +67,7 @@ export async function writeService(
   const reply = await send(api, "POST /services/:id/update", {
     id: service.ID,
     query: { version: service.Version.Index, rollback, registryAuthFrom },
-    body: spec,
+    body: withRemovals(spec, service),
     headers,
   });
   return reply?.Warnings ?? [];

@@ -12,6 +12,7 @@ import { newKeyWarnings } from "./keys.ts";
 import { prepare, type DeployOptions } from "./prepare.ts";
 import { judgeable, removedBy, type Prepared } from "./prepared.ts";
 import { listTasks } from "../calls/tasks.ts";
+import { planService } from "../calls/services.ts";
 
 const PLAN_ID_CHARS = 12;
 
@@ -91,10 +92,7 @@ export async function planStack(
   const Services: ServiceChange[] = [];
   for (const { name, spec, service, changes, access } of prepared.services) {
     if (service && changes.length === 0) continue;
-    const Tasks = await send(api, "POST /skep/v1/services/plan", {
-      query: { id: service?.ID },
-      body: judgeable(spec, prepared),
-    });
+    const Tasks = await planService(api, service, judgeable(spec, prepared));
     Services.push({
       Action: service ? "update" : "create",
       Name: name,

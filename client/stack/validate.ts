@@ -8,6 +8,7 @@ import { serviceName } from "../views/swarm.ts";
 import { whyNotAbsorbed } from "./absorbed.ts";
 import { ingressPorts, judgeable, type Prepared } from "./prepared.ts";
 import { send, ifFound } from "../api.ts";
+import { planService } from "../calls/services.ts";
 
 /** Errors caused by the Compose files. */
 const REFUSALS: readonly ErrorCode[] = ["invalid", "exists", "failed-precondition"];
@@ -79,9 +80,8 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
   const results = await Promise.allSettled(
     services.map(async ({ spec, service, isUntouched }) => {
       if (isUntouched) return undefined;
-      const query = { id: service?.ID, check: true };
       const body = judgeable(spec, prepared);
-      return limit.run(() => send(api, "POST /skep/v1/services/plan", { query, body }), signal);
+      return limit.run(() => planService(api, service, body, true), signal);
     }),
   );
   for (const [at, result] of results.entries()) {

@@ -25,3 +25,6 @@ export const VOLUME_POLICY_LABEL = "skep.volume-policy";
 /** Swarm mode's labels that identify the task of a container. */
 export const TASK_ID_LABEL = "com.docker.swarm.task.id";
 export const NODE_ID_LABEL = "com.docker.swarm.node.id";
+
+/** On a service, and on its containers in the engine: `VARIABLE=TARGET,…`. */
+export const SECRET_ENV_LABEL = "skep.secret-env";

@@ -26,3 +26,16 @@ export function unknownLabel(table: OptionTable, label: string): string {
 export function isContainerOption(table: OptionTable, label: string): boolean {
   return /^task\.(container|runtime)\./.test(table[label]?.field ?? "");
 }
+
+type Labels = Readonly<Record<string, string>> | null | undefined;
+
+/** The labels with `explicitRemoval` that `stored` has and `wanted` does not mention. */
+export function omittedLabels(
+  table: OptionTable,
+  stored: Labels,
+  wanted: Labels,
+): readonly string[] {
+  return Object.keys(stored ?? {}).filter(
+    (label) => table[label]?.explicitRemoval && stored?.[label] && wanted?.[label] === undefined,
+  );
+}

@@ -26,6 +26,8 @@ export interface SkepOption {
   readonly adminOnly?: (value: string) => readonly [inPlan: string, inRefusal: string];
   /** Set if Docker would run the service wrongly without the option. Completes "Docker cannot …". */
   readonly blocksExport?: string;
+  /** An update removes it only with an empty label: `docker stack deploy` omits the labels that its file lacks. */
+  readonly explicitRemoval?: true;
 }
 
 /** Options by label. */
@@ -58,6 +60,7 @@ function probeOptions(flag: string, kind: string, help: string): OptionTable {
       flag,
       help,
       blocksExport: `run ${kind} probes`,
+      explicitRemoval: true,
     },
     ...setting("interval", "intervalNs", DURATION, `Time between ${kind} probes (default 10s)`),
     ...setting("timeout", "timeoutNs", DURATION, `Timeout of a ${kind} probe (default 2s)`),
@@ -130,33 +133,38 @@ export const SERVICE_OPTIONS: OptionTable = {
     help: "Connect a bind mount of the engine's socket to the engine itself instead of Skep",
   },
   "skep.secret-env": {
-    field: "task.runtime.secretEnv",
+    field: "task.container.secretEnv",
     type: values.LIST,
     flag: "secret-env",
     help: "Set a variable to the content of a mounted secret (VARIABLE=TARGET)",
     blocksExport: "set variables from secrets",
+    explicitRemoval: true,
   },
   "skep.sidecars": {
     type: SIDECARS,
     help: "Containers that run in each task beside the main one, as JSON",
     blocksExport: "run sidecars",
+    explicitRemoval: true,
   },
   "skep.pre-start": {
     type: INIT_STEPS,
     help: "Init steps that run before the main container, as JSON",
     blocksExport: "run init steps",
+    explicitRemoval: true,
   },
   "skep.post-start": {
     field: "task.container.postStart",
     type: HOOKS,
     help: "Commands that run in the container after it has started, as JSON",
     blocksExport: "run post_start hooks",
+    explicitRemoval: true,
   },
   "skep.pre-stop": {
     field: "task.container.preStop",
     type: HOOKS,
     help: "Commands that run in the container before it is stopped, as JSON",
     blocksExport: "run pre_stop hooks",
+    explicitRemoval: true,
   },
   "skep.strategy": {
     field: "task.placement.strategy",

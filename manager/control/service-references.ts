@@ -20,6 +20,8 @@ import { checkSize } from "./size-limits.ts";
 import { forbidden, invalid } from "./validate/check.ts";
 import { PREDEFINED_LABEL } from "./validate/network.ts";
 import { allOf } from "../../model/workload.ts";
+import { effectiveContainers } from "../../model/containers.ts";
+import { secretValue, targetOf } from "../../model/secret-env.ts";
 
 function resolveAttachment(
   view: StoreView,
@@ -127,6 +129,19 @@ function checkSecretsAndConfigs(view: StoreView, spec: ServiceSpec): void {
   );
 }
 
+/** Refuses secrets that no variable can hold. Only a node can check the result of a template. */
+function checkSecretValues(view: StoreView, { task }: ServiceSpec): void {
+  const entries = new Map<string, string>();
+  for (const { secrets, secretEnv } of effectiveContainers(task)) {
+    const ids = new Map(secrets.map(({ file, secretId }) => [file?.name, secretId]));
+    for (const entry of secretEnv) entries.set(ids.get(targetOf(entry)) ?? "", entry);
+  }
+  for (const [id, entry] of entries) {
+    const spec = view.secret.get(id)?.spec;
+    if (spec && !spec.templating?.name) secretValue(entry, spec.data);
+  }
+}
+
 /** The names of the services that must be ready before service `name` starts. */
 function dependenciesOf(view: StoreView, name: string): readonly string[] {
   const [service] = view.service.named(name);
@@ -177,6 +192,7 @@ export function checkReferences(
   if (usesIngress(resolved.endpoint) && !ingressOf(view.network.all()))
     throw forbidden("service needs ingress network, but no ingress network is present");
   checkSecretsAndConfigs(view, resolved);
+  checkSecretValues(view, resolved);
   checkNoCycle(view, resolved);
   return resolved;
 }

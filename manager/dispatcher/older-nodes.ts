@@ -19,8 +19,11 @@ export function taskForOlderNode(task: Task): Task {
 
 /** A downgraded node would run only a part of such a task. It is told to stop it, and the task is replaced. */
 export function stoppedIfUnsupported(task: Task, node: Node | undefined): Task {
-  if (!needsExtraContainers(task.spec) || hasFeature(node, "extra-containers")) return task;
-  return task.desiredState < TaskState.SHUTDOWN
+  const { spec } = task;
+  const isUnsupported =
+    (needsExtraContainers(spec) && !hasFeature(node, "extra-containers")) ||
+    ((spec?.readiness ?? spec?.liveness) && !hasFeature(node, "probes"));
+  return isUnsupported && task.desiredState < TaskState.SHUTDOWN
     ? { ...task, desiredState: TaskState.SHUTDOWN }
     : task;
 }

@@ -25,6 +25,7 @@ function row([label, option]: readonly [string, SkepOption]): string {
     needs && `needs ${code(needs)}`,
     option.adminOnly && "admins only",
     option.blocksExport && "blocks export",
+    option.explicitRemoval && "explicit removal",
   ];
   const cells = [
     code(label),

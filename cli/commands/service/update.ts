@@ -60,7 +60,7 @@ async function runUpdate(name: string, given: AllFlags, api: Api, context: Conte
   if (flags.plan) {
     const service = await readService(api, name);
     const { spec } = await specOf(service, flags, await readLookups(api, flags), api, context);
-    return printPlan(api, spec, service.ID, context);
+    return printPlan(api, spec, service, context);
   }
   const id = await readModifyWrite(async () => {
     const service = await readService(api, name);

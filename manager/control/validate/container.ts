@@ -9,12 +9,14 @@ import {
   type ConfigReference,
   type FileTarget,
   type SecretReference,
+  type Driver,
 } from "../../../proto/generated.ts";
 import { HOST_NAMESPACES, wrongDeviceRule } from "../../../lib/docker-api/host-access.ts";
 import { duplicate, invalid, checkEnum } from "./check.ts";
 import { checkTemplate } from "./template.ts";
 import { ULIMIT_NAMES } from "../../../model/ulimits.ts";
 import type { Workload } from "../../../model/workload.ts";
+import { checkLogOptions, targetOf, variableOf } from "../../../model/secret-env.ts";
 
 /** Grammar of normalised image references: [host[:port]/]path[:tag][@digest]. */
 const HOST = String.raw`(?:[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?|\[[a-fA-F0-9:]+\])(?::\d+)?`;
@@ -195,6 +197,37 @@ export function checkContainer(spec: ContainerSpec): void {
     throw invalid(`ContainerSpec: invalid isolation "${spec.isolation}"`);
   checkTemplate(spec.hostname, "ContainerSpec: hostname");
   for (const line of spec.env) checkTemplate(line, "ContainerSpec: environment");
+}
+
+/** Checks that each secret variable is set once, names a mounted secret, and stays out of the log. */
+export function checkSecretEnv(
+  { secretEnv, secrets, env }: ContainerSpec,
+  log: Driver | null,
+): void {
+  if (secretEnv.length === 0) return;
+  const [targets, taken] = [
+    new Set(secrets.map(({ file }) => file?.name)),
+    new Set(env.map(variableOf)),
+  ];
+  // No entry is quoted, because it may have the value by mistake.
+  for (const entry of secretEnv) {
+    const variable = variableOf(entry);
+    if (!/^[\w.-]+=./.test(entry))
+      throw invalid(
+        "a secret variable must have the form VARIABLE=TARGET, such as PGPASSWORD=db-password",
+      );
+    if (!targets.has(targetOf(entry)))
+      throw invalid(
+        `the secret variable ${variable} must name the target of a mounted secret (${[...targets].join(", ") || "there is none"}): ` +
+          "mount it with --secret or --secret-add, or change --secret-env",
+      );
+    if (taken.has(variable))
+      throw invalid(
+        `the secret variable ${variable} is set twice: remove it from --env or --secret-env`,
+      );
+    taken.add(variable);
+  }
+  checkLogOptions(secretEnv, log?.options ?? {});
 }
 
 /** Checks a process spec by itself. */

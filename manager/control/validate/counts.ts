@@ -1,7 +1,8 @@
 /** Limits for the parts of a spec that the leader processes once per task or node (docs/api.md#limits). */
-import { workloadOf } from "../../../model/workload.ts";
+import { workloadOf, allOf } from "../../../model/workload.ts";
 import type { ServiceSpec } from "../../../proto/generated.ts";
 import { invalid } from "./check.ts";
+import { containersOf } from "../../../model/containers.ts";
 
 /** Maximum number of entries in each such list. */
 const ENTRIES_MAX = 1_000;
@@ -9,6 +10,7 @@ const ENTRIES_MAX = 1_000;
 const PREFERENCES_MAX = 100;
 /** Enough for the port range 10000-20000 of a telephony server. */
 const PORTS_MAX = 10_240;
+const SECRET_VARIABLES_MAX = 200;
 const SCHEDULE_CHARS_MAX = 1_024;
 /** Maximum length of the templates that managers expand: the host name and the mount sources. */
 const TEMPLATE_CHARS_MAX = 16_384;
@@ -27,20 +29,16 @@ function actionsIn(texts: readonly string[]): number {
 
 function countsOf(spec: ServiceSpec | null): readonly Count[] {
   const { placement, networks = [], resources } = spec?.task ?? {};
-  const {
-    mounts = [],
-    secrets = [],
-    configs = [],
-    env = [],
-    hostname = "",
-  } = workloadOf(spec?.task) ?? {};
+  const [mounts, env] = [allOf(spec?.task, "mounts"), allOf(spec?.task, "env")];
+  const hostname = workloadOf(spec?.task)?.hostname ?? "";
+  const secretEnv = containersOf(spec?.task).flatMap((one) => one.secretEnv);
   const templates = [hostname, ...mounts.map(({ source }) => source)].filter((text) =>
     text.includes("{{"),
   );
   const lists = {
     mounts,
-    secrets,
-    configs,
+    secrets: allOf(spec?.task, "secrets"),
+    configs: allOf(spec?.task, "configs"),
     networks,
     "network aliases": networks.flatMap(({ aliases }) => aliases),
     constraints: placement?.constraints,
@@ -53,6 +51,7 @@ function countsOf(spec: ServiceSpec | null): readonly Count[] {
   const schedule = Math.max(spec?.schedule?.cron.length ?? 0, spec?.volumeBackup?.cron.length ?? 0);
   return [
     ...Object.entries(lists).map(([what, list]): Count => [what, list?.length ?? 0, ENTRIES_MAX]),
+    ["secret variables", secretEnv.length, SECRET_VARIABLES_MAX],
     ["ports", spec?.endpoint?.ports.length ?? 0, PORTS_MAX],
     ["placement preferences", placement?.preferences.length ?? 0, PREFERENCES_MAX],
     [

@@ -6,8 +6,6 @@ import {
   type GenericRuntimeSpec,
   type ServiceSpec,
   type TaskSpec,
-  type ResourceRequirements,
-  type Resources,
   RestartPolicyCondition,
   UpdateConfigFailureAction,
   UpdateConfigOrder,
@@ -28,7 +26,7 @@ import {
 import { invalid, checkEnum, duplicate } from "./check.ts";
 import { checkAutoscale } from "./autoscale.ts";
 import { checkClientPolicy } from "./client-policy.ts";
-import { checkContainer, checkProcess } from "./container.ts";
+import { checkContainer, checkProcess, checkSecretEnv } from "./container.ts";
 import { checkCounts } from "./counts.ts";
 import { checkGrace } from "./grace.ts";
 import { checkDnsName } from "./names.ts";
@@ -41,44 +39,8 @@ import { hasLocalVolume } from "../../../model/task-data.ts";
 import { make } from "../../../proto/codec.ts";
 import { isJob } from "../../../model/workload.ts";
 import { checkProbes } from "./probes.ts";
-
-/** The smallest share of a CPU that the kernel accepts. */
-const NANO_CPUS_MIN = 1e6;
-const MEMORY_BYTES_MIN = 4 << 20;
-
-/** Formats CPUs as Docker does: exponents have two digits. */
-function cpus(nano: number): string {
-  return String(nano / 1e9).replace(/e-(\d)$/, "e-0$1");
-}
-
-function checkResources(resources: Resources | null): void {
-  if (!resources) return;
-  const { nanoCpus, memoryBytes, pids } = resources;
-  if (nanoCpus !== 0 && nanoCpus < NANO_CPUS_MIN)
-    throw invalid(`invalid cpu value ${cpus(nanoCpus)}: Must be at least ${cpus(NANO_CPUS_MIN)}`);
-  if (memoryBytes !== 0 && memoryBytes < MEMORY_BYTES_MIN)
-    throw invalid(`invalid memory value ${memoryBytes}: Must be at least 4MiB`);
-  if (pids < 0) throw invalid(`invalid pids limit ${pids}: Must not be negative`);
-  for (const generic of resources.generic) {
-    if (generic.resource === undefined) throw invalid("a generic resource is empty");
-    const { kind } = generic.resource === "named" ? generic.named : generic.discrete;
-    if (kind === "") throw invalid("a generic resource needs a kind");
-    if (generic.resource === "discrete" && generic.discrete.value < 0)
-      throw invalid(`generic resource ${kind}: the count must not be negative`);
-  }
-}
-
-/** Checks limits and reservations: each is unset or at least the kernel's minimum. */
-function checkRequirements(requirements: ResourceRequirements | null): void {
-  if (!requirements) return;
-  checkResources(requirements.limits);
-  checkResources(requirements.reservations);
-  const swappiness = requirements.memorySwappiness?.value ?? 0;
-  if (swappiness < -1 || swappiness > 100)
-    throw invalid(`invalid memory swappiness ${swappiness}: Must be between -1 and 100`);
-  if ((requirements.swapBytes?.value ?? 0) < -1)
-    throw invalid("invalid swap value: Must be -1 (unlimited), 0 or a size");
-}
+import { checkRequirements, checkSwap } from "./resources.ts";
+import { checkExtraContainers } from "./extra-containers.ts";
 
 /** Checks a restart policy. */
 function checkRestart(restart: RestartPolicy | null): void {
@@ -192,7 +154,8 @@ function checkGeneric({ kind, typeUrl, payload }: GenericRuntimeSpec): void {
 function checkRuntime(task: TaskSpec): void {
   switch (task.runtime) {
     case "container":
-      return checkContainer(task.container);
+      checkContainer(task.container);
+      return checkSecretEnv(task.container, task.logDriver);
     case "process":
       return checkProcess(task.process);
     case "generic":
@@ -204,21 +167,13 @@ function checkRuntime(task: TaskSpec): void {
   }
 }
 
-/** The engine refuses a container with a swap limit but no memory limit. */
-function checkSwap({ runtime, resources }: TaskSpec): void {
-  const limitsSwap = (resources?.swapBytes?.value ?? 0) > 0;
-  if (runtime === "container" && limitsSwap && !resources?.limits?.memoryBytes)
-    throw invalid(
-      "a limit for swap needs a limit for memory: set Limits.MemoryBytes (--limit-memory) as well",
-    );
-}
-
 function checkTask(task: TaskSpec, before: TaskSpec | null): void {
   checkRequirements(task.resources);
-  checkSwap(task);
+  if (task.runtime === "container") checkSwap(task.resources);
   checkRestart(task.restart);
   checkPlacement(task.placement, before?.placement ?? null);
   checkRuntime(task);
+  checkExtraContainers(task);
   checkEffects(task, before);
 }
 

@@ -1,5 +1,6 @@
 import { MountType, type Mount, type TaskSpec } from "../../../proto/generated.ts";
 import { invalid } from "./check.ts";
+import { allOf } from "../../../model/workload.ts";
 
 /** Drivers that keep the output on the node for `service logs`, as the process runtime does. */
 const LOCAL_LOG_DRIVERS = ["", "json-file", "local"];
@@ -30,7 +31,7 @@ function ofMount(
 
 function refusalsOf(task: TaskSpec | null): readonly string[] {
   if (task?.runtime === "container")
-    return task.container.mounts.flatMap((mount) => ofMount(mount, false));
+    return allOf(task, "mounts").flatMap((mount) => ofMount(mount, false));
   if (task?.runtime !== "process") return [];
   const { logDriver, resources } = task;
   return [

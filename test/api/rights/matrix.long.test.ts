@@ -62,7 +62,7 @@ async function attempt(api: Api, key: RouteKey, ref: string, input?: object): Pr
 }
 
 /** A valid service with the option. */
-function specWith(name: string, label: string, value: string) {
+function specWith(name: string, label: string, value: string, SecretID = "") {
   const { needs, field } = SERVICE_OPTIONS[label]!;
   const labels = {
     [label.replace("PORT/PROTOCOL", "8080/tcp")]: value,
@@ -73,6 +73,9 @@ function specWith(name: string, label: string, value: string) {
     Image: "process",
     Args: ["true"],
     User: "app",
+    ...(label === "skep.secret-env" && {
+      Secrets: [{ SecretID, SecretName: "of-red", File: { Name: "password" } }],
+    }),
     ...(label.startsWith("skep.backup") && {
       Mounts: [{ Type: "volume", Source: "red_data", Target: "/data" }],
     }),
@@ -177,12 +180,14 @@ describe("every role", () => {
     it(`is checked for the option ${label}`, async () => {
       const trials = Object.entries(OPTION_TRIALS[label] ?? {});
       assert(trials.length > 0, `add ${label} to OPTION_TRIALS in trials.ts`);
+      const { ref: secret } = await objectOf("secret", "red");
+      const secretId = swarm.cluster.store.view.secret.resolve(secret).id;
       for (const [setter, value] of trials)
         for (const [person, api] of callers) {
           const maySet =
             hasRole(person, setter === "admin" ? "admin" : "operator") &&
             !(setter === "no-team" && person.team);
-          const body = specWith("new", label, value);
+          const body = specWith("new", label, value, secretId);
           // What is allowed is only validated, so that it has no effect.
           const key = maySet ? "POST /skep/v1/services/plan" : "POST /services/create";
           const result = await attempt(api, key, "", { query: { check: true }, body });

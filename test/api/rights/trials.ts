@@ -172,6 +172,19 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
  */
 export type Setter = "operator" | "hook" | "no-team" | "admin";
 
+const HOOK_TRIALS = {
+  hook: '[{"Command":["true"]}]',
+  admin: '[{"Command":["true"],"Privileged":true}]',
+};
+
+function extraTrials(fields: object) {
+  const entry = { ...fields, TaskTemplate: { ContainerSpec: { Image: "web:1" } } };
+  return {
+    hook: JSON.stringify([entry]),
+    admin: JSON.stringify([{ ...entry, Labels: { "skep.privileged": "true" } }]),
+  };
+}
+
 /** Values for each option of a service. Those of the swarm are set through routes for admins. */
 export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, string>>>> = {
   "skep.runtime": { operator: "process" },
@@ -182,6 +195,11 @@ export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, strin
   "skep.devices": { admin: "/dev/fuse" },
   "skep.device-cgroup-rules": { admin: "c 189:* rwm" },
   "skep.engine-socket": { operator: "own" },
+  "skep.secret-env": { operator: "PASSWORD=password" },
+  "skep.sidecars": extraTrials({ Name: "proxy" }),
+  "skep.pre-start": extraTrials({ PerReplica: true }),
+  "skep.post-start": HOOK_TRIALS,
+  "skep.pre-stop": HOOK_TRIALS,
   "skep.strategy": { operator: "binpack" },
   "skep.affinity": { operator: "tier=db" },
   "skep.anti-affinity": { operator: "tier=db" },

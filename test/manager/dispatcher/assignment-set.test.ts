@@ -73,6 +73,32 @@ describe("assignment set", () => {
     assert.deepEqual(told, [ports, []]);
   });
 
+  it("sends the secrets of a sidecar, and stops its task on a downgraded node", async () => {
+    const store = await openStore();
+    const secrets = [make("SecretReference", { secretId: "sec" })];
+    const sidecars = [make("ExtraContainer", { container: make("ContainerSpec", { secrets }) })];
+    const spec = make("TaskSpec", {
+      runtime: "container",
+      container: make("ContainerSpec"),
+      sidecars,
+    });
+    await store.update((tx) => {
+      tx.create(
+        "node",
+        aNode("n1", { description: make("NodeDescription", { features: NODE_FEATURES }) }),
+      );
+      tx.create("node", aNode("n2"));
+      for (const id of ["t1", "elsewhere"]) tx.update("task", { ...tx.view.task.get(id)!, spec });
+    });
+    const messages = ["n1", "n2"].map((id) => new AssignmentSet(id).complete(store.view));
+    assert.deepEqual(summary(messages[0]), ["+secret/sec", "+task/t1"]);
+    const states = messages.map(({ changes }) => {
+      const { assignment } = changes.at(-1)!;
+      return assignment?.item === "task" && assignment.task.desiredState;
+    });
+    assert.deepEqual(states, [TaskState.RUNNING, TaskState.SHUTDOWN]);
+  });
+
   it("does not echo an agent's status reports", async () => {
     const store = await openStore();
     const set = new AssignmentSet("n1");

@@ -1,7 +1,7 @@
 import { CONTAINER_LABEL, containerKey } from "../../../lib/docker-api/extra-containers.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import type { ContainerCreateOptions, HealthConfig as EngineHealth } from "dockerode";
-import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
+import { NODE_ID_LABEL, TASK_ID_LABEL, SECRET_ENV_LABEL } from "../../../lib/docker-api/labels.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import type { ContainerSpec, HealthConfig, Task } from "../../../proto/generated.ts";
 import { slotOf, taskName } from "../../../model/task-name.ts";
@@ -13,6 +13,7 @@ import { networkMode, UNJOINED, type ContainerNetworks } from "./container-netwo
 import { portBindings, toHostConfig } from "./host-config.ts";
 import { toMounts, toTmpfs } from "./mounts.ts";
 import { DEFAULTS } from "../../../lib/defaults.ts";
+import { secretValue, targetOf, variableOf } from "../../../model/secret-env.ts";
 
 /** The container spec of a task. Throws `failed-precondition` if the task is of another kind. */
 export function containerSpec(task: Task): ContainerSpec {
@@ -42,10 +43,21 @@ function containerEnv(task: Task, spec: ContainerSpec, scope: TemplateScope): st
   return [...own, ...resourceEnv(task.assignedGenericResources)];
 }
 
+/** The variables for the secrets among `files`. Their values are not templates. */
+function secretVariables({ secretEnv }: ContainerSpec, files: readonly PlacedFile[]): string[] {
+  return secretEnv.flatMap((entry) =>
+    files
+      .filter(({ file }) => file.kind === "secret" && file.target.name === targetOf(entry))
+      .map(({ file }) => `${variableOf(entry)}=${secretValue(entry, file.data)}`),
+  );
+}
+
 function labelsOf(task: Task, spec: ContainerSpec): Record<string, string> {
   return {
     ...spec.labels,
     ...task.annotations?.labels,
+    // The API hides the values of these variables.
+    ...(spec.secretEnv.length > 0 && { [SECRET_ENV_LABEL]: spec.secretEnv.join(",") }),
     "com.docker.swarm.task": "",
     [TASK_ID_LABEL]: task.id,
     "com.docker.swarm.task.name": taskName(task),
@@ -84,7 +96,7 @@ export function toContainer(
     name: containerName(task),
     Image: spec.image,
     Labels: labelsOf(task, spec),
-    Env: containerEnv(task, spec, scope),
+    Env: [...containerEnv(task, spec, scope), ...secretVariables(spec, files)],
     Hostname: expand(spec.hostname, scope),
     User: spec.user,
     WorkingDir: spec.dir,

@@ -27,6 +27,7 @@ import { isEngineAnswer } from "./engine-client.ts";
 import { fileSecurity, relabel } from "./file-security.ts";
 import { keepingExec, refuseSubpaths, bindSources, toMounts } from "./mounts.ts";
 import { TaskVolumes } from "./task-volumes.ts";
+import { checkLogOptions } from "../../../model/secret-env.ts";
 
 /** Whether the error is of an engine that has done everything up to starting the program. */
 function isProgramFault(error: Error): boolean {
@@ -134,6 +135,10 @@ export class ContainerSetup {
 
   /** Starts the container. Engine errors are reported with swarm mode's messages. */
   async run(signal: AbortSignal): Promise<void> {
+    const { secretEnv } = containerSpec(this.#task);
+    // Only a container shows the engine's default options.
+    const found = secretEnv.length > 0 && (await this.#view.inspect(signal));
+    if (found) checkLogOptions(secretEnv, found.HostConfig.LogConfig?.Config ?? {});
     let isRefused = false;
     const start = (container: Docker.Container): Promise<unknown> =>
       container.start().catch((error: unknown) => {
