@@ -34,10 +34,20 @@ type Deploy = Extract<Request, { kind: "deploy" }>;
 function specOf({ service, version, avoid }: Deploy, { policy, schedule }: Setup): ServiceSpec {
   const { source, replicas } = SERVICES[service];
   const isJob = service === "job";
-  const container = make("ContainerSpec", {
-    image: `${isJob ? "work" : "steady"}:${version}`,
+  const plain = make("ContainerSpec", { image: `${isJob ? "work" : "steady"}:${version}` });
+  const container = {
+    ...plain,
     mounts: [make("Mount", { type: MountType.VOLUME, source, target: "/data" })],
-  });
+  };
+  // With each version, another container has the volume.
+  const containers = [
+    { container },
+    { container: plain, sidecars: [make("ExtraContainer", { name: "writer", container })] },
+    {
+      container: plain,
+      preStart: [make("ExtraContainer", { name: "pre-start-1", container, perReplica: true })],
+    },
+  ][(version + Object.keys(SERVICES).indexOf(service)) % 3]!;
   const placement = make("Placement", {
     constraints: avoid === "" ? [] : [`node.id!=${avoid}`],
     stickyVolumes: policy === "sticky",
@@ -54,7 +64,7 @@ function specOf({ service, version, avoid }: Deploy, { policy, schedule }: Setup
   };
   return make("ServiceSpec", {
     annotations: make("Annotations", { name: service }),
-    task: make("TaskSpec", { runtime: "container", container, placement, restart }),
+    task: make("TaskSpec", { runtime: "container", ...containers, placement, restart }),
     ...(isJob
       ? { mode: "replicatedJob", replicatedJob: { maxConcurrent: 1, totalCompletions: 1 } }
       : { mode: "replicated", replicated: { replicas } }),

@@ -10,6 +10,7 @@ import {
 import type { Node, Service, Task } from "../../../proto/generated.ts";
 import { demand } from "../violation.ts";
 import { show } from "./describe.ts";
+import { containersOf } from "../../../model/containers.ts";
 
 const STATELESS_MS = 3_000;
 const STATEFUL_MS = 20_000;
@@ -24,7 +25,7 @@ const DECISION_AGE_MS = 3_000;
 /** An independent version of the default grace periods, ms. */
 function graceOf(task: Task, { spec }: Service, node: Node): number {
   if (node.description?.departure === Departure.RESTART) return RESTART_MS;
-  const mounts = task.spec?.runtime === "container" ? task.spec.container.mounts : [];
+  const mounts = containersOf(task.spec).flatMap((one) => one.mounts);
   const hasVolume = mounts.some(({ type }) => type === MountType.VOLUME);
   const isOneOfSeveral = spec?.mode === "replicated" && spec.replicated.replicas > 1;
   return isOneOfSeveral && !hasVolume ? STATELESS_MS : STATEFUL_MS;

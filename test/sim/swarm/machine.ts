@@ -16,6 +16,7 @@ import type {
 import type { Scheduler } from "../scheduler.ts";
 import { demand } from "../violation.ts";
 import { fateOf, type Fate } from "./fate.ts";
+import { containersOf } from "../../../model/containers.ts";
 
 /** A machine's state for one task. */
 interface Body {
@@ -170,10 +171,10 @@ class SimController implements TaskController {
     const { prepareMs, unpullable } = this.#body.fate;
     await sleep(this.#clock, prepareMs, signal);
     if (unpullable && !this.#programs.isCalm) throw new SwarmError("invalid", "no such image");
-    const { spec } = this.#task;
-    if (spec?.runtime !== "container") return;
-    for (const { secretId } of spec.container.secrets) this.#files.secret(secretId);
-    for (const { configId } of spec.container.configs) this.#files.config(configId);
+    for (const { secrets, configs } of containersOf(this.#task.spec)) {
+      for (const { secretId } of secrets) this.#files.secret(secretId);
+      for (const { configId } of configs) this.#files.config(configId);
+    }
   }
 
   async start(signal: AbortSignal): Promise<void> {

@@ -11,6 +11,7 @@ import {
 } from "../../../proto/generated.ts";
 import { Person } from "./person.ts";
 import type { UserRequest, RequestModules } from "./request.ts";
+import { containersOf } from "../../../model/containers.ts";
 
 /** Mean pause between two actions, µs. */
 const THINK_US = 3_000_000;
@@ -69,7 +70,7 @@ export class Operator extends Person {
   async #rotate(api: ControlApi, call: Call): Promise<void> {
     const { services } = await api.listServices(EVERYTHING, call);
     const users = services.filter(({ spec }) => {
-      const container = spec?.task?.runtime === "container" ? spec.task.container : undefined;
+      const container = containersOf(spec?.task).at(-1);
       return container && container.secrets.length + container.configs.length > 0;
     });
     const service = users[this.random.int(Math.max(1, users.length))];
@@ -78,7 +79,8 @@ export class Operator extends Person {
 
   async #rotateOf({ id, meta, spec }: Service, api: ControlApi, call: Call): Promise<void> {
     if (spec?.task?.runtime !== "container") return;
-    const { container } = spec.task;
+    const [sidecar] = spec.task.sidecars;
+    const container = sidecar?.container ?? spec.task.container;
     const name = `rotated${++this.#rotations}`;
     const annotations = make("Annotations", { name });
     const data = Buffer.from(name);
@@ -94,7 +96,11 @@ export class Operator extends Person {
       const { config } = await api.createConfig(request, call);
       configs.push({ ...reference, configId: config?.id ?? "", configName: name });
     }
-    const task = { ...spec.task, container: { ...container, secrets, configs } };
+    const rotated = { container: { ...container, secrets, configs } };
+    const task = {
+      ...spec.task,
+      ...(sidecar ? { sidecars: [{ ...sidecar, ...rotated }] } : rotated),
+    };
     const rollback = UpdateServiceRequestRollback.NONE;
     const version = meta?.version ?? null;
     const request = { id, version, spec: { ...spec, task }, rollback };

@@ -53,8 +53,10 @@ function checkRoom(task: Task, view: StoreView): void {
   let [cpus, memory] = [0, 0];
   for (const other of view.task.by("node", task.nodeId)) {
     if (!isOnNode(other)) continue;
-    cpus += reservationOf(other)?.nanoCpus ?? 0;
-    memory += reservationOf(other)?.memoryBytes ?? 0;
+    for (const one of [other.spec, ...(other.spec?.sidecars ?? [])]) {
+      cpus += one?.resources?.reservations?.nanoCpus ?? 0;
+      memory += one?.resources?.reservations?.memoryBytes ?? 0;
+    }
   }
   const fits = cpus <= total.nanoCpus && memory <= total.memoryBytes;
   demand(fits, "reservations", () => `${show(task)} does not fit on node ${task.nodeId}`);

@@ -57,6 +57,29 @@ function drawRestart(random: SeededRandom) {
   });
 }
 
+/** Gives a sidecar the task's files and half of its reservation, and its volumes to that sidecar or to an init step. */
+function withExtras(task: TaskSpec, stepHasVolumes: boolean): TaskSpec {
+  if (task.runtime !== "container") return task;
+  const { mounts, secrets, configs } = task.container;
+  const { nanoCpus = 0, memoryBytes = 0 } = task.resources?.reservations ?? {};
+  const reservations = make("Resources", { nanoCpus: nanoCpus / 2, memoryBytes: memoryBytes / 2 });
+  const resources = task.resources && { ...task.resources, reservations };
+  const sidecar = make("ContainerSpec", {
+    image: "proxy",
+    secrets,
+    configs,
+    mounts: stepHasVolumes ? [] : mounts,
+  });
+  const step = make("ContainerSpec", { args: ["prepare"], mounts: stepHasVolumes ? mounts : [] });
+  return {
+    ...task,
+    resources,
+    container: { ...task.container, mounts: [], secrets: [], configs: [] },
+    sidecars: [make("ExtraContainer", { name: "proxy", container: sidecar, resources })],
+    preStart: [make("ExtraContainer", { name: "pre-start-1", container: step, perReplica: true })],
+  };
+}
+
 function drawTask(random: SeededRandom, known: Known, job: boolean): TaskSpec {
   const bad = oneIn(random, 3);
   const image = job
@@ -75,7 +98,7 @@ function drawTask(random: SeededRandom, known: Known, job: boolean): TaskSpec {
   const constraint = any(random, ["node.labels.zone==a", "node.labels.zone!=a"]);
   const tag = 1 + random.int(1_000);
   const volume = make("Mount", { type: MountType.VOLUME, source: "data", target: "/data" });
-  return make("TaskSpec", {
+  const task = make("TaskSpec", {
     runtime: "container",
     container: make("ContainerSpec", {
       image: `${image}:${tag}`,
@@ -114,6 +137,7 @@ function drawTask(random: SeededRandom, known: Known, job: boolean): TaskSpec {
     }),
     networks: network ? [make("NetworkAttachmentConfig", { target: network })] : [],
   });
+  return tag % 3 === 0 ? withExtras(task, tag % 8 === 0) : task;
 }
 
 function drawEndpoint(random: SeededRandom) {
