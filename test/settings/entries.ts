@@ -276,6 +276,7 @@ swarm service create
     --secret --stop-grace-period --stop-signal --sysctl --tty=-t --ulimit --update-delay --update-failure-action --update-max-failure-ratio
     --update-monitor --update-order --update-parallelism --user=-u --workdir=-w
   cli/sidecars: --post-start --pre-start --pre-stop --sidecar
+  docker/system/secret-env.long: --secret-env
   cli/service-create: --affinity --depends-on --device --memory-swap --privileged --runtime --schedule
   cli/forecast: --plan
 swarm service inspect
@@ -290,6 +291,7 @@ swarm service update
     --secret-add --secret-rm --stop-grace-period --stop-signal --sysctl-add --sysctl-rm --tty --ulimit-add --ulimit-rm --update-delay
     --update-failure-action --update-max-failure-ratio --update-monitor --update-order --update-parallelism --user --workdir
   cli/sidecars: --post-start --pre-start --pre-stop --sidecar-add --sidecar-rm
+  docker/system/secret-env.long: --secret-env
   cli/service-update: --affinity --depends-on --device --memory-swap --privileged --rollback --schedule
   cli/forecast: --plan
 swarm service wait
