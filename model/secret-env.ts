@@ -1,5 +1,4 @@
 /** Environment variables whose values are secrets. A spec has only `VARIABLE=TARGET`. */
-import { isUtf8 } from "node:buffer";
 import { SwarmError } from "../lib/errors.ts";
 import type { ContainerSpec } from "../proto/generated.ts";
 
@@ -28,7 +27,7 @@ export function mergeVariables(inherited: Variables, own: Variables): Variables 
 function flawOf(data: Uint8Array): string {
   if (data.length > VALUE_BYTES_MAX) return `is larger than ${VALUE_BYTES_MAX >> 10} KiB`;
   if (data.includes(0)) return "contains a NUL byte";
-  return isUtf8(data) ? "" : "is not UTF-8 text";
+  return Buffer.from(Buffer.from(data).toString("utf8")).equals(data) ? "" : "is not UTF-8 text";
 }
 
 /**
