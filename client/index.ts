@@ -10,5 +10,5 @@ export type { Followed } from "./follow/follow.ts";
 export type { Filters } from "./api.ts";
 export type { FindingCode } from "../lib/docker-api/finding-codes.ts";
 export type { Deployed, KeptFile, StackPlan, StackStep } from "../lib/docker-api/stack-types.ts";
-export type { ServiceProgress } from "./stack/watch.ts";
+export type { ServiceProgress } from "./stack/verdicts.ts";
 export type { Swarm } from "./views/swarm.ts";

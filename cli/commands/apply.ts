@@ -5,7 +5,7 @@ import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
 import { boolFlag, listFlag } from "../flags/option.ts";
 import { applyStack, type ApplyFlags, type Confirm } from "../stack/apply.ts";
-import { isEmpty, planText } from "../stack/plan-text.ts";
+import { planText } from "../stack/plan-text.ts";
 import { readStack, type StackSource } from "../stack/read-stack.ts";
 import { addApplyFlags, addReadingFlags } from "./stack/deploy.ts";
 
@@ -46,10 +46,6 @@ export function addApply(command: SwarmCommand, context: Context): void {
 /** Shows the plan, and asks for confirmation unless a flag gave it. */
 function confirmation(stack: string, { yes }: Flags, context: Context): Confirm {
   return async (plan) => {
-    if (isEmpty(plan)) {
-      context.out.write(`Nothing has to change in stack ${stack}.\n`);
-      return false;
-    }
     context.out.write(`${planText(plan)}\n`);
     if (yes) return true;
     const flags = `--yes, or --planned ${plan.ID} for this plan only`;

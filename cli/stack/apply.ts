@@ -1,10 +1,12 @@
 import { send, type Api } from "../../client/api.ts";
+import { listServices } from "../../client/calls/services.ts";
 import { deployStack } from "../../client/stack/deploy.ts";
 import { planStack } from "../../client/stack/plan.ts";
 import type { DeployOptions, ResolveImage } from "../../client/stack/prepare.ts";
+import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { STICKY, unpinnedVolumes, waitsForVolumes } from "../../client/views/volumes.ts";
 import type { Stack } from "../../client/compose/load.ts";
-import type { StackPlan } from "../../lib/docker-api/stack-types.ts";
+import type { Deployed, StackPlan } from "../../lib/docker-api/stack-types.ts";
 import type { Context } from "../context.ts";
 import { readLogins } from "../service/registry-logins.ts";
 import { isEmpty, planText } from "./plan-text.ts";
@@ -50,12 +52,24 @@ export async function applyStack(
   if (flags.plan || (confirm && planned === undefined)) {
     const plan = await planStack(work, stack, options);
     if (flags.plan) return context.out.write(shownText(plan));
+    if (isEmpty(plan)) {
+      context.out.write(`Nothing has to change in stack ${stack.name}.\n`);
+      if (!flags.detach) await watchStack(api, await unchanged(api, stack), context);
+      return;
+    }
     if (!(await confirm?.(plan))) return;
     planned = plan.ID;
   }
   const deployed = await deployStack(work, stack, { ...options, planned });
   await noteUnpinned(api, stack, context);
   if (!flags.detach) await watchStack(api, deployed, context);
+}
+
+/** The services of the files, which an earlier deployment has written. */
+async function unchanged(api: Api, { name, services }: Stack): Promise<readonly Deployed[]> {
+  const live = await listServices(api, stackFilters(name), false);
+  const ids = new Map(live.map(({ ID, Spec }) => [Spec.Name, ID]));
+  return services.map(({ Name = "" }) => ({ ID: ids.get(Name) ?? Name, Name, Changed: false }));
 }
 
 /** Points out the services that would leave their data behind. They cannot in a swarm of one node, or whose policy is `wait`. */

@@ -1,7 +1,8 @@
 import type { Api } from "../../client/api.ts";
 import { STEPS_TOTAL, type ProgressLine } from "../../client/progress/snapshot.ts";
 import type { ProgressView } from "../../client/progress/step.ts";
-import { waitForStack, type ServiceProgress } from "../../client/stack/watch.ts";
+import type { ServiceProgress } from "../../client/stack/verdicts.ts";
+import { waitForStack } from "../../client/stack/watch.ts";
 import { outdatedWarning } from "../../client/views/outdated-volumes.ts";
 import { releaseText } from "../../client/views/rollout.ts";
 import { byName } from "../../lib/by-name.ts";

@@ -95,7 +95,9 @@ export function jobTotal(job: NonNullable<ServiceMode["ReplicatedJob"]>): number
 /** `total` is undefined for a global job: then it is the number of tasks, one per node. */
 function tallyJob(snapshot: Snapshot, failures: Failures, total: number | undefined): Tally {
   const tasks = snapshot.tasks.filter(
-    (task) => isOfThisRun(task, snapshot) && isOnActiveNode(task, snapshot),
+    (task) =>
+      isOfThisRun(task, snapshot) &&
+      (task.Status.State === "complete" || isOnActiveNode(task, snapshot)),
   );
   const done = tasks.filter((task) => task.Status.State === "complete").length;
   const wanted = total ?? tasks.length;

@@ -269,6 +269,8 @@ networks: { host: { external: true } }
     assert.equal(await succeeds("service", "ls", "-q"), "");
     assert.match((await answering("y", ...apply)).out, /Creating service app_web\n/);
     assert.equal(await succeeds(...apply), "Nothing has to change in stack app.\n");
+    const again = await succeeds(...apply.filter((word) => word !== "-d"));
+    assert.match(again, /^Nothing has to change.*All 2 services run\.\n$/s);
 
     files["compose.yaml"] = APP.replace("nginx:1", "nginx:2");
     const [, id = ""] = /--planned (\w+)/.exec(await succeeds("stack", "diff", "app")) ?? [];

@@ -1,0 +1,186 @@
+/** Decides when each service of a deployment runs, or has failed (docs/stacks.md, "Commands"). */
+import { DEFAULTS } from "../../lib/defaults.ts";
+import { SCHEDULE_LABEL } from "../../lib/docker-api/labels.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Deployed } from "../../lib/docker-api/stack-types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { countFailures, failureText, type Failure } from "../progress/failures.ts";
+import { hasEnded, type Snapshot } from "../progress/snapshot.ts";
+import { PROGRESS_START, stepProgress, type ProgressState } from "../progress/step.ts";
+import { tally } from "../progress/tally.ts";
+import { isUnplaced, PLACEMENT_PATIENCE_MS, type Trouble } from "../progress/trouble.ts";
+import { outdatedVolumes, type OutdatedVolume } from "../views/outdated-volumes.ts";
+import { waitsForUser } from "../views/rollout.ts";
+import { neededBy } from "./order.ts";
+
+/** How long tasks may keep failing after the other services have started. The next failure is the verdict. */
+const CRASH_PATIENCE_MS = 120_000;
+
+/** How long a service may make no progress for another reason. */
+const STALL_PATIENCE_MS = DEFAULTS.updateDeadlineMs;
+
+/** The progress of a deployed service. */
+export interface ServiceProgress {
+  readonly name: string;
+  /** `converging` until there is a verdict. An `unplaceable` service has a task that no node has taken for 30 seconds. */
+  readonly state: "converging" | "running" | "failed" | "unplaceable";
+  /** Why it has failed, or is unplaceable. */
+  readonly reason: string;
+  /** Tasks that run or are complete, and how many should. */
+  readonly done: number;
+  readonly total: number;
+  /** What delays it. */
+  readonly trouble?: Trouble | undefined;
+  /** Its existing volumes whose options differ from the spec. */
+  readonly outdatedVolumes?: readonly OutdatedVolume[];
+  /** Undefined if it was removed. */
+  readonly service?: Service;
+}
+
+/** What the previous poll showed of the whole stack. */
+interface Around {
+  /** Whether a service is starting without failures. Others may need it without saying so. */
+  readonly isStarting: boolean;
+  /** The same for a task that is not ready yet, which only excuses crashes. */
+  readonly isWarmingUp: boolean;
+  readonly states: ReadonlyMap<string, ServiceProgress["state"]>;
+}
+
+/** A service that is watched until it has a verdict. Times are monotonic milliseconds. */
+class Watched {
+  progress: ServiceProgress;
+  isStarting = false;
+  isWarmingUp = false;
+  #state: ProgressState = PROGRESS_START;
+  #unplacedSince: number | undefined;
+  #progressedAt: number | undefined;
+  #doneMax = 0;
+  #hasCrashed = false;
+  /** The deployment has not changed it, and no update was seen. */
+  #isUntouched: boolean;
+
+  constructor({ Name, Changed }: Deployed) {
+    this.#isUntouched = !Changed;
+    this.progress = { name: Name, state: "converging", reason: "", done: 0, total: 0 };
+  }
+
+  see(snapshot: Snapshot | undefined, around: Around, now: number): void {
+    const { name } = this.progress;
+    this.isStarting = this.isWarmingUp = false;
+    if (this.progress.state !== "converging") return;
+    if (!snapshot) {
+      this.progress = { name, state: "failed", reason: "it was removed", done: 0, total: 0 };
+      return;
+    }
+    const { service, tasks } = snapshot;
+    const before = this.#state.failures;
+    const failures = countFailures(before, tasks);
+    const { done, total, isConverged } = tally(snapshot, failures);
+    this.#isUntouched &&= !isUpdating(service);
+    const seen = this.#judged(snapshot, isConverged, failures.size > 0);
+    const { state, outcome, trouble } = stepProgress(this.#state, seen, now);
+    this.#state = state;
+    this.#unplacedSince = trouble && isUnplaced(trouble) ? (this.#unplacedSince ?? now) : undefined;
+    const outdated = outdatedVolumes(service, tasks, snapshot.activeNodes);
+    const more = outdated.length > 0 && { outdatedVolumes: outdated };
+    this.progress = {
+      name,
+      state: "converging",
+      reason: "",
+      done,
+      total,
+      trouble,
+      service,
+      ...more,
+    };
+    // Unchanged tasks need not run for their monitor period, but those in a crash loop also run for a moment.
+    const proofMs = !before && failures.size === 0 ? 0 : DEFAULTS.updateMonitorMs;
+    const isProven = this.#isUntouched && now - (state.convergedSince ?? Infinity) >= proofMs;
+    const crash = [...failures].find(([at, { times }]) => times > (before?.get(at)?.times ?? 0));
+    if (outcome.kind === "converged" || isProven || service.Spec.Labels?.[SCHEDULE_LABEL])
+      this.#end("running");
+    else if (outcome.kind === "failed") this.#end("failed", outcome.message);
+    else if (now - (this.#unplacedSince ?? now) >= PLACEMENT_PATIENCE_MS)
+      this.#end("unplaceable", trouble?.text);
+    else this.#limitWait(snapshot, around, crash?.[1], now);
+  }
+
+  /** The snapshot without the result of an update, if that says nothing about the present tasks. */
+  #judged(snapshot: Snapshot, isConverged: boolean, hasFailures: boolean): Snapshot {
+    const { UpdateStatus: update, ...service } = snapshot.service;
+    const isPaused = update?.State === "paused" || update?.State === "rollback_paused";
+    const isOutdated = this.#isUntouched
+      ? !isPaused || (isConverged && !waitsForUser(snapshot.service))
+      : update?.State === "completed" && hasFailures;
+    return isOutdated ? { ...snapshot, service } : snapshot;
+  }
+
+  /** Gives up on a service that makes no progress. `crash` is a failure since the previous poll. */
+  #limitWait(
+    { service, tasks }: Snapshot,
+    around: Around,
+    crash: Failure | undefined,
+    now: number,
+  ): void {
+    const { done, total, trouble } = this.progress;
+    const isHeld = tasks.some(({ Waiting }) => Waiting === "dependency");
+    for (const needed of isHeld ? neededBy(service.Spec) : []) {
+      const state = around.states.get(needed);
+      if (state === "converging") this.#progressedAt = now;
+      else if (state && state !== "running")
+        return this.#end(state, `it depends on ${needed}, which does not run`);
+    }
+    const isBusy = tasks.some(isUnderWay);
+    this.#hasCrashed ||= crash !== undefined;
+    this.isStarting = isBusy && !this.#hasCrashed;
+    this.isWarmingUp = !this.#hasCrashed && tasks.some((task) => task.NotReady && !hasEnded(task));
+    const isExcused = around.isStarting || (around.isWarmingUp && this.#hasCrashed);
+    // An update has its own deadline.
+    if (isExcused || isUpdating(service) || done > this.#doneMax) this.#progressedAt = now;
+    this.#doneMax = Math.max(this.#doneMax, done);
+    const waitedMs = now - (this.#progressedAt ??= now);
+    if (crash && waitedMs >= CRASH_PATIENCE_MS)
+      this.#end("failed", `its tasks keep failing: one ${failureText(crash)}`);
+    else if (!isBusy && this.#state.convergedSince === undefined && waitedMs >= STALL_PATIENCE_MS)
+      this.#end(
+        "failed",
+        `it makes no progress: ${trouble?.text ?? `${done} of ${total} tasks run`}`,
+      );
+  }
+
+  #end(state: ServiceProgress["state"], reason = ""): void {
+    this.progress = { ...this.progress, state, reason };
+  }
+}
+
+function isUpdating({ UpdateStatus: update }: Service): boolean {
+  return update?.State === "updating" || update?.State === "rollback_started";
+}
+
+/** Whether a node is starting the task, or running it as part of a job. */
+function isUnderWay(task: Task): boolean {
+  const { DesiredState: desired, Status, NodeID, NotReady, Waiting } = task;
+  if (!NodeID || NotReady || Waiting || hasEnded(task)) return false;
+  return desired === "complete" || (desired === "running" && Status.State !== "running");
+}
+
+/** The progress of all services of a deployment. A verdict is final. */
+export class Verdicts {
+  readonly #watched: ReadonlyMap<string, Watched>;
+
+  constructor(deployed: readonly Deployed[]) {
+    this.#watched = new Map(deployed.map((one) => [one.ID, new Watched(one)]));
+  }
+
+  /** Evaluates a poll, whose snapshots are by service ID; `now` is monotonic milliseconds. */
+  see(snapshots: ReadonlyMap<string, Snapshot>, now: number): readonly ServiceProgress[] {
+    const all = [...this.#watched.values()];
+    const around: Around = {
+      isStarting: all.some(({ isStarting }) => isStarting),
+      isWarmingUp: all.some(({ isWarmingUp }) => isWarmingUp),
+      states: new Map(all.map(({ progress }) => [progress.name, progress.state])),
+    };
+    for (const [id, one] of this.#watched) one.see(snapshots.get(id), around, now);
+    return all.map(({ progress }) => progress);
+  }
+}

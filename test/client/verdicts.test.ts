@@ -1,0 +1,109 @@
+import assert from "node:assert/strict";
+import { newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
+import { Verdicts } from "../../client/stack/verdicts.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { service, task } from "../cli/objects.ts";
+
+/** A service at each second. */
+type Life = (second: number) => { tasks: readonly Task[]; update?: string; spec?: object };
+
+const NODES = new Map([["n".padEnd(25, "0"), "one"]]);
+/** The seconds at which the default restart policy starts a crashing task. */
+const ATTEMPTS = [0, 6, 12, 18, 29, 50, 91, 172, 333, 634, 935];
+
+const aTask = (state: string, more = {}, n = 0) =>
+  task(`t${n}x`, { service: "s", slot: 1, node: "n" }, state, {
+    CreatedAt: new Date(n * 1000).toISOString(),
+    ...more,
+  }) as unknown as Task;
+
+/** Each task that starts before `until` runs for one second. */
+const crashing =
+  (until = Infinity): Life =>
+  (second) => {
+    const failed = ATTEMPTS.filter((at) => at < Math.min(second, until)).length;
+    const state = second >= ATTEMPTS[failed]! ? "running" : "ready";
+    const last = failed > 0 ? [aTask("failed", { DesiredState: "shutdown" }, failed - 1)] : [];
+    return { tasks: [...last, aTask(state, { DesiredState: state }, failed)] };
+  };
+const runs: Life = () => ({ tasks: [aTask("running")] });
+const after =
+  (update: string, life: Life): Life =>
+  (second) => ({ ...life(second + 6), update });
+
+/** The verdicts, and the second of the last one. */
+function watch(lives: Record<string, Life>, Changed = true): string {
+  const verdicts = new Verdicts(Object.keys(lives).map((ID) => ({ ID, Name: ID, Changed })));
+  for (let second = 0; second < 1000; second++) {
+    const snapshots = Object.entries(lives).map(([name, life]): [string, Snapshot] => {
+      const { tasks, update, spec } = life(second);
+      const plain = service(
+        name,
+        name,
+        1,
+        update ? { UpdateStatus: { State: update } } : {},
+      ) as unknown as Service;
+      const one = { ...plain, Spec: { ...plain.Spec, ...spec } };
+      return [name, { service: one, tasks, newest: newestTasks(tasks), activeNodes: NODES }];
+    });
+    const states = verdicts.see(new Map(snapshots), second * 1000).map(({ state }) => state);
+    if (!states.includes("converging")) return `${states.join()} at ${second}`;
+  }
+  return "no verdict";
+}
+
+describe("the verdicts of a deployment", () => {
+  it("judge an unchanged service by its tasks, whatever its last update did", () => {
+    for (const update of ["completed", "paused", "rollback_completed"])
+      assert.equal(watch({ web: after(update, runs) }, false), "running at 0");
+    assert.equal(watch({ web: after("paused", crashing()) }, false), "failed at 1");
+    assert.equal(watch({ web: after("completed", crashing()) }, false), "failed at 167");
+  });
+
+  it("fail a retry during which the earlier update is rolled back", () => {
+    const states = ["rollback_started", "rollback_completed"];
+    assert.equal(
+      watch({ web: (at) => ({ ...runs(at), update: states[Math.min(at, 1)]! }) }, false),
+      "failed at 5",
+    );
+  });
+
+  it("end a crash loop, and the wait of services that depend on it", () => {
+    const tasks = [aTask("ready", { DesiredState: "ready", Waiting: "dependency" })];
+    const spec = { Labels: { "skep.depends-on": "db:healthy" } };
+    assert.equal(watch({ db: crashing(), web: () => ({ tasks, spec }) }), "failed,failed at 174");
+    assert.equal(
+      watch({ a: crashing(), b: after("completed", crashing()) }),
+      "failed,failed at 173",
+    );
+  });
+
+  it("let tasks crash until their database is up", () => {
+    assert.equal(watch({ web: crashing(110) }), "running at 177");
+    const lives: Record<string, Life> = {
+      db: (second) => ({ tasks: [aTask(second < 700 ? "preparing" : "running")] }),
+      web: crashing(720),
+    };
+    assert.equal(watch(lives), "running,running at 940");
+  });
+
+  it("give up on a task that is never ready", () => {
+    const tasks = [aTask("running", { NotReady: "status 503" })];
+    assert.equal(watch({ web: () => ({ tasks }) }), "failed at 600");
+    assert.equal(watch({ db: () => ({ tasks }), web: crashing(500) }), "failed,running at 639");
+  });
+
+  it("wait for a long job, but not for a schedule or the node of a completed job", () => {
+    const spec = { Mode: { ReplicatedJob: {} } };
+    const job: Life = (second) => ({
+      tasks: [aTask(second < 900 ? "running" : "complete", { DesiredState: "complete" })],
+      spec,
+    });
+    assert.equal(watch({ job }), "running at 900");
+    const nightly = { ...spec, Labels: { "skep.schedule": "0 3 * * *" } };
+    assert.equal(watch({ job: () => ({ tasks: [], spec: nightly }) }), "running at 0");
+    const tasks = [aTask("complete", { NodeID: "down" })];
+    assert.equal(watch({ job: () => ({ tasks, spec }) }, false), "running at 0");
+  });
+});
