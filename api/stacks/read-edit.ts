@@ -197,8 +197,17 @@ export async function readEdit(
       `files with the content of a secret are not kept, so stack ${name} would lose its files and variables: ` +
         'use "environment" or "file" instead of "content"',
     );
+  const repeated = Object.entries(variablesOf(body, fallback)).flatMap(([key, value]) =>
+    fallback.variable(key, MAIN_SCOPE) === value ? key : [],
+  );
   return {
     stack: withEarlierNames(stack, inputs, unset),
-    edit: { revision, revert, base: withEarlierNames(base, inputs, new Set()) },
+    edit: {
+      revision,
+      revert,
+      repeated,
+      baseVersions: kept.Versions,
+      base: withEarlierNames(base, inputs, new Set()),
+    },
   };
 }

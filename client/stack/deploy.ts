@@ -8,6 +8,7 @@ import { createService, readService, writeService } from "../calls/services.ts";
 import { serviceName } from "../views/swarm.ts";
 import {
   removeOldVersions,
+  versionNames,
   withVersions,
   writeVersions,
   type FileVersions,
@@ -41,7 +42,7 @@ export async function deployStack(
     throw new SwarmError(
       "failed-precondition",
       `the files or the swarm have changed since plan ${planned} was made, so nothing was deployed: ` +
-        "see with --plan what would change now",
+        "review the new plan",
     );
   // A caller that passes a plan id already got the warnings with the plan.
   if (planned === undefined)
@@ -49,10 +50,14 @@ export async function deployStack(
   const isChanged =
     prepared.services.some(({ service, changes }) => !service || changes.length > 0) ||
     removedBy(prepared).length > 0;
+  const effect = {
+    isChanged,
+    versions: versionNames(stack, prepared.versions, edit?.baseVersions),
+  };
   if (edit)
-    return keepEdit(work, prepared.stack, { ...edit, isChanged }, () => carryOut(work, prepared));
+    return keepEdit(work, prepared.stack, { ...edit, ...effect }, () => carryOut(work, prepared));
   const deployed = await carryOut(work, prepared);
-  await keepFiles(work, stack, isChanged);
+  await keepFiles(work, stack, effect);
   return deployed;
 }
 

@@ -17,6 +17,7 @@ import {
   withVersions,
   type FileVersion,
   type FileVersions,
+  type VersionNames,
 } from "./file-versions.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { mergeSpec } from "./merge-spec.ts";
@@ -28,6 +29,10 @@ export interface StackEdit {
   readonly revision: string;
   /** The stack that they describe; undefined if none are kept. */
   readonly base: Stack | undefined;
+  /** The versions of secrets and configs that they were deployed with. @default unknown */
+  readonly baseVersions?: VersionNames | undefined;
+  /** The variables that the edit sets to their kept values. @default none */
+  readonly repeated?: readonly string[];
   /** Also undoes the changes that were made outside the files. */
   readonly revert: boolean;
 }
@@ -82,11 +87,20 @@ function liveSpecs({ services, networkNames }: StackObjects): Specs {
   );
 }
 
-/** The object that services have in the place of a file now, also after a rotation; or else its newest version. */
+interface Around extends Pick<StackEdit, "baseVersions">, Pick<Work, "onWarning"> {
+  readonly base: Stack;
+  readonly live: Specs;
+  readonly present: StackObjects;
+}
+
+/**
+ * The object that stands for a kept file: the version that was deployed, or what a rotation has put in its place. If the
+ * version was not recorded, it is the one that services have now, or else the newest.
+ */
 function deployedVersion(
   kind: Kind,
   name: string,
-  { base, live, present }: { base: Stack; live: Specs; present: StackObjects },
+  { base, baseVersions, live, present, onWarning }: Around,
 ): FileVersion | undefined {
   const used = base.services.flatMap((spec) => {
     const own = referencesOf(spec, kind).filter((one) => one.name === name);
@@ -96,8 +110,24 @@ function deployedVersion(
   });
   const number = (one: FileVersion): number => versionOf(one.name, name) ?? 0;
   const stored = present[kind].map(({ ID, Spec }) => ({ ID, name: Spec.Name }));
-  const found = used.length > 0 ? used : stored.filter((one) => number(one) > 0);
-  return found.toSorted((a, b) => number(b) - number(a))[0];
+  const recorded = baseVersions?.[`${kind}/${name}`];
+  if (recorded !== undefined) {
+    const isRecorded = (one: FileVersion): boolean => one.name === recorded;
+    const createdAt = (object: string): number =>
+      Date.parse(present[kind].find(({ Spec }) => Spec.Name === object)?.CreatedAt ?? "");
+    // A rollback may also return to the result of an earlier rotation.
+    const isOlder = (one: FileVersion): boolean => createdAt(one.name) < createdAt(recorded);
+    const rotated = used.find((one) => number(one) === 0 && !isOlder(one));
+    return used.find(isRecorded) ?? rotated ?? stored.find(isRecorded);
+  }
+  const [inUse, newest] = [used, stored.filter((one) => number(one) > 0)].map(
+    (list) => list.toSorted((a, b) => number(b) - number(a))[0],
+  );
+  if (inUse && newest && number(inUse) > 0 && number(inUse) < number(newest))
+    onWarning(
+      `${inUse.name} stays in use, although ${newest.name} is newer. To replace it, provide its content.`,
+    );
+  return inUse ?? newest;
 }
 
 /** Gives a spec the digest or the build that the stack has for each of its images. */
@@ -169,7 +199,7 @@ function driftOf(spec: ServiceSpec, wanted: ServiceSpec): readonly string[] {
 /** The secrets and configs whose definition and content are as before, and the deployed versions of those that have one. */
 function sameFiles(
   next: Stack,
-  around: Parameters<typeof deployedVersion>[2],
+  around: Around,
 ): { readonly same: ReadonlySet<string>; readonly kept: FileVersions } {
   const [same, kept] = [new Set<string>(), new Map<string, FileVersion>()];
   for (const kind of KINDS) {
@@ -191,11 +221,11 @@ function sameFiles(
 export async function applyEdit(
   { api, onWarning }: Work,
   next: Stack,
-  { base, revert }: { readonly base: Stack; readonly revert: boolean },
+  { base, baseVersions, repeated = [], revert }: StackEdit & { readonly base: Stack },
   present: StackObjects,
 ): Promise<Edited> {
   const live = liveSpecs(present);
-  const { same, kept } = sameFiles(next, { base, live, present });
+  const { same, kept } = sameFiles(next, { base, baseVersions, live, present, onWarning });
   // References to a changed file must differ from the new ones, although the files use the same name.
   const before = new Map(kept);
   for (const key of KINDS.flatMap((kind) => base[kind].map(({ name }) => `${kind}/${name}`)))
@@ -204,6 +234,7 @@ export async function applyEdit(
   const specsOf = async (stack: Stack, versions: FileVersions): Promise<readonly ServiceSpec[]> =>
     (await withOfferedGpus(api, stack)).map((spec) => withVersions(pin(spec), versions));
   const earlier = byName(revert ? [] : await specsOf(base, before));
+  let hasDrift = false;
   const services = (await specsOf(next, kept)).flatMap((wanted) => {
     const { Name = "" } = wanted;
     const [old, now] = [earlier.get(Name), live.get(Name)];
@@ -215,8 +246,14 @@ export async function applyEdit(
     const spec = mergeSpec(old, wanted, now);
     const drift = driftOf(spec, wanted).join(", ");
     if (drift) onWarning(`Service ${Name} keeps changes made outside the files: ${drift}.`);
+    hasDrift ||= drift !== "";
     return [spec];
   });
+  if (hasDrift && repeated.length > 0)
+    onWarning(
+      `These variables change nothing, because the last deployment had the same values: ${repeated.join(", ")}. ` +
+        'To return to them, choose "Undo changes made outside the files" (Revert in the API).',
+    );
   const written = (kind: Kind): readonly StackFile[] => {
     const references = services.flatMap((spec) => referencesOf(spec, kind));
     const needed = new Set(references.flatMap(({ ID, name }) => (ID === "" ? name : [])));

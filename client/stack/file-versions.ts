@@ -21,7 +21,26 @@ export interface FileVersion {
 /** Versions by kind and name, as in `secrets/shop_password`. */
 export type FileVersions = ReadonlyMap<string, FileVersion>;
 
+/** The names of {@link FileVersions}. This is a stored format. */
+export type VersionNames = Readonly<Record<string, string>>;
+
 type Kind = "secrets" | "configs";
+
+/** The versions that hold the content of the stack's own files: those in `found`, or else the `earlier` ones. */
+export function versionNames(
+  stack: Stack,
+  found: FileVersions,
+  earlier: VersionNames = {},
+): VersionNames {
+  const names: Record<string, string> = {};
+  for (const kind of ["secrets", "configs"] as const)
+    for (const { name, isExternal } of stack[kind]) {
+      const key = `${kind}/${name}`;
+      const version = found.get(key)?.name ?? earlier[key];
+      if (version && !isExternal) names[key] = version;
+    }
+  return names;
+}
 
 /** The number in the name of a version: `app_c` is the first, `app_c.2` the next. */
 export function versionOf(name: string, base: string): number | undefined {

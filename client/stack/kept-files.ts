@@ -11,16 +11,25 @@ import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import type { Work } from "../work.ts";
 import type { StackEdit } from "./edit.ts";
+import type { VersionNames } from "./file-versions.ts";
 import { stackFilters } from "./stack-objects.ts";
 
 /** Format 1 has no inputs. A version that ignored them would deploy the files with other values. */
 const FORMAT = 2;
+
+/** What a deployment does. */
+interface Effect {
+  readonly isChanged: boolean;
+  readonly versions: VersionNames;
+}
 
 /** The content of the config. */
 interface Kept {
   readonly Format: number;
   readonly Files: readonly KeptFile[];
   readonly Inputs?: StackInputs | undefined;
+  /** Absent in the records of earlier releases. */
+  readonly Versions?: VersionNames;
 }
 
 const versionOf = ({ Spec }: SecretOrConfig): number =>
@@ -43,22 +52,31 @@ function commonLabels({ services }: Stack): Readonly<Record<string, string>> {
   return Object.fromEntries(common);
 }
 
-function keptOf({ files, inputs: Inputs }: Stack): Kept {
+function keptOf({ files, inputs: Inputs }: Stack, Versions: VersionNames): Kept {
   const Files = files.map(({ path, bytes }): KeptFile => {
     return { Path: path, Data: Buffer.from(bytes).toString("base64") };
   });
-  return { Format: Inputs ? FORMAT : 1, Files, Inputs };
+  return {
+    Format: Inputs ? FORMAT : 1,
+    Files,
+    Inputs,
+    ...(Object.keys(Versions).length > 0 && { Versions }),
+  };
 }
 
 /** The config that follows `newest`. */
-function nextConfig(stack: Stack, newest: SecretOrConfig | undefined): SecretOrConfig["Spec"] {
+function nextConfig(
+  stack: Stack,
+  versions: VersionNames,
+  newest: SecretOrConfig | undefined,
+): SecretOrConfig["Spec"] {
   const version = String(newest ? versionOf(newest) + 1 : 1);
   const Labels = {
     ...commonLabels(stack),
     [NAMESPACE_LABEL]: stack.name,
     [STACK_FILES_LABEL]: version,
   };
-  const Data = Buffer.from(JSON.stringify(keptOf(stack))).toString("base64");
+  const Data = Buffer.from(JSON.stringify(keptOf(stack, versions))).toString("base64");
   return { Name: `${stack.name}.compose.${version}`, Labels, Data };
 }
 
@@ -82,9 +100,13 @@ async function removeConfigs(work: Work, configs: readonly SecretOrConfig[]): Pr
  * Replaces the kept files. If the swarm refuses them, for example as too large, the stack has none. A deployment that
  * has changed a service makes a new revision even of the same files.
  */
-export async function keepFiles(work: Work, stack: Stack, isChanged: boolean): Promise<void> {
+export async function keepFiles(
+  work: Work,
+  stack: Stack,
+  { isChanged, versions }: Effect,
+): Promise<void> {
   const earlier = await readConfigs(work.api, stack.name);
-  const body = nextConfig(stack, earlier[0]);
+  const body = nextConfig(stack, versions, earlier[0]);
   const isSame = !isChanged && earlier[0]?.Spec.Data === body.Data;
   if (stack.files.length === 0)
     work.onWarning(
@@ -120,14 +142,15 @@ async function configsAt(
 export async function keepEdit<T>(
   work: Work,
   stack: Stack,
-  { revision, base, isChanged }: StackEdit & { readonly isChanged: boolean },
+  { revision, base, baseVersions = {}, isChanged, versions }: StackEdit & Effect,
   deploy: () => Promise<T>,
 ): Promise<T> {
   const { api } = work;
   const earlier = await configsAt(api, stack.name, revision);
-  const isSame = base && !isChanged && isDeepStrictEqual(keptOf(base), keptOf(stack));
+  const isSame =
+    base && !isChanged && isDeepStrictEqual(keptOf(base, baseVersions), keptOf(stack, versions));
   if (isSame || stack.files.length === 0) return deploy();
-  const body = nextConfig(stack, earlier[0]);
+  const body = nextConfig(stack, versions, earlier[0]);
   const { ID } = await send(api, "POST /configs/create", { body }).catch((error: unknown) => {
     throw base && isSwarmError(error, "exists") ? conflict(stack.name) : error;
   });

@@ -163,9 +163,9 @@ export async function prepare(
   options: DeployOptions,
 ): Promise<Prepared> {
   const present = await readStackObjects(work.api, loaded.name);
-  const { base, revert = false } = options.edit ?? {};
-  const { stack, versions, untouched } = base
-    ? await applyEdit(work, loaded, { base, revert }, present)
+  const { edit } = options;
+  const { stack, versions, untouched } = edit?.base
+    ? await applyEdit(work, loaded, { ...edit, base: edit.base }, present)
     : { stack: loaded, versions: await findVersions(work.api, loaded), untouched: undefined };
   const byName = new Map(present.services.map((service) => [service.Spec.Name, service]));
   const limit = new Limit(REQUESTS_MAX);

@@ -204,6 +204,12 @@ export function StackEditorScreen({ name }: { readonly name: string }): JSX.Elem
                   {text}
                 </p>
               ))}
+              {draft.base.Files.length > 0 && (
+                <p class="quiet">
+                  This command is not the same as the plan: it deploys the files as a whole, needs
+                  all their variables and other files, and undoes every change made outside them.
+                </p>
+              )}
               <Command text={deployLine(draft)} />
               <footer>
                 <button

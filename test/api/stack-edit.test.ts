@@ -19,6 +19,7 @@ import { readStackObjects } from "../../client/stack/stack-objects.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
+import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { StackRequest } from "../../lib/docker-api/stack-types.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
@@ -213,7 +214,9 @@ secrets: { pw: { file: secrets/pw.txt } }`);
 
   it("changes only what was edited, from the stored format 2", async () => {
     await deploy(SHOP);
-    assert.deepEqual(JSON.parse(await record()), JSON.parse(readFileSync(GOLDEN, "utf8")));
+    const { Versions, ...kept } = JSON.parse(await record());
+    assert.equal(Versions[`secrets/${name}_key`], `${name}_key`);
+    assert.deepEqual(kept, JSON.parse(readFileSync(GOLDEN, "utf8")));
     assert.deepEqual(await assertOnlyNoteChanges(), []);
     const before = [await specOf(), await specOf("db")];
     await edit("", "", { Revert: true });
@@ -289,6 +292,48 @@ secrets: { pw: { file: secrets/pw.txt } }`);
     await edit("", "", { Revert: true });
     assert.deepEqual((await specOf()).Mode, { Replicated: { Replicas: 0 } });
     assert.deepEqual(await secretsOf("b"), ["password_v2"]);
+  });
+
+  it("names a secret that was rolled back, and returns to the version of the files", async () => {
+    await deploy(PLAIN);
+    for (const [content, old, version] of [
+      ["new", "password", "password.2"],
+      ["private8", "password.2", "password"],
+    ] as const) {
+      const before = await specOf();
+      await edit("", "", { Files: filesOf({ "secrets/pw.txt": content }) });
+      await update(() => before);
+      assert.match((await edit("note: ", "note: x")).Warnings.join(), /outside the files: Secrets/);
+      assert.deepEqual(await secretsOf(), [old]);
+      await edit("", "", { Revert: true });
+      assert.deepEqual(await secretsOf(), [version]);
+    }
+  });
+
+  it("points out a newer secret if the deployed version was not recorded", async () => {
+    await deploy(PLAIN);
+    const { Versions: _, ...kept } = JSON.parse(await record());
+    const Labels = { "com.docker.stack.namespace": name };
+    await send(api, "POST /configs/create", {
+      body: {
+        Name: `${name}.compose.2`,
+        Labels: { ...Labels, [STACK_FILES_LABEL]: "2" },
+        Data: btoa(JSON.stringify(kept)),
+      },
+    });
+    await send(api, "POST /secrets/create", {
+      body: { Name: `${name}_password.2`, Labels, Data: btoa("new") },
+    });
+    assert.match((await assertOnlyNoteChanges()).join(), /_password\.2 is newer/);
+  });
+
+  it("says that a variable with its kept value undoes no change outside the files", async () => {
+    await deploy(PLAIN);
+    const [before, fields] = [await specOf(), { DotEnv: "HOST=new" }];
+    await edit("", "", fields);
+    assert.deepEqual((await edit("", "", fields)).Warnings, []);
+    await update(() => before);
+    assert.match((await edit("", "", fields)).Warnings.join(), /same values: HOST\. .*Undo/);
   });
 
   it("works for an operator of the stack's team, and of no other", async () => {
