@@ -54,7 +54,8 @@ export function isNamed({ swarmHost, swarmContext }: ConnectionFlags, { env }: C
 export function endpointOf(flags: ConnectionFlags, context: Context): Endpoint {
   const name = contextName(flags, context);
   const saved = name === DEFAULT_CONTEXT ? undefined : readContext(context.configDir, name);
-  const team = flags.swarmTeam ?? (context.env["SWARM_TEAM"] || saved?.team);
+  const team =
+    flags.swarmTeam ?? (context.env["SWARM_TEAM"] || (saved?.team ?? saved?.login?.team));
   const endpoint = saved
     ? parseEndpoint(saved.host, overridden(saved.certificates, flags))
     : defaultEndpoint(flags, context);

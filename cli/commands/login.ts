@@ -56,7 +56,13 @@ function currentLogin({ swarmContext }: ConnectionFlags, context: Context): stri
 
 /** The server of a login, or the address of `-H` if the managers have moved. */
 function loginEndpoint(name: string, flags: ConnectionFlags, context: Context): Endpoint {
-  const saved = endpointOf({ ...flags, swarmHost: undefined, swarmContext: name }, context);
+  // Without the login's own team, which the user may have left.
+  const swarmTeam =
+    flags.swarmTeam ?? (context.env["SWARM_TEAM"] || savedAs(name, context)?.team) ?? "";
+  const saved = endpointOf(
+    { ...flags, swarmTeam, swarmHost: undefined, swarmContext: name },
+    context,
+  );
   return flags.swarmHost === undefined || saved.kind !== "tcp"
     ? saved
     : { ...saved, url: flags.swarmHost, fallbacks: [] };
@@ -100,6 +106,14 @@ function defaultName({ Name, ClusterID }: Login): string {
   return `${/[a-z\d][\w.-]{0,31}/i.exec(Name)?.[0] ?? "user"}-${ClusterID.slice(0, 6)}`;
 }
 
+/** The team that the server would choose now, or the `earlier` one among equals. It is saved so that joining another breaks no command. */
+function defaultTeam({ Grants }: Login, earlier: string | undefined): string | undefined {
+  const writers = Grants.filter(({ Role }) => Role !== "viewer");
+  const teams = new Set((writers.length > 0 ? writers : Grants).map(({ Team }) => Team));
+  if (teams.has(undefined)) return undefined;
+  return [...teams].find((team) => teams.size === 1 || team === earlier);
+}
+
 async function save(
   name: string,
   login: Login,
@@ -122,7 +136,10 @@ async function save(
     description: old?.description ?? `login of ${login.Name}`,
     certificates: { ca, token },
     team: endpoint.team,
-    login: { dockerContexts: [...docker.values()] },
+    login: {
+      dockerContexts: [...docker.values()],
+      team: defaultTeam(login, old?.team ?? old?.login?.team),
+    },
   };
   writeContext(configDir, name, saved, false);
   useContext(configDir, name);

@@ -17,7 +17,11 @@ export interface SavedContext {
   /** Other managers, in case `host` does not answer. */
   readonly fallbacks?: readonly string[];
   /** Set if `swarm login` made it. */
-  readonly login?: { readonly dockerContexts: readonly string[] };
+  readonly login?: {
+    readonly dockerContexts: readonly string[];
+    /** The team to act for if the user has chosen none. Each login decides it again. */
+    readonly team?: string | undefined;
+  };
 }
 
 /** The context without a file: `SWARM_HOST`, or the default socket. */

@@ -119,6 +119,22 @@ describe("swarm access, token, login and logout with a real swarmd", () => {
     assert.equal((await client.send("GET /skep/v1/whoami")).Team, "pay");
   });
 
+  it("stay with the first team until a renewal finds that the user has left it", async () => {
+    const flo = laptop();
+    await flo("login", await admin("access invite flo --team web"));
+    const second = await admin("access invite flo --team pay");
+    assert.match(await flo("whoami"), /^flo: operator in team web/);
+    await flo("login", second);
+    assert.match(await flo("whoami"), /^flo: operator in team web/);
+    await admin("access revoke flo --team web");
+    await flo("login --renew");
+    assert.match(await flo("whoami"), /^flo: operator in team pay/);
+    await admin("access grant flo --role admin");
+    await flo("login --renew");
+    assert.match(await flo("whoami"), /^flo: admin/);
+    await admin("access revoke flo");
+  });
+
   it("give docker a certificate for each team, which counts only while its login does", async () => {
     const cy = laptop();
     await admin("access grant cy --team pay --role viewer");
