@@ -9,7 +9,7 @@ import { chosenTeam, sessionPath, UNAUTHENTICATED } from "./session.ts";
 
 /** The message shown when the server does not respond. */
 export const ENDED =
-  "The program that serves this page has stopped, or cannot be reached. For a new link: swarm dashboard";
+  "The program that serves this page has stopped, or cannot be reached. The page reconnects by itself, unless you opened it with swarm dashboard and that has ended.";
 
 /** Sends a request to swarmd. Throws on an error response. */
 export async function fetchCall(call: Call, signal: AbortSignal): Promise<Response> {

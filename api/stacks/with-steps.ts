@@ -9,13 +9,14 @@ export async function withSteps<T>(
   act: (work: StackWork) => Promise<T>,
 ): Promise<T & StackReport> {
   const Steps: StackStep[] = [];
-  const Warnings: string[] = [];
+  const warnings = new Set<string>();
   try {
     const result = await act({
       ...work,
       onStep: (step) => Steps.push(step),
-      onWarning: (text) => Warnings.push(text),
+      onWarning: (text) => warnings.add(text),
     });
+    const Warnings = [...warnings];
     const report: StackReport = Steps.length > 0 ? { Steps, Warnings } : { Warnings };
     return { ...result, ...report };
   } catch (error) {

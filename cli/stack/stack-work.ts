@@ -19,7 +19,13 @@ function stepText({ Action, Kind, Name, ID }: StackStep): string {
   }
 }
 
-/** Work on a stack that prints each of its steps. */
+/** Work on a stack that prints each of its steps, and each warning once: a plan and its deployment have the same. */
 export function stackWorkOf(api: Api, context: Context): StackWork {
-  return { ...workOf(api, context), onStep: (step) => context.out.write(`${stepText(step)}\n`) };
+  const work = workOf(api, context);
+  const told = new Set<string>();
+  const onWarning = (text: string): void => {
+    if (!told.has(text)) work.onWarning(text);
+    told.add(text);
+  };
+  return { ...work, onWarning, onStep: (step) => context.out.write(`${stepText(step)}\n`) };
 }

@@ -59,15 +59,18 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
     known = { ...known, ...news };
     if (!signal.aborted) show(known);
   };
-  const pace = (read: () => Promise<number | undefined>): Pacer =>
-    new Pacer(
+  const pace = (read: () => Promise<number | undefined>): Pacer => {
+    const pacer: Pacer = new Pacer(
       () =>
         read().catch((error: unknown) => {
           update({ error: messageOf(error) });
+          pacer.noteFailure();
           return RETRY_MS;
         }),
       modules,
     );
+    return pacer;
+  };
   const lists = pace(async () => {
     const counted = changes;
     update({ swarm: await mirror.refresh(), changes: counted, error: undefined });

@@ -36,12 +36,18 @@ export class Pacer {
   #last: Reading | undefined;
   #isDue = false;
   #isBusy = false;
+  #hasFailed = false;
   #cancel: () => void = () => {};
 
   constructor(read: () => Promise<number | undefined>, modules: PaceModules) {
     this.#read = read;
     this.#modules = modules;
     modules.signal.addEventListener("abort", () => this.#cancel(), { once: true });
+  }
+
+  /** Says that the running refresh has failed. Its duration was a timeout, and is no measure of the swarm's load. */
+  noteFailure(): void {
+    this.#hasFailed = true;
   }
 
   /** Requests a refresh that starts after this call. */
@@ -58,10 +64,10 @@ export class Pacer {
     const { clock, untilWatched, signal } = this.#modules;
     await untilWatched?.();
     const startedAt = clock.monotonic();
-    this.#isDue = false;
+    this.#isDue = this.#hasFailed = false;
     const againMs = await this.#read();
     const endedAt = clock.monotonic();
-    this.#last = { endedAt, tookMs: endedAt - startedAt };
+    this.#last = { endedAt, tookMs: this.#hasFailed ? 0 : endedAt - startedAt };
     this.#isBusy = false;
     if (this.#isDue) this.request();
     else if (againMs !== undefined && !signal.aborted)

@@ -24,10 +24,22 @@ export interface QuotaChange extends Required<QuotaUse> {
 
 export const QUOTA_RESOURCES: readonly QuotaResource[] = ["cpus", "memory", "tasks", "ports"];
 
+/** No task can have less, so a smaller quota other than 0 lacks its unit. */
+const MEMORY_BYTES_MIN = 4 << 20;
+
+function parseMemory(text: string): number {
+  const bytes = parseBytes(text);
+  if (bytes === 0 || bytes >= MEMORY_BYTES_MIN) return bytes;
+  throw new SwarmError(
+    "invalid",
+    `the memory quota "${text}" means ${bytes} bytes, which is too little for any task: give at least ${formatBytes(MEMORY_BYTES_MIN)}, with a unit as in 8GiB`,
+  );
+}
+
 /** Throws `invalid`. */
 export function parseAmount(resource: QuotaResource, text: string): number {
   if (resource === "cpus") return parseCpus(text);
-  if (resource === "memory") return parseBytes(text);
+  if (resource === "memory") return parseMemory(text);
   if (/^\d{1,9}$/.test(text)) return Number(text);
   throw new SwarmError(
     "invalid",

@@ -50,6 +50,7 @@ describe("a team's quota", () => {
     });
 
   it("counts limits, reservations, ports and the maximum of autoscaling, for its own team only", async () => {
+    await assert.rejects(limit({ memory: "8" }), /means 8 bytes/);
     await limit({ cpus: "2", memory: "1g", ports: "0" });
     const Resources = { Limits: { MemoryBytes: 256 << 20 }, Reservations: { NanoCPUs: 1e8 } };
     const spec = specOf("a", 2, { Resources });

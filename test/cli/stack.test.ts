@@ -6,6 +6,8 @@ import { join, resolve } from "node:path";
 import { call } from "../../tools/demo/api.ts";
 import { make } from "../../proto/codec.ts";
 import { PocketCluster } from "../api/pocket-cluster.ts";
+import { OWN_ADDRESS } from "../fakes/loopback.ts";
+import { reservePort } from "../fakes/reserve-port.ts";
 import { RUN_TYPESCRIPT, runSwarm, type Run } from "./harness.ts";
 
 const APP = `services:
@@ -258,6 +260,13 @@ networks: { host: { external: true } }
       await succeeds(...deploy),
       new RegExp(`\\napp_web: update waits at step 2 of 2: ${next}\\nThe service runs\\.\\n$`),
     );
+  });
+
+  it("prints a warning once, although the plan and the deployment both have it", async () => {
+    const image = `${OWN_ADDRESS}:${await reservePort()}/pg:1`;
+    files["compose.yaml"] = `services: { db: { image: "${image}" } }`;
+    const { err } = await swarm("apply", "-y", "-d", "app");
+    assert.equal(err.match(/registry could not be queried/g)?.length, 1);
   });
 
   it("applies only the confirmed plan", async () => {

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { PassThrough } from "node:stream";
+import { followSwarm } from "../../client/follow/follow.ts";
 import { BURST_MS, waitMs } from "../../client/follow/pacer.ts";
 import { fullestNode } from "../../client/views/room.ts";
 import { steering } from "../../client/views/rollout.ts";
@@ -11,6 +13,7 @@ import type {
 } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { MINUTE, node, service, swarm, task } from "../fakes/lists.ts";
+import { SimClock } from "../fakes/sim-clock.ts";
 
 describe("the set of actions for a rollout", () => {
   const possible = (State: string, Release?: ReleaseStatus): string =>
@@ -47,6 +50,22 @@ describe("refresh pacing", () => {
     assert.equal(waitMs(100, { endedAt: 0, tookMs: 1 }), 900);
     assert.equal(waitMs(60_000, { endedAt: 0, tookMs: 1 }), BURST_MS);
     assert.equal(waitMs(0, { endedAt: 0, tookMs: 500 }), 5_000);
+  });
+
+  it("tries again soon after a refresh that took long to fail", async () => {
+    const [clock, life] = [new SimClock(), new AbortController()];
+    const api = {
+      request: () =>
+        new Promise<never>(
+          (_, reject) => void clock.after(5_000, () => reject(new Error("no leader"))),
+        ),
+      stream: async () => new PassThrough(),
+    };
+    const failedAt = new Set<number>();
+    followSwarm({ api, clock, signal: life.signal }, () => failedAt.add(clock.monotonic()));
+    await clock.advance(15_000);
+    life.abort();
+    assert.equal(failedAt.size, 2);
   });
 });
 
