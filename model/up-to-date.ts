@@ -36,7 +36,8 @@ function compare(a: Wanted, b: Wanted): Difference {
   };
 }
 
-function essence(spec: TaskSpec | null): TaskSpec | null {
+/** The spec without what can change while its tasks stay. */
+export function essence(spec: TaskSpec | null): TaskSpec | null {
   return spec && withRegistryAuth({ ...spec, placement: null }, "");
 }
 

@@ -4344,6 +4344,39 @@ export const descriptor = JSON.parse(`{
         "volumeAccess": {
          "type": "VolumeAccess",
          "id": 430
+        },
+        "preStart": {
+         "type": "PreStartStatus",
+         "id": 560
+        },
+        "stepOf": {
+         "type": "string",
+         "id": 561
+        }
+       }
+      },
+      "PreStartStatus": {
+       "fields": {
+        "passed": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "digest": {
+         "type": "string",
+         "id": 2
+        },
+        "done": {
+         "type": "uint32",
+         "id": 3
+        },
+        "jobId": {
+         "type": "string",
+         "id": 4
+        },
+        "error": {
+         "type": "string",
+         "id": 5
         }
        }
       },

@@ -2143,6 +2143,24 @@ export interface Service {
   readonly isOneOff: boolean;
   /** Written by control. Null = it has no team, and admins have added all its mounts. */
   readonly volumeAccess: VolumeAccess | null;
+  /** Null until an init step has run once for the service. Written only by the orchestrator. */
+  readonly preStart: PreStartStatus | null;
+  /** The service for which the orchestrator has created this job, to run one such step. */
+  readonly stepOf: string;
+}
+
+/** The progress of the init steps without per_replica. Task specs are identified by their digests. */
+export interface PreStartStatus {
+  /** Specs whose steps have all succeeded, the latest last. */
+  readonly passed: readonly string[];
+  /** The spec that the following fields are about; empty once it has been given up. */
+  readonly digest: string;
+  /** How many of its steps have succeeded. */
+  readonly done: number;
+  /** The job of the next step, while that runs or after it has failed. */
+  readonly jobId: string;
+  /** Why that step has failed. */
+  readonly error: string;
 }
 
 /** Keeps a replica stopped while its volumes are copied. */
@@ -4860,6 +4878,7 @@ export interface Messages {
   ScaleStep: ScaleStep;
   LoadScale: LoadScale;
   Service: Service;
+  PreStartStatus: PreStartStatus;
   SlotHold: SlotHold;
   BackupStatus: BackupStatus;
   Imported: Imported;

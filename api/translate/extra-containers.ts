@@ -8,6 +8,7 @@ import {
   type ExtraContainer as ExtraJson,
   MAIN_CONTAINER,
 } from "../../lib/docker-api/extra-containers.ts";
+import { isContainerOption } from "../../lib/options/labels.ts";
 import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
 import { containerNames } from "../../model/containers.ts";
 import { make } from "../../proto/codec.ts";
@@ -24,15 +25,12 @@ type Labels = Readonly<Record<string, string>>;
 
 const TEMPLATE_KEYS = new Set(["ContainerSpec", "Resources", "LogDriver"]);
 
-const isOfContainer = (label: string): boolean =>
-  /^task\.(container|runtime)\./.test(SERVICE_OPTIONS[label]?.field ?? "");
-
 function readExtra(label: string, given: ExtraJson): ExtraContainer {
   const json = new JsonObject(given, label);
   const labels = json.map("Labels");
   const foreign =
     Object.keys(given.TaskTemplate).find((key) => !TEMPLATE_KEYS.has(key)) ??
-    Object.keys(labels).find((key) => !isOfContainer(key));
+    Object.keys(labels).find((key) => !isContainerOption(SERVICE_OPTIONS, key));
   if (foreign !== undefined)
     throw badRequest(`invalid ${label}: ${foreign} is not a setting of a single container`);
   const plain = readTaskSpec(new JsonObject(given.TaskTemplate, label), false, "");

@@ -1,3 +1,5 @@
+import { stepName } from "../../lib/docker-api/extra-containers.ts";
+import { stepJobName } from "../../model/pre-start.ts";
 import { isWaiting, releaseOf } from "../../model/release.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import {
@@ -76,6 +78,13 @@ function backupStatusJson({ spec, backupStatus: status }: Service): Docker.Servi
   };
 }
 
+function preStartJson(service: Service): Docker.Service["PreStart"] {
+  const status = service.preStart;
+  if (!status?.jobId) return undefined;
+  const Step = stepName(status.done);
+  return { Step, Job: stepJobName(service, Step, status.jobId), Error: some(status.error) };
+}
+
 function countsJson(counts: ServiceTaskCounts | undefined): Docker.Service["ServiceStatus"] {
   if (!counts) return undefined;
   return {
@@ -107,6 +116,8 @@ export function serviceJson(service: Service, counts?: ServiceTaskCounts): Docke
     UpdateStatus: updateStatusJson(service),
     ServiceStatus: countsJson(counts),
     JobStatus: jobStatusJson(service.jobStatus),
+    PreStart: preStartJson(service),
+    StepOf: some(service.stepOf),
     BackupStatus: backupStatusJson(service),
   };
 }

@@ -1,4 +1,5 @@
 import { send, callTo, type Api } from "../../client/api.ts";
+import { tasksOf } from "../../client/calls/tasks.ts";
 import { failedContainer } from "../../client/views/task-containers.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { TaskVerdicts } from "../../lib/docker-api/skep-types.ts";
@@ -41,6 +42,25 @@ export async function lastOutput(api: Api, task: Task): Promise<readonly string[
     .filter((line) => line !== "");
   if (lines.length > 0) return ["Its last output:", ...lines.map((line) => `  ${line}`)];
   return [failure === "" ? "It printed nothing." : `Its output is not available: ${failure}`];
+}
+
+/** Lines with the output of the service's failed init step; none if no step has failed. */
+export async function stepAdvice(
+  api: Api,
+  { PreStart: step, Spec, UpdateStatus }: Service,
+): Promise<readonly string[]> {
+  if (!step?.Error) return [];
+  // The job of a step that never started is gone.
+  const [task] = await tasksOf(api, step.Job).catch(() => []);
+  return [
+    `Init step ${step.Step} of ${Spec.Name} failed: ${step.Error}`,
+    ...(task
+      ? [...(await lastOutput(api, task)), `Full output: swarm service logs ${step.Job}`]
+      : []),
+    ...(UpdateStatus?.State === "paused"
+      ? [`Run the steps again: swarm service update --force ${Spec.Name}`]
+      : []),
+  ];
 }
 
 /** Reads the manager's explanation for the task; undefined when there is none. */

@@ -4,7 +4,7 @@ import { tasksOf, listTasks } from "../../client/calls/tasks.ts";
 import type { Context } from "../context.ts";
 import { outdatedVolumes, outdatedWarning } from "../../client/views/outdated-volumes.ts";
 import { printable } from "../render/printable.ts";
-import { adviceOn, portAdvice } from "./advice.ts";
+import { adviceOn, portAdvice, stepAdvice } from "./advice.ts";
 import { openDisplay } from "./display.ts";
 import { polls } from "../../client/progress/poll.ts";
 import { workOf } from "../work.ts";
@@ -82,7 +82,11 @@ export async function awaitService(
         context.err.write(`${printable(outdatedWarning(one))}\n`);
       return;
     }
-    if (outcome.kind === "failed") throw new SwarmError("failed-precondition", outcome.message);
+    if (outcome.kind === "failed") {
+      for (const line of await stepAdvice(api, snapshot.service))
+        context.err.write(`${printable(line)}\n`);
+      throw new SwarmError("failed-precondition", outcome.message);
+    }
     unplacedSince = trouble && isUnplaced(trouble) ? (unplacedSince ?? now) : undefined;
     if (unplacedSince !== undefined && now - unplacedSince >= (placementPatienceMs ?? Infinity))
       throw new Unplaceable(trouble?.text ?? "");

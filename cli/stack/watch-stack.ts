@@ -9,7 +9,7 @@ import { byName } from "../../lib/by-name.ts";
 import type { Deployed } from "../../lib/docker-api/stack-types.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
-import { adviceOn } from "../progress/advice.ts";
+import { adviceOn, stepAdvice } from "../progress/advice.ts";
 import { openDisplay } from "../progress/display.ts";
 import { EXIT_UNPLACEABLE } from "../progress/watch.ts";
 import { printable } from "../render/printable.ts";
@@ -38,7 +38,10 @@ export async function watchStack(
     display.show(viewOf(services));
   };
   try {
-    end(await waitForStack(workOf(api, context), deployed, show), context);
+    const services = await waitForStack(workOf(api, context), deployed, show);
+    for (const { state, service } of services)
+      if (state === "failed" && service?.PreStart) display.print(await stepAdvice(api, service));
+    end(services, context);
   } catch (error) {
     if (!context.signal.aborted) throw error;
     context.err.write('\nThe deployment continues. "swarm stack ps" shows its state.\n');
@@ -63,7 +66,9 @@ function end(services: readonly ServiceProgress[], { out, err }: Context): void 
   throw new QuietExit(bad.some(({ state }) => state === "failed") ? EXIT_FAILED : EXIT_UNPLACEABLE);
 }
 
-function lineOf({ name, done, total, trouble }: ServiceProgress): ProgressLine {
+function lineOf({ name, done, total, trouble, service }: ServiceProgress): ProgressLine {
+  const waiting = service?.PreStart && releaseText(service);
+  if (waiting) return { id: name, text: waiting, step: 0 };
   if (trouble) return { id: name, text: trouble.text, step: 0 };
   const step = total === 0 ? STEPS_TOTAL : Math.round((STEPS_TOTAL * done) / total);
   return { id: name, text: `${done}/${total}`, step };

@@ -143,7 +143,8 @@ async function namesOfNetworks(
 
 /** The specs of all services, by name, as a snapshot has them. */
 export async function readSpecs(manager: Api): Promise<ReadonlyMap<string, ServiceSpec>> {
-  const services = await send(manager, "GET /services");
+  // In another swarm, the job of a failed init step would run again.
+  const services = (await send(manager, "GET /services")).filter(({ StepOf }) => !StepOf);
   const names = await namesOfNetworks(manager, services);
   return new Map(services.map((one) => [one.Spec.Name ?? one.ID, portableSpec(one, names)]));
 }
@@ -206,7 +207,8 @@ export async function readSwarm(
   const hosts = await forEach([...engines], signal, ([name, engine]) =>
     readHost(name, engine, names),
   );
-  const listed = await send(manager, "GET /services", { query: { status: true } });
+  const all = await send(manager, "GET /services", { query: { status: true } });
+  const listed = all.filter(({ StepOf }) => !StepOf);
   const services = listed.filter((service) => service.Spec.Name !== READER_SERVICE);
   const all = await send(manager, "GET /tasks");
   const tasks = grouped(all.map((task) => [task.ServiceID ?? "", task] as const));

@@ -135,8 +135,10 @@ class Watched {
     this.isStarting = isBusy && !this.#hasCrashed;
     this.isWarmingUp = !this.#hasCrashed && tasks.some((task) => task.NotReady && !hasEnded(task));
     const isExcused = around.isStarting || (around.isWarmingUp && this.#hasCrashed);
-    // An update has its own deadline.
-    if (isExcused || isUpdating(service) || done > this.#doneMax) this.#progressedAt = now;
+    // Updates and init steps have their own deadlines.
+    const hasStep = service.PreStart && !service.PreStart.Error;
+    if (isExcused || hasStep || isUpdating(service) || done > this.#doneMax)
+      this.#progressedAt = now;
     this.#doneMax = Math.max(this.#doneMax, done);
     const waitedMs = now - (this.#progressedAt ??= now);
     if (crash && waitedMs >= CRASH_PATIENCE_MS)

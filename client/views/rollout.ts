@@ -23,6 +23,8 @@ function isInPause({ UpdateStatus }: Service): boolean {
 
 /** What a release in steps or with gates is doing, or waits for; undefined if there is none. */
 export function releaseText(service: Service): string | undefined {
+  const { PreStart: step } = service;
+  if (step && !step.Error) return `waiting for init step ${step.Step} (job ${step.Job})`;
   const { State, Message, Release } = service.UpdateStatus ?? {};
   const hasNews = Release !== undefined && (Release.Steps > 0 || Release.Phase === "gates");
   return hasNews && (State === "updating" || waitsForUser(service)) ? Message : undefined;

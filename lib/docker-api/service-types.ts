@@ -24,6 +24,10 @@ export interface Service extends Stored {
     readonly CompletedTasks?: number;
     readonly Dependencies?: readonly DependencyStatus[];
   };
+  /** The init step that runs once for the service, while it runs or after it has failed. `Job` names its service. */
+  readonly PreStart?: { readonly Step: string; readonly Job: string; readonly Error?: string };
+  /** Set on such a job: the ID of the service that it belongs to. */
+  readonly StepOf?: string;
   /** Of the scheduled backups of its volumes. */
   readonly BackupStatus?: {
     readonly TriedAt: string;

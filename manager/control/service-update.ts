@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { SwarmError } from "../../lib/errors.ts";
+import { awaitsSteps } from "../../model/pre-start.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TaskState,
@@ -53,6 +54,11 @@ function nextJobStatus(service: Service, spec: ServiceSpec, nowMs: number): JobS
 
 /** Refuses to change the name or the mode of a service. */
 function checkIdentity(service: Service, spec: ServiceSpec): void {
+  if (service.stepOf !== "")
+    throw new SwarmError(
+      "failed-precondition",
+      `this job runs an init step of service ${service.stepOf}: update that service, or remove the job to cancel the step`,
+    );
   if (service.spec?.annotations?.name !== spec.annotations?.name)
     throw new SwarmError("unimplemented", "renaming services is not supported");
   if (service.spec?.mode !== spec.mode)
@@ -94,6 +100,7 @@ const UNPROVEN: ReadonlySet<UpdateStatusState> = new Set([
  */
 export function isProven(service: Service, view: StoreView): boolean {
   if (!service.spec || !service.previousSpec || isJob(service.spec)) return true;
+  if (awaitsSteps(service)) return false;
   if (service.updateStatus) return !UNPROVEN.has(service.updateStatus.state);
   // While tasks of an earlier spec remain, the update planner has not processed the last update yet.
   const isCurrent = upToDate(() => view);

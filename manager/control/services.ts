@@ -208,7 +208,10 @@ async function removeService(
   call: Call,
 ): Promise<RemoveServiceResponse> {
   await store.update((tx) => {
-    tx.remove("service", tx.view.service.resolve(request.ref));
+    const service = tx.view.service.resolve(request.ref);
+    const stepJob = tx.view.service.get(service.preStart?.jobId ?? "");
+    tx.remove("service", service);
+    if (stepJob) tx.remove("service", stepJob);
   }, call);
   return {};
 }

@@ -52,6 +52,7 @@ export function applyDraft(
   { random, clock }: { readonly random: Random; readonly clock: Clock },
 ): void {
   const nowMs = clock.now();
+  for (const service of draft.newServices) tx.create("service", service);
   for (const service of draft.services) tx.update("service", service);
   for (const task of draft.updates) tx.update("task", settled(withGrace(task, tx.view), nowMs));
   for (const task of draft.creates)

@@ -11,6 +11,7 @@ import { inSlices } from "../../lib/in-slices.ts";
 import type { Modules } from "./modules.ts";
 import { Dependents } from "./plan/dependencies.ts";
 import { Draft } from "./plan/draft.ts";
+import { planPreStart } from "./plan/pre-start.ts";
 import { planRemoval } from "./plan/reap.ts";
 import { isNodeChange, isTaskChange } from "./plan/relevance.ts";
 import { contextOf, type ServiceContext } from "./plan/service-context.ts";
@@ -178,7 +179,8 @@ export class ServiceController implements Controller {
       if (service && tasks.size === 0) draft.removeService(service);
     } else {
       const ctx = contextOf(service, view, time.nowMs, this.#timeline);
-      this.#mode.plan(ctx, this.#table(id, tasks), draft, view);
+      if (!planPreStart(ctx, view, draft))
+        this.#mode.plan(ctx, this.#table(id, tasks), draft, view);
     }
     if (tasks.size >= REST_TASKS_MIN && !draft.full) {
       const untilMs = this.#modules.clock.monotonic() + tasks.size / TASKS_PER_REST_MS;

@@ -50,9 +50,10 @@ function chargeOf(spec: ServiceSpec | null, nodes: number): Readonly<Amounts> {
 /** What the services of each team ask for, by its name. */
 export function usageByTeam(view: StoreView): (team: string) => Readonly<Amounts> {
   const usage = new Map<string, Amounts>();
-  for (const { spec } of view.service.all()) {
+  for (const { spec, stepOf } of view.service.all()) {
     const team = ownerOf(spec);
-    if (team === "") continue;
+    // An init step is free, like the surge of an update.
+    if (team === "" || stepOf !== "") continue;
     const [total, charge] = [usage.get(team) ?? { ...NOTHING }, chargeOf(spec, view.node.size)];
     for (const resource of QUOTA_RESOURCES) total[resource] += charge[resource];
     usage.set(team, total);

@@ -1,8 +1,17 @@
 import { MAIN_CONTAINER } from "../../../lib/docker-api/extra-containers.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { extrasOf, stepContainer } from "../../../model/containers.ts";
+import { serviceSteps } from "../../../model/pre-start.ts";
+import { isLocalMount } from "../../../model/task-data.ts";
+import { isJob } from "../../../model/workload.ts";
 import { codec, make } from "../../../proto/codec.ts";
-import type { ContainerSpec, Driver, ExtraContainer, TaskSpec } from "../../../proto/generated.ts";
+import type {
+  ContainerSpec,
+  Driver,
+  ExtraContainer,
+  TaskSpec,
+  ServiceSpec,
+} from "../../../proto/generated.ts";
 import { duplicate, invalid } from "./check.ts";
 import { checkContainer, checkSecretEnv } from "./container.ts";
 import { checkRequirements, checkSwap } from "./resources.ts";
@@ -93,5 +102,23 @@ export function checkExtraContainers(task: TaskSpec): void {
       if (!isSwarmError(error, "invalid")) throw error;
       throw invalid(`${isStep ? "init step" : "sidecar"} ${extra.name}: ${error.message}`);
     }
+  }
+}
+
+/** Checks the init steps that run once for the service, on any node and while its old tasks still run. */
+export function checkServiceSteps(spec: ServiceSpec): void {
+  const { task } = spec;
+  if (task?.runtime !== "container") return;
+  for (const [at, step] of serviceSteps(task).entries()) {
+    const what = `init step ${step.name} runs once for the service`;
+    if (isJob(spec)) throw invalid(`${what}, which a job does not support: set per_replica: true`);
+    if (task.preStart[at] !== step)
+      throw invalid(`${what}, before any step with per_replica: list it before those`);
+    const volume = stepContainer(task.container, step).mounts.find(isLocalMount);
+    if (volume)
+      throw invalid(
+        `${what}, on any node, so it cannot use the local volume ${volume.source}. ` +
+          "If it needs the volume, set per_replica: true. If not, give the step volumes: []",
+      );
   }
 }

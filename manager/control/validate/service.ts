@@ -40,7 +40,7 @@ import { make } from "../../../proto/codec.ts";
 import { isJob } from "../../../model/workload.ts";
 import { checkProbes } from "./probes.ts";
 import { checkRequirements, checkSwap } from "./resources.ts";
-import { checkExtraContainers } from "./extra-containers.ts";
+import { checkExtraContainers, checkServiceSteps } from "./extra-containers.ts";
 
 /** Checks a restart policy. */
 function checkRestart(restart: RestartPolicy | null): void {
@@ -224,6 +224,7 @@ export function checkService(
   if (spec.clientPolicy) checkClientPolicy(spec.clientPolicy, spec.endpoint);
   checkMode(spec);
   checkProbes(spec);
+  checkServiceSteps(spec);
   checkAutoscale(spec);
   checkUpdate(spec.update);
   checkUpdate(spec.rollback);

@@ -40,6 +40,8 @@ export class Draft {
   readonly #services = new Map<string, Service>();
   readonly #removals = new Map<string, Task>();
   readonly #goneServices = new Map<string, Service>();
+  /** Services to create. */
+  readonly newServices: Service[] = [];
   #changesMax: number;
   readonly #touched = new Map<Slot, Pick<Slot, "wanted" | "past" | "steady">>();
   #bytes = 0;
@@ -78,7 +80,7 @@ export class Draft {
   /** How many objects the transaction changes. */
   get size(): number {
     const tasks = this.#creates.size + this.#updates.size + this.#removals.size;
-    return tasks + this.#services.size + this.#goneServices.size;
+    return tasks + this.#services.size + this.#goneServices.size + this.newServices.length;
   }
 
   /** Whether the transaction has no room for another step. */
@@ -165,6 +167,11 @@ export class Draft {
   remove(task: Task): void {
     this.#updates.delete(task.id);
     this.#removals.set(task.id, task);
+  }
+
+  createService(service: Service): void {
+    this.newServices.push(service);
+    this.#bytes += codec("Service").encode(service).length;
   }
 
   updateService(service: Service): void {

@@ -1,3 +1,4 @@
+import { awaitsSteps } from "../../../model/pre-start.ts";
 import { bindingTo, UNBOUND } from "../../../model/volume-binding.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState } from "../../../proto/generated.ts";
@@ -29,7 +30,8 @@ export function planHolds(ctx: ServiceContext, slots: Slots, draft: Draft): bool
       reason: "started again after its volumes were copied",
       leftVolumes,
     });
-    const desired = isOccupied(ctx, slot) ? TaskState.READY : TaskState.RUNNING;
+    const waits = isOccupied(ctx, slot) || (at === ctx && awaitsSteps(service));
+    const desired = waits ? TaskState.READY : TaskState.RUNNING;
     draft.create(slot, { ...newTask(at, slot, desired, origin), ...binding });
     draft.wake(ctx.now + DATA_NODE_WAIT_MS);
   }

@@ -26,7 +26,8 @@ export function planReplicatedJob(
   const { spec } = ctx.service;
   assert(spec?.mode === "replicatedJob", "a replicated job");
   const run = presentRun(ctx, slots, BY_NUMBER, draft);
-  planRestarts(ctx, run.values(), draft);
+  // An init step is never repeated or moved: the user decides whether half a migration may run again.
+  if (ctx.service.stepOf === "") planRestarts(ctx, run.values(), draft);
   planStarts(ctx, run.values(), draft);
   if (!hasRun(ctx)) return;
   const { maxConcurrent, totalCompletions } = spec.replicatedJob;

@@ -41,7 +41,7 @@ export type ReleaseTurn =
  * is held back.
  */
 export function lastGood(service: Service): Service | undefined {
-  const { spec, previousSpec, previousSpecVersion, updateStatus: status } = service;
+  const { spec, previousSpec, updateStatus: status } = service;
   const steps = spec?.release?.steps ?? [];
   if (!spec || !previousSpec || steps.length === 0) return undefined;
   const { UPDATING, PAUSED } = UpdateStatusState;
@@ -49,11 +49,16 @@ export function lastGood(service: Service): Service | undefined {
   // Without a status, the update has not begun yet. A status without progress belongs to an update without steps.
   if (status && !status.release) return undefined;
   if (shareAt(steps, status?.release?.step ?? 0) === 100) return undefined;
-  if (asksTheSame(previousSpec, spec)) return undefined;
+  return asksTheSame(previousSpec, spec) ? undefined : withPreviousSpec(service);
+}
+
+/** The service as the slots see it that its update has not reached. */
+export function withPreviousSpec(service: Service): Service {
+  const { spec, previousSpec, previousSpecVersion, updateStatus: status } = service;
   // Tasks refer to their update by its start time.
   const updateStatus = status && { ...status, startedAtMs: 0 };
   // Whether two tasks of a slot may overlap is not versioned: the user's latest setting applies to all tasks.
-  const before = { ...previousSpec, update: spec.update };
+  const before = previousSpec && { ...previousSpec, update: spec?.update ?? null };
   return { ...service, spec: before, specVersion: previousSpecVersion, updateStatus };
 }
 

@@ -1,6 +1,7 @@
 import type { Timeline } from "../../../lib/timeline.ts";
 import { engineHolds } from "../../../model/conditions.ts";
 import { gracesOf, isGivenUp } from "../../../model/graces.ts";
+import { awaitsSteps, hasPassed } from "../../../model/pre-start.ts";
 import { hasData } from "../../../model/task-data.ts";
 import {
   endedByItself,
@@ -9,8 +10,9 @@ import {
   isStandIn,
   isVacated,
   stateOf,
+  isWanted,
 } from "../../../model/task-state.ts";
-import { dirtyTest, type IsDirty } from "../../../model/up-to-date.ts";
+import { dirtyTest, type IsDirty, asksTheSame } from "../../../model/up-to-date.ts";
 import { staysWithData } from "../../../model/volume-binding.ts";
 import { Locator } from "../../../model/volume-location.ts";
 import { make } from "../../../proto/codec.ts";
@@ -28,7 +30,7 @@ import { heldBy } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";
 import { newTask, type TaskSource } from "./new-task.ts";
 import { isJob } from "../../../model/workload.ts";
-import { lastGood } from "./release.ts";
+import { lastGood, withPreviousSpec } from "./release.ts";
 import { newestTask, type Slot } from "./slot.ts";
 import { bindingOf, DATA_NODE_WAIT_MS, sharedWaitEnd, type VolumeContext } from "./slot-data.ts";
 import { isForSpec } from "./update-origin.ts";
@@ -44,7 +46,7 @@ export interface ServiceContext extends TaskSource, VolumeContext {
   readonly held: string;
   /** Why the store would refuse the given state of the service; empty if it would not. */
   readonly refusal: (service: Service) => string;
-  /** The context for slots that a release in steps has not reached; undefined if it holds none back. */
+  /** The context for slots that a release in steps has not reached, or that wait for init steps; undefined if there are none. */
   readonly heldBack: ServiceContext | undefined;
 }
 
@@ -78,8 +80,22 @@ export function contextOf(
     refusal,
     heldBack,
   });
-  const before = lastGood(service);
-  return about(service, before && about(before));
+  const waits = awaitsSteps(service);
+  const before = waits ? lastPassed(service, view) : lastGood(service);
+  const ctx = about(
+    service,
+    before && hasPassed(service, before.spec?.task) ? about(before) : undefined,
+  );
+  return waits ? { ...ctx, held: held || "held until its init steps have succeeded" } : ctx;
+}
+
+/** While init steps hold a spec back, tasks that serve are replaced by tasks of the previous one. */
+function lastPassed(service: Service, view: StoreView): Service | undefined {
+  const { spec, previousSpec } = service;
+  if (!spec || !previousSpec || asksTheSame(previousSpec, spec)) return undefined;
+  for (const task of view.task.by("service", service.id))
+    if (isWanted(task) && hasPassed(service, task.spec)) return withPreviousSpec(service);
+  return undefined;
 }
 
 /**

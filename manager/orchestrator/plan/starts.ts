@@ -1,3 +1,4 @@
+import { hasPassed } from "../../../model/pre-start.ts";
 import { createdAt, hasEnded, isStandIn } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
@@ -36,6 +37,8 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
         if (!known) draft.replace(slot, task, { ...task, origin: heldOrigin(ctx, task.origin) });
         continue;
       }
+      // It was prepared for a spec whose init steps did not succeed. The update replaces it.
+      if (!hasPassed(ctx.service, task.spec)) continue;
       const at = startTime(ctx, slot, task);
       if (at > ctx.now) draft.wake(at);
       else if (isOccupied(ctx, slot) && !updateOptions(ctx.service).startFirst)

@@ -1,4 +1,6 @@
+import { stepName } from "../../../lib/docker-api/extra-containers.ts";
 import { timeAsId } from "../../../lib/timeline.ts";
+import { awaitsSteps, digestOf } from "../../../model/pre-start.ts";
 import {
   currentShare,
   isWaiting,
@@ -39,6 +41,7 @@ export function planUpdate(ctx: ServiceContext, slots: SortedSlots, draft: Draft
   const state = ctx.service.updateStatus?.state;
   if (state === UpdateStatusState.ROLLBACK_PAUSED) return;
   if (state === UpdateStatusState.PAUSED && !isWaiting(ctx.service)) return;
+  if (awaitsSteps(ctx.service)) return awaitSteps(ctx, draft);
   const begun = begin(ctx, slots, draft);
   if (!begun) return;
   const options = updateOptions(begun.service);
@@ -52,6 +55,14 @@ export function planUpdate(ctx: ServiceContext, slots: SortedSlots, draft: Draft
   if (text !== undefined) giveUp(begun, text, options, draft);
   else if (due > 0 || progress.busy > 0) beginSlots(begun, progress, due, options, draft);
   else if (isWatched(begun, progress, options, draft)) goOn(begun, progress, options, draft);
+}
+
+/** An update begins when the service's init steps have succeeded, and fails with them. */
+function awaitSteps(ctx: ServiceContext, draft: Draft): void {
+  const { preStart: status, spec } = ctx.service;
+  if (!status?.error || status.digest !== digestOf(spec?.task)) return;
+  const text = `because init step ${stepName(status.done)} failed: ${status.error}`;
+  giveUp(ctx, text, updateOptions(ctx.service), draft);
 }
 
 /** The context, with a running update in the service's status; undefined if there is nothing to update. */

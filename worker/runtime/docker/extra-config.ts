@@ -4,10 +4,10 @@ import type { ContainerCreateOptions, ContainerInspectInfo, MountSettings } from
 import { CONTAINER_LABEL } from "../../../lib/docker-api/extra-containers.ts";
 import { isAnonymousName } from "../../../lib/local-volume.ts";
 import { stepContainer } from "../../../model/containers.ts";
+import { registryAuthFor } from "../../../model/registry-logins.ts";
 import { make } from "../../../proto/codec.ts";
 import type { ExtraContainer, Task } from "../../../proto/generated.ts";
 import { containerSpec } from "./container-config.ts";
-import { registryAuthFor } from "./images/logins.ts";
 
 type MainContainer = Pick<ContainerInspectInfo, "Id" | "Mounts">;
 

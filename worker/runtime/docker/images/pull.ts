@@ -3,10 +3,10 @@ import type Docker from "dockerode";
 import { linked, onAbort } from "../../../../lib/abort.ts";
 import { every, type Clock } from "../../../../lib/clock.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
+import { authOf } from "../../../../model/registry-logins.ts";
 import { Interruption } from "../../../../proto/generated.ts";
 import { interrupted } from "../../interruption.ts";
 import { fromEngine } from "../engine-client.ts";
-import { authOf } from "./logins.ts";
 
 /** Maximum time without progress before a pull fails. */
 export const STALL_LIMIT_MS = 120_000;

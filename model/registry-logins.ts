@@ -1,11 +1,10 @@
 /** A task's registry credentials: base64url JSON, in the format of X-Registry-Auth. */
-import type { AuthConfig } from "dockerode";
-import { registryOf } from "../../../../lib/docker-api/image.ts";
-import { SwarmError } from "../../../../lib/errors.ts";
-import type { ContainerSpec } from "../../../../proto/generated.ts";
+import { registryOf } from "../lib/docker-api/image.ts";
+import { SwarmError } from "../lib/errors.ts";
+import type { ContainerSpec } from "../proto/generated.ts";
 
 /** The login for the main container's registry. `others` has those for the registries of the other containers. */
-type Logins = AuthConfig & { readonly others?: Readonly<Record<string, AuthConfig>> };
+type Logins = { readonly others?: Readonly<Record<string, object>> };
 
 function parse(registryAuth: string): Logins | undefined {
   if (registryAuth === "") return undefined;
@@ -18,7 +17,7 @@ function parse(registryAuth: string): Logins | undefined {
 }
 
 /** The login that the engine gets. */
-export function authOf(registryAuth: string): AuthConfig | undefined {
+export function authOf(registryAuth: string): object | undefined {
   const logins = parse(registryAuth);
   if (!logins) return undefined;
   const { others: _, ...own } = logins;
@@ -29,6 +28,10 @@ export function authOf(registryAuth: string): AuthConfig | undefined {
 export function registryAuthFor(image: string, main: ContainerSpec): string {
   const registry = registryOf(image);
   if (registry === registryOf(main.image)) return main.registryAuth;
-  const login = parse(main.registryAuth)?.others?.[registry];
-  return login ? Buffer.from(JSON.stringify(login)).toString("base64url") : "";
+  try {
+    const login = parse(main.registryAuth)?.others?.[registry];
+    return login ? Buffer.from(JSON.stringify(login)).toString("base64url") : "";
+  } catch {
+    return ""; // the pull of the main image reports it
+  }
 }

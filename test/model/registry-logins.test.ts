@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { make } from "../../../../../proto/codec.ts";
-import { authOf, registryAuthFor } from "../../../../../worker/runtime/docker/images/logins.ts";
+import { make } from "../../proto/codec.ts";
+import { authOf, registryAuthFor } from "../../model/registry-logins.ts";
 
 describe("registry logins of a task with several images", () => {
   it("go only to their own registries", () => {

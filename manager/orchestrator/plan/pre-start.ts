@@ -1,0 +1,137 @@
+/** Runs the steps that precede a service's tasks, each as a job with one task. */
+import { briefDuration, NS_PER_MS } from "../../../lib/units.ts";
+import {
+  awaitsSteps,
+  digestOf,
+  isRolledBack,
+  needsSteps,
+  serviceSteps,
+  stepJob,
+} from "../../../model/pre-start.ts";
+import { createdAt, hasEnded, stateOf, stateSince } from "../../../model/task-state.ts";
+import { updateOptions } from "../../../model/update-options.ts";
+import { make } from "../../../proto/codec.ts";
+import {
+  TaskState,
+  type PreStartStatus,
+  type Service,
+  type Task,
+} from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
+import type { Draft } from "./draft.ts";
+import { contextOf, isAbandoned, mayStillRun, type ServiceContext } from "./service-context.ts";
+
+/** How often a step's job is checked. Its events do not mark the service. */
+const CHECK_MS = 500;
+/** How long a step may run, unless the service has `skep.update.deadline`. */
+export const STEP_MS_MAX = 3_600_000;
+/** Number of specs that a rollback can return to without running their steps again. */
+const PASSED_MAX = 32;
+
+/** The last step that was begun. */
+interface Step {
+  readonly status: PreStartStatus;
+  readonly job: Service | undefined;
+  readonly task: Task | undefined;
+  /** Has the grace periods of the job. */
+  readonly jobContext: ServiceContext;
+}
+
+type Change = Partial<PreStartStatus> | undefined;
+
+/** Returns whether it has changed the service, so that nothing else may write it in this transaction. */
+export function planPreStart(ctx: ServiceContext, view: StoreView, draft: Draft): boolean {
+  const { service } = ctx;
+  if (!service.preStart && !awaitsSteps(service)) return false;
+  const status = service.preStart ?? make("PreStartStatus");
+  const job = view.service.get(status.jobId);
+  const [task] = status.jobId === "" ? [] : view.task.by("service", status.jobId);
+  const step = {
+    status,
+    job,
+    task,
+    jobContext: job ? contextOf(job, view, ctx.now, ctx.timeline) : ctx,
+  };
+  const isOpen = status.jobId !== "" && status.error === "";
+  const change = record(service, status) ?? (isOpen ? follow : proceed)(ctx, step, draft);
+  if (change) draft.updateService({ ...service, preStart: { ...status, ...change } });
+  return change !== undefined;
+}
+
+/** Notes that the current spec needs no more steps. */
+function record(service: Service, status: PreStartStatus): Change {
+  const task = service.spec?.task;
+  const digest = digestOf(task);
+  const isDone = status.digest === digest && status.done >= serviceSteps(task).length;
+  if (status.passed.at(-1) === digest || (!isDone && needsSteps(service))) return undefined;
+  return { passed: [...status.passed.filter((one) => one !== digest), digest].slice(-PASSED_MAX) };
+}
+
+function isUnstarted(task: Task | undefined): boolean {
+  return !task || task.desiredState === TaskState.READY || stateOf(task) < TaskState.ASSIGNED;
+}
+
+/** Writing the task makes the transaction fail if the task has been started meanwhile. */
+function removeJob({ job, task }: Step, draft: Draft): void {
+  if (job) draft.removeService(job);
+  if (task && task.desiredState < TaskState.REMOVE) draft.endStray(task, TaskState.REMOVE);
+}
+
+/** Waits for a step. One that has begun is never stopped, even if it is no longer needed: it may be half done. */
+function follow(ctx: ServiceContext, step: Step, draft: Draft): Change {
+  const { status, task } = step;
+  const isDone = task !== undefined && stateOf(task) === TaskState.COMPLETE;
+  const isNeeded = awaitsSteps(ctx.service) && status.digest === digestOf(ctx.service.spec?.task);
+  if (isDone || (!isNeeded && isUnstarted(task))) {
+    removeJob(step, draft);
+    return { jobId: "", done: status.done + Number(isDone) };
+  }
+  draft.wake(ctx.now + CHECK_MS);
+  const error = failureOf(ctx, step);
+  if (error === "") return undefined;
+  if (isUnstarted(task)) removeJob(step, draft);
+  return { error };
+}
+
+function failureOf(
+  { service, now, timeline }: ServiceContext,
+  { job, task, jobContext }: Step,
+): string {
+  if (!job) return "its job was removed";
+  if (!task) return "";
+  const { err = "", message = "" } = task.status ?? {};
+  if (hasEnded(task)) return err || message || "its task was stopped";
+  if (task.nodeId !== "" && isAbandoned(jobContext, task))
+    return "its node is down, and it may still be running there";
+  const runs = stateOf(task) === TaskState.RUNNING;
+  const ownMs = (service.spec?.release?.deadlineNs ?? 0) / NS_PER_MS;
+  const limitMs = ownMs || (runs ? STEP_MS_MAX : updateOptions(service).deadlineMs);
+  if (timeline.deadline(runs ? stateSince(task) : createdAt(task, now), limitMs) > now) return "";
+  const limit = briefDuration(limitMs * NS_PER_MS);
+  return runs
+    ? `it is still running after ${limit}`
+    : `it has not started within ${limit}: ${err || jobContext.held || message}`;
+}
+
+/** Begins the next step, if one is due. A failed step's job is kept for its logs until the user changes the service. */
+function proceed(ctx: ServiceContext, step: Step, draft: Draft): Change {
+  const { service } = ctx;
+  const { status, task } = step;
+  const digest = digestOf(service.spec?.task);
+  const isSame = status.digest === digest;
+  if (isSame && status.error !== "") return undefined;
+  // If that spec is deployed again, its steps start over.
+  if (!isSame && status.digest !== "") return { digest: "" };
+  if (task && mayStillRun(step.jobContext, task)) return void draft.wake(ctx.now + CHECK_MS);
+  if (status.error !== "" && (awaitsSteps(service) || !isRolledBack(service))) {
+    removeJob(step, draft);
+    return { jobId: "", error: "" };
+  }
+  const done = isSame ? status.done : 0;
+  const next = serviceSteps(service.spec?.task)[done];
+  if (!next || !awaitsSteps(service)) return undefined;
+  const job = stepJob(service, next, ctx.now);
+  const error = ctx.refusal(job);
+  if (error === "") draft.createService(job);
+  return { digest, done, jobId: job.id, error };
+}
