@@ -207,8 +207,8 @@ export async function readSwarm(
   const hosts = await forEach([...engines], signal, ([name, engine]) =>
     readHost(name, engine, names),
   );
-  const all = await send(manager, "GET /services", { query: { status: true } });
-  const listed = all.filter(({ StepOf }) => !StepOf);
+  const withSteps = await send(manager, "GET /services", { query: { status: true } });
+  const listed = withSteps.filter(({ StepOf }) => !StepOf);
   const services = listed.filter((service) => service.Spec.Name !== READER_SERVICE);
   const all = await send(manager, "GET /tasks");
   const tasks = grouped(all.map((task) => [task.ServiceID ?? "", task] as const));
