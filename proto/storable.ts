@@ -64,11 +64,10 @@ function fieldsBelow(roots: readonly protobuf.Type[]): readonly protobuf.Field[]
   return [...seen].flatMap((type) => type.fieldsArray);
 }
 
-/** If `key` is a kind of object, the fields of such objects at any depth; otherwise none. */
-export function fieldsOfKind(key: FieldKey): readonly FieldKey[] {
-  const type = messageType("StoreObject").fieldsArray.find(
-    (field) => keyOf(field) === key,
-  )?.resolvedType;
+/** The fields of the message in the field `key`, at any depth; none if it holds no message. */
+export function fieldsInside(key: FieldKey): readonly FieldKey[] {
+  const [message = "", id] = key.split(".");
+  const type = messageType(message).fieldsById[Number(id)]?.resolvedType;
   return type instanceof protobuf.Type ? fieldsBelow([type]).map(keyOf) : [];
 }
 

@@ -8,7 +8,7 @@ import {
   type StoreTransaction,
 } from "../../proto/generated.ts";
 import {
-  fieldsOfKind,
+  fieldsInside,
   unstorable,
   withoutFields,
   type FieldKey,
@@ -35,6 +35,11 @@ const NOTED: ReadonlySet<FieldKey> = new Set([
   "Service.430",
 ]);
 
+/** Fields without which a setting cannot work: `Service.pre_start` and `Service.step_of` for `TaskSpec.pre_start`. */
+const PROGRESS: Readonly<Record<FieldKey, readonly FieldKey[]>> = {
+  "TaskSpec.501": ["Service.560", "Service.561"],
+};
+
 /** What this manager can store but others of `members` cannot, according to their descriptions in `view`. */
 export function unstorableBy(
   { id, members }: Pick<RaftStatus, "id" | "members">,
@@ -60,8 +65,9 @@ export function heldBack(status: RaftStatus, view: StoreView): Unstorable {
   const missing = unstorableBy(status, view);
   if (missing.size === 0) return missing;
   const found = [...inUse(new Set(missing.keys()), view).keys()];
-  // A kind that is written needs all of its fields, above all its id.
-  const used = new Set(found.flatMap((key) => [key, ...fieldsOfKind(key)]));
+  const needed = found.flatMap((key) => [key, ...(PROGRESS[key] ?? [])]);
+  // A message that is written needs all of its fields: an object its id, a sidecar its container.
+  const used = new Set(needed.flatMap((key) => [key, ...fieldsInside(key)]));
   return new Map([...missing].filter(([key]) => !used.has(key)));
 }
 

@@ -104,6 +104,18 @@ describe("fields that an older manager cannot store", () => {
     assert.deepEqual(leader.heldBack.get("Task.23"), ["m2"]);
   });
 
+  it("are all written inside a field that is in use, with the progress that it needs", async () => {
+    const { leader, says } = await openGroup(STORABLE);
+    const task = make("TaskSpec", { preStart: [make("ExtraContainer", { name: "a" })] });
+    await leader.update((tx) => tx.create("service", aService("s1", { spec: { task } })));
+    await says("");
+    const keys = ["ExtraContainer.1", "Service.560", "PreStartStatus.1", "Task.23"];
+    assert.deepEqual(
+      keys.filter((key) => leader.heldBack.has(key)),
+      ["Task.23"],
+    );
+  });
+
   it("are all written for a kind of object that is in use", async () => {
     const { leader, says } = await openGroup(STORABLE);
     const create = (id: string) =>
