@@ -1,5 +1,6 @@
 import type { StoreView } from "../../../manager/store/tables.ts";
 import { slotKey } from "../../../manager/store/schema.ts";
+import { hasPassed } from "../../../model/pre-start.ts";
 import { stateOf } from "../../../model/task-state.ts";
 import {
   NodeAvailability,
@@ -219,7 +220,10 @@ function mayGiveUp({ spec, updateStatus }: Service): boolean {
 }
 
 /** Whether a task may wait for ever, and gives the reason. */
-function isExcused(task: Task, { spec }: Service): boolean {
+function isExcused(task: Task, service: Service): boolean {
+  const { spec, preStart, updateStatus } = service;
+  const isHalted = preStart?.error || updateStatus?.state === UpdateStatusState.PAUSED;
+  if (isHalted && !hasPassed(service, task.spec)) return task.desiredState === TaskState.READY;
   // A stand-in may start only when it has a node.
   if (task.desiredState <= TaskState.READY && !(task.origin?.standsInFor && task.nodeId === ""))
     return (spec?.dependsOn.length ?? 0) > 0 && (task.origin?.reason ?? "") !== "";

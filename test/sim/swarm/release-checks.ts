@@ -1,4 +1,5 @@
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
+import { hasPassed } from "../../../model/pre-start.ts";
 import { replicasOf } from "../../../model/scale.ts";
 import { currentShare, isWaiting, releaseOf, slotsOf } from "../../../model/release.ts";
 import { upToDate } from "../../../model/up-to-date.ts";
@@ -51,6 +52,8 @@ function isOlder(task: Task, than: Task | undefined): boolean {
 function checkShare(made: Task, view: StoreView): void {
   const service = view.service.get(made.serviceId);
   if (!service || !releaseOf(service)) return;
+  // No slot can keep a spec whose init steps have never succeeded.
+  if (!hasPassed(service, service.previousSpec?.task)) return;
   const share = currentShare(service);
   // With another version, the plan was made before a user changed the service.
   if (share === 100 || made.specVersion?.index !== service.specVersion?.index) return;

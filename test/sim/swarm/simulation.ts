@@ -33,6 +33,7 @@ import { drawSwarmFaults, SwarmNemesis, type SwarmFault } from "./nemesis.ts";
 import { describeObjects } from "./describe.ts";
 import { drawSwarmPlan, EPOCH_MS, type SwarmPlan } from "./plan.ts";
 import { checkServices, isUpdating } from "./service-checks.ts";
+import { StepChecks } from "./step-checks.ts";
 import { StoreWatch, type CommitCheck } from "./store-watch.ts";
 import { PlacementChecks } from "./placement-checks.ts";
 import { ProgramChecks } from "./program-checks.ts";
@@ -249,6 +250,7 @@ class SwarmSimulation {
       updates,
       programs,
       dependencies,
+      new StepChecks(),
       moves,
       this.#graces,
     ];

@@ -137,6 +137,13 @@ function drawTask(random: SeededRandom, known: Known, job: boolean): TaskSpec {
     }),
     networks: network ? [make("NetworkAttachmentConfig", { target: network })] : [],
   });
+  if (tag % 7 === 1 && !job) {
+    const container = make("ContainerSpec", { image: `bad-work:${tag}` });
+    return {
+      ...task,
+      preStart: [make("ExtraContainer", { name: "pre-start-1", container, noVolumes: true })],
+    };
+  }
   return tag % 3 === 0 ? withExtras(task, tag % 8 === 0) : task;
 }
 
