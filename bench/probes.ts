@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { writeFile } from "node:fs/promises";
-import { once } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import { every, sleep } from "../lib/clock.ts";
 import { textOf } from "../worker/runtime/proc.ts";
 import { make } from "../proto/codec.ts";
@@ -25,6 +25,7 @@ export async function probesSuite(
   { rounds }: BenchOptions,
   { clock, directory, signal }: BenchModules,
 ): Promise<readonly CaseResult[]> {
+  setMaxListeners(0, signal);
   await writeFile(`${directory}/index.html`, "ok");
   const servers = Array.from({ length: TASKS }, () =>
     spawn("unshare", ["--net", "sh", "-ec", SERVE, directory]),

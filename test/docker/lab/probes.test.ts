@@ -96,6 +96,19 @@ describe("readiness and liveness probes", function () {
     );
   });
 
+  it("reach the port of a sidecar", async () => {
+    const ContainerSpec = { Image: IMAGE, Args: ["sh", "-c", `sleep 2; ${SERVER}`] };
+    const sidecars = JSON.stringify([{ Name: "proxy", TaskTemplate: { ContainerSpec } }]);
+    await create(
+      `--name both ${probe("ready", "http:80")} -l`,
+      `skep.sidecars=${sidecars}`,
+      IMAGE,
+      "sleep",
+      "1000",
+    );
+    await lab.cluster.running("both", 1);
+  });
+
   it("reach containers and processes that listen on localhost, on any network", async () => {
     const kinds = [
       IMAGE,

@@ -184,6 +184,18 @@ describe("the version filter", () => {
     }
   });
 
+  it("keeps tasks with probes off nodes that would not run them", () => {
+    const plain = aContainerTask("t", {});
+    for (const kind of ["readiness", "liveness"]) {
+      const task = {
+        ...plain,
+        spec: { ...plain.spec!, [kind]: make("Probe", { target: "tcp:80" }) },
+      };
+      assert.equal(refusal(described("n", {}), task, facts), "");
+      assert.equal(refusal(old, task, facts), refused);
+    }
+  });
+
   it("keeps tasks with ports bound to specific addresses off nodes that would bind all addresses", () => {
     const ports = [make("PortConfig", { targetPort: 80, hostAddresses: ["lo"] })];
     const task = aContainerTask("t", {}, { endpoint: make("Endpoint", { ports }) });

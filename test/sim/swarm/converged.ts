@@ -1,7 +1,7 @@
 import type { StoreView } from "../../../manager/store/tables.ts";
 import { slotKey } from "../../../manager/store/schema.ts";
 import { hasPassed } from "../../../model/pre-start.ts";
-import { stateOf } from "../../../model/task-state.ts";
+import { isUnready, stateOf } from "../../../model/task-state.ts";
 import {
   NodeAvailability,
   NodeState,
@@ -56,6 +56,7 @@ function taskProblem(task: Task, view: StoreView): string | null {
     return state >= TaskState.ASSIGNED && state <= TaskState.RUNNING
       ? "a task that should stop"
       : null;
+  if (!lost && isUnready(task)) return "a task that should be ready";
   if (state <= TaskState.PENDING || state > TaskState.RUNNING) return null;
   return state < TaskState.RUNNING && task.desiredState > TaskState.READY
     ? "a task that should run"

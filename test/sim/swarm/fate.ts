@@ -15,6 +15,8 @@ export interface Fate {
   readonly unhealthy: boolean;
   /** The program ends by itself. */
   readonly ends: { readonly afterMs: number; readonly exit: TaskExit } | null;
+  /** The running task turns unready, and ready again, at this interval; 0 = never. */
+  readonly flapsMs: number;
 }
 
 /** The available images, named after the behaviour of their programs. */
@@ -52,6 +54,8 @@ export function fateOf(task: Task, random: SeededRandom): Fate {
     hangs: image === "hangs",
     unhealthy: image === "unhealthy",
     ends: endOf(image, random),
+    flapsMs:
+      image === "flaky" || (image === "slow" && random.int(2) === 0) ? 500 + random.int(10_000) : 0,
   };
 }
 

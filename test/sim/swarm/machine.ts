@@ -6,6 +6,8 @@ import { SwarmError } from "../../../lib/errors.ts";
 import { make } from "../../../proto/codec.ts";
 import type { Resources, Task } from "../../../proto/generated.ts";
 import type {
+  BeforeStop,
+  OnFacts,
   Runtime,
   RuntimeDescription,
   TaskController,
@@ -23,9 +25,10 @@ interface Body {
   readonly task: Task;
   readonly fate: Fate;
   running: boolean;
+  notReady: string;
   starts: number;
   exit: TaskExit | null;
-  readonly ended: AutoResetEvent;
+  readonly changed: AutoResetEvent;
 }
 
 /** State shared by all machines of a run. */
@@ -69,7 +72,15 @@ export class Programs {
     let body = this.bodies.get(task.id);
     if (!body) {
       const fate = fateOf(task, this.#random.split(task.id));
-      body = { task, fate, running: false, starts: 0, exit: null, ended: new AutoResetEvent() };
+      body = {
+        task,
+        fate,
+        running: false,
+        notReady: "",
+        starts: 0,
+        exit: null,
+        changed: new AutoResetEvent(),
+      };
       this.bodies.set(task.id, body);
       this.#world.onCreate?.(task);
     }
@@ -83,6 +94,7 @@ export class Programs {
     body.starts++;
     body.running = true;
     this.#world.onChange();
+    this.#flap(body);
     const { ends } = body.fate;
     if (!ends || (this.isCalm && !isWork(task))) return;
     const label = [this.#name, "program ends", task.id] as const;
@@ -90,12 +102,22 @@ export class Programs {
     this.#world.scheduler.after(ends.afterMs * 1000, label, () => this.end(body, exit));
   }
 
+  #flap(body: Body): void {
+    if (body.fate.flapsMs === 0 || this.isCalm || !body.running) return;
+    const label = [this.#name, "readiness changes", body.task.id] as const;
+    this.#world.scheduler.after(body.fate.flapsMs * 1000, label, () => {
+      body.notReady = body.notReady === "" && !this.isCalm ? "its probe fails" : "";
+      body.changed.set();
+      this.#flap(body);
+    });
+  }
+
   end(body: Body, exit: TaskExit): void {
     if (!body.running) return;
     body.running = false;
     body.exit = exit;
     this.#world.onChange();
-    body.ended.set();
+    body.changed.set();
   }
 
   /** Simulates a power failure: all programs end. */
@@ -189,15 +211,17 @@ class SimController implements TaskController {
     this.#programs.start(this.#task);
   }
 
-  async wait(signal: AbortSignal): Promise<TaskExit> {
+  async wait(signal: AbortSignal, _beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit> {
     const body = this.#body;
-    const release = onAbort(signal, () => body.ended.set());
+    const release = onAbort(signal, () => body.changed.set());
     try {
       for (;;) {
         if (body.exit) return body.exit;
         // The machine was restarted since, so the program has ended.
         if (!body.running) return { code: 137, error: "" };
-        await body.ended.wait();
+        const facts = body.fate.flapsMs > 0 && (await this.facts());
+        if (facts) await onFacts?.(facts);
+        await body.changed.wait();
         signal.throwIfAborted();
       }
     } finally {
@@ -222,7 +246,14 @@ class SimController implements TaskController {
     if (!body || body.starts === 0) return Promise.resolve(null);
     const exitCode = body.exit?.code ?? 0;
     const pid = body.running ? 1 : 0;
-    return Promise.resolve({ containerId: "c", pid, exitCode, ports: [], networkNamespace: "" });
+    return Promise.resolve({
+      containerId: "c",
+      pid,
+      exitCode,
+      ports: [],
+      networkNamespace: "",
+      notReady: body.notReady,
+    });
   }
 
   async *logs(): AsyncIterable<never> {}

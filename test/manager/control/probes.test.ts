@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { checkService } from "../../../manager/control/validate/service.ts";
+import { oneOffSpec } from "../../../manager/data/run.ts";
+import { make } from "../../../proto/codec.ts";
+import type { Probe, ServiceSpec } from "../../../proto/generated.ts";
+import { aService } from "../../fakes/objects.ts";
+
+function specWith(kind: "readiness" | "liveness", fields: Partial<Probe> = {}): ServiceSpec {
+  const spec = aService("web").spec!;
+  return {
+    ...spec,
+    task: { ...spec.task!, [kind]: make("Probe", { target: "tcp:80", ...fields }) },
+  };
+}
+
+describe("the probes of a service", () => {
+  it("cannot name a host or add to the request", () => {
+    const hosts = ["http://db.invalid/", "tcp:db:80", "http:80@db/"];
+    const paths = ["http:80/\r\nA:b", "http:80/\n", "http:80/a b", "http:80/č", "tcp:80/"];
+    for (const target of [...hosts, ...paths, "", "tcp:0", "tcp:65536"])
+      assert.throws(() => checkService(specWith("liveness", { target })), /is not a probe/);
+  });
+
+  it("have bounded durations", () => {
+    for (const fields of [{ intervalNs: 1e6 }, { timeoutNs: 1e15 }, { startPeriodNs: -1 }])
+      assert.throws(() => checkService(specWith("readiness", fields)), /must be between/);
+  });
+
+  it("check only the liveness of a job", () => {
+    const job = ({ annotations, task }: ServiceSpec) =>
+      make("ServiceSpec", { annotations, task, mode: "globalJob", globalJob: {} });
+    assert.ok(checkService(job(specWith("liveness"))));
+    assert.throws(() => checkService(job(specWith("readiness"))), /remove skep.ready/);
+  });
+
+  it("are dropped for a one-off task", () => {
+    for (const kind of ["readiness", "liveness"] as const)
+      assert.equal(oneOffSpec(specWith(kind), "id", make("RunAsk")).task?.[kind], null);
+  });
+});
