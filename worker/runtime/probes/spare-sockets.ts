@@ -54,14 +54,7 @@ export function openSpares(
   count: number,
   signal: AbortSignal,
 ): Promise<readonly SpareSocket[]> {
-  const [program = "", ...words] = [
-    ...enter,
-    process.execPath,
-    "-e",
-    HELPER,
-    namespace,
-    String(count),
-  ];
+  const [program, ...words] = [...enter, process.execPath, "-e", HELPER, namespace, String(count)];
   const env = { PATH: process.env["PATH"] };
   const helper = spawn(program, words, { env, stdio: ["ignore", "ignore", "pipe", "ipc"] });
   const spares: SpareSocket[] = [];
