@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { once, setMaxListeners } from "node:events";
@@ -51,7 +52,7 @@ export async function probesSuite(
         for (const task of tasks) {
           await sleep(clock, PAUSE_MS, signal);
           const result = await task.probe(plan, signal);
-          if (result.kind !== "passed") throw new Error(result.reason);
+          assert.deepEqual(result, { kind: "passed" });
         }
       shares.push((100 * (cpu() - before)) / ((PROBES_PER_TASK * plan.intervalMs) / 1_000));
     }
