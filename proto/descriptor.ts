@@ -1934,6 +1934,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "QuotaForecast",
          "id": 440
+        },
+        "preempted": {
+         "type": "uint64",
+         "id": 540
         }
        }
       },
@@ -4490,6 +4494,10 @@ export const descriptor = JSON.parse(`{
         "held": {
          "type": "bool",
          "id": 212
+        },
+        "afterPreemption": {
+         "type": "bool",
+         "id": 540
         }
        }
       },
@@ -4650,6 +4658,22 @@ export const descriptor = JSON.parse(`{
         "volumeAccess": {
          "type": "VolumeAccess",
          "id": 430
+        },
+        "preemption": {
+         "type": "Preemption",
+         "id": 540
+        }
+       }
+      },
+      "Preemption": {
+       "fields": {
+        "taskId": {
+         "type": "string",
+         "id": 1
+        },
+        "priority": {
+         "type": "uint32",
+         "id": 2
         }
        }
       },
@@ -6690,6 +6714,14 @@ export const descriptor = JSON.parse(`{
         "volumeBackup": {
          "type": "VolumeBackup",
          "id": 230
+        },
+        "priority": {
+         "type": "uint32",
+         "id": 540
+        },
+        "preemptible": {
+         "type": "bool",
+         "id": 541
         }
        }
       },

@@ -1210,6 +1210,8 @@ export interface PlanServiceResponse {
   /** The slots that would start without the data of their local volumes. */
   readonly withoutData: readonly number[];
   readonly quota: readonly QuotaForecast[];
+  /** Number of tasks of other services that would be displaced. */
+  readonly preempted: number;
 }
 
 export interface ExplainScaleRequest {
@@ -2219,6 +2221,8 @@ export interface TaskOrigin {
   readonly leftVolumes: LeftVolumes | null;
   /** Whether a dependency of the service has delayed its start. */
   readonly held: boolean;
+  /** Whether it replaces a preempted task. */
+  readonly afterPreemption: boolean;
 }
 
 /** The node on which a slot has left its local volumes. */
@@ -2285,6 +2289,14 @@ export interface Task {
   readonly orderMs: number;
   /** That of its service when the task was created. */
   readonly volumeAccess: VolumeAccess | null;
+  /** Set if it has to make room. Written only by the scheduler; the orchestrator then replaces the task. */
+  readonly preemption: Preemption | null;
+}
+
+/** The task that displaces another. */
+export interface Preemption {
+  readonly taskId: string;
+  readonly priority: number;
 }
 
 /** A replica whose data is in a copy of a volume. */
@@ -3003,6 +3015,10 @@ export type ServiceSpec = {
   readonly replaceAfter: Grace | null;
   /** Null = its local volumes are not backed up on a schedule. */
   readonly volumeBackup: VolumeBackup | null;
+  /** Waiting tasks with a higher one are placed first. */
+  readonly priority: number;
+  /** Whether its tasks may be stopped to make room for those with a higher priority. */
+  readonly preemptible: boolean;
 } & ({ readonly mode: "replicated"; readonly replicated: ReplicatedMode } | { readonly mode: "global"; readonly global: GlobalMode } | { readonly mode: "replicatedJob"; readonly replicatedJob: ReplicatedJobMode } | { readonly mode: "globalJob"; readonly globalJob: GlobalJobMode } | { readonly mode?: undefined });
 
 export interface VolumeBackup {
@@ -4887,6 +4903,7 @@ export interface Messages {
   TaskMove: TaskMove;
   MoveRefusal: MoveRefusal;
   Task: Task;
+  Preemption: Preemption;
   VolumeClaim: VolumeClaim;
   KeptImage: KeptImage;
   VolumeCopy: VolumeCopy;

@@ -59,6 +59,7 @@ export function planJson(answer: PlanServiceResponse): Skep.ServicePlan {
         Added: one.added,
       })),
     ),
+    Preempted: answer.preempted || undefined,
     WithoutData: some(answer.withoutData),
   };
 }

@@ -16,7 +16,7 @@ import {
 import { forEachName } from "../verbs/each.ts";
 
 const LISTING: Listing<Team> = {
-  table: "{{.Name}}\t{{.CPUs}}\t{{.Memory}}\t{{.Tasks}}\t{{.Ports}}",
+  table: "{{.Name}}\t{{.CPUs}}\t{{.Memory}}\t{{.Tasks}}\t{{.Ports}}\t{{.Priority}}",
   headers: {
     ID: "ID",
     Name: "NAME",
@@ -24,6 +24,7 @@ const LISTING: Listing<Team> = {
     Memory: "MEMORY",
     Tasks: "TASKS",
     Ports: "PORTS",
+    Priority: "PRIORITY",
   },
   quiet: "{{.Name}}",
   wide: { CREATED: (team) => team.CreatedAt },
@@ -35,6 +36,7 @@ function rowOf(team: Team): Row {
     memory = "",
     tasks = "",
     ports = "",
+    priority = "",
   } = Object.fromEntries(team.Quota.map((use) => [use.Resource, useText(use)]));
   return {
     [OBJECT]: team,
@@ -44,6 +46,7 @@ function rowOf(team: Team): Row {
     Memory: memory,
     Tasks: tasks,
     Ports: ports,
+    Priority: priority,
   };
 }
 
@@ -54,13 +57,16 @@ function withQuotaFlags(parent: SwarmCommand, verb: string, description: string)
     .addOption(textFlag("cpus", "Quota of CPUs for all of the team's tasks, or none"))
     .addOption(textFlag("memory", "Quota of memory, such as 8GiB, or none"))
     .addOption(textFlag("tasks", "Quota of tasks, or none"))
-    .addOption(textFlag("ports", "Quota of published ports, or none")) as SwarmCommand;
+    .addOption(textFlag("ports", "Quota of published ports, or none"))
+    .addOption(
+      textFlag("priority", "Highest priority of the team's services, or none"),
+    ) as SwarmCommand;
 }
 
-function quotaOf({ cpus, memory, tasks, ports }: QuotaRequest): QuotaRequest {
-  if ([cpus, memory, tasks, ports].includes(""))
+function quotaOf({ cpus, memory, tasks, ports, priority }: QuotaRequest): QuotaRequest {
+  if ([cpus, memory, tasks, ports, priority].includes(""))
     throw new SwarmError("invalid", "a quota is empty: give an amount, or none");
-  return { cpus, memory, tasks, ports };
+  return { cpus, memory, tasks, ports, priority };
 }
 
 function kindOf<K extends string>(word: string, kinds: readonly K[]): K {

@@ -85,6 +85,9 @@ export function planText(plan: ServicePlan): string {
     `${Replaced} replaced`,
     `${Removed} removed`,
     `${plan.Placements.reduce((sum, { Tasks }) => sum + Tasks, 0)} placed`,
+    ...(plan.Preempted
+      ? [`${plural(plan.Preempted, "task")} with a lower priority preempted`]
+      : []),
   ].join(", ");
   const rows = plan.Placements.map(({ Hostname, Tasks }) => [Hostname, String(Tasks)]);
   const table = rows.length === 0 ? "" : `\n${renderTable([["NODE", "NEW TASKS"], ...rows])}`;

@@ -118,6 +118,9 @@ function taskLines(spec: ServiceSpec, plan: ServicePlan, present: Places): reado
     `tasks: ${parts.join(", ") || "none"}${now}${then}`,
     ...(Replaced > 0 ? [`meanwhile: ${meanwhile}`] : []),
     ...waitLines(plan),
+    ...(plan.Preempted
+      ? [`${count(plan.Preempted, "task")} with a lower priority would be preempted`]
+      : []),
     ...(Waiting === 0 && Explanation !== "" ? [Explanation] : []),
   ];
 }

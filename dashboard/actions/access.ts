@@ -21,6 +21,7 @@ export const QUOTA_TITLES: Readonly<Record<QuotaResource, string>> = {
   memory: "Memory",
   tasks: "Tasks",
   ports: "Ports",
+  priority: "Highest priority",
 };
 
 function flagsOf(flags: Readonly<Record<string, string | undefined>>): readonly string[] {

@@ -39,6 +39,14 @@ function serviceLines(change: ServiceChange): readonly Line[] {
     ...fields,
     ...hostAccessLines(change.HostAccess).map((text): Line => ["~", `  ${text}`]),
     ["", `  ${tasksText(change)}`],
+    ...(Tasks.Preempted
+      ? [
+          [
+            waiting[0],
+            `  ${counted(Tasks.Preempted, "task")} with a lower priority would be preempted`,
+          ] as const,
+        ]
+      : []),
     ...(Tasks.Waiting > 0 ? [waiting] : []),
   ];
 }

@@ -2,12 +2,12 @@
 import { SwarmError } from "../errors.ts";
 import { formatBytes, parseBytes, parseCpus } from "../units.ts";
 
-export type QuotaResource = "cpus" | "memory" | "tasks" | "ports";
+export type QuotaResource = "cpus" | "memory" | "tasks" | "ports" | "priority";
 
 /** Each value is an amount, such as `1.5`, `4GiB` or `20`, or `none` for no limit. An absent one stays as it is. */
 export type QuotaRequest = Partial<Record<QuotaResource, string>>;
 
-/** Amounts are nano-CPUs, bytes or counts. */
+/** Amounts are nano-CPUs, bytes or counts. For `priority`, the highest one of a service. */
 export interface QuotaUse {
   readonly Resource: QuotaResource;
   readonly Used: number;
@@ -22,7 +22,13 @@ export interface QuotaChange extends Required<QuotaUse> {
   readonly Added: number;
 }
 
-export const QUOTA_RESOURCES: readonly QuotaResource[] = ["cpus", "memory", "tasks", "ports"];
+export const QUOTA_RESOURCES: readonly QuotaResource[] = [
+  "cpus",
+  "memory",
+  "tasks",
+  "ports",
+  "priority",
+];
 
 /** No task can have less, so a smaller quota other than 0 lacks its unit. */
 const MEMORY_BYTES_MIN = 4 << 20;
@@ -43,7 +49,7 @@ export function parseAmount(resource: QuotaResource, text: string): number {
   if (/^\d{1,9}$/.test(text)) return Number(text);
   throw new SwarmError(
     "invalid",
-    `invalid number of ${resource} "${text}": use a whole number, or none`,
+    `invalid ${resource === "priority" ? "" : "number of "}${resource} "${text}": use a whole number, or none`,
   );
 }
 
@@ -61,12 +67,20 @@ export function useText({ Resource, Used, Limit }: QuotaUse): string {
   return `${used} of ${amountText(Resource, Limit)}${Used > Limit ? " (exceeded)" : ""}`;
 }
 
+/** Amounts add up, except priorities. */
+export function combined(resource: QuotaResource, a: number, b: number): number {
+  return resource === "priority" ? Math.max(a, b) : a + b;
+}
+
 /** The sum of the changes for each team and resource. */
 export function totalChanges(changes: readonly QuotaChange[]): readonly QuotaChange[] {
   const totals = new Map<string, QuotaChange>();
   for (const change of changes) {
     const key = `${change.Team}/${change.Resource}`;
-    totals.set(key, { ...change, Added: change.Added + (totals.get(key)?.Added ?? 0) });
+    totals.set(key, {
+      ...change,
+      Added: combined(change.Resource, change.Added, totals.get(key)?.Added ?? 0),
+    });
   }
   return [...totals.values()];
 }

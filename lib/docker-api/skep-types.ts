@@ -122,6 +122,8 @@ export interface ServicePlan {
   readonly Explanation: string;
   /** The slots that would start without the data of their local volumes. */
   readonly WithoutData?: readonly number[];
+  /** How many tasks with a lower priority would be displaced. */
+  readonly Preempted?: number;
   /** Absent unless the service's team has a quota. */
   readonly Quota?: readonly QuotaChange[];
 }

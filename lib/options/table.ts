@@ -172,6 +172,18 @@ export const SERVICE_OPTIONS: OptionTable = {
     flag: "strategy",
     help: "Placement strategy, by default the swarm's",
   },
+  "skep.priority": {
+    field: "priority",
+    type: values.count(0, 1000),
+    flag: "priority",
+    help: "Priority when room is short, from 0 (the default) to 1000",
+  },
+  "skep.preemptible": {
+    field: "preemptible",
+    type: values.BOOLEAN,
+    flag: "preemptible",
+    help: "Let tasks with a higher priority displace these tasks",
+  },
   "skep.affinity": {
     field: "task.placement.affinities",
     type: values.affinities(false),

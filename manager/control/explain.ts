@@ -18,7 +18,7 @@ import {
   type WhatIfResponse,
 } from "../../proto/generated.ts";
 import { portName } from "../../proto/port-name.ts";
-import { factsOf } from "../scheduler/cluster-facts.ts";
+import { factsOf, type ClusterFacts } from "../scheduler/cluster-facts.ts";
 import { defaultStrategyOf } from "../scheduler/strategies/index.ts";
 import { nameOf } from "../scheduler/filters/filter.ts";
 import {
@@ -42,6 +42,7 @@ import { updatedService } from "./service-update.ts";
 import { withMode } from "./services.ts";
 import { currentNodes } from "../scheduler/current-nodes.ts";
 import { conditionsOf, makesLastChoice } from "../../model/conditions.ts";
+import { preemptionText } from "../../model/priority.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import { unreachableNodes } from "../../model/unreachable-nodes.ts";
 import { dirtyTest } from "../../model/up-to-date.ts";
@@ -116,7 +117,7 @@ async function explainTask(
     taskId: task.id,
     nodeId: task.nodeId,
     state: stateOf(task),
-    message: task.status?.message ?? "",
+    message: preemptionText(task) || (task.status?.message ?? ""),
     err: task.status?.err ?? "",
     waitsFor: waitText(task, store.view.node.get(task.nodeId)),
     nodes: verdicts.map((verdict) => verdictOf(task, verdict, cutOff.has(verdict.info.id))),
@@ -153,7 +154,14 @@ async function planService(
   const { store, clock, random } = modules;
   const before = request.id === "" ? null : store.view.service.resolve(request.id).spec;
   const wanted = withMode(checkService(request.spec, before));
-  const nodes = request.checkOnly ? null : await currentNodes(modules, new Set(), call.signal);
+  const id = request.id === "" ? newId(random) : store.view.service.resolve(request.id).id;
+  const facts: ClusterFacts = {
+    ...factsOf(store),
+    serviceSpec: (one) => (one === id ? wanted : store.view.service.get(one)?.spec),
+  };
+  const nodes = request.checkOnly
+    ? null
+    : await currentNodes(modules, new Set(), call.signal, facts);
   const stored = request.id === "" ? undefined : store.view.service.resolve(request.id);
   const spec = checkReferences(store.view, modules.raft.status(), wanted, stored?.id ?? "");
   const name = spec.annotations?.name ?? "";
@@ -170,7 +178,7 @@ async function planService(
         isProven: true,
       })
     : make("Service", {
-        id: newId(random),
+        id,
         spec: withUserScale(spec, null).spec,
         imported: checkImported(request.imported, spec, store.view),
       });
@@ -200,7 +208,17 @@ async function planService(
   const forecast = await forecastService(service, nodes, options(modules));
   const { kept, replaced, removed, waiting, explanation, leaving: withoutData } = forecast;
   const placements = sharesOf(nodes, forecast);
-  return { placements, kept, replaced, removed, waiting, explanation, withoutData, quota };
+  return {
+    placements,
+    kept,
+    replaced,
+    removed,
+    waiting,
+    explanation,
+    withoutData,
+    quota,
+    preempted: forecast.victims?.length ?? 0,
+  };
 }
 
 /** Forecasts which services would survive the loss of nodes. */
@@ -222,7 +240,8 @@ async function whatIf(
   });
   const data = dataOn(down, store.view);
   const lostOf = new Map<string, Task[]>();
-  for (const task of lost) {
+  const victims = [...forecasts.values()].flatMap((one) => one.victims ?? []);
+  for (const task of [...lost, ...victims]) {
     const tasks = lostOf.get(task.serviceId) ?? [];
     tasks.push(task);
     lostOf.set(task.serviceId, tasks);
@@ -235,6 +254,7 @@ async function whatIf(
     );
     const gone = lostOf.get(serviceId) ?? [];
     const waiting = forecast?.waiting ?? 0;
+    const preempted = gone.filter(({ nodeId }) => !down.has(nodeId)).length;
     return make("ServiceFate", {
       serviceId,
       name:
@@ -244,7 +264,12 @@ async function whatIf(
       untouched: placed.length - gone.length,
       moved: [...(forecast?.placed.values() ?? [])].reduce((sum, count) => sum + count, 0),
       lost: waiting,
-      explanation: forecast?.explanation ?? "",
+      explanation: [
+        preempted > 0 && `${preempted} preempted for a higher priority`,
+        forecast?.explanation,
+      ]
+        .filter(Boolean)
+        .join("; "),
     });
   });
   return { services, keepsQuorum: keepsQuorum(raft.status(), down) };

@@ -32,6 +32,8 @@ export function waitText(task: Task, node: Node | undefined): string {
     return isWanted(task) && task.status?.interruption && where
       ? `${where}. It is replaced when that is repaired, or its grace period is over`
       : "";
+  if (state === TaskState.PENDING && isWanted(task) && task.origin?.afterPreemption)
+    return `a node that suits it (${task.origin.reason})`;
   if (state < TaskState.ASSIGNED)
     return isWanted(task) ? (UNPLACED[waitReason(task) ?? ""] ?? "a node that suits it") : "";
   if (node?.status?.state !== NodeState.READY) return `${name}, which is not ready`;

@@ -1,6 +1,7 @@
 import {
   VolumePolicy,
   type Network,
+  type ServiceSpec,
   type Task,
   type Volume,
   type VolumeCopy,
@@ -12,6 +13,7 @@ import type { Store } from "../store/store.ts";
 export interface ClusterFacts {
   /** Whether there is a node with this id. */
   readonly isMember: (nodeId: string) => boolean;
+  readonly serviceSpec: (id: string) => ServiceSpec | null | undefined;
   readonly network: (id: string) => Network | undefined;
   /** The volumes that a mount's source refers to: one by its name, or all of a `group:NAME`. */
   readonly volumes: (source: string) => Iterable<Volume>;
@@ -29,6 +31,7 @@ export interface ClusterFacts {
 /** The facts of a cluster without networks and volumes, in which every node is a member. */
 export const NO_FACTS: ClusterFacts = {
   isMember: () => true,
+  serviceSpec: () => undefined,
   network: () => undefined,
   volumes: () => [],
   volume: () => undefined,
@@ -44,6 +47,7 @@ const GROUP = "group:";
 export function factsOf(store: Pick<Store, "view">): ClusterFacts {
   return {
     isMember: (nodeId) => store.view.node.get(nodeId) !== undefined,
+    serviceSpec: (id) => store.view.service.get(id)?.spec,
     network: (id) => store.view.network.get(id),
     volumes: (source) =>
       source.startsWith(GROUP)

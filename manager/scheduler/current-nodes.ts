@@ -1,6 +1,6 @@
 import type { Clock } from "../../lib/clock.ts";
 import type { Store } from "../store/store.ts";
-import { factsOf } from "./cluster-facts.ts";
+import { factsOf, type ClusterFacts } from "./cluster-facts.ts";
 import { NodeSet } from "./node-set.ts";
 import { Pace } from "./pace.ts";
 
@@ -9,8 +9,9 @@ export async function currentNodes(
   { store, clock }: { readonly store: Pick<Store, "view" | "scan">; readonly clock: Clock },
   without: ReadonlySet<string>,
   signal: AbortSignal,
+  facts: ClusterFacts = factsOf(store),
 ): Promise<NodeSet> {
-  const nodes = new NodeSet(factsOf(store));
+  const nodes = new NodeSet(facts);
   const pace = new Pace(clock);
   for (const node of store.scan("node")) {
     if (!without.has(node.id)) nodes.putNode(node, store.view.task.by("node", node.id));

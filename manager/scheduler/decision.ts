@@ -1,6 +1,8 @@
+import { yieldsTo } from "../../model/priority.ts";
 import { codec } from "../../proto/codec.ts";
 import { TaskState, type Task, type TaskSpec } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { isActive } from "./node-info.ts";
 import { type Placement } from "./node-set.ts";
 
 /** The decision about one task: where it runs, or why it waits. */
@@ -13,6 +15,8 @@ export interface Refusal {
   /** The filter that refuses most nodes. @default none */
   readonly filter?: string;
   readonly blockedByPredecessor: boolean;
+  /** The tasks that have to make room for it. */
+  readonly victims?: readonly Task[];
 }
 
 /** Maximum number of decisions per transaction, so that applying it does not block the event loop for long. */
@@ -41,6 +45,9 @@ export class DecisionBatch {
       this.#bytesEach = codec("Task").encode(task).length;
     }
     this.#bytes += this.#bytesEach;
+    if ("err" in decision)
+      for (const victim of decision.victims ?? [])
+        this.#bytes += codec("Task").encode(victim).length;
     this.#decisions.push(decision);
     return (
       this.#decisions.length >= DECISIONS_PER_TRANSACTION_MAX ||
@@ -85,6 +92,7 @@ export function writeDecisions(
   for (const decision of decisions) {
     const current = tx.view.task.get(decision.task.id);
     if (!current || !isPending(current) || current.nodeId !== decision.task.nodeId) continue;
+    if ("err" in decision && decision.victims) markVictims(tx, current, decision.victims);
     if (!("err" in decision)) {
       // The node may have been removed in the meantime.
       if (!tx.view.node.get(decision.nodeId)) continue;
@@ -97,6 +105,16 @@ export function writeDecisions(
     }
   }
   return placed;
+}
+
+/** Marks all victims, or none if the services no longer allow it. */
+function markVictims(tx: Transaction, task: Task, victims: readonly Task[]): void {
+  const { service } = tx.view;
+  const priority = service.get(task.serviceId)?.spec?.priority ?? 0;
+  const current = victims.flatMap(({ id }) => tx.view.task.get(id) ?? []).filter(isActive);
+  if (!current.every((one) => yieldsTo(priority, one, service.get(one.serviceId)?.spec))) return;
+  for (const one of current)
+    tx.update("task", { ...one, preemption: { taskId: task.id, priority } });
 }
 
 /** Whether this reason differs from the one in the task's status. */

@@ -14,6 +14,7 @@ import { groupKey, isActive } from "./node-info.ts";
 import type { NodeSet } from "./node-set.ts";
 import type { Pace } from "./pace.ts";
 import { Pipeline } from "./pipeline.ts";
+import { Preemptor } from "./preempt.ts";
 
 /** Where tasks would go: how many to each node, and how many would find none. */
 export interface Forecast {
@@ -22,6 +23,8 @@ export interface Forecast {
   readonly waiting: number;
   /** Why some tasks would wait; empty if none does. */
   readonly explanation: string;
+  /** The tasks that would be displaced. */
+  readonly victims?: readonly Task[];
 }
 
 /** The effect of a change on a service's tasks. */
@@ -84,6 +87,7 @@ async function placeAll(
   tasks: readonly Task[],
   nodes: NodeSet,
   options: ForecastOptions,
+  mayPreempt = true,
 ): Promise<Forecast> {
   const placed = new Map<string, number>();
   const [first] = tasks;
@@ -92,13 +96,37 @@ async function placeAll(
     return { placed, waiting: tasks.length, explanation: waitingForScheduler(first) };
   const pass = new GroupPass(first, nodes, options);
   let waiting = 0;
+  const victims: Task[] = [];
   for (const task of tasks) {
-    const placement = pass.place(task);
+    let placement = pass.place(task);
+    if (!placement && waiting === 0 && mayPreempt) {
+      victims.push(...(await makeRoom(task, pass, nodes, options.pace)));
+      placement = pass.place(task);
+    }
     if (!placement) waiting++;
     else placed.set(placement.nodeId, (placed.get(placement.nodeId) ?? 0) + 1);
     if (options.pace.isOver(false)) await options.pace.pause();
   }
-  return { placed, waiting, explanation: waiting > 0 ? pass.explain().text : "" };
+  return { placed, victims, waiting, explanation: waiting > 0 ? pass.explain().text : "" };
+}
+
+/** Removes the tasks that `task` would displace from their node, and returns them. */
+async function makeRoom(
+  task: Task,
+  pass: GroupPass,
+  nodes: NodeSet,
+  pace: Pace,
+): Promise<readonly Task[]> {
+  const preemptor = new Preemptor(nodes);
+  const search = preemptor.claim(task, pass);
+  let step = search.next();
+  for (; !step.done; step = search.next()) if (pace.isOver(true)) await pace.pause();
+  preemptor.release();
+  if (!step.value) return [];
+  const { victims, info } = step.value;
+  for (const gone of [...victims, ...info.tasks.filter((one) => !isActive(one) || one.preemption)])
+    nodes.forget(gone, info.id);
+  return victims;
 }
 
 /**
@@ -131,7 +159,7 @@ export async function forecastService(
     tasks.push(plannedTask(service, slot));
     if (options.pace.isOver(false)) await options.pace.pause();
   }
-  const forecast = await placeAll(tasks, nodes, options);
+  const forecast = await placeAll(tasks, nodes, options, !startFirst || old.length === 0);
   const isLate = startFirst && forecast.waiting > 0 && old.length > 0;
   const others = isLate ? await placeAfter(old, tasks, forecast, nodes, options) : forecast;
   return { ...sum(atData, others), ...counts, leaving };
@@ -251,21 +279,36 @@ export async function forecastLoss(
   staysWithData: (task: Task) => boolean,
 ): Promise<ReadonlyMap<string, Forecast>> {
   const groups = new Map<string, Task[]>();
-  for (const task of lost) {
+  for (const task of lost.toSorted((a, b) => nodes.priorityOf(b) - nodes.priorityOf(a))) {
     if (!isActive(task) || task.slot === 0) continue;
     // Otherwise a replica leaves its data behind after its grace period.
     const volumeNodeId = staysWithData(task) ? task.nodeId : "";
-    const orphan = { ...task, nodeId: "", volumeNodeId, assignedGenericResources: [] };
+    const orphan = unplaced(task, volumeNodeId);
     const group = groups.get(groupKey(orphan));
     if (group) group.push(orphan);
     else groups.set(groupKey(orphan), [orphan]);
   }
   const forecasts = new Map<string, Forecast>();
-  for (const tasks of groups.values()) {
+  const queue = [...groups.values()];
+  for (const tasks of queue) {
     const { serviceId } = tasks[0] as Task;
-    forecasts.set(serviceId, sum(forecasts.get(serviceId), await placeAll(tasks, nodes, options)));
+    const forecast = await placeAll(tasks, nodes, options);
+    forecasts.set(serviceId, sum(forecasts.get(serviceId), forecast));
+    for (const victim of forecast.victims ?? []) queue.push([unplaced(victim, "")]);
   }
   return forecasts;
+}
+
+function unplaced(task: Task, volumeNodeId: string): Task {
+  const status = make("TaskStatus", { state: TaskState.PENDING });
+  return {
+    ...task,
+    nodeId: "",
+    volumeNodeId,
+    assignedGenericResources: [],
+    status,
+    preemption: null,
+  };
 }
 
 function sum(a: Forecast | undefined, b: Forecast): Forecast {
@@ -273,5 +316,10 @@ function sum(a: Forecast | undefined, b: Forecast): Forecast {
   const placed = new Map(a.placed);
   for (const [nodeId, count] of b.placed) placed.set(nodeId, (placed.get(nodeId) ?? 0) + count);
   const explanation = a.explanation || b.explanation;
-  return { placed, waiting: a.waiting + b.waiting, explanation };
+  return {
+    placed,
+    waiting: a.waiting + b.waiting,
+    explanation,
+    victims: [...(a.victims ?? []), ...(b.victims ?? [])],
+  };
 }

@@ -92,6 +92,11 @@ export class GroupPass {
     return placement;
   }
 
+  /** The node that the group's strategy and preferences pick among `nodes`, whether or not they have room. */
+  choose(nodes: readonly NodeInfo[]): NodeInfo | undefined {
+    return this.#pickerOf(nodes).next();
+  }
+
   /** Why no node is left. */
   explain(): Explanation {
     return this.pipeline.explain(this.#nodes.all());

@@ -49,6 +49,11 @@ export class NodeSet {
     return this.#nodes.get(id);
   }
 
+  /** The current priority of the service of a task or group. */
+  priorityOf({ serviceId }: Pick<Task, "serviceId">): number {
+    return this.facts.serviceSpec(serviceId)?.priority ?? 0;
+  }
+
   /** Returns the nodes that may fit more tasks than at the last call. */
   takeOpenings(): ReadonlyMap<string, Opening> {
     const openings = this.#openings;

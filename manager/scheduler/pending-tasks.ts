@@ -26,6 +26,8 @@ export interface Group {
   blocked: Blocked | undefined;
   /** When the reason was last written to the tasks, in milliseconds. */
   explainedAtMs: number;
+  /** Whether its last round held room that stopping tasks will free. */
+  holdsRoom: boolean;
 }
 
 /**
@@ -63,7 +65,14 @@ export class PendingTasks {
     const { serviceId } = task;
     const key = keyWithin(task);
     const tasks = new Map<string, Task>();
-    const group = { serviceId, key, tasks, blocked: undefined, explainedAtMs: -Infinity };
+    const group = {
+      serviceId,
+      key,
+      tasks,
+      blocked: undefined,
+      explainedAtMs: -Infinity,
+      holdsRoom: false,
+    };
     const groups = this.#groups.get(serviceId);
     if (groups) groups.set(key, group);
     else this.#groups.set(serviceId, new Map([[key, group]]));
@@ -90,10 +99,15 @@ export class PendingTasks {
     }
   }
 
-  /** Takes the ready groups. Their tasks stay in them until they are placed. */
-  *takeReady(): Iterable<Group> {
-    for (const group of this.#ready) {
-      this.#ready.delete(group);
+  /** Takes the ready groups: by priority, then those that hold room. Their tasks stay in them until they are placed. */
+  *takeReady(nodes: NodeSet): Iterable<Group> {
+    const ordered = [...this.#ready].sort(
+      (a, b) =>
+        nodes.priorityOf(b) - nodes.priorityOf(a) || Number(b.holdsRoom) - Number(a.holdsRoom),
+    );
+    for (const group of ordered) {
+      if (!this.#ready.delete(group)) continue;
+      group.holdsRoom = false;
       this.#blocked.delete(group);
       yield group;
     }
@@ -134,6 +148,9 @@ export class PendingTasks {
       this.#givenWaiting.delete(nodeId);
     }
     for (const group of this.#blocked) {
+      // With a priority, even a node that is still full may have become an option.
+      if (group.holdsRoom || (openings.size > 0 && nodes.priorityOf(group) > 0))
+        this.#ready.add(group);
       if (!this.#ready.has(group) && isOpen(group.blocked, openings, nodes)) this.#ready.add(group);
       yield null;
     }

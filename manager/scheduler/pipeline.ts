@@ -39,6 +39,11 @@ export class Pipeline {
     return true;
   }
 
+  /** Like {@link fits}, without one filter. */
+  fitsApartFrom(ignored: Filter, node: NodeInfo): boolean {
+    return this.#steps.every(({ filter, check }) => filter === ignored || check(node));
+  }
+
   /** Whether `node` still has room. It must have passed {@link fits} before tasks were added to it. */
   hasRoom(node: NodeInfo): boolean {
     for (const check of this.#ofRoom) if (!check(node)) return false;

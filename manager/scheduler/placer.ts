@@ -6,10 +6,15 @@ import { groupKey, type NodeInfo } from "./node-info.ts";
 import { NodeSet, type Placement } from "./node-set.ts";
 import { PendingTasks, type Group } from "./pending-tasks.ts";
 import { Pipeline } from "./pipeline.ts";
+import { nameOf } from "./filters/filter.ts";
+import { Preemptor } from "./preempt.ts";
 import { needsRoomOfPredecessor, opensSoon } from "./predecessor.ts";
 
 /** Shortest time between two updates of the reason why a task waits. */
 const EXPLAIN_PERIOD_MS = 1_000;
+
+/** How many tasks of a group preempt at the same time. Each costs a pass over the nodes in every round. */
+const CLAIMS_PER_GROUP_MAX = 32;
 
 /**
  * Places tasks on a mirror of the nodes. It decides step by step, so that the caller may pause between any two
@@ -17,6 +22,7 @@ const EXPLAIN_PERIOD_MS = 1_000;
  */
 export class Placer {
   readonly nodes: NodeSet;
+  readonly #preemptor: Preemptor;
   readonly #pending = new PendingTasks();
   /** Placements that are being written to the store, by task. */
   readonly #deciding = new Map<string, Placement>();
@@ -27,6 +33,7 @@ export class Placer {
 
   constructor(facts: ClusterFacts = NO_FACTS) {
     this.nodes = new NodeSet(facts);
+    this.#preemptor = new Preemptor(this.nodes);
   }
 
   /** Applies a change of a task in the store. */
@@ -81,6 +88,7 @@ export class Placer {
 
   /** Decides on all tasks that are ready. Null is a step without a decision. */
   *decide(options: PlaceOptions): Iterable<Decision | null> {
+    this.#preemptor.release();
     for (const group of this.#outdated) {
       // The tasks that waited are gone.
       if (group.tasks.size === 0) this.#outdated.delete(group);
@@ -93,7 +101,8 @@ export class Placer {
       yield { task, err: waitingForScheduler(task), blockedByPredecessor: false };
     }
     for (const task of this.#pending.takeGiven()) yield* this.#decideGiven(task, pipelines);
-    for (const group of this.#pending.takeReady()) yield* this.#decideGroup(group, options);
+    for (const group of this.#pending.takeReady(this.nodes))
+      yield* this.#decideGroup(group, options);
   }
 
   /**
@@ -168,10 +177,23 @@ export class Placer {
       group.explainedAtMs = nowMs;
       this.#outdated.delete(group);
     }
+    let claimsLeft = this.nodes.priorityOf(group) > 0 ? CLAIMS_PER_GROUP_MAX : 0;
     let waits: boolean | undefined;
     for (const task of group.tasks.values()) {
       const { pipeline } = pass;
       let blockedByPredecessor = needsRoomOfPredecessor(task, pipeline, this.nodes);
+      if (claimsLeft > 0 && !blockedByPredecessor) {
+        const claim = yield* this.#preemptor.claim(task, pass);
+        claimsLeft = claim ? claimsLeft - 1 : 0;
+        if (claim) {
+          group.holdsRoom = true;
+          const { victims, info } = claim;
+          const err = `preempting: room is held on node ${nameOf(info)} until tasks there have stopped`;
+          const wait = { task, err, filter: explanation.filter, blockedByPredecessor, victims };
+          if (victims.length > 0 || isNews(task, wait)) yield wait;
+          continue;
+        }
+      }
       if (blockedByPredecessor && (waits ??= yield* opensSoon(task, pipeline, this.nodes))) {
         // A node will have room soon. The group is checked again then.
         blockedByPredecessor = false;

@@ -42,11 +42,7 @@ function fitsOnOne(task: Task, pipeline: Pipeline, candidates: Iterable<NodeInfo
 }
 
 /** Returns the result of `ask` while `tasks` are temporarily removed from `places`. */
-function without(
-  tasks: readonly Task[],
-  places: ReadonlySet<NodeInfo>,
-  ask: () => boolean,
-): boolean {
+export function without<T>(tasks: readonly Task[], places: ReadonlySet<NodeInfo>, ask: () => T): T {
   const ids = new Set(tasks.map(({ id }) => id));
   const removed = [...places].map(
     (info) => [info, info.tasks.filter(({ id }) => ids.has(id))] as const,

@@ -34,7 +34,7 @@ export interface SchedulerModules {
  */
 class Scheduler implements Controller {
   readonly name = "scheduler";
-  readonly kinds = ["node", "task", "volume", "volumeCopy"] as const;
+  readonly kinds = ["node", "service", "task", "volume", "volumeCopy"] as const;
   readonly #modules: SchedulerModules;
   readonly #placer: Placer;
   #hasScanned = false;
@@ -59,6 +59,10 @@ class Scheduler implements Controller {
     } else if (kind === "task") {
       if (change === ChangeKind.REMOVE) this.#placer.remove(object);
       else this.#markTask(object, old);
+    } else if (kind === "service" && old) {
+      const [now, before] = [object.spec, old.spec];
+      if (now?.priority !== before?.priority || now?.preemptible !== before?.preemptible)
+        this.#placer.nodes.openAll();
     } else if (kind === "volume") {
       this.#placer.nodes.openAll();
     } else if (kind === "volumeCopy") {

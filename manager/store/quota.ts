@@ -1,6 +1,7 @@
 /** Quotas count what the specs of a team's services ask for, not their tasks. So replacements and the surge of an update are free. */
 import {
   checkQuota,
+  combined,
   QUOTA_RESOURCES,
   type QuotaChange,
   type QuotaResource,
@@ -13,7 +14,7 @@ import { ownerOf } from "../../model/owner.ts";
 
 type Amounts = Record<QuotaResource, number>;
 
-const NOTHING: Readonly<Amounts> = { cpus: 0, memory: 0, tasks: 0, ports: 0 };
+const NOTHING: Readonly<Amounts> = { cpus: 0, memory: 0, tasks: 0, ports: 0, priority: 0 };
 
 function tasksAtOnce(spec: ServiceSpec, nodes: number): number {
   if (spec.mode === "replicated")
@@ -44,6 +45,7 @@ function chargeOf(spec: ServiceSpec | null, nodes: number): Readonly<Amounts> {
     memory: tasks * sharesOf(spec, "memory").reduce((a, b) => a + b),
     tasks,
     ports: spec.endpoint?.ports.length ?? 0,
+    priority: spec.priority,
   };
 }
 
@@ -55,7 +57,8 @@ export function usageByTeam(view: StoreView): (team: string) => Readonly<Amounts
     // An init step is free, like the surge of an update.
     if (team === "" || stepOf !== "") continue;
     const [total, charge] = [usage.get(team) ?? { ...NOTHING }, chargeOf(spec, view.node.size)];
-    for (const resource of QUOTA_RESOURCES) total[resource] += charge[resource];
+    for (const resource of QUOTA_RESOURCES)
+      total[resource] = combined(resource, total[resource], charge[resource]);
     usage.set(team, total);
   }
   return (team) => usage.get(team) ?? NOTHING;
@@ -85,6 +88,13 @@ export function planQuota(
   const after = chargeOf(spec, view.node.size);
   const changes = quota.map(({ resource, amount: Limit }): QuotaChange => {
     const Resource = resource as QuotaResource;
+    const grows = after.priority > before.priority || after.tasks > before.tasks;
+    if (Resource === "priority" && after.priority > Limit && grows)
+      throw new SwarmError(
+        "failed-precondition",
+        `team ${Team} may use priorities up to ${Limit}. Lower skep.priority, or ask an admin for: swarm team update --priority ${after.priority} ${Team}`,
+        { details: { reason: "quota-exceeded" } },
+      );
     if (unstated(spec, Resource, view.node.size) > unstated(charged, Resource, view.node.size))
       throw new SwarmError(
         "failed-precondition",
@@ -96,7 +106,10 @@ export function planQuota(
       Resource,
       Limit,
       Used: used[Resource],
-      Added: after[Resource] - before[Resource],
+      Added:
+        Resource === "priority"
+          ? Math.max(0, after.priority - used.priority)
+          : after[Resource] - before[Resource],
     };
   });
   checkQuota(changes);

@@ -29,7 +29,20 @@ describe("a team's quota", () => {
     );
   }
   const usage = async () =>
-    (await send(swarm.admin, "GET /skep/v1/teams"))[0]!.Quota.map(useText).join(", ");
+    (await send(swarm.admin, "GET /skep/v1/teams"))[0]!.Quota.filter(
+      ({ Resource }) => Resource !== "priority",
+    )
+      .map(useText)
+      .join(", ");
+
+  it("caps the priority of each service, not their sum", async () => {
+    const ranked = (name: string, priority: string) =>
+      create({ ...specOf(name), Labels: { "skep.team": "red", "skep.priority": priority } });
+    await ranked("old", "50");
+    await limit({ priority: "10" });
+    for (const name of ["a", "b"]) await ranked(name, "10");
+    await assert.rejects(ranked("c", "11"), /priorities up to 10.*--priority 11 red/);
+  });
 
   for (const places of [5, 19])
     it(`admits ${places} of 20 concurrent requests for ${places} free places`, async () => {

@@ -38,6 +38,7 @@ import { checkConstraints } from "../../../model/constraint.ts";
 import { hasLocalVolume } from "../../../model/task-data.ts";
 import { make } from "../../../proto/codec.ts";
 import { isJob } from "../../../model/workload.ts";
+import { checkPriority } from "./priority.ts";
 import { checkProbes } from "./probes.ts";
 import { checkRequirements, checkSwap } from "./resources.ts";
 import { checkExtraContainers, checkServiceSteps } from "./extra-containers.ts";
@@ -224,6 +225,7 @@ export function checkService(
   if (spec.clientPolicy) checkClientPolicy(spec.clientPolicy, spec.endpoint);
   checkMode(spec);
   checkProbes(spec);
+  checkPriority(spec);
   checkServiceSteps(spec);
   checkAutoscale(spec);
   checkUpdate(spec.update);

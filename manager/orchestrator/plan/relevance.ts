@@ -25,6 +25,7 @@ export function isTaskChange(
   if (!old) return false;
   if (old.move?.requestedAtMs !== task.move?.requestedAtMs) return true;
   if (task.blockedByPredecessor && !old.blockedByPredecessor) return true;
+  if (task.preemption && !old.preemption) return true;
   if (hasEnded(task)) return !hasEnded(old);
   if (isUnready(old) !== isUnready(task)) return true;
   if (old.nodeId !== task.nodeId) {

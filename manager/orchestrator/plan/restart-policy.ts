@@ -58,6 +58,7 @@ function resolvePolicy(policy: RestartPolicy | null): Policy {
  */
 export function mayRestart(task: Task, service: Service): boolean {
   const policy = resolvePolicy(service.spec?.task?.restart ?? null);
+  if (task.preemption && !endedByItself(task)) return true;
   // The program has not run even once yet.
   if (task.status?.interruption === Interruption.NODE && !hasStarted(task)) return true;
   if (policy.condition === RestartPolicyCondition.NONE) return false;

@@ -1,3 +1,4 @@
+import { preemptionText } from "../../../model/priority.ts";
 import {
   endedByItself,
   hasEnded,
@@ -74,6 +75,7 @@ function takesOver(ctx: ServiceContext, slot: Slot, task: Task, going: readonly 
 /** Whether a wanted task has to be replaced at once. {@link planDrain} handles running tasks of drained nodes. */
 function mustBeReplaced(ctx: ServiceContext, slot: Slot, task: Task): boolean {
   if (hasEnded(task)) return !isCompleted(task);
+  if (task.preemption) return true;
   if (task.nodeId === "" || isLeaving(ctx, task)) return false;
   if (isVacated(ctx.node(task.nodeId))) return true;
   return isAbandoned(ctx, task) && task !== originalIn(ctx, slot);
@@ -92,6 +94,12 @@ function isDue(ctx: ServiceContext, task: Task, draft: Draft): boolean {
 }
 
 function originAfter(ctx: ServiceContext, task: Task): TaskOrigin {
+  const origin = plainOriginAfter(ctx, task);
+  if (!task.preemption || endedByItself(task)) return origin;
+  return { ...origin, afterPreemption: true, reason: `replaced: ${preemptionText(task)}` };
+}
+
+function plainOriginAfter(ctx: ServiceContext, task: Task): TaskOrigin {
   const update = runningUpdate(ctx.service);
   if (update !== 0 && ctx.isDirty(task)) return updateOrigin(update);
   const origin = endedByItself(task)

@@ -41,7 +41,7 @@ export function unsorted(slots: readonly Slot[]): SortedSlots {
 /** The properties of a steady slot; undefined if it is not steady. */
 export function steadyOf({ wanted, past }: Slot, node: NodeLookup): Steady | undefined {
   const [task] = wanted;
-  if (!task || wanted.length > 1) return undefined;
+  if (!task || wanted.length > 1 || task.preemption) return undefined;
   if (task.desiredState !== TaskState.RUNNING || stateOf(task) > TaskState.RUNNING)
     return undefined;
   if (isMoving(task) || isStranded(task) || isStandIn(task) || isUnready(task)) return undefined;

@@ -164,7 +164,10 @@ function awaitDeadline(
   since: number,
   { options, draft }: PlanOfUpdate,
 ): SlotVerdict {
-  const deadline = ctx.timeline.deadline(since, options.deadlineMs);
+  // The time without room after a preemption is not the fault of the update.
+  const waitedUntil = task.nodeId === "" ? ctx.now : stateSince(task);
+  const start = task.origin?.afterPreemption ? Math.max(since, waitedUntil) : since;
+  const deadline = ctx.timeline.deadline(start, options.deadlineMs);
   if (ctx.now >= deadline) return { doneAt: deadline, failure: overdue(task, options, deadline) };
   draft.wake(deadline);
   draft.awaitRunning();

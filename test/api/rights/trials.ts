@@ -232,6 +232,8 @@ export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, strin
     operator: "min=1,max=2,cpu=70%",
     admin: "min=1,max=2,metric=http://metrics.invalid / 5",
   },
+  "skep.priority": { operator: "5" },
+  "skep.preemptible": { operator: "true" },
   "skep.replace-after": { operator: "1m" },
   "skep.backup.schedule": { operator: "0 3 * * *" },
   "skep.backup.time-zone": { operator: "UTC" },

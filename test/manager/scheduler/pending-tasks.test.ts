@@ -13,14 +13,14 @@ describe("waiting tasks", () => {
     const [task] = tasksOf(sizedService("web", wish), 1) as [Task];
     const pending = new PendingTasks();
     pending.put(task);
-    for (const group of pending.takeReady()) {
+    for (const group of pending.takeReady(new NodeSet())) {
       const pipeline = new Pipeline(task);
       pending.block(group, pipeline, pipeline.explain(set.all()));
     }
     const wakes = (opening: Opening, node: Node): boolean => {
       set.putNode(node, []);
       for (const _ of pending.open(new Map([[node.id, opening]]), set));
-      return [...pending.takeReady()].length > 0;
+      return [...pending.takeReady(new NodeSet())].length > 0;
     };
     return { task, pending, wakes };
   }
@@ -55,8 +55,8 @@ describe("waiting tasks", () => {
   it("are not reconsidered when only their wait reason changes", () => {
     const { task, pending } = waiting({ cpus: 4 }, [sizedNode("n1", 2, 8)]);
     pending.put({ ...task, status: task.status && { ...task.status, err: "no suitable node" } });
-    assert.deepEqual([...pending.takeReady()], []);
+    assert.deepEqual([...pending.takeReady(new NodeSet())], []);
     pending.put({ ...task, id: "another" });
-    assert.deepEqual([...pending.takeReady()].length, 1);
+    assert.deepEqual([...pending.takeReady(new NodeSet())].length, 1);
   });
 });

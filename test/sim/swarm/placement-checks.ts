@@ -1,3 +1,4 @@
+import { hasDataOnNode } from "../../../model/task-data.ts";
 import { nodeFits } from "../../../model/constraint.ts";
 import { reservationOf } from "../../../model/reservation.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
@@ -35,6 +36,7 @@ export class PlacementChecks {
         this.#changedAt.set(event.object.id, this.#now());
       if (event.kind !== "task" || !event.old) continue;
       const { object: task, old } = event;
+      if (task.preemption && !old.preemption) checkVictim(task, view);
       if (stateOf(old) >= TaskState.ASSIGNED || stateOf(task) !== TaskState.ASSIGNED) continue;
       checkRoom(task, view);
       checkNeighbours(task, view);
@@ -44,6 +46,17 @@ export class PlacementChecks {
         checkNode(task, node);
     }
   }
+}
+
+/** Only a preemptible replica without local data is displaced, and only for a higher priority. */
+function checkVictim(task: Task, view: StoreView): void {
+  const spec = view.service.get(task.serviceId)?.spec;
+  const yields = !spec || (spec.preemptible && spec.priority < task.preemption!.priority);
+  demand(
+    yields && task.slot !== 0 && !hasDataOnNode(task.spec),
+    "preemption",
+    () => `${show(task)} may not be displaced`,
+  );
 }
 
 /** The reservations on a node do not exceed its resources. */

@@ -188,6 +188,14 @@ function modeFields(random: SeededRandom, mode: Mode): object {
   }
 }
 
+/** Derives both settings from the image's tag, so that recorded seeds draw the same numbers. */
+function withPriority(spec: ServiceSpec): ServiceSpec {
+  const { task, mode } = spec;
+  if (task?.runtime !== "container" || mode === "global" || mode === "globalJob") return spec;
+  const tag = Number(task.container.image.split(":")[1]);
+  return { ...spec, priority: task.placement?.scheduler ? 0 : tag % 5, preemptible: tag % 4 !== 0 };
+}
+
 /** A service of any mode. */
 export function drawService(random: SeededRandom, name: string, known: Known): ServiceSpec {
   const mode = any(random, MODES);
@@ -195,37 +203,39 @@ export function drawService(random: SeededRandom, name: string, known: Known): S
   const dependency = oneIn(random, 6)
     ? known.services[random.int(known.services.length)]
     : undefined;
-  return make("ServiceSpec", {
-    annotations: make("Annotations", { name }),
-    task: drawTask(random, known, job),
-    ...modeFields(random, mode),
-    update: job ? null : drawUpdate(random),
-    rollback: job ? null : drawUpdate(random),
-    endpoint: job ? null : drawEndpoint(random),
-    schedule:
-      job && oneIn(random, 3)
-        ? make("Schedule", {
-            cron: "* * * * *",
-            timeZone: "UTC",
-            concurrency: any(random, Object.values(ScheduleConcurrency)),
-          })
-        : null,
-    dependsOn: dependency
-      ? [
-          make("ServiceDependency", {
-            serviceName: dependency,
-            condition: any(random, Object.values(ServiceDependencyCondition)),
-          }),
-        ]
-      : [],
-  } as Fields<ServiceSpec>);
+  return withPriority(
+    make("ServiceSpec", {
+      annotations: make("Annotations", { name }),
+      task: drawTask(random, known, job),
+      ...modeFields(random, mode),
+      update: job ? null : drawUpdate(random),
+      rollback: job ? null : drawUpdate(random),
+      endpoint: job ? null : drawEndpoint(random),
+      schedule:
+        job && oneIn(random, 3)
+          ? make("Schedule", {
+              cron: "* * * * *",
+              timeZone: "UTC",
+              concurrency: any(random, Object.values(ScheduleConcurrency)),
+            })
+          : null,
+      dependsOn: dependency
+        ? [
+            make("ServiceDependency", {
+              serviceName: dependency,
+              condition: any(random, Object.values(ServiceDependencyCondition)),
+            }),
+          ]
+        : [],
+    } as Fields<ServiceSpec>),
+  );
 }
 
 /** `spec` with a random change. */
 export function changedService(spec: ServiceSpec, random: SeededRandom, known: Known): ServiceSpec {
   const job = spec.mode === "replicatedJob" || spec.mode === "globalJob";
   const task = drawTask(random, known, job);
-  const updated = { ...spec, task };
+  const updated = withPriority({ ...spec, task });
   switch (random.int(5)) {
     case 0:
       return { ...spec, task: { ...spec.task!, forceUpdate: spec.task!.forceUpdate + 1 } };

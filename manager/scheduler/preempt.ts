@@ -1,0 +1,106 @@
+import { yieldsTo } from "../../model/priority.ts";
+import { stateOf } from "../../model/task-state.ts";
+import { TaskState, type Task } from "../../proto/generated.ts";
+import { resourceFilter } from "./filters/resources.ts";
+import { assign, type GroupPass } from "./group-pass.ts";
+import { isActive, type NodeInfo } from "./node-info.ts";
+import type { NodeSet, Placement } from "./node-set.ts";
+import type { Pipeline } from "./pipeline.ts";
+import { without } from "./predecessor.ts";
+
+/** A node that has room for a task once its stopping tasks and `victims` have ended. */
+export interface Claim {
+  readonly info: NodeInfo;
+  readonly victims: readonly Task[];
+  /** Lower is better. */
+  readonly cost: number;
+}
+
+/**
+ * Chooses the tasks to displace, and holds their room. Holds are not stored: each round derives them again from the
+ * stopping tasks before it places anything of a lower priority, and so does a new leader.
+ */
+export class Preemptor {
+  readonly #nodes: NodeSet;
+  readonly #holds: Placement[] = [];
+  /** The victims of this round, which the store does not show yet. */
+  readonly #chosen = new Set<string>();
+
+  constructor(nodes: NodeSet) {
+    this.#nodes = nodes;
+  }
+
+  /** Begins a round. */
+  release(): void {
+    for (const { counted, nodeId } of this.#holds.splice(0)) this.#nodes.forget(counted, nodeId);
+    this.#chosen.clear();
+  }
+
+  /** Holds room for a task that fits nowhere now. Undefined if no preemption would let it fit. */
+  *claim(task: Task, pass: GroupPass): Generator<null, Claim | undefined, void> {
+    if (this.#nodes.priorityOf(task) === 0) return undefined;
+    let [least, best]: [number, NodeInfo[]] = [Infinity, []];
+    for (const info of this.#nodes.all()) {
+      const cost = this.#offer(task, pass.pipeline, info)?.cost;
+      if (cost === least) best.push(info);
+      else if (cost !== undefined && cost < least) [least, best] = [cost, [info]];
+      yield null;
+    }
+    const info = best.length > 0 ? pass.choose(best) : undefined;
+    // The node may have changed during a pause.
+    const claim = info && this.#offer(task, pass.pipeline, info);
+    if (!claim) return undefined;
+    for (const { id } of claim.victims) this.#chosen.add(id);
+    const held = { ...task, id: `held-${task.id}` };
+    this.#holds.push(this.#afterStops(info, () => assign(held, info)));
+    return claim;
+  }
+
+  #afterStops<T>(info: NodeInfo, ask: () => T): T {
+    const stopping = info.tasks.filter(
+      (task) => !isActive(task) || task.preemption || this.#chosen.has(task.id),
+    );
+    return without(stopping, new Set([info]), ask);
+  }
+
+  #offer(task: Task, pipeline: Pipeline, info: NodeInfo): Claim | undefined {
+    const nodes = this.#nodes;
+    const priority = nodes.priorityOf(task);
+    const isPrepared = info.tasks.some(({ preemption }) => preemption?.taskId === task.id);
+    return this.#afterStops(info, () => {
+      if (pipeline.fits(info)) return { info, victims: [], cost: isPrepared ? -2 : -1 };
+      if (!pipeline.fitsApartFrom(resourceFilter, info)) return undefined;
+      const candidates = info.tasks
+        .filter(
+          (one) =>
+            stateOf(one) >= TaskState.ASSIGNED &&
+            yieldsTo(priority, one, nodes.facts.serviceSpec(one.serviceId)),
+        )
+        .sort((a, b) => nodes.priorityOf(b) - nodes.priorityOf(a) || a.slot - b.slot);
+      const victims = neededOf(candidates, pipeline, info);
+      // The highest priority among the victims decides, then their number.
+      return (
+        victims[0] && { info, victims, cost: nodes.priorityOf(victims[0]) + 1 - 1 / victims.length }
+      );
+    });
+  }
+}
+
+/** Spares each candidate in turn if the task still fits, and returns the others; none if it cannot fit at all. */
+function neededOf(
+  candidates: readonly Task[],
+  pipeline: Pipeline,
+  info: NodeInfo,
+): readonly Task[] {
+  for (const task of candidates) info.remove(task);
+  const canFit = pipeline.fits(info);
+  const victims: Task[] = [];
+  for (const task of candidates) {
+    info.add(task);
+    if (!canFit || pipeline.hasRoom(info)) continue;
+    info.remove(task);
+    victims.push(task);
+  }
+  for (const task of victims) info.add(task);
+  return victims;
+}

@@ -1,0 +1,21 @@
+/** Which tasks may displace which. Both settings are read from the service, so a change applies to its existing tasks. */
+import type { ServiceSpec, Task, TaskSpec } from "../proto/generated.ts";
+import { hasDataOnNode } from "./task-data.ts";
+
+/** Whether a task would leave data behind on its node. */
+export function isBoundToData(spec: TaskSpec | null): boolean {
+  return hasDataOnNode(spec) || spec?.placement?.stickyVolumes === true;
+}
+
+/** Whether `task`, of a service with `spec`, may be stopped for a task with `priority`. */
+export function yieldsTo(priority: number, task: Task, spec?: ServiceSpec | null): boolean {
+  if (!spec?.preemptible || spec.priority >= priority) return false;
+  return task.slot !== 0 && !isBoundToData(task.spec);
+}
+
+/** Why a task was displaced; empty if it was not. It names no service, which may be another team's. */
+export function preemptionText({ preemption }: Task): string {
+  return preemption
+    ? `preempted by task ${preemption.taskId} with priority ${preemption.priority}`
+    : "";
+}
