@@ -42,7 +42,7 @@ function serviceLines(change: ServiceChange): readonly Line[] {
     ...(Tasks.Preempted
       ? [
           [
-            waiting[0],
+            "~",
             `  ${counted(Tasks.Preempted, "task")} with a lower priority would be preempted`,
           ] as const,
         ]

@@ -47,7 +47,7 @@ describe("the dashboard's actions for teams", () => {
     await run(teamActions(await team())[0]!, { tasks: "0", ports: "" });
     assert.deepEqual(
       (await team()).Quota.map(({ Limit }) => Limit),
-      [undefined, 1234567891, 0, undefined],
+      [undefined, 1234567891, 0, undefined, undefined],
     );
   });
 

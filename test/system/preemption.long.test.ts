@@ -25,7 +25,7 @@ for (const [strategy, killsLeader] of [
         );
       await cluster.allReady();
       const create =
-        "service create --detach --runtime process --replace-after 1s --generic-resource";
+        "service create --detach --runtime process --replace-after 3s --generic-resource";
       await swarm(
         `${create} unit=2 --name web --replicas 1 --priority 9 --strategy ${strategy} -- sleep 3600`,
       );
