@@ -1,4 +1,5 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Server as TlsServer } from "node:https";
 import { cancelled } from "../lib/abort.ts";
@@ -75,6 +76,9 @@ function closed(server: Server): Promise<void> {
   });
 }
 
+/** The same for a TLS socket and the TCP socket under it. */
+const peerOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
+
 type Headers = Readonly<Record<string, string>>;
 
 /** A running request. */
@@ -83,6 +87,8 @@ interface Running {
   readonly responder: Responder;
   /** Aborts as soon as the server closes. */
   streams: boolean;
+  /** The client whose connection outlasts its port, for the response. */
+  keptPeer?: string;
 }
 
 /** The running HTTP API, created by {@link openApiServer}. */
@@ -138,15 +144,16 @@ export class ApiServer {
     this.#listeners.push(listener);
     const { server } = listener;
     // The server's own list lacks upgraded connections, and those in their handshake.
-    const sockets = new Set<Duplex>();
-    server.on("connection", (socket: Duplex) => {
+    const sockets = new Set<Socket>();
+    server.on("connection", (socket: Socket) => {
       sockets.add(socket);
       socket.once("close", () => sockets.delete(socket));
     });
     const close = (): void => {
       this.#listeners.splice(this.#listeners.indexOf(listener), 1);
       const cancel = this.#modules.clock.after(CLOSE_GRACE_MS, () => {
-        for (const socket of sockets) socket.destroy();
+        const kept = new Set([...this.#running].map(({ keptPeer }) => keptPeer));
+        for (const socket of sockets) if (!kept.has(peerOf(socket))) socket.destroy();
       });
       void closed(server).then(cancel);
     };
@@ -272,6 +279,10 @@ export class ApiServer {
     await this.#authorizer.checkObjects(person, right, asked);
     if (traits.includes("upgrades"))
       throw badRequest("this request takes over its connection: send Connection: Upgrade");
+    if (traits.includes("closes-port")) {
+      response.setHeader("Connection", "close");
+      running.keptPeer = peerOf(request.socket);
+    }
     await this.#run(found, asked, running, () =>
       this.#pass(path, request, response, signal, readsBody ? body.source : undefined),
     );

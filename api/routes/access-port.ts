@@ -1,12 +1,11 @@
 /** The port on which all managers serve people and programs with tokens. */
 import { sleep } from "../../lib/clock.ts";
-import { deadline } from "../../lib/deadline.ts";
 import type { AccessPort } from "../../lib/docker-api/access-types.ts";
 import { PORT_MAX } from "../../lib/host-port.ts";
 import { make } from "../../proto/codec.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest } from "../request-error.ts";
-import { empty, json, type Handlers } from "../route.ts";
+import { json, type Handlers } from "../route.ts";
 import type { ManagerAnswer } from "../swarm-node.ts";
 import { some } from "../translate/common.ts";
 
@@ -14,15 +13,12 @@ import { some } from "../translate/common.ts";
 const DEFAULT_PORT = 2376;
 /** How long managers that answer get to apply the setting. */
 const APPLY_MS = 5_000;
-/** The same for closing, whose response may have to pass the port before its connections end. */
-const CLOSE_MS = 1_000;
 const POLL_MS = 50;
 
 /** Asks the managers until those that answer have applied the setting `id`; undefined = the port is closed. */
 async function answersTo(
   id: string | undefined,
-  { modules }: ApiRequest,
-  signal: AbortSignal,
+  { modules, call: { signal } }: ApiRequest,
 ): Promise<readonly ManagerAnswer[]> {
   const { clock, node } = modules;
   const endMs = clock.monotonic() + APPLY_MS;
@@ -36,25 +32,37 @@ async function answersTo(
   }
 }
 
+/** A manager that is cut off keeps its port open until it receives the change. */
+async function describeClosed(request: ApiRequest): Promise<AccessPort> {
+  const answers = await answersTo(undefined, request);
+  return {
+    Addresses: [],
+    Managers: answers.filter(({ told }) => !told || told.report.accessPort).map(unconfirmed),
+  };
+}
+
+function unconfirmed({ nodeId, told, failure }: ManagerAnswer): AccessPort["Managers"][number] {
+  return {
+    NodeID: nodeId,
+    Error: told ? "it has not received the setting yet" : `it does not answer: ${failure}`,
+  };
+}
+
 async function describe(request: ApiRequest): Promise<AccessPort> {
   const { consistency, call } = request;
   const { setting, addresses, pin } = await request.control().getAccessPort({ consistency }, call);
-  if (!setting) return { Addresses: [], Managers: [] };
-  const answers = await answersTo(setting.id, request, call.signal);
+  if (!setting) return describeClosed(request);
+  const answers = await answersTo(setting.id, request);
   return {
     Port: setting.port,
     Names: some(setting.names),
     Certificate: some(setting.certificate),
     Pin: some(pin),
     Addresses: addresses,
-    Managers: answers.map(({ nodeId: NodeID, failure, told }) => {
-      const own = told?.report.accessPort;
-      if (own?.settingId === setting.id)
-        return { NodeID, Addr: own.addr, Error: some(own.failure) };
-      return {
-        NodeID,
-        Error: told ? "it has not received the setting yet" : `it does not answer: ${failure}`,
-      };
+    Managers: answers.map((answer) => {
+      const own = answer.told?.report.accessPort;
+      if (own?.settingId !== setting.id) return unconfirmed(answer);
+      return { NodeID: answer.nodeId, Addr: own.addr, Error: some(own.failure) };
     }),
   };
 }
@@ -72,9 +80,6 @@ export const accessPortRoutes = {
 
   "DELETE /skep/v1/access-port": async (request) => {
     await request.control().setAccessPort({ setting: null }, request.call);
-    using limit = deadline(request.modules.clock, CLOSE_MS, request.call.signal);
-    // A manager that is late closes the port when it receives the change.
-    await answersTo(undefined, request, limit.signal).catch(() => {});
-    return empty();
+    return json(await describeClosed(request));
   },
 } satisfies Handlers;

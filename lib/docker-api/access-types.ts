@@ -84,7 +84,7 @@ export interface AccessPort {
   readonly Pin?: string;
   /** Where clients connect, `host:port` each. */
   readonly Addresses: readonly string[];
-  /** A manager with an `Error` does not serve the port. */
+  /** A manager with an `Error` does not serve the port. While it is closed: only the managers that may still serve it. */
   readonly Managers: readonly {
     readonly NodeID: string;
     readonly Addr?: string;

@@ -66,6 +66,8 @@ export type Trait =
   | "login"
   /** It ends the token that it is sent with, whose user needs no role. */
   | "logout"
+  /** It may close the port that it arrives on. Its connection lasts until the response, and no longer. */
+  | "closes-port"
   /** It gets a span if the node sends traces. */
   | "traced"
   /** The status of a success, if that is not 200. */

@@ -242,9 +242,12 @@ export const SKEP_ROUTES = {
   /** getAccessPort: The setting of the access port, and whether each manager serves it. */
   "GET /skep/v1/access-port": route<Get<Access.AccessPort>>(ADMIN),
   /** openAccessPort: Makes every manager serve the API and the dashboard over TLS. Replaces the previous setting. */
-  "POST /skep/v1/access-port": route<Post<Access.AccessPortRequest, Access.AccessPort>>(ADMIN),
-  /** closeAccessPort: Closes the access port, and ends its connections. */
-  "DELETE /skep/v1/access-port": route(ADMIN, 204),
+  "POST /skep/v1/access-port": route<Post<Access.AccessPortRequest, Access.AccessPort>>(
+    ADMIN,
+    "closes-port",
+  ),
+  /** closeAccessPort: Closes the access port, and ends its connections. `Managers` has those that have not confirmed it. */
+  "DELETE /skep/v1/access-port": route<{ response: Access.AccessPort }>(ADMIN, "closes-port"),
   /** createInvitation: Gives a user a role, and creates a token for one login. Only this response contains it. */
   "POST /skep/v1/invitations": route<Post<Access.InvitationRequest, Access.Invitation>>(
     ADMIN,

@@ -209,4 +209,14 @@ describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRe
     );
     assert.match(await sh("ada", `${access("login --renew")}\nswarm whoami`), /^ada: operator/m);
   });
+
+  it("names a manager that may not have closed the port, also to a client of that port", async () => {
+    await sh("admin", "swarm access invite di --role admin >invitation");
+    await sh("di", "swarm login invitation");
+    const name = (await cluster.leader()) === cluster.node("m3") ? "m2" : "m3";
+    cluster.node(name).freeze();
+    const text = await sh("di", "swarm access close", 1).finally(() => cluster.node(name).thaw());
+    assert.match(text, new RegExp(`^${name}: FAILED: it does not answer`));
+    assert.match(await until("it has", () => sh("admin", "swarm access status")), /is closed/);
+  });
 });

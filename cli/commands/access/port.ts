@@ -15,16 +15,21 @@ interface OpenFlags {
 
 const CLOSED = "The access port is closed. To open it: swarm access open\n";
 
-/** Prints each manager's address. Throws unless all of them serve the port. */
+/** Prints each manager's address. Throws unless all of them have applied the setting. */
 async function report(api: Api, ask: () => Promise<AccessPort>, { out }: Context): Promise<void> {
   // Read first, because the request may replace the port that this client uses.
   const nodes = await send(api, "GET /nodes", { query: { filters: { role: ["manager"] } } });
   const { Port: port, Names = [], Managers, Pin } = await ask();
-  if (port === undefined) return out.write(CLOSED);
+  if (port === undefined && Managers.length === 0) return out.write(CLOSED);
   for (const { NodeID, Addr, Error: error } of Managers) {
     const name = nodes.find(({ ID }) => ID === NodeID)?.Description.Hostname || NodeID;
     out.write(`${name}: ${error === undefined ? `https://${Addr}` : `FAILED: ${error}`}\n`);
   }
+  if (port === undefined)
+    throw new SwarmError(
+      "unavailable",
+      `the port may still be open on the managers above. Each closes it when it reaches the leader again: stop its swarmd if that cannot wait, and check with "swarm access status"`,
+    );
   for (const host of Names) out.write(`By name: https://${hostPortText({ host, port })}\n`);
   if (!Pin)
     out.write(
@@ -64,8 +69,8 @@ export function addPortCommands(access: SwarmCommand, context: Context): void {
     .command("close")
     .description("Close the access port on every manager; roles and tokens are kept")
     .action(async (_: object, command: SwarmCommand) => {
-      await send(await apiOf(command, context), "DELETE /skep/v1/access-port");
-      context.out.write(CLOSED);
+      const api = await apiOf(command, context);
+      await report(api, () => send(api, "DELETE /skep/v1/access-port"), context);
     });
   access
     .command("status")
