@@ -22,10 +22,17 @@ import type { TlsMaterial } from "../../proto/node-tls.ts";
 import { createTestCa, type TestCa } from "../fakes/certificates.ts";
 import { FakeControl } from "../fakes/control.ts";
 import { FakeSwarmNode } from "../fakes/swarm-node.ts";
+import { blockWith } from "../docs/blocks.ts";
 
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
 describe("rights", () => {
+  it("accepts the manual's example as it is, which gives no token a role", () => {
+    const { text } = blockWith("docs/access.md", "cn=ada");
+    assert.deepEqual(parseAccessList(text, "access").admins, ["ada"]);
+    assert.doesNotMatch(text, /[0-9a-f]{64}/);
+  });
+
   it("finds each route with the right of its row", () => {
     for (const [key, { right }] of Object.entries(OWN_ROUTES)) {
       const { method, path } = splitKey(key.replace(/:\w+/, "x"));

@@ -121,7 +121,7 @@ describe("the examples of swarmd", function () {
     const tokens = example("docs/access.md", "> grafana.token");
     await m.run(tokens.next());
     const [digest = ""] = (await m.run(tokens.next())).split(" ");
-    m.write("/etc/swarm/access", roles.replace(/(?<=token=)\w+/, digest));
+    m.write("/etc/swarm/access", roles.replace("# viewer", "viewer").replace("DIGEST", digest));
     await start(example("docs/access.md", "--access").next(), `${as("ada")} node ls`);
     const list = tokens.next();
     await untilPrints(m, list, /^ID +NAME/);
