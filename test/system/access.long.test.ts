@@ -7,6 +7,7 @@ import { systemClock } from "../../lib/clock.ts";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { blockWith, ROOT } from "../docs/blocks.ts";
 import { describeInOwnNetwork } from "../own-network.ts";
+import { skipWhere } from "../skip-where.ts";
 import { until, useCluster } from "./cluster.ts";
 import { run, SWARM } from "./swarm-process.ts";
 
@@ -115,7 +116,7 @@ describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRe
   });
 
   it("deploys with the docker CLI", async function () {
-    if (spawnSync("docker", ["--version"]).error) this.skip();
+    skipWhere(this, spawnSync("docker", ["--version"]).error ? "docker is not installed" : "");
     assert.match(await sh("job", ci("docker --context")), /Updating service shop_web/);
     assert.equal(await sh("job", "docker context ls -q"), "default");
   });
@@ -166,7 +167,10 @@ describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRe
   });
 
   it("installs and enables the timer", async function () {
-    if (spawnSync("systemctl", ["--version"]).error) this.skip();
+    skipWhere(
+      this,
+      spawnSync("systemctl", ["--version"]).error ? "systemctl is not installed" : "",
+    );
     const root = file("machine");
     const steps = ci("systemctl").replaceAll(" /", ` ${root}/`).replace("--now", `--root ${root}`);
     await sh(

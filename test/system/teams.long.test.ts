@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
 import { blockWith } from "../docs/blocks.ts";
+import { skipWhere } from "../skip-where.ts";
 import { useCluster } from "./cluster.ts";
 import { run, SWARM } from "./swarm-process.ts";
 
@@ -67,7 +68,10 @@ describe("two teams with the same Compose file", () => {
   });
 
   it("stay apart with Docker's client", async function () {
-    if (spawnSync("docker", ["--version"]).status !== 0) this.skip();
+    skipWhere(
+      this,
+      spawnSync("docker", ["--version"]).status !== 0 ? "docker is not installed" : "",
+    );
     await invite("swarm access invite bob --team pay");
     await sh("bob", "swarm login --name prod <invitation");
     const deploy = "docker stack deploy -c compose.yaml";
