@@ -7341,6 +7341,10 @@ export const descriptor = JSON.parse(`{
         "askedBy": {
          "type": "Asker",
          "id": 10
+        },
+        "team": {
+         "type": "string",
+         "id": 490
         }
        }
       },

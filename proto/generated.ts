@@ -3218,6 +3218,8 @@ export interface StoreTransaction {
   readonly timeMs: number;
   /** Null = unknown, as from versions of swarmd that do not record changes. */
   readonly askedBy: Asker | null;
+  /** The team that the caller acts for, which may not add to the stack of another owner. Empty = not checked. */
+  readonly team: string;
 }
 
 /** A chunk of a snapshot's stream. */

@@ -1,11 +1,10 @@
 /** Decides which team owns an object that is written, and whether it is shared. This applies to admins too. */
 import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 import { labelOf, ownerOf, withLabel, type Annotated } from "../../model/owner.ts";
+import { joinedStack, stackRefusal, type StackKind } from "../../model/stack-owner.ts";
 import { make } from "../../proto/codec.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest, RequestError } from "../request-error.ts";
-
-export type OwnedKind = "service" | "network" | "secret" | "config";
 
 export interface Owned {
   readonly id: string;
@@ -16,7 +15,7 @@ export interface Owned {
 export async function objectsOfStack(
   request: ApiRequest,
   stack: string,
-): Promise<Readonly<Record<OwnedKind, readonly Owned[]>>> {
+): Promise<Readonly<Record<StackKind, readonly Owned[]>>> {
   const { call, consistency } = request;
   const control = request.control();
   const filter = make("ListFilter", { labels: [`${STACK_LABEL}=${stack}`] });
@@ -45,14 +44,12 @@ export async function checkTeam(request: ApiRequest, team: string): Promise<void
 /** The team that owns all of `stack`, or empty. Throws 403 if the caller may not add to the stack. */
 async function joinStack(request: ApiRequest, stack: string): Promise<string> {
   const { label, team = "" } = request.person;
-  const objects = Object.values(await objectsOfStack(request, stack)).flat();
-  const owners = [...new Set(objects.map(({ spec }) => ownerOf(spec)))];
-  const other = owners.find((owner) => owner !== team);
-  if (label !== "" && other !== undefined)
-    throw new RequestError(
-      403,
-      `stack ${stack} already exists, and belongs to ${other ? `team ${other}` : "no team"}: choose another name, or ask an admin`,
-    );
+  const objects = await objectsOfStack(request, stack);
+  const refusal = label && stackRefusal(stack, team, (kind) => objects[kind]);
+  if (refusal) throw new RequestError(403, refusal);
+  const owners = [
+    ...new Set(Object.values(objects).flatMap((all) => all.map(({ spec }) => ownerOf(spec)))),
+  ];
   return owners.length === 1 ? (owners[0] ?? "") : "";
 }
 
@@ -75,9 +72,8 @@ export async function withOwner<S extends Annotated>(
   spec: S,
   stored: Annotated | null,
 ): Promise<S> {
-  const stack = labelOf(spec, STACK_LABEL);
-  const joins = stack !== "" && stack !== labelOf(stored, STACK_LABEL);
-  const ofStack = joins ? await joinStack(request, stack) : "";
+  const stack = joinedStack(spec, stored);
+  const ofStack = stack && (await joinStack(request, stack));
   const usual = stored ? ownerOf(stored) : (request.person.team ?? ofStack);
   const owner = decide(request, spec, TEAM_LABEL, usual);
   if (owner !== usual) await checkTeam(request, owner);

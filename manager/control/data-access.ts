@@ -1,7 +1,8 @@
 /** Checks the volumes and the image of a service for callers below admin, and notes what its nodes have to check. */
 import { isDeepStrictEqual } from "node:util";
-import { SHARED_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
+import { shellWord } from "../../lib/words.ts";
 import { isForeignImage } from "../../model/team-images.ts";
 import {
   foreignVolumeText,
@@ -30,7 +31,7 @@ import { factsOf } from "../scheduler/cluster-facts.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
-import { ownerOf } from "../../model/owner.ts";
+import { labelOf, ownerOf } from "../../model/owner.ts";
 import { imagesOf } from "../../model/containers.ts";
 
 /** Maximum number of expansions of templates for one request. The scheduler and the nodes check the rest. */
@@ -112,6 +113,25 @@ function checkMount(
     if (team && teams.length > 0 && !teams.includes(team))
       throw denied(foreignVolumeText(volume.name, team));
   }
+}
+
+/** Warns of a service without a team whose stack has left it a team's volume, as after `stack rm`. */
+export function splitOwnerWarnings(view: StoreView, service: Service): readonly string[] {
+  const { spec } = service;
+  const stack = labelOf(spec, STACK_LABEL);
+  if (stack === "" || teamNameOf(spec) !== "" || view.team.size === 0) return [];
+  const copy = [...mountsOf(spec).values()]
+    .flatMap(({ source }, _, all) =>
+      namesOf(view, service, source, Math.ceil(EXPANSIONS_MAX / all.length)),
+    )
+    .flatMap((volume) => [...view.volumeCopy.by("volume", volumeKey(volume))])
+    .find((one) => one.owner === stack && hasKnownOwner(one) && view.team.get(one.teamId));
+  if (!copy) return [];
+  const team = view.team.get(copy.teamId)?.spec?.annotations?.name;
+  return [
+    `service ${spec?.annotations?.name} belongs to no team, but its volume ${copy.name} belongs to team ${team}. ` +
+      `To give the stack back, an admin runs: swarm team assign stack ${shellWord(stack)} ${team}`,
+  ];
 }
 
 /** The labels with which a spec would give away or share the volumes that it creates. */

@@ -48,7 +48,7 @@ import { steered } from "./steer-update.ts";
 import { withUserScale } from "./user-scale.ts";
 import { checkImported } from "./validate/imported.ts";
 import { checkService } from "./validate/service.ts";
-import { withDataAccess } from "./data-access.ts";
+import { splitOwnerWarnings, withDataAccess } from "./data-access.ts";
 
 async function getService(
   modules: ControlModules,
@@ -124,7 +124,7 @@ async function createService(
     return service;
   };
   const written = await retryOnConflict(() => store.update(create, call));
-  return { service: current(modules, written), warnings: [] };
+  return { service: current(modules, written), warnings: splitOwnerWarnings(store.view, written) };
 }
 
 /** The service after the requested update or rollback. */
@@ -172,7 +172,7 @@ async function updateService(
     return service;
   };
   const written = await retryOnConflict(() => store.update(update, call));
-  return { service: current(modules, written), warnings: [] };
+  return { service: current(modules, written), warnings: splitOwnerWarnings(store.view, written) };
 }
 
 /** Continues, pauses or aborts the update or rollback of a service. An aborted update is a change of its spec. */

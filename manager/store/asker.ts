@@ -14,6 +14,11 @@ export function signalOf(occasion: Occasion | undefined): AbortSignal | undefine
   return occasion && "caller" in occasion ? occasion.signal : occasion;
 }
 
+/** The team that the caller acts for; empty if none. */
+export function teamOf(occasion: Occasion | undefined): string {
+  return occasion && "caller" in occasion ? (occasion.caller.team ?? "") : "";
+}
+
 /** The caller to record for a transaction; null for the manager's own work. */
 export function askerOf(occasion: Occasion | undefined): Asker | null {
   if (!occasion || !("caller" in occasion)) return null;

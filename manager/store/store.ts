@@ -6,12 +6,13 @@ import type { Random } from "../../lib/random.ts";
 import { Fanout, type Watch } from "../../lib/watch.ts";
 import { NodeRole } from "../../proto/generated.ts";
 import type { CommittedEntry, RaftNode, RaftStatus, StateMachine } from "../../raft/index.ts";
-import { askerOf, signalOf, type Occasion } from "./asker.ts";
+import { askerOf, signalOf, teamOf, type Occasion } from "./asker.ts";
 import type { Refusal } from "./claims.ts";
 import { type Commit, CommitHistory } from "./history.ts";
 import { untilNextAwait } from "./revocable-view.ts";
 import type { Kind, Objects } from "./schema.ts";
 import { decodeSnapshot, diffEvents, encodeSnapshot } from "./snapshot.ts";
+import { checkStackClaim } from "./stack-claim.ts";
 import { Tables, type StoreEvent, type StoreView } from "./tables.ts";
 import {
   decodeProposal,
@@ -207,6 +208,7 @@ export class Store implements StateMachine {
       leaderTerm,
       timeMs: this.#clock.now(),
       askedBy: askerOf(occasion),
+      team: teamOf(occasion),
     };
     const whole = toTransaction(proposal, tx.view);
     const missing = this.#heldBackNow(status);
@@ -263,7 +265,10 @@ export class Store implements StateMachine {
     // A proposal made under one leadership must not take effect under another (decision 1).
     if (proposal.leaderTerm !== 0 && proposal.leaderTerm !== entry.term)
       return { code: "aborted", message: "leadership changed before the change was appended" };
-    return this.#tables.apply(proposal.changes, { index: entry.index, timeMs: proposal.timeMs });
+    return (
+      checkStackClaim(proposal, this.#tables.view) ??
+      this.#tables.apply(proposal.changes, { index: entry.index, timeMs: proposal.timeMs })
+    );
   }
 
   #publish(commit: Commit): void {

@@ -164,6 +164,8 @@ export interface Proposal {
   readonly timeMs: number;
   /** The caller who asked for it; null if unknown. */
   readonly askedBy: Asker | null;
+  /** The team that the caller acts for; empty if none. */
+  readonly team: string;
 }
 
 /**

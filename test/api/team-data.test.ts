@@ -205,4 +205,18 @@ describe("the volumes and images of teams", () => {
     await update(admin, given);
     await update(blue, given, "previous");
   });
+
+  it("warns an admin who deploys a team's removed stack without the team", async () => {
+    await record("again_data", { teamId: idOf("red"), owner: "again" });
+    const warningsOf = async (Name: string, stack: string) => {
+      const Labels = { "com.docker.stack.namespace": stack };
+      return (await create(admin, idle({ ...spec(Name, "again_data"), Labels }))).Warnings;
+    };
+    assert.match(String(await warningsOf("again_db", "again")), /team assign stack again red$/);
+    assert.equal(await warningsOf("backup_db", "backup"), null);
+    await send(admin, "POST /skep/v1/ownership", {
+      body: { Kind: "stack", Name: "again", Team: "red" },
+    });
+    assert.equal(await warningsOf("again_web", "again"), null);
+  });
 });

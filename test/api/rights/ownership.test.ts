@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { send, type Api } from "../../../client/api.ts";
 import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
 import { oneOffSpec } from "../../../manager/data/run.ts";
+import { decidedBy } from "../../../manager/store/asker.ts";
 import { ownerOf } from "../../../model/owner.ts";
 import { make } from "../../../proto/codec.ts";
 import { openTeamCluster, type TeamCluster } from "../team-cluster.ts";
@@ -116,6 +117,37 @@ describe("the objects of teams", () => {
     for (const key of ["GET /skep/v1/stacks/:name/files", "DELETE /skep/v1/stacks/:name"] as const)
       await assert.rejects(send(blue, key, { name: "shop" }), { code: "not-found" });
     assert.deepEqual(owners(""), before);
+  });
+
+  it("hold a stack's name without a service, until the owner removes the stack", async () => {
+    const Labels = { "com.docker.stack.namespace": "left" };
+    await network(red, "left_default", { Labels });
+    for (const kind of ["secret", "config"] as const)
+      await send(red, `POST /${kind}s/create`, { body: { Name: "left_a", Data: "eA==", Labels } });
+    await assert.rejects(
+      deploy(blue, "left"),
+      /team red \(network left_default, secret left_a, config left_a\).*swarm stack rm left/,
+    );
+    await send(red, "DELETE /skep/v1/stacks/:name", { name: "left" });
+    await network(blue, "left_default", { Labels });
+    await send(blue, "DELETE /skep/v1/stacks/:name", { name: "left" });
+  });
+
+  it("give a new stack to the first of two teams whose changes are in flight", async () => {
+    const { store } = swarm.cluster;
+    const call = decidedBy("test", new AbortController().signal);
+    const claims = ["red", "blue", "red"].map((team, at) => {
+      const labels = { "com.docker.stack.namespace": "race", "skep.team": team };
+      const spec = make("ConfigSpec", { annotations: { name: `race_${at}`, labels } });
+      const config = make("Config", { id: `race${at}`, spec });
+      return store.update((tx) => tx.create("config", config), {
+        ...call,
+        caller: { ...call.caller, team },
+      });
+    });
+    await Promise.all([claims[0], assert.rejects(claims[1]!, DENIED), claims[2]]);
+    assert.deepEqual(owners("race"), ["red", "red"]);
+    await send(red, "DELETE /skep/v1/stacks/:name", { name: "race" });
   });
 
   it("are hidden from the lists, details and plans of other teams", async () => {

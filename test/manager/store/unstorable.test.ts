@@ -131,7 +131,7 @@ describe("fields that an older manager cannot store", () => {
     const tx = new Transaction(leader.view);
     const revisions = [make("ServiceRevision", { number: 1 })];
     tx.create("service", { ...aService("s1"), revisions, traceparent: "00-1-2-01" });
-    const proposal = { changes: tx.changes, leaderTerm: 1, timeMs: 1, askedBy: null };
+    const proposal = { changes: tx.changes, leaderTerm: 1, timeMs: 1, askedBy: null, team: "" };
     const whole = toTransaction(proposal, leader.view);
     const missing = new Map(["Service.20", "Service.22"].map((key) => [key, ["m2"]] as const));
     const [change] = storablePart(whole, missing, leader.view, true).changes;
