@@ -3,6 +3,7 @@ import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
 import { IMAGE, useEngine } from "../../docker/engine.ts";
+import { reservePort } from "../../fakes/reserve-port.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { SystemCluster, until } from "../../system/cluster.ts";
 import { run, SWARM } from "../../system/swarm-process.ts";
@@ -128,5 +129,30 @@ describe("docs/recipes.md", function () {
       await sh("docker inspect -f '{{.Config.Image}}' $(docker ps -q -f name=site_web)"),
       `${host}/web:1@${digest}`,
     );
+  });
+
+  it("pins the digest for a team's operator, with either CLI", async () => {
+    await sh(
+      `swarm access open --port ${await reservePort()}; swarm team create web; swarm access invite ada --team web >invitation`,
+    );
+    const ada = (script: string) =>
+      sh(`unset SWARM_HOST DOCKER_HOST; export HOME=$HOME/ada DOCKER_CONTEXT=prod-web; ${script}`);
+    await ada("swarm login --name prod invitation");
+    const image = `${host}/team:1`;
+    write("compose.yaml", `services: { app: { image: "${image}", deploy: { replicas: 0 } } }`);
+    for (const [seconds, verb] of [
+      [610, "create -d --replicas 0 --name $cli"],
+      [611, "update -d $cli --image"],
+    ] as const) {
+      const digest = await push(image, seconds);
+      for (const cli of ["swarm", "docker"]) {
+        await ada(
+          `cli=${cli}; $cli service ${verb} ${image}; $cli stack deploy -d -c compose.yaml $cli`,
+        );
+        const format = `{{index .Spec.Labels "skep.team"}} {{.Spec.TaskTemplate.ContainerSpec.Image}}`;
+        const pinned = await sh(`swarm service inspect --format '${format}' ${cli} ${cli}_app`);
+        assert.deepEqual(pinned.split("\n"), Array(2).fill(`web ${image}@${digest}`));
+      }
+    }
   });
 });
