@@ -10,6 +10,7 @@ import { duplexPair } from "../lib/duplex-pair.ts";
 import { LEADERLESS_HEADER } from "../lib/docker-api/extensions.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { AccessFile } from "./access/access-file.ts";
+import { actionText } from "./access/action-text.ts";
 import { Authorizer } from "./access/authorizer.ts";
 import type { Person } from "./access/person.ts";
 import { rightToEngine } from "./access/rights.ts";
@@ -258,7 +259,7 @@ export class ApiServer {
     const right = found?.right ?? rightToEngine(method, path);
     const step = found?.traits.find((trait) => trait === "login" || trait === "logout");
     const person = await this.#authorizer.personOf(request, step);
-    await this.#authorizer.check(person, right, verb);
+    await this.#authorizer.check(person, right, actionText(found, verb));
     if (person.role !== "admin") checkPsArgs(target.query);
     if (!step) this.#authorizer.guard(person, response);
     if (!found && method === "OPTIONS")

@@ -3,6 +3,7 @@ import type { Duplex } from "node:stream";
 import { cancelled } from "../lib/abort.ts";
 import { assert } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
+import { actionText } from "./access/action-text.ts";
 import type { Authorizer } from "./access/authorizer.ts";
 import type { ApiRequest, Received } from "./api-request.ts";
 import { pageNotFound, splitVersion } from "./api-version.ts";
@@ -122,7 +123,7 @@ export class Upgrades {
       // A connection to the engine can carry any further request.
       const right = found?.right ?? ADMIN;
       const person = await authorizer.personOf(request);
-      await authorizer.check(person, right, verb);
+      await authorizer.check(person, right, actionText(found, verb));
       authorizer.guard(person, socket);
       if (!found && passthrough) {
         if (execs && !socket.destroyed) socket.once("close", execs.opened(request.url ?? ""));

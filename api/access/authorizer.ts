@@ -249,7 +249,7 @@ export class Authorizer {
   }
 
   /** Throws 403 when `person` lacks the role, or is restricted to a label and the request is not. */
-  async check(person: Person, right: Right, verb: string): Promise<void> {
+  async check(person: Person, right: Right, action: string): Promise<void> {
     const { role, about } = rightFor(person, right);
     if (person.mustChooseTeam && (role !== "viewer" || about !== "common")) {
       const teams = [...new Set(person.grants?.flatMap(({ team }) => team || []))].join(", ");
@@ -259,13 +259,13 @@ export class Authorizer {
       );
     }
     if (!hasRole(person, role))
-      throw await this.#refusal(person, `may not ${verb}, which requires the role ${role}`);
+      throw await this.#refusal(person, `may not ${action}, which requires the role ${role}`);
     if (exceedsLabel(person, about))
       throw await this.#refusal(
         person,
         person.team
-          ? `may not ${verb}, which concerns other teams too (for your own tasks, see "swarm ps" and "swarm service exec")`
-          : `may not ${verb}, because it is not limited to the label ${person.label}`,
+          ? `may not ${action}, which concerns other teams too (for your own tasks, see "swarm ps" and "swarm service exec")`
+          : `may not ${action}, because it is not limited to the label ${person.label}`,
       );
   }
 

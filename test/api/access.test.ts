@@ -219,7 +219,7 @@ describe("users over TCP", () => {
     }
     const { text } = await ask("vera", "POST /services/create", service("a", {}));
     const message =
-      "vera is a viewer here and may not POST /services/create, which requires the role operator: ask an admin (ada)";
+      "vera is a viewer here and may not create services, which requires the role operator: ask an admin (ada)";
     assert.deepEqual(JSON.parse(text), { message });
   });
 
