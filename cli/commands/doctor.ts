@@ -1,3 +1,4 @@
+import { send } from "../../client/api.ts";
 import { readHealth } from "../../client/calls/health.ts";
 import { abortable } from "../../lib/abort.ts";
 import { deadline } from "../../lib/deadline.ts";
@@ -11,6 +12,8 @@ import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.t
 
 /** A responsive swarmd reports what it could not read within this timeout. */
 const ANSWER_LIMIT_MS = 20_000;
+/** The findings are already printed when the role is asked for. */
+const ROLE_LIMIT_MS = 2_000;
 
 /** `swarm doctor`: shows everything that is wrong. It also works when the swarm does not. */
 export function addDoctor(command: SwarmCommand, context: Context): void {
@@ -20,8 +23,25 @@ export function addDoctor(command: SwarmCommand, context: Context): void {
     const text = (): string =>
       findingsText(Findings, Passed, flags.isColoured) + unknownText(Unknown);
     printAnswer(health, flags, text, context);
+    if (Findings.some(({ Next }) => Next !== ""))
+      context.err.write(await roleNote(command, context));
     exitBy(Findings);
   });
+}
+
+/** Says which next steps the user cannot take. Empty for an admin, and if swarmd does not tell the role. */
+async function roleNote(command: SwarmCommand, context: Context): Promise<string> {
+  try {
+    using limit = deadline(context.clock, ROLE_LIMIT_MS, context.signal);
+    const api = await apiOf(command, context);
+    const { Role } = await abortable(send(api, "GET /skep/v1/whoami"), limit.signal);
+    if (Role !== "operator" && Role !== "viewer") return "";
+    const more = Role === "viewer" ? " Logs and changes to services need an operator." : "";
+    return `Your role is ${Role}: ask an admin for the steps on nodes, their networks and the swarm's settings.${more}\n`;
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    return "";
+  }
 }
 
 async function examine(command: SwarmCommand, context: Context): Promise<Health> {

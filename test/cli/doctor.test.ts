@@ -38,6 +38,14 @@ describe("swarm doctor", () => {
     assert.deepEqual((JSON.parse(out) as Health).Findings[0], finding("broken"));
   });
 
+  it("tells users below admin which steps need one", async () => {
+    for (const Role of ["viewer", "operator", "admin"]) {
+      api.script(() => ({ json: { Role, Findings: [finding("broken")], Well: [] } }));
+      const { status, err } = await runSwarm(["doctor"], api);
+      assert.deepEqual([status, err.includes("ask an admin")], [2, Role !== "admin"]);
+    }
+  });
+
   it("says what was not checked, which does not change its status", async () => {
     const json = { Findings: [], Well: ["disk"], Unknown: ["services (no leader)"] };
     api.script(() => ({ json }));
