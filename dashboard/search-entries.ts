@@ -44,7 +44,7 @@ function entriesOf(actions: readonly Action[]): readonly Entry[] {
   return actions.map((action) => ({ ...action, kind: "action", action }));
 }
 
-function objectsOf(swarm: Swarm, others: Others): readonly Found[] {
+function objectsOf(swarm: Swarm, others: Others, ownLabel: string): readonly Found[] {
   const found = (
     kind: string,
     title: string,
@@ -81,7 +81,7 @@ function objectsOf(swarm: Swarm, others: Others): readonly Found[] {
       others[`${kind}s`]
         .filter((one) => !isStackFiles(one))
         .map((one) =>
-          found(kind, one.Spec.Name, `#/${kind}s`, () => objectActions(kind, one, swarm)),
+          found(kind, one.Spec.Name, `#/${kind}s`, () => objectActions(kind, one, swarm, ownLabel)),
         ),
     ),
     ...others.networks.map(({ Name }) => found("network", Name, "#/networks")),
@@ -97,7 +97,11 @@ function objectsOf(swarm: Swarm, others: Others): readonly Found[] {
 /** The entries that have all words of `query`, and that `may` allows. Objects come before their actions. */
 export function search(
   query: string,
-  { swarm, others }: { readonly swarm: Swarm; readonly others: Others },
+  {
+    swarm,
+    others,
+    ownLabel,
+  }: { readonly swarm: Swarm; readonly others: Others; readonly ownLabel: string },
   may: (route: OwnRouteKey) => boolean,
 ): readonly Entry[] {
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);
@@ -114,7 +118,7 @@ export function search(
       CREATE_TEAM,
     ]),
   ];
-  const objects = words.length === 0 ? [] : objectsOf(swarm, others);
+  const objects = words.length === 0 ? [] : objectsOf(swarm, others, ownLabel);
   const named = objects.filter((one) => words.some((word) => has(one, word)));
   // A verb by itself, such as "drain", is offered for the objects that it applies to.
   const kinds = [...new Set(objects.map(({ kind }) => kind))];

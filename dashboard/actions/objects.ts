@@ -24,7 +24,7 @@ function labelsOf(ownLabel: string): Readonly<Record<string, string>> {
 }
 
 /** Whether an object is the user's to change, and not only shared with them. */
-export function isOwn(labels: Network["Labels"], ownLabel: string): boolean {
+function isOwn(labels: Network["Labels"], ownLabel: string): boolean {
   const forms = Object.entries(labels ?? {}).flatMap(([key, value]) => [key, `${key}=${value}`]);
   return ownLabel === "" || forms.includes(ownLabel);
 }
@@ -116,12 +116,14 @@ function rotate(kind: ObjectKind, old: SecretOrConfig, users: readonly Service[]
   };
 }
 
-/** The actions for a secret or config: one that is in use cannot be removed. */
+/** The actions for a secret or config: one that is in use cannot be removed, and one that is only shared has none. */
 export function objectActions(
   kind: ObjectKind,
   object: SecretOrConfig,
   { services }: Swarm,
+  ownLabel: string,
 ): readonly Action[] {
+  if (!isOwn(object.Spec.Labels, ownLabel)) return [];
   const users = services.filter((service) => usesObject(service, object.ID));
   if (users.length > 0) return object.Spec.Driver ? [] : [rotate(kind, object, users)];
   const remove: Action = {

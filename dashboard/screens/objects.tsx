@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { isStackFiles, usesObject } from "../../client/views/inventory.ts";
 import { ago, capitalize } from "../../lib/ago.ts";
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
-import { createObject, isOwn, objectActions, type ObjectKind } from "../actions/objects.ts";
+import { createObject, objectActions, type ObjectKind } from "../actions/objects.ts";
 import { plainText, withoutBidi } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { Actions, Title } from "../ui/layout.tsx";
@@ -54,10 +54,7 @@ export function ObjectsScreen({
     {
       title: "Actions",
       class: "tools",
-      cell: (one) =>
-        isOwn(one.Spec.Labels, caller?.Label ?? "") && (
-          <Actions of={objectActions(kind, one, swarm)} />
-        ),
+      cell: (one) => <Actions of={objectActions(kind, one, swarm, caller?.Label ?? "")} />,
     },
   ];
   return (

@@ -34,11 +34,11 @@ function useOthers(asksNodes: boolean): Others {
 
 /** One search box for every screen, object and action. */
 export function Search({ swarm, onClose }: { swarm: Swarm; onClose: () => void }): JSX.Element {
-  const { may, begin } = usePage();
+  const { may, begin, caller } = usePage();
   const others = useOthers(swarm.nodes.length <= ASKED_NODES_MAX);
   const [query, setQuery] = useState("");
   const [chosen, setChosen] = useState(0);
-  const entries = search(query, { swarm, others }, may);
+  const entries = search(query, { swarm, others, ownLabel: caller?.Label ?? "" }, may);
   useLayoutEffect(() => {
     document.getElementById(`entry-${chosen}`)?.scrollIntoView({ block: "nearest" });
   }, [chosen]);
