@@ -3,7 +3,6 @@ import { cancelled, linked } from "../../lib/abort.ts";
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
-import type { Random } from "../../lib/random.ts";
 import { CLONE_RETRY_MS, cloneRefusalOf } from "../../model/clones.ts";
 import type { Caller } from "../../proto/call.ts";
 import type { SessionMessage } from "../../proto/generated.ts";
@@ -21,7 +20,6 @@ export interface AgentOptions {
 
 export interface AgentModules extends Omit<SessionModules, "onMessage" | "onSpread" | "claim"> {
   readonly clock: Clock;
-  readonly random: Random;
   readonly log: Logger;
   readonly managers: ManagerList;
   /** Opens a connection to the manager at `addr` with the node's current credentials. `pings` watches it. */

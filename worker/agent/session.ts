@@ -7,6 +7,7 @@ import { readClocks, sleep, type Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
+import type { Random } from "../../lib/random.ts";
 import { Scope } from "../../lib/scope.ts";
 import type { Call, Caller } from "../../proto/call.ts";
 import { codec } from "../../proto/codec.ts";
@@ -58,6 +59,7 @@ export type AgentConnection = Pick<RpcConnection, "api" | "close"> &
 
 export interface SessionModules {
   readonly clock: Clock;
+  readonly random: Random;
   readonly log: Logger;
   readonly tasks: TaskSet;
   readonly assignments: Assignments;
@@ -271,11 +273,11 @@ export class Session {
   }
 
   async #taskAccess(signal: AbortSignal): Promise<void> {
-    const { clock, log, tasks, network, runtime, backups } = this.#modules;
+    const { clock, random, log, tasks, network, runtime, backups } = this.#modules;
     const broker = this.#connection.api(ReachBrokerService);
     const options = { sessionId: this.#id, caller: this.#caller };
     const data = { volumes: [], ...runtime?.data, backups };
-    const modules = { broker, tasks, network, clock, log, data };
+    const modules = { broker, tasks, network, clock, random, log, data };
     await runAccessListener(options, modules, signal);
   }
 

@@ -5,6 +5,7 @@ import type { Clock } from "../../lib/clock.ts";
 import { pinnedTo } from "../../lib/docker-api/image.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
+import type { Random } from "../../lib/random.ts";
 import { write } from "../../lib/stream-write.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import type {
@@ -23,6 +24,7 @@ import { VolumeStep } from "./volume-work.ts";
 interface DataModules {
   readonly data: NodeData;
   readonly clock: Clock;
+  readonly random: Random;
 }
 
 function inventory(fields: Fields<Inventory>): AccessOutput {
@@ -60,7 +62,7 @@ async function* loadImage(
 
 async function* outputsOf(
   work: NodeWork,
-  { data, clock }: DataModules,
+  { data, clock, random }: DataModules,
   input: Readable,
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {
@@ -75,7 +77,7 @@ async function* outputsOf(
       return yield* loadImage(work.loadImage, imagesOf(data), input, signal);
     case "listVolumes":
       return yield inventory({
-        volumes: await listVolumes(work.listVolumes, data.volumes, signal),
+        volumes: await listVolumes(work.listVolumes, data.volumes, random, signal),
         volumeRuntimes: data.volumes.map(({ runtime }) => runtime),
       });
     case "volume":

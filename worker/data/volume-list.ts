@@ -5,6 +5,7 @@ import { isErrnoException } from "../../lib/errno.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { isAnonymousName } from "../../lib/local-volume.ts";
 import type { Logger } from "../../lib/log.ts";
+import type { Random } from "../../lib/random.ts";
 import { volumesDigest } from "../../proto/volumes-digest.ts";
 import { make } from "../../proto/codec.ts";
 import type { ListVolumesWork, NodeVolume } from "../../proto/generated.ts";
@@ -47,16 +48,18 @@ async function isEmpty({ path }: StoredVolume): Promise<boolean> {
 
 async function contentOf(
   volume: StoredVolume,
+  random: Random,
 ): Promise<Pick<NodeVolume, "isEmpty" | "instanceId">> {
   const hasNothing = await isEmpty(volume);
   const path = isAnonymousName(volume.name) ? "" : volume.path;
-  return { isEmpty: hasNothing, instanceId: await instanceIdOf(path, hasNothing) };
+  return { isEmpty: hasNothing, instanceId: await instanceIdOf(path, hasNothing, random) };
 }
 
 /** The volumes of all runtimes. */
 export async function listVolumes(
   { name, withSizes }: Pick<ListVolumesWork, "name" | "withSizes">,
   stores: readonly VolumeStore[],
+  random: Random,
   signal: AbortSignal,
 ): Promise<readonly NodeVolume[]> {
   const all: NodeVolume[] = [];
@@ -70,7 +73,7 @@ export async function listVolumes(
           isLocal: found.path !== "",
           isMounted: found.isMounted,
           hasStoppedContainer: found.hasStoppedContainer ?? false,
-          ...(await contentOf(found)),
+          ...(await contentOf(found, random)),
           isRemote: found.isRemote,
           ...found.mount,
         }),
@@ -82,13 +85,13 @@ export async function listVolumes(
 export async function watchVolumes(
   stores: () => readonly VolumeStore[],
   onDigest: (digest: string) => void,
-  { clock, log }: { readonly clock: Clock; readonly log: Logger },
+  { clock, random, log }: { readonly clock: Clock; readonly random: Random; readonly log: Logger },
   signal: AbortSignal,
 ): Promise<never> {
   for (;;) {
     const beganMs = clock.monotonic();
     try {
-      const volumes = await listVolumes({ name: "", withSizes: false }, stores(), signal);
+      const volumes = await listVolumes({ name: "", withSizes: false }, stores(), random, signal);
       const named = volumes.flatMap(({ volume, ...rest }) =>
         volume && !isAnonymousName(volume.name) ? [{ ...rest, ...volume }] : [],
       );

@@ -1,5 +1,6 @@
 import type { Clock } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
+import type { Random } from "../../lib/random.ts";
 import type { NetworkReport, AccessInput, AccessOutput } from "../../proto/generated.ts";
 import type { TaskRunner } from "../agent/task-runner.ts";
 import type { NodeData } from "../runtime/node-data.ts";
@@ -29,6 +30,7 @@ export interface AnswerModules {
   readonly tasks: AccessibleTasks;
   readonly network: ExaminableNetworks;
   readonly clock: Clock;
+  readonly random: Random;
   /** @default no images and no volumes */
   readonly data?: NodeData | undefined;
 }

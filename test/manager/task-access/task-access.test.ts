@@ -114,6 +114,7 @@ describe("access to running tasks", () => {
     const listening = runAccessListener(
       { sessionId: "session", caller },
       {
+        random: new SeededRandom("agent"),
         broker: taskAccess,
         tasks: { get: (id) => (id === "t1" ? runner : undefined) },
         network: {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
+import { systemRandom } from "../../../lib/random.ts";
 import { listVolumes } from "../../../worker/data/volume-list.ts";
 import { Volumes } from "../../../worker/runtime/process/volumes.ts";
 
@@ -10,7 +11,8 @@ describe("the id of a listed volume", () => {
   let root = "";
   const open = (dir = "disk") => new Volumes(path.join(root, dir));
   const idOn = async (dir?: string) =>
-    (await listVolumes({ name: "", withSizes: false }, [open(dir)], signal))[0]?.instanceId;
+    (await listVolumes({ name: "", withSizes: false }, [open(dir)], systemRandom, signal))[0]
+      ?.instanceId;
 
   beforeEach(async () => {
     root = fs.mkdtempSync(path.join(os.tmpdir(), "volume-list-"));
@@ -24,7 +26,7 @@ describe("the id of a listed volume", () => {
       recursive: true,
       verbatimSymlinks: true,
     });
-    assert.match(ids[0] ?? "", /^[\w-]{36}$/);
+    assert.match(ids[0] ?? "", /^[0-9a-z]{25}$/);
     assert.deepEqual([ids[1], await idOn("copy")], [ids[0], ids[0]]);
     assert.deepEqual(fs.readdirSync(path.join(root, "disk/data/_data")), []);
   });

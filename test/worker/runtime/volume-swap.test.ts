@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { make, type Fields } from "../../../proto/codec.ts";
 import { VolumeWorkStep as Step, type VolumeWork } from "../../../proto/generated.ts";
+import { systemRandom } from "../../../lib/random.ts";
 import { listVolumes } from "../../../worker/data/volume-list.ts";
 import { VolumeStep } from "../../../worker/data/volume-work.ts";
 import type { VolumeStore } from "../../../worker/runtime/node-data.ts";
@@ -143,7 +144,7 @@ describe("the replacement of a volume's data", () => {
 
   it("is completed when the volumes are listed after a kill", async () => {
     await assert.rejects(interrupted(OUTCOMES.length, true), /interrupted/);
-    const listed = await listVolumes({ name: "", withSizes: false }, [store], signal);
+    const listed = await listVolumes({ name: "", withSizes: false }, [store], systemRandom, signal);
     const kept = listed.find(({ volume }) => volume?.name.includes("replaced"));
     assert.equal(kept?.isEmpty, false);
     assert.equal(filesAt(pathOf(kept.volume?.name ?? "")), OLD);

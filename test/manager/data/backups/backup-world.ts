@@ -210,7 +210,7 @@ export class BackupWorld {
       { clock, random: this.#random },
     );
     const data = { volumes: [new Volumes(this.path(nodeId, "volumes"))], backups };
-    const answer = dataAnswer(ask.nodeWork, { data, clock }, signal);
+    const answer = dataAnswer(ask.nodeWork, { data, clock, random: this.#random }, signal);
     const feed = async (): Promise<void> => {
       for await (const input of inputs) await answer.take?.(input);
     };
