@@ -27,7 +27,8 @@ function installedPrefix(checkout: string): string {
     execFileSync("npm", args, { cwd: dir, encoding: "utf8", stdio: "pipe" });
   const tarball = npm("pack", checkout, "--ignore-scripts", "--silent").trim();
   const options = ["--global", "--prefix", "usr", "--prefer-offline", "--no-audit"];
-  npm("install", ...options, `./${tarball}`);
+  // The scripts would compile two optional add-ons of an SSH client that Skep does not use. test/package runs them.
+  npm("install", "--ignore-scripts", ...options, `./${tarball}`);
   const prefix = path.join(dir, "usr");
   prefixes.set(checkout, prefix);
   return prefix;
