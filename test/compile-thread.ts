@@ -12,10 +12,15 @@ const THREADS = {
   SKEP_TEST_STACK_THREAD: "api/stacks/stack-entry.ts",
 };
 
+/** Bundled CommonJS packages need `require`. */
+const REQUIRE = 'const require = (await import("node:module")).createRequire(import.meta.url);';
+
 let dir = "";
 
 /** Mocha's global setup. Its parallel workers inherit the environment. */
 export async function mochaGlobalSetup(): Promise<void> {
+  // A mocha that a test has started inherits the compiled threads.
+  if (Object.keys(THREADS).every((name) => name in process.env)) return;
   const { build } = await import("esbuild");
   dir = await mkdtemp(join(tmpdir(), "skep-thread-"));
   await symlink(join(ROOT, "node_modules"), join(dir, "node_modules"));
@@ -26,7 +31,9 @@ export async function mochaGlobalSetup(): Promise<void> {
     outExtension: { ".js": ".mjs" },
     bundle: true,
     sourcemap: process.env["NODE_V8_COVERAGE"] !== undefined,
-    packages: "external",
+    // Each thread loads its packages again, and one file loads faster than hundreds. These two need their own files.
+    external: ["classic-level", "pino"],
+    banner: { js: REQUIRE },
     platform: "node",
     format: "esm",
     target: "node20",

@@ -8,7 +8,8 @@ import { make } from "../../proto/codec.ts";
 import { PocketCluster } from "../api/pocket-cluster.ts";
 import { OWN_ADDRESS } from "../fakes/loopback.ts";
 import { reservePort } from "../fakes/reserve-port.ts";
-import { RUN_TYPESCRIPT, runSwarm, type Run } from "./harness.ts";
+import { SWARM } from "../system/swarm-process.ts";
+import { runSwarm, type Run } from "./harness.ts";
 
 const APP = `services:
   web: { image: "nginx:1", configs: [c], depends_on: [db], deploy: { replicas: 2, update_config: { monitor: 1ms } } }
@@ -330,7 +331,7 @@ networks: { host: { external: true } }
 
   it("distinguishes an unreadable file from a missing one", async () => {
     await mkdir(join(directory, "compose.yaml"));
-    const command = [RUN_TYPESCRIPT, resolve("cli/main.ts"), "stack", "config", "app"];
+    const command = [SWARM, "stack", "config", "app"];
     const { status, stderr } = spawnSync(process.execPath, command, { cwd: directory });
     assert.equal(status, 1);
     assert.match(stderr.toString(), /cannot read compose\.yaml: EISDIR/);

@@ -50,19 +50,24 @@ function copyProgram(program: string, dir: string): void {
 describe("a process in a sandbox", () => {
   let dir: string;
   let runtime: Runtime;
+  let template: string;
   let image: string;
   const started: TaskController[] = [];
   let number = 0;
 
-  before(function () {
+  before(async function () {
+    template = await mkdtemp(join(tmpdir(), "skep-sandbox-image-"));
     // Without root, tasks follow the rules of plain processes, which have their own tests.
     skipWhere(this, sandboxRefusal());
+    makeImage(join(template, "image"));
   });
+
+  after(() => rm(template, { recursive: true }));
 
   beforeEach(async () => {
     dir = await mkdtemp(join(tmpdir(), "skep-sandbox-"));
     image = join(dir, "image");
-    makeImage(image);
+    execFileSync("cp", ["--archive", join(template, "image"), image]);
     runtime = await openProcessRuntime(
       { dir: join(dir, "state"), node: NODE, cdiDirs: [join(dir, "cdi")] },
       { clock: systemClock, log: silentLog },
