@@ -38,7 +38,7 @@ as_user() {
   trap "rm -rf '$home'" EXIT
   cp -a . "$home/skep" && chown -R nobody "$home" && cd "$home/skep" || return
   unshare --net sh -c 'ip link set lo up && exec "$@"' sh \
-    setpriv --reuid nobody --regid nogroup --clear-groups env --unset SKEP_CI HOME="$home" sh -c "$1"
+    setpriv --reuid nobody --regid nogroup --clear-groups env --unset SKEP_CI --unset NODE_EXTRA_CA_CERTS HOME="$home" sh -c "$1"
 }
 export -f packages install_tools suite as_user
 

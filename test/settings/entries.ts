@@ -332,7 +332,7 @@ swarmd
   node/options: --docker-host --backup-dir --backup-every --backup-keep --backup-passphrase-file --csi-plugin --timeout-factor
     --tlsverify --prefer-local-images --no-image-gc --image-gc-unused --image-gc-disk --no-task-log-limit
   node/config-file: --config-file --validate
-  system/generic-resources: --generic-resource --device --cdi-spec-dir
+  system/generic-resources.long: --generic-resource --device --cdi-spec-dir
   system/published-ports.long: --data-plane
   docker/system/prometheus.long: --metrics-addr
   dashboard/daily.long: --access --tlscacert --tlscert --tlskey

@@ -1,14 +1,11 @@
 import assert from "node:assert/strict";
 import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
 import { once } from "node:events";
-import path from "node:path";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { until } from "../system/cluster.ts";
 import { run } from "../system/swarm-process.ts";
-import { RUN_TYPESCRIPT } from "./harness.ts";
+import { SWARM } from "../system/swarm-process.ts";
 import * as api from "./objects.ts";
-
-const MAIN = path.join(import.meta.dirname, "..", "..", "cli", "main.ts");
 
 /** Test timeout: each starts the command, on a machine that may be busy. */
 const LIMIT_MS = 120_000;
@@ -106,7 +103,7 @@ describe("swarm top on a terminal", function () {
     settings = await shell.ask("stty -g");
     device = await shell.ask("tty");
     const start = "sh -c 'echo pid=$$; exec \"$@\"' sh";
-    shell.type(`${start} '${process.execPath}' '${RUN_TYPESCRIPT}' '${MAIN}' top\n`);
+    shell.type(`${start} '${process.execPath}' '${SWARM}' top\n`);
     pid = await until("its id", async () => /pid=(\d+)/.exec(shell.text)?.[1]);
     await shell.see(/^> web\\u001b\]0;x\\u0007 +1\/2 /);
   });
