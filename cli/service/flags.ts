@@ -197,7 +197,7 @@ function addHookFlags(command: SwarmCommand): void {
       repeatedFlag(
         "pre-start",
         "step",
-        `Init step, run once for the service (COMMAND, or command=COMMAND,image=IMAGE,per-replica,...)${note}`,
+        `Init step, run once for the service (COMMAND, or command=CMD,image=IMAGE,per-replica)${note}`,
         parseStep,
       ),
     )

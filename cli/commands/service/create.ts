@@ -105,7 +105,7 @@ function addListFlags(command: SwarmCommand): SwarmCommand {
       repeatedFlag(
         "sidecar",
         "sidecar",
-        "Run another container in each task (name=NAME,image=IMAGE,command=COMMAND,env=KEY=VALUE,...)",
+        "Run another container in each task (name=NAME,image=IMAGE; also command, env and more)",
         parseSidecar,
       ),
     )

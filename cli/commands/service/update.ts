@@ -284,7 +284,7 @@ function addParsedEdits(command: SwarmCommand): void {
       repeatedFlag(
         "sidecar-add",
         "sidecar",
-        "Add a sidecar, or update the given fields of one (name=NAME,image=IMAGE,command=COMMAND,env=KEY=VALUE,...)",
+        "Add a sidecar, or update the given fields of one (name=NAME,image=IMAGE; also command, env and more)",
         parseSidecar,
       ),
     )

@@ -122,7 +122,10 @@ function proceed(ctx: ServiceContext, step: Step, draft: Draft): Change {
   if (isSame && status.error !== "") return undefined;
   // If that spec is deployed again, its steps start over.
   if (!isSame && status.digest !== "") return { digest: "" };
-  if (task && mayStillRun(step.jobContext, task)) return void draft.wake(ctx.now + CHECK_MS);
+  if (task && mayStillRun(step.jobContext, task)) {
+    draft.wake(ctx.now + CHECK_MS);
+    return undefined;
+  }
   if (status.error !== "" && (awaitsSteps(service) || !isRolledBack(service))) {
     removeJob(step, draft);
     return { jobId: "", error: "" };

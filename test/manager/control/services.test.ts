@@ -642,8 +642,15 @@ describe("control: services", () => {
     const request = make("ListServiceStatusesRequest", { serviceIds: [service.id, "gone"] });
     const { statuses } = await harness.api.listServiceStatuses(request, harness.call);
     assert.deepEqual(statuses, [
-      { serviceId: service.id, desired: 3, running: 2, completed: 0, dependencies: [] },
-      { serviceId: "gone", desired: 0, running: 0, completed: 0, dependencies: [] },
+      {
+        serviceId: service.id,
+        desired: 3,
+        running: 2,
+        completed: 0,
+        notReady: 0,
+        dependencies: [],
+      },
+      { serviceId: "gone", desired: 0, running: 0, completed: 0, notReady: 0, dependencies: [] },
     ]);
     const failed = make("TaskStatus", { state: TaskState.FAILED });
     await harness.store.update((tx) => {
@@ -666,7 +673,14 @@ describe("control: services", () => {
     const request = make("ListServiceStatusesRequest", { serviceIds: [service.id] });
     const { statuses } = await harness.api.listServiceStatuses(request, harness.call);
     assert.deepEqual(statuses, [
-      { serviceId: service.id, desired: 2, running: 0, completed: 1, dependencies: [] },
+      {
+        serviceId: service.id,
+        desired: 2,
+        running: 0,
+        completed: 1,
+        notReady: 0,
+        dependencies: [],
+      },
     ]);
   });
 

@@ -14,8 +14,8 @@ export const RELEASE_MUTANTS: readonly Mutant[] = [
     ["restarted-as-new", "what is restarted during a release gets the new specification"],
     [
       "orchestrator/plan/service-context.ts",
-      "const before = lastGood(service);",
-      "const before = lastGood({ ...service, previousSpec: null });",
+      "view) : lastGood(service);",
+      "view) : lastGood({ ...service, previousSpec: null });",
     ],
   ),
 ];
