@@ -1,6 +1,9 @@
 import { TaskState, type Task } from "../proto/generated.ts";
 import { stateOf } from "./task-state.ts";
 
+/** In place of a refusing filter: a node will have room when the tasks that are stopping there have ended. */
+export const PREEMPTION = "preemption";
+
 /** Why a task may wait, besides the filters of the scheduler. */
 export const WAIT_REASONS = [
   "dependency",
@@ -8,6 +11,7 @@ export const WAIT_REASONS = [
   "allocator",
   "external-scheduler",
   "predecessor",
+  PREEMPTION,
   "scheduler",
 ] as const;
 

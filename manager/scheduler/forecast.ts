@@ -153,7 +153,9 @@ export async function forecastService(
     ...old.slice(0, replaced).map(({ slot }) => slot),
     ...freeSlots(present, missing - replaced),
   ];
-  const { free, leaving, atData } = await placeAtData(service, slots, old, nodes, options.pace);
+  const pending = current.filter(({ nodeId }) => nodeId === "").slice(current.length - kept);
+  const early = spec.priority > 0 ? await victimsOf(pending, nodes, options) : [];
+  const { free, leaving, atData } = await placeAtData(service, slots, old, nodes, options);
   const tasks: Task[] = [];
   for (const slot of free) {
     tasks.push(plannedTask(service, slot));
@@ -162,7 +164,19 @@ export async function forecastService(
   const forecast = await placeAll(tasks, nodes, options, !startFirst || old.length === 0);
   const isLate = startFirst && forecast.waiting > 0 && old.length > 0;
   const others = isLate ? await placeAfter(old, tasks, forecast, nodes, options) : forecast;
-  return { ...sum(atData, others), ...counts, leaving };
+  const all = sum(atData, others);
+  return { ...all, ...counts, leaving, victims: [...early, ...(all.victims ?? [])] };
+}
+
+/** The tasks that would be displaced by tasks that already wait. */
+async function victimsOf(
+  pending: readonly Task[],
+  nodes: NodeSet,
+  options: ForecastOptions,
+): Promise<readonly Task[]> {
+  const forecasts: Forecast[] = [];
+  for (const tasks of grouped(pending)) forecasts.push(await placeAll(tasks, nodes, options));
+  return forecasts.flatMap(({ victims = [] }) => victims);
 }
 
 /** The lowest `count` numbers that no present task has. */
@@ -182,7 +196,7 @@ async function placeAtData(
   slots: readonly number[],
   old: readonly Task[],
   nodes: NodeSet,
-  pace: Pace,
+  options: ForecastOptions,
 ): Promise<{
   readonly free: readonly number[];
   readonly leaving: readonly number[];
@@ -194,6 +208,8 @@ async function placeAtData(
   const before = new Map(old.map((task) => [task.slot, task]));
   const free: number[] = [];
   const leaving: number[] = [];
+  const victims: Task[] = [];
+  const { pace } = options;
   let [waiting, explanation] = [0, ""];
   for (const slot of slots) {
     if (pace.isOver(false)) await pace.pause();
@@ -211,6 +227,10 @@ async function placeAtData(
     if (task) nodes.forget(task);
     const next = { ...plannedTask(service, slot), id: `successor-${slot}`, volumeWait };
     const pipeline = new Pipeline(next);
+    if (info && service.spec.priority > 0 && !pipeline.fits(info)) {
+      const bound = { ...next, volumeNodeId };
+      victims.push(...(await makeRoom(bound, new GroupPass(bound, nodes, options), nodes, pace)));
+    }
     if (info && pipeline.fits(info)) {
       assign(next, info);
       placed.set(info.id, (placed.get(info.id) ?? 0) + 1);
@@ -222,7 +242,7 @@ async function placeAtData(
       leaving.push(slot);
     }
   }
-  return { free, leaving, atData: { placed, waiting, explanation } };
+  return { free, leaving, atData: { placed, waiting, explanation, victims } };
 }
 
 /** Places the tasks that do not fit beside the `old` tasks, which then stop first. */
@@ -278,18 +298,15 @@ export async function forecastLoss(
   options: ForecastOptions,
   staysWithData: (task: Task) => boolean,
 ): Promise<ReadonlyMap<string, Forecast>> {
-  const groups = new Map<string, Task[]>();
+  const orphans: Task[] = [];
   for (const task of lost.toSorted((a, b) => nodes.priorityOf(b) - nodes.priorityOf(a))) {
     if (!isActive(task) || task.slot === 0) continue;
     // Otherwise a replica leaves its data behind after its grace period.
     const volumeNodeId = staysWithData(task) ? task.nodeId : "";
-    const orphan = unplaced(task, volumeNodeId);
-    const group = groups.get(groupKey(orphan));
-    if (group) group.push(orphan);
-    else groups.set(groupKey(orphan), [orphan]);
+    orphans.push(unplaced(task, volumeNodeId));
   }
   const forecasts = new Map<string, Forecast>();
-  const queue = [...groups.values()];
+  const queue = [...grouped(orphans)];
   for (const tasks of queue) {
     const { serviceId } = tasks[0] as Task;
     const forecast = await placeAll(tasks, nodes, options);
@@ -297,6 +314,16 @@ export async function forecastLoss(
     for (const victim of forecast.victims ?? []) queue.push([unplaced(victim, "")]);
   }
   return forecasts;
+}
+
+function grouped(tasks: readonly Task[]): Iterable<readonly Task[]> {
+  const groups = new Map<string, Task[]>();
+  for (const task of tasks) {
+    const group = groups.get(groupKey(task));
+    if (group) group.push(task);
+    else groups.set(groupKey(task), [task]);
+  }
+  return groups.values();
 }
 
 function unplaced(task: Task, volumeNodeId: string): Task {

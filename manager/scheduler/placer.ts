@@ -1,3 +1,4 @@
+import { PREEMPTION } from "../../model/wait-reason.ts";
 import type { Task } from "../../proto/generated.ts";
 import { NO_FACTS, type ClusterFacts } from "./cluster-facts.ts";
 import { isNews, isPending, schedulerOf, waitingForScheduler, type Decision } from "./decision.ts";
@@ -189,7 +190,7 @@ export class Placer {
           group.holdsRoom = true;
           const { victims, info } = claim;
           const err = `preempting: room is held on node ${nameOf(info)} until tasks there have stopped`;
-          const wait = { task, err, filter: explanation.filter, blockedByPredecessor, victims };
+          const wait = { task, err, filter: PREEMPTION, blockedByPredecessor, victims };
           if (victims.length > 0 || isNews(task, wait)) yield wait;
           continue;
         }

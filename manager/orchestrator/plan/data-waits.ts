@@ -2,6 +2,7 @@ import { conditionsOf, refusingConditions } from "../../../model/conditions.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
 import { createdAt, isStandIn, stateOf, stateSince } from "../../../model/task-state.ts";
 import { staysWithData, waitsFor } from "../../../model/volume-binding.ts";
+import { PREEMPTION } from "../../../model/wait-reason.ts";
 import {
   NodeAvailability,
   NodeState,
@@ -78,7 +79,8 @@ function refusedUntil(ctx: ServiceContext, slot: Slot, task: Task, host: Node): 
   const isRefused = stateOf(task) === TaskState.PENDING && task.status?.err !== "";
   // A hung engine's containers still run, and one that belongs to a removed service may be writing to the data.
   const isHung = conditionsOf(host).some(({ reason }) => reason === "engine-hung");
-  const mayOpen = task.blockedByPredecessor || isOccupied(ctx, slot) || isHung;
+  const isPreempting = task.status?.refusingFilter === PREEMPTION;
+  const mayOpen = task.blockedByPredecessor || isPreempting || isOccupied(ctx, slot) || isHung;
   if (status?.state !== NodeState.READY || !isRefused || mayOpen)
     return ctx.now + DATA_NODE_WAIT_MS;
   const changes = [createdAt(task, ctx.now), status.sinceMs, ...slot.past.map(stateSince)];

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { openControl } from "../../../manager/control/control.ts";
 import { checkPriority } from "../../../manager/control/validate/priority.ts";
 import { ORCHESTRATORS } from "../../../manager/orchestrator/orchestrators.ts";
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";
@@ -9,7 +10,7 @@ import {
   PlacementStrategy,
   RestartPolicyCondition,
 } from "../../../proto/generated.ts";
-import type { ServiceSpec, TaskSpec } from "../../../proto/generated.ts";
+import type { ServiceSpec, Task, TaskSpec } from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";
 import { Harness } from "../orchestrator/harness.ts";
 import { sizedNode, sizedService, type Wish } from "./cases.ts";
@@ -37,7 +38,8 @@ describe("preemption", () => {
   /** Each node has room for two tasks. */
   async function open(...ids: readonly string[]): Promise<void> {
     const loops = [...Object.values(ORCHESTRATORS), runScheduler];
-    cluster = await Harness.open({ loops, nodes: 0, hasScheduler: true });
+    const fate = ({ serviceId }: Task) => ({ stopMs: serviceId === "slow" ? 120_000 : 0 });
+    cluster = await Harness.open({ loops, fate, nodes: 0, hasScheduler: true });
     await cluster.store.update((tx) => ids.forEach((id) => tx.create("node", sizedNode(id, 2, 8))));
   }
 
@@ -45,6 +47,46 @@ describe("preemption", () => {
     await cluster.add(aService(id, { replicas, spec: { task: taskOf({ cpus: 1 }), ...spec } }));
     await settle();
   }
+
+  function plan(id: string, change: object) {
+    const { store, clock, random } = cluster;
+    const raft = {
+      status: () => ({ ...cluster.raft.status(), members: [] }),
+      readBarrier: () => Promise.resolve(0),
+    };
+    const spec = { ...cluster.service(id).spec, ...change } as ServiceSpec;
+    const caller = { nodeId: "n1", role: "manager", clusterId: "c1", addr: "" } as const;
+    return openControl({ store, clock, random, raft }).planService(
+      { id, spec, checkOnly: false, imported: null },
+      { signal: new AbortController().signal, caller },
+    );
+  }
+
+  it("keeps a replica with its data while the victim stops slowly, as planned", async () => {
+    await open("n1");
+    await add("db", 1, { priority: 5, task: WITH_VOLUME });
+    await add("slow", 1, { preemptible: true });
+    await cluster.store.update((tx) => tx.create("node", sizedNode("n2", 8, 8)));
+    const task = { ...WITH_VOLUME, resources: taskOf({ cpus: 2 }).resources };
+    const { preempted, withoutData } = await plan("db", { task });
+    await cluster.respec("db", (spec) => ({ ...spec, task }));
+    await cluster.clock.advance(180_000);
+    assert.deepEqual(
+      [cluster.running("db").map(({ nodeId }) => nodeId), victims("slow")],
+      [["n1"], 1],
+    );
+    assert.deepEqual([preempted, withoutData], [1, []]);
+  });
+
+  it("follows when waiting tasks get a higher priority, as planned", async () => {
+    await open("n1");
+    await add("batch", 2, { preemptible: true });
+    await add("web", 1, {});
+    const { preempted } = await plan("web", { priority: 5 });
+    await cluster.respec("web", (spec) => ({ ...spec, priority: 5 }));
+    await settle();
+    assert.deepEqual([running("web", "batch"), preempted], [[1, 1], 1]);
+  });
 
   for (const name of ["SPREAD", "BINPACK", "RANDOM"] as const)
     it(`stops no more tasks than needed with ${name}`, async () => {
