@@ -156,12 +156,12 @@ const EXAMPLES: readonly Example[] = [
     "a plain process, without Docker",
   ],
   [
-    "swarm service create --name app --sidecar name=proxy,image=nginx --publish 8080:80 app",
+    "swarm service create --name app --sidecar name=proxy,image=nginx app",
     "a second container in each task, on the same localhost",
   ],
   [
-    "swarm service create --name app --pre-start 'app migrate' --pre-stop 'app drain' app",
-    "migrate once before the tasks start, and drain each before it stops",
+    "swarm service create --name app --pre-start 'app migrate' app",
+    "migrate once before the tasks start",
   ],
   ["swarm service exec -it web sh", "a shell in the first running task"],
   ["swarm service history web", "the latest revisions; * marks the current one"],

@@ -140,8 +140,8 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
     ["clock-of-the-replica", "an object's time is that of whoever applies it"],
     [
       "store/store.ts",
-      "timeMs: proposal.timeMs });\n  }\n\n  #publish",
-      "timeMs: this.#clock.now() });\n  }\n\n  #publish",
+      "timeMs: proposal.timeMs })\n    );\n  }\n\n  #publish",
+      "timeMs: this.#clock.now() })\n    );\n  }\n\n  #publish",
     ],
   ),
   managerMutant(
