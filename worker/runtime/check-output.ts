@@ -1,6 +1,9 @@
 /** Maximum length of the health check output quoted in a task's status. */
 const OUTPUT_CHARS_MAX = 200;
 
+/** Replaces the output of a command that has secrets in its environment, since viewers can read a task's status. */
+export const WITHHELD = "output not shown, because the container has secret variables";
+
 /** The output of a health check in one line; `otherwise` if there is none. */
 export function quoteCheck(output: string, otherwise: string): string {
   return output.replace(/\s+/g, " ").trim().slice(0, OUTPUT_CHARS_MAX) || otherwise;

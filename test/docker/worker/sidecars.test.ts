@@ -176,6 +176,32 @@ describe("a task with sidecars, init steps and hooks", function () {
     await assert.rejects(runtime.controller(given, noFiles).start(signal), { message });
   });
 
+  const leak = "echo $PASSWORD; exit 2";
+  for (const [what, fields] of Object.entries({
+    hook: { postStart: [hook(leak)] },
+    "health check": {
+      healthcheck: make("HealthConfig", { test: ["CMD-SHELL", leak], intervalNs: 1e8, retries: 1 }),
+    },
+  }))
+    it(`keeps a secret variable out of the error of a failed ${what}`, async () => {
+      const file = make("FileTarget", { name: "password", uid: "0", gid: "0", mode: 0o444 });
+      const secrets = [make("SecretReference", { secretId: "s1", secretName: "password", file })];
+      const secretEnv = ["PASSWORD=password"];
+      const given = task(
+        "sleep 1000",
+        {},
+        { ...fields, secrets, secretEnv, stopSignal: "SIGKILL" },
+      );
+      const spec = make("SecretSpec", { data: Buffer.from("the-value") });
+      const secret = () => make("Secret", { id: "s1", spec });
+      const controller = runtime.controller(given, { ...noFiles, secret });
+      await controller.prepare(signal);
+      const error = await controller.start(signal).catch((thrown) => thrown);
+      assert.match(error.message, /2: output not shown/);
+      assert.doesNotMatch(error.message, /the-value/);
+      await controller.remove(signal);
+    });
+
   it("fails when its main container is restarted, which would leave the sidecar without a network", async () => {
     const quick = { stopSignal: "SIGKILL" };
     const sidecars = [sidecar("proxy", "sleep 1000", quick)];

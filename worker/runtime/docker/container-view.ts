@@ -4,7 +4,8 @@ import { abortable, onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
 import { every, type Clock } from "../../../lib/clock.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
-import { quoteCheck } from "../check-output.ts";
+import { SECRET_ENV_LABEL } from "../../../lib/docker-api/labels.ts";
+import { quoteCheck, WITHHELD } from "../check-output.ts";
 import type { TaskExit } from "../runtime.ts";
 import { engineCall, isShortage } from "./engine-client.ts";
 import type { EngineEvents } from "./engine-events.ts";
@@ -41,7 +42,10 @@ export function unhealthyReason({
   if (health?.Status !== "unhealthy" || health.FailingStreak < retries) return "";
   const last = health.Log?.at(-1);
   const otherwise = `its health check exited with ${last?.ExitCode ?? "an error"}`;
-  return `dockerexec: unhealthy container: ${quoteCheck(last?.Output ?? "", otherwise)}`;
+  const detail = Config.Labels?.[SECRET_ENV_LABEL]
+    ? `${otherwise}: ${WITHHELD}`
+    : quoteCheck(last?.Output ?? "", otherwise);
+  return `dockerexec: unhealthy container: ${detail}`;
 }
 
 /**

@@ -8,7 +8,7 @@ import { deadline } from "../../../lib/deadline.ts";
 import { tryOr } from "../../../lib/errno.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import type { Hook, Task } from "../../../proto/generated.ts";
-import { quoteCheck } from "../check-output.ts";
+import { quoteCheck, WITHHELD } from "../check-output.ts";
 import { containerSpec, keyOf } from "./container-config.ts";
 import type { ContainerView } from "./container-view.ts";
 import { outputOf } from "./docker-exec.ts";
@@ -145,12 +145,13 @@ export class Hooks {
 
   /** Starts the command unless it was started before, and waits for its end. */
   async #finish(exec: Docker.Exec, signal: AbortSignal): Promise<string> {
+    const hasSecrets = containerSpec(this.#task).secretEnv.length > 0;
     let output: string | undefined;
     for (;;) {
       const { Running: runs, ExitCode: code } = await engineCall(() => exec.inspect(), signal);
       if (!runs && code === 0) return "";
       if (!runs && code !== null)
-        return `exit code ${code}: ${quoteCheck(output ?? "", "no output")}`;
+        return `exit code ${code}: ${hasSecrets ? WITHHELD : quoteCheck(output ?? "", "no output")}`;
       if (!runs && output === undefined) output = await lastOutput(exec, signal);
       else await sleep(this.#modules.clock, POLL_MS, signal);
     }
