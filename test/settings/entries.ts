@@ -176,7 +176,7 @@ POST /configs/{id}/update
   settings/requests: version
 NetworkCreateRequest
   api/routes/objects: Name Labels
-  docker/system/native-networks: Driver Scope ConfigFrom=--config-from
+  docker/system/native-networks.long: Driver Scope ConfigFrom=--config-from
   api/local: ConfigOnly
   settings/requests: Options Internal
   manager/dispatcher/attachments: Attachable
