@@ -3,6 +3,7 @@ import { SeededRandom } from "../lib/random.ts";
 import { PlacementStrategy } from "../proto/generated.ts";
 import { runScheduler } from "../manager/scheduler/scheduler.ts";
 import type { Store } from "../manager/store/store.ts";
+import { liveBytes } from "./heap.ts";
 import { watchLoop } from "./loop-delay.ts";
 import { resultOf, type CaseResult } from "./report.ts";
 import { filledStore, type Shape } from "./scheduler-fill.ts";
@@ -45,6 +46,8 @@ function assigned(store: Store, count: number): Promise<void> {
 
 async function measure(shape: Shape, { clock, say }: BenchModules): Promise<Run> {
   const store = await filledStore(shape, clock);
+  // Otherwise the garbage of the set-up is collected in some runs and not in others.
+  liveBytes();
   const abort = new AbortController();
   const random = new SeededRandom("scheduler");
   const watched = watchLoop(clock);
