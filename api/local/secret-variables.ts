@@ -4,23 +4,28 @@ import { SECRET_ENV_LABEL } from "../../lib/docker-api/labels.ts";
 import { variableOf } from "../../model/secret-env.ts";
 import { RequestError } from "../request-error.ts";
 
-/** The part of an inspected container that has its environment. */
+/** The parts of an inspected container that may have its environment. */
 export interface Configured {
   readonly Config?: {
     readonly Env?: readonly string[] | null;
     readonly Labels?: Readonly<Record<string, string>> | null;
   } | null;
+  readonly State?: { readonly Health?: { readonly Log?: readonly object[] | null } | null } | null;
 }
 
-/** The container with a placeholder for the value of each secret variable. */
+const REDACTED = "<redacted>";
+
+/** The container with a placeholder for the value of each secret variable, and for output that could print one. */
 export function redacted<T extends Configured>(container: T): T {
-  const { Config } = container;
+  const { Config, State } = container;
   const names = new Set(entriesOf(Config?.Labels?.[SECRET_ENV_LABEL]).map(variableOf));
   if (names.size === 0) return container;
   const Env = Config?.Env?.map((entry) =>
-    names.has(variableOf(entry)) ? `${variableOf(entry)}=<redacted>` : entry,
+    names.has(variableOf(entry)) ? `${variableOf(entry)}=${REDACTED}` : entry,
   );
-  return { ...container, Config: { ...Config, Env } };
+  const Log = State?.Health?.Log?.map((check) => ({ ...check, Output: REDACTED }));
+  const health = Log && { State: { ...State, Health: { ...State?.Health, Log } } };
+  return { ...container, Config: { ...Config, Env }, ...health };
 }
 
 /** Arguments with which `ps` prints no environment. That takes BSD's option `e`, or the column `environ`. */
