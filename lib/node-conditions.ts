@@ -160,6 +160,13 @@ export const CONDITIONS = {
     clearMs: 0,
     isUnknown: true,
   },
+  "probes-not-running": {
+    type: "Network",
+    effect: "none",
+    text: "a probe cannot run, so its task may have failed unnoticed",
+    raiseMs: 30_000,
+    clearMs: 0,
+  },
   "clock-skew": {
     type: "Clock",
     effect: "none",

@@ -345,11 +345,15 @@ export class Worker {
   async #watch(signal: AbortSignal): Promise<void> {
     const { runtime, machine, clock } = this.#modules;
     const { conditions } = this;
-    const { health } = runtime;
-    const observe = (): void =>
+    const { health, probeFaults } = runtime;
+    const observe = (): void => {
+      const detail = probeFaults?.detail;
       conditions.observe("runtime", health?.trouble ? [health.trouble] : []);
+      conditions.observe("probes", detail ? [{ reason: "probes-not-running", detail }] : []);
+    };
     observe();
-    if (health) onAbort(signal, health.onChange(observe));
+    for (const source of [health, probeFaults])
+      if (source) onAbort(signal, source.onChange(observe));
     const paths = (): readonly (readonly string[])[] => [
       [this.#options.dir],
       health?.storage ?? [],

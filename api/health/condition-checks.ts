@@ -63,6 +63,7 @@ const ADVICE: Readonly<Record<AdvisedReason, Advice>> = {
   "conntrack-full": { level: "broken", command: () => DOUBLE_CONNTRACK },
   "conntrack-pressure": { level: "warning", command: () => DOUBLE_CONNTRACK },
   "network-unknown": { level: "note", command: () => NETWORK_DOCTOR },
+  "probes-not-running": { level: "warning", command: () => `nsenter --version; ${SHOW_LOG}` },
   "clock-skew": { level: "warning", command: () => SET_CLOCK },
   "memory-pressure": { level: "warning", command: () => "ps -eo rss,comm --sort=-rss | head" },
   "node-cloned": { level: "broken", command: () => LEAVE, isElsewhere: true },

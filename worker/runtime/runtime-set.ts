@@ -1,3 +1,4 @@
+import type { Clock } from "../../lib/clock.ts";
 import { isRetryable, isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Task } from "../../proto/generated.ts";
@@ -9,6 +10,7 @@ import type {
   TaskFiles,
   TaskNetworking,
 } from "./runtime.ts";
+import { ProbeFaults } from "./probes/faults.ts";
 import { ProbedController, type ProbeModules } from "./probes/probed-controller.ts";
 import { Prober } from "./probes/prober.ts";
 
@@ -28,12 +30,16 @@ export class RuntimeSet implements Runtime {
   readonly onEngine: Runtime["onEngine"];
   readonly onRunning: Runtime["onRunning"];
   readonly data: NodeData;
+  readonly probeFaults: ProbeFaults = new ProbeFaults();
   readonly health: Runtime["health"];
   /** Why the node's engine offers no containers, so that each reason is logged once; empty if it does. */
   #refusal = "";
 
-  constructor(kinds: RuntimesByKind, { clock, log }: Omit<ProbeModules, "prober">) {
-    this.#probes = { clock, log, prober: new Prober(clock) };
+  constructor(
+    kinds: RuntimesByKind,
+    { clock, log }: { readonly clock: Clock; readonly log: Logger },
+  ) {
+    this.#probes = { clock, faults: this.probeFaults, prober: new Prober(clock) };
     this.#kinds = kinds;
     this.#log = log;
     const { container } = kinds;

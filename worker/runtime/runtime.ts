@@ -9,6 +9,7 @@ import type {
 } from "../../proto/generated.ts";
 import type { Observation } from "../conditions/damper.ts";
 import type { NodeData } from "./node-data.ts";
+import type { ProbeFaults } from "./probes/faults.ts";
 import type { TaskAccess } from "./task-access.ts";
 
 /** A runtime's capabilities. They become part of the node's description. */
@@ -243,6 +244,8 @@ export interface Runtime {
   onRunning?(listener: (taskId: string) => void): () => void;
   /** @default the runtime has no dependency that can fail */
   readonly health?: RuntimeHealth | undefined;
+  /** @default the runtime has no probes */
+  readonly probeFaults?: Pick<ProbeFaults, "detail" | "onChange">;
   /** Its images and volumes. @default none */
   readonly data?: NodeData;
   /** Closes files and connections. Tasks keep running. */

@@ -1,7 +1,6 @@
 import { linked } from "../../../lib/abort.ts";
 import { sleep, type Clock } from "../../../lib/clock.ts";
 import { SwarmError } from "../../../lib/errors.ts";
-import type { Logger } from "../../../lib/log.ts";
 import { notReadyReason } from "../../../model/task-state.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type {
@@ -14,6 +13,7 @@ import type {
   TaskFacts,
 } from "../runtime.ts";
 import type { TaskAccess } from "../task-access.ts";
+import type { ProbeFaults } from "./faults.ts";
 import type { Prober, TaskProber } from "./prober.ts";
 import {
   nextVerdict,
@@ -30,7 +30,7 @@ const START_INTERVAL_MS = 1_000;
 export interface ProbeModules {
   readonly prober: Pick<Prober, "of">;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly faults: Pick<ProbeFaults, "set">;
 }
 
 /**
@@ -50,8 +50,6 @@ export class ProbedController implements TaskController {
   #liveFromMs: number | undefined;
   /** The inner controller's latest facts. */
   #facts: TaskFacts | null = null;
-  /** The probes that could not run the last time, so that this is logged once. */
-  readonly #faulty = new Set<ProbePlan>();
 
   constructor(task: Task, inner: TaskController, modules: ProbeModules) {
     const { readiness, liveness } = task.spec ?? {};
@@ -103,12 +101,12 @@ export class ProbedController implements TaskController {
   }
 
   shutdown(signal: AbortSignal, graceNs?: number): Promise<void> {
-    this.#prober.release();
+    this.#release();
     return this.#inner.shutdown(signal, graceNs);
   }
 
   remove(signal: AbortSignal, graceNs?: number): Promise<void> {
-    this.#prober.release();
+    this.#release();
     return this.#inner.remove(signal, graceNs);
   }
 
@@ -160,7 +158,7 @@ export class ProbedController implements TaskController {
       return { ...(await this.#inner.wait(signal)), error: this.#live.failure };
     } finally {
       // `wait` follows a successful start, and uses the remaining sockets.
-      if (!isReady) this.#prober.release();
+      if (!isReady) this.#release();
     }
   }
 
@@ -225,13 +223,16 @@ export class ProbedController implements TaskController {
   async #probe(plan: ProbePlan, signal: AbortSignal): Promise<ProbeResult> {
     const result = await this.#prober.probe(plan, signal);
     signal.throwIfAborted();
-    if (result.kind !== "unknown") this.#faulty.delete(plan);
-    else if (!this.#faulty.has(plan)) {
-      this.#faulty.add(plan);
-      const fields = { taskId: this.#task.id, probe: plan.name, reason: result.reason };
-      this.#modules.log.warn(fields, "a probe could not run; its last verdict stays");
-    }
+    const isFault = result.kind === "unknown";
+    const detail = isFault ? `${plan.name} of task ${this.#task.id}: ${result.reason}` : "";
+    this.#modules.faults.set(plan, detail);
     return result;
+  }
+
+  #release(): void {
+    this.#prober.release();
+    for (const plan of [this.#readiness, this.#liveness])
+      if (plan) this.#modules.faults.set(plan, "");
   }
 }
 

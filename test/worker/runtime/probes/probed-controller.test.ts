@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { abortable } from "../../../../lib/abort.ts";
-import { silentLog } from "../../../../lib/log.ts";
 import { make } from "../../../../proto/codec.ts";
 import { TaskState, type Probe } from "../../../../proto/generated.ts";
+import { ProbeFaults } from "../../../../worker/runtime/probes/faults.ts";
 import { ProbedController } from "../../../../worker/runtime/probes/probed-controller.ts";
 import type { ProbeResult } from "../../../../worker/runtime/probes/verdict.ts";
 import type { TaskController, TaskExit, TaskFacts } from "../../../../worker/runtime/runtime.ts";
@@ -42,10 +42,11 @@ function open(
   });
   const task = make("Task", { spec: make("TaskSpec", probes), status });
   const prober = { of: () => ({ probe: async () => ({ kind, reason: "503" }), release() {} }) };
+  const faults = new ProbeFaults();
   const controller = new ProbedController(task, inner as TaskController, {
     clock,
     prober,
-    log: silentLog,
+    faults,
   });
   const { signal } = new AbortController();
   const onFacts = async (facts: TaskFacts) => void (seen.notReady = facts.notReady ?? "");
@@ -66,10 +67,21 @@ function open(
     }
     return states;
   }
-  return { seen, play, end, facts: () => controller.facts(signal) };
+  return { seen, play, end, faults, facts: () => controller.facts(signal) };
 }
 
 describe("a task with probes", () => {
+  it("reports a probe that cannot run, until it runs again or the task ends", async () => {
+    const { play, end, faults } = open("wait", { readiness: probe });
+    const details: string[] = [];
+    faults.onChange(() => details.push(faults.detail));
+    await play("+??-?");
+    end({ code: 0, error: "" });
+    await play("?");
+    const fault = "readiness probe http:80/ of task : 503";
+    assert.deepEqual(details, [fault, "", fault, ""]);
+  });
+
   it("starts until it is first ready, and says why after its start period", async () => {
     const { seen, play, facts } = open("start", { readiness: { ...probe, startPeriodNs: 5e9 } });
     assert.equal(await play("--------"), "rrrrrr..");
