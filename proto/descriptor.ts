@@ -2234,6 +2234,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 240
+        },
+        "preempted": {
+         "type": "uint64",
+         "id": 540
         }
        }
       },

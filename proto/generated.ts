@@ -1341,6 +1341,8 @@ export interface ServiceFate {
   readonly explanation: string;
   /** Its local volumes whose current data is on these nodes. */
   readonly volumes: readonly string[];
+  /** Tasks on other nodes that would be displaced. They count as moved or lost. */
+  readonly preempted: number;
 }
 
 export interface WhatIfResponse {

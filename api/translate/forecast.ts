@@ -74,6 +74,7 @@ export function whatIfJson(answer: WhatIfResponse): Skep.NodeLoss {
       Untouched: service.untouched,
       Moved: service.moved,
       Lost: service.lost,
+      Preempted: service.preempted || undefined,
       Explanation: service.explanation,
       Volumes: some(service.volumes),
     })),

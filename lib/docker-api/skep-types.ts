@@ -136,6 +136,8 @@ export interface NodeLoss {
     readonly Untouched: number;
     readonly Moved: number;
     readonly Lost: number;
+    /** Tasks on other nodes that would be displaced. They count as moved or lost. */
+    readonly Preempted?: number;
     readonly Explanation: string;
     /** Its local volumes whose current data is on those nodes. */
     readonly Volumes?: readonly string[];

@@ -264,12 +264,8 @@ async function whatIf(
       untouched: placed.length - gone.length,
       moved: [...(forecast?.placed.values() ?? [])].reduce((sum, count) => sum + count, 0),
       lost: waiting,
-      explanation: [
-        preempted > 0 && `${preempted} preempted for a higher priority`,
-        forecast?.explanation,
-      ]
-        .filter(Boolean)
-        .join("; "),
+      preempted,
+      explanation: forecast?.explanation ?? "",
     });
   });
   return { services, keepsQuorum: keepsQuorum(raft.status(), down) };
