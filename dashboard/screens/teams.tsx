@@ -56,16 +56,13 @@ function roleText({ Role, Team: team }: Partial<Grant>): string {
   return Role ? `${Role} of ${team ? `team ${team}` : "the whole swarm"}` : "the user's roles";
 }
 
-const QUOTA_COLUMNS = QUOTA_RESOURCES.map((of): Column<Team> => ({
-  title: QUOTA_TITLES[of],
-  cell: (team) => <Use team={team} of={of} />,
-}));
-
 const TEAM_COLUMNS: readonly Column<Team>[] = [
   text("Name", ({ Name }) => Name),
-  ...QUOTA_COLUMNS.map((column) =>
-    column.title === QUOTA_TITLES.tasks ? column : { ...column, class: "minor" },
-  ),
+  ...QUOTA_RESOURCES.map((of): Column<Team> => ({
+    title: QUOTA_TITLES[of],
+    class: of === "tasks" ? undefined : "minor",
+    cell: (team) => <Use team={team} of={of} />,
+  })),
   tools(teamActions),
 ];
 
@@ -92,10 +89,23 @@ const TOKEN_COLUMNS: readonly Column<AccessToken>[] = [
 /** The quota of the team that the user acts for. */
 export function TeamQuota({ name, ...view }: View & { readonly name: string }): JSX.Element {
   const { value = [], error } = useAnswer("GET /skep/v1/teams", {}, useRefreshKey(view));
-  const rows = value.filter(({ Name }) => Name === name);
+  const team = value.find(({ Name }) => Name === name);
   return (
     <Card title={`Quota of team ${name}`}>
-      <Table columns={QUOTA_COLUMNS} rows={rows} idOf={({ ID }) => ID} empty={error} />
+      {team ? (
+        <dl class="figures">
+          {QUOTA_RESOURCES.map((of) => (
+            <div key={of}>
+              <dt class="quiet">{QUOTA_TITLES[of]}</dt>
+              <dd>
+                <Use team={team} of={of} />
+              </dd>
+            </div>
+          ))}
+        </dl>
+      ) : (
+        <p class="empty">{error}</p>
+      )}
     </Card>
   );
 }

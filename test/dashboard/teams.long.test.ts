@@ -159,7 +159,7 @@ describe("teams in the dashboard", function () {
   it("shows members their quota, and no screen that fails", async () => {
     for (const page of [operator, viewer]) {
       await go(page, "#/");
-      await row(page, "1 of 5").waitFor();
+      await page.locator("dd", { hasText: "1 of 5" }).waitFor();
       const links = await page
         .locator("nav a")
         .evaluateAll((all) => all.map((a) => a.getAttribute("href") ?? ""));
@@ -182,7 +182,7 @@ describe("teams in the dashboard", function () {
       }
     }
     await go(operator, "#/");
-    await row(operator, "1 of 5").waitFor();
+    await operator.locator("dd", { hasText: "1 of 5" }).waitFor();
     await look(operator, "member");
   });
 
