@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { Notification } from "../../lib/docker-api/notify-types.ts";
+import { NOTIFICATIONS_FILE } from "../../node/state-dir.ts";
 import { blocksOf } from "../docs/blocks.ts";
 import { FakeWebhook } from "../fakes/webhook.ts";
 import { until, useCluster } from "./cluster.ts";
@@ -84,6 +85,11 @@ describe("notifications of real managers", function () {
     await Promise.all(cluster.nodes.map((node) => node.stop("SIGKILL")));
     cluster.node("m1").start();
     await receives("new quorum-lost");
+    // A kill before the delivery is recorded would repeat it.
+    await until("the delivery is recorded", async () => {
+      const file = join(cluster.node("m1").dir, NOTIFICATIONS_FILE);
+      return readFileSync(file, "utf8").includes('"queue":[]') || undefined;
+    });
     await cluster.node("m1").stop("SIGKILL");
     for (const node of cluster.nodes) node.start();
     await receives("resolved quorum-lost");
