@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { blockWith } from "./blocks.ts";
 
 const IDS = /\b(?:[a-z\d]{25}|[a-z\d]{12})\b/g;
-/** What else differs between two runs: the leader, ages and numbers. */
-const VARIES = /Leader|Reachable|(?:less than a|about an?|\d+) (?:second|minute)s?|\d+(?:\.\d+)?/gi;
+/** What else differs between two runs: the leader, ages and numbers. Counts such as `2/3` and `2 of 3` are captured, to keep them. */
+const VARIES =
+  /(\d+(?:\/| (?:out )?of )\d+)|Leader|Reachable|(?:less than a|about an?|\d+) (?:second|minute)s?|\d+(?:\.\d+)?/gi;
 
 /** A code block of a page, of which a test has to use every line. */
 export class Example {
@@ -67,10 +68,10 @@ export function assertShows(output: string, shown: string, varies?: RegExp): voi
   assert.equal(normal(output), normal(shown));
 }
 
-/** Asserts that `output` has each line of a page's excerpt, in any order. `…` stands for any text; ages, IDs and numbers may differ. */
+/** Asserts that `output` has each line of a page's excerpt, in any order. `…` stands for any text; ages, IDs and numbers other than counts may differ. */
 export function assertHasExcerpt(output: string, excerpt: string): void {
   const normal = (text: string): string =>
-    text.replace(IDS, "#").replace(VARIES, "#").replaceAll(/\s+/g, " ").trim();
+    text.replace(IDS, "#").replace(VARIES, "#$1").replaceAll(/\s+/g, " ").trim();
   const printed = output.split("\n").map(normal);
   const missing = excerpt.split("\n").filter((line) => {
     const parts = line.split("…").map(normal);

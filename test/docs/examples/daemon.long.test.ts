@@ -67,7 +67,7 @@ describe("the examples of swarmd", function () {
 
   before(async () => {
     m = await bootMachine(site(), "machine1");
-    await m.run(`set -e\n${example("docs/access.md", "openssl req").rest()}`);
+    await m.run(`set -e\n${example("docs/access.md", "openssl req").rest()}mv * ..`);
     const people = {
       bob: "/CN=bob/OU=web-team",
       zoe: "/CN=Zoë M.",

@@ -105,8 +105,8 @@ describe("the tutorial and the topics, on three machines", function () {
   });
 
   it("monitoring.md: a manager serves metrics", async () => {
-    const metrics = example("docs/monitoring.md", "metrics-addr:");
-    await first().run(metrics.next());
+    first().write("/etc/skep/swarmd.yaml", example("docs/monitoring.md", "metrics-addr:").rest());
+    const metrics = example("docs/monitoring.md", "swarmd --validate");
     await first().run(metrics.next());
     assertHasExcerpt(await untilPrints(first(), metrics.next(), /"ready"} 3/), metrics.output);
   });
