@@ -51,21 +51,18 @@ export async function runAgainst(
 ): Promise<readonly CaseResult[]> {
   const other = checkoutOf(against, say);
   const args = [name, ...given, "--rounds=1"];
+  // The releases lack the failover suite, which needs only their swarmd.
+  const measure = (checkout: string): Promise<readonly CaseResult[]> =>
+    name === "failover"
+      ? run(ROOT, [...args, `--checkout=${checkout}`], signal)
+      : run(checkout, args, signal);
   const ours: (readonly CaseResult[])[] = [];
   const theirs: (readonly CaseResult[])[] = [];
   for (let round = 1; round <= rounds; round++) {
     say(`round ${round} of ${rounds}: this checkout`);
-    ours.push(await run(ROOT, args, signal));
+    ours.push(await measure(ROOT));
     say(`round ${round} of ${rounds}: ${against}`);
-    // The releases lack this suite, which needs only their swarmd.
-    const isDriven = name === "failover";
-    theirs.push(
-      await run(
-        isDriven ? ROOT : other,
-        isDriven ? [...args, `--checkout=${other}`] : args,
-        signal,
-      ),
-    );
+    theirs.push(await measure(other));
   }
   return compared(ours, theirs);
 }
