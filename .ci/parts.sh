@@ -57,16 +57,45 @@ read_arguments() {
   fi
 }
 
-run_parts() {
-  local part result from failed_before
-  mkdir -p "$records" || exit
-  for part in "${due[@]}"; do
-    from=$SECONDS failed_before=$failed result=passed
-    echo unfinished >"$records/$part"
+# run_part PART: runs it with its own counts and temporary directory, unless it has been started already.
+run_part() {
+  local part=$1 scratch=$scratch/part-$1 from=$SECONDS passed=0 failed=0 result=passed
+  mkdir "$scratch" 2>/dev/null || return 0
+  echo "$part: started"
+  {
     "part_$part"
     [ "$(code_id)" = "$commit" ] || step "$part: the checkout has not changed" false
-    [ "$failed" -eq "$failed_before" ] || result=FAILED
-    echo "$result in $((SECONDS - from)) s" >"$records/$part"
+  } >"$records/$part.log"
+  [ "$failed" -eq 0 ] || { result=FAILED && cat "$records/$part.log"; }
+  echo "$passed $failed" >"$scratch/counts"
+  echo "$result in $((SECONDS - from)) s" >"$records/$part"
+  echo "$part: $(cat "$records/$part")"
+}
+
+run_each() {
+  local part
+  for part; do run_part "$part"; done
+}
+
+# add_up PART: adds its counts, times and failures to those of the run. A part without counts has failed.
+add_up() {
+  local dir=$scratch/part-$1 good=0 bad=1 file
+  read -r good bad <"$dir/counts"
+  passed=$((passed + good)) failed=$((failed + bad))
+  for file in times failures; do [ ! -f "$dir/$file" ] || cat "$dir/$file" >>"$scratch/$file"; done
+}
+
+# Runs PAIRED_PARTS two at a time, from both ends of that list, and then the others alone.
+run_parts() {
+  local part forward=() backward=()
+  mkdir -p "$records" || exit
+  for part in "${due[@]}"; do echo unfinished >"$records/$part"; done
+  for part in "${PAIRED_PARTS[@]}"; do
+    [[ " ${due[*]} " != *" $part "* ]] || forward+=("$part") backward=("$part" "${backward[@]}")
   done
+  # A pipeline, because Ctrl-C would not stop a job in the background.
+  { run_each "${forward[@]}" >&3 | run_each "${backward[@]}"; } 3>&1
+  run_each "${due[@]}"
+  for part in "${due[@]}"; do add_up "$part"; done
   show_results "${wanted[@]}"
 }

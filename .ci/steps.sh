@@ -8,13 +8,14 @@ trap 'rm -rf "$scratch"' EXIT
 # Longest time for a step, unless it sets its own. A step that hangs fails, and the others still run.
 limit=15m
 
-# packages NAME…: installs the Debian packages that are missing.
+# packages NAME…: installs the Debian packages that are missing, for one caller at a time.
 packages() {
   local name missing=()
   for name; do
     [ "$(dpkg-query --show --showformat '${db:Status-Status}' "$name" 2>/dev/null)" = installed ] || missing+=("$name")
   done
-  [ ${#missing[@]} -eq 0 ] || { apt-get update -qq && apt-get install -y -qq --no-install-recommends "${missing[@]}"; }
+  [ ${#missing[@]} -eq 0 ] ||
+    flock --close /var/lib/apt sh -c 'apt-get update -qq && apt-get install -y -qq --no-install-recommends "$@"' sh "${missing[@]}"
 }
 
 # The lab's machines and servers; overlays, also without root; the programs of test images; the dashboard; monitoring.
