@@ -65,7 +65,7 @@ run_part() {
   {
     "part_$part"
     [ "$(code_id)" = "$commit" ] || step "$part: the checkout has not changed" false
-  } >"$records/$part.log"
+  } >"$records/$part.log" || failed=$((failed > 0 ? failed : 1))
   [ "$failed" -eq 0 ] || { result=FAILED && cat "$records/$part.log"; }
   echo "$passed $failed" >"$scratch/counts"
   echo "$result in $((SECONDS - from)) s" >"$records/$part"
@@ -79,8 +79,8 @@ run_each() {
 
 # add_up PART: adds its counts, times and failures to those of the run. A part without counts has failed.
 add_up() {
-  local dir=$scratch/part-$1 good=0 bad=1 file
-  read -r good bad <"$dir/counts"
+  local dir=$scratch/part-$1 good bad file
+  read -r good bad <"$dir/counts" || good=0 bad=1
   passed=$((passed + good)) failed=$((failed + bad))
   for file in times failures; do [ ! -f "$dir/$file" ] || cat "$dir/$file" >>"$scratch/$file"; done
 }
