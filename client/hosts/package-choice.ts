@@ -30,7 +30,10 @@ const RELEASED =
 function packageFile(path: string): Package {
   const kind = /\.(deb$|rpm$|tar(?=\.gz$))/.exec(path)?.[1] as PackageKind | undefined;
   if (!kind)
-    throw new SwarmError("invalid", `${path} is not a directory, .deb, .rpm or .tar.gz of Skep`);
+    throw new SwarmError(
+      "invalid",
+      `invalid package "${path}": use a .deb, .rpm or .tar.gz of Skep, or a directory of them`,
+    );
   if (!statSync(path, { throwIfNoEntry: false })?.isFile())
     throw new SwarmError("not-found", `cannot read ${path}: no such file`);
   const machine = MACHINES[RELEASED.exec(basename(path))?.[2] ?? ""];

@@ -85,7 +85,7 @@ describe("hosts", () => {
     assert.equal(chosen(join(dir, "a.deb"), { machine: "aarch64" }), "deb deb - deb -");
     writeFileSync(join(dir, "skep_0.9.0_arm64.deb"), "");
     assert.throws(() => packagesAt(dir), /the versions .*0\.9\.0/);
-    assert.throws(() => packagesAt("skep-0.3.0.tgz"), /not a directory, \.deb/);
+    assert.throws(() => packagesAt("skep-0.3.0.tgz"), /"skep-0\.3\.0\.tgz": use a \.deb/);
     assert.throws(() => packagesAt("/nowhere/skep.deb"), /no such file/);
   });
 
