@@ -14,7 +14,7 @@ import { SimClock } from "../test/fakes/sim-clock.ts";
 import { processUsage } from "../worker/runtime/process/process-usage.ts";
 import { watchLoop } from "./loop-delay.ts";
 import { resultOf, type CaseResult } from "./report.ts";
-import { fillStore } from "./store/tasks.ts";
+import { fillStore, inBatches } from "./store/tasks.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "./suite.ts";
 
 /** Tasks on the measured node: the maximum number that a node measures. */
@@ -25,8 +25,6 @@ const NODE_SERVICES = 20;
 const HISTORY_MS = 300_000;
 const TASKS = 10_000;
 const SERVICES = 1_000;
-/** Services changed by one transaction. */
-const BATCH = 100;
 
 function cpuMs(before: NodeJS.CpuUsage): number {
   const { user, system } = process.cpuUsage(before);
@@ -79,16 +77,12 @@ async function measureLeader(
   const limits = { replicasMin: 1, replicasMax: 2_000, cpuPerCent: 70, connectionsPerTask: 50 };
   const autoscale = make("Autoscale", { ...limits, dryRun: true });
   const services = [...store.view.service.all()];
-  for (let from = 0; from < SERVICES; from += BATCH)
-    await store.update((tx) => {
-      for (const service of services.slice(from, from + BATCH))
-        tx.update("service", { ...service, spec: { ...service.spec!, autoscale } });
-    });
+  await inBatches(store, SERVICES, (tx, i) =>
+    tx.update("service", { ...services[i]!, spec: { ...services[i]!.spec!, autoscale } }),
+  );
   const status = make("NodeStatus", { state: NodeState.READY });
   const nodes = [...store.view.node.all()];
-  await store.update((tx) => {
-    for (const node of nodes) tx.update("node", { ...node, status });
-  });
+  await inBatches(store, nodes.length, (tx, i) => tx.update("node", { ...nodes[i]!, status }));
   const asked = services.slice(0, NODE_SERVICES).map(({ id }) => id);
   const readMetric = (): Promise<string> => Promise.resolve("0");
   const autoscaler = new Autoscaler({ store, clock, log: silentLog, readMetric });
@@ -122,7 +116,7 @@ async function measureHistory(rounds: number): Promise<readonly number[]> {
   await fillStore(store, TASKS, SERVICES);
   const status = make("NodeStatus", { state: NodeState.READY });
   const nodes = [...store.view.node.all()];
-  await store.update((tx) => nodes.forEach((node) => tx.update("node", { ...node, status })));
+  await inBatches(store, nodes.length, (tx, i) => tx.update("node", { ...nodes[i]!, status }));
   const history = new UsageHistory({ store, clock });
   const ended = new AbortController();
   const running = history.run(ended.signal).catch(() => {});

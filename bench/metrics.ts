@@ -12,7 +12,7 @@ import { LocalRaft } from "../test/fakes/local-raft.ts";
 import { liveBytes } from "./heap.ts";
 import { watchLoop } from "./loop-delay.ts";
 import { resultOf, type CaseResult } from "./report.ts";
-import { fillStore } from "./store/tasks.ts";
+import { fillStore, inBatches } from "./store/tasks.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "./suite.ts";
 import { reservePort } from "../test/fakes/reserve-port.ts";
 
@@ -22,9 +22,6 @@ const SCRAPES_PER_ROUND = 10;
 const HOST = "127.0.0.1";
 const NETWORK = "back";
 const REFUSAL = "no suitable node (insufficient resources on 997 nodes; 3 nodes not available)";
-
-/** Tasks changed by one transaction. */
-const BATCH = 500;
 
 /** Scrapes once; returns the CPU time of this process in milliseconds, including that of the client. */
 async function scrape(port: number): Promise<number> {
@@ -44,26 +41,21 @@ async function connect(store: Store): Promise<void> {
   const ipam = make("IpamOptions", { configs });
   await store.update((tx) => tx.create("network", make("Network", { id: NETWORK, ipam })));
   const tasks = [...store.view.task.all()];
-  for (let from = 0; from < tasks.length; from += BATCH)
-    await store.update((tx) => {
-      for (const [i, task] of tasks.slice(from, from + BATCH).entries()) {
-        const addresses = [`10.1.${((from + i) >> 8) + 1}.${(from + i) & 255}/16`];
-        const networks = [make("NetworkAttachment", { networkId: NETWORK, addresses })];
-        tx.update("task", { ...task, networks });
-      }
-    });
+  await inBatches(store, tasks.length, (tx, i) => {
+    const addresses = [`10.1.${(i >> 8) + 1}.${i & 255}/16`];
+    const networks = [make("NetworkAttachment", { networkId: NETWORK, addresses })];
+    tx.update("task", { ...tasks[i]!, networks });
+  });
 }
 
 /** Unassigns every task from its node, as if the cluster had no capacity. */
 async function strand(store: Store): Promise<void> {
   const tasks = [...store.view.task.all()];
-  for (let from = 0; from < tasks.length; from += BATCH)
-    await store.update((tx) => {
-      for (const task of tasks.slice(from, from + BATCH)) {
-        const status = task.status && { ...task.status, state: TaskState.PENDING, err: REFUSAL };
-        tx.update("task", { ...task, nodeId: "", status });
-      }
-    });
+  await inBatches(store, tasks.length, (tx, i) => {
+    const task = tasks[i]!;
+    const status = task.status && { ...task.status, state: TaskState.PENDING, err: REFUSAL };
+    tx.update("task", { ...task, nodeId: "", status });
+  });
 }
 
 /** CPU time of a manager for one scrape of a cluster with 10,000 tasks of 1,000 services. */

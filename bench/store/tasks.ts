@@ -1,4 +1,5 @@
 import type { Store } from "../../manager/store/store.ts";
+import type { Transaction } from "../../manager/store/transaction.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type Service, type Task } from "../../proto/generated.ts";
 import { aNode, aService, aTask } from "../../test/fakes/objects.ts";
@@ -40,12 +41,19 @@ export async function fillStore(store: Store, count: number, ofServices = SERVIC
   const services = Array.from({ length: ofServices }, (_, i) => service(i));
   const taskAt = (i: number): Task =>
     task(i, Math.floor(i / ofServices) + 1, services[i % ofServices] as Service);
-  await store.update((tx) => {
-    for (let i = 0; i < NODES; i++) tx.create("node", aNode(id("n", i)));
-    for (const each of services) tx.create("service", each);
-  });
+  await inBatches(store, NODES, (tx, i) => tx.create("node", aNode(id("n", i))));
+  await inBatches(store, ofServices, (tx, i) => tx.create("service", services[i] as Service));
+  await inBatches(store, count, (tx, i) => tx.create("task", taskAt(i)));
+}
+
+/** Makes `count` changes, in transactions that stay below the store's size limit. */
+export async function inBatches(
+  store: Store,
+  count: number,
+  change: (tx: Transaction, index: number) => void,
+): Promise<void> {
   for (let from = 0; from < count; from += BATCH)
     await store.update((tx) => {
-      for (let i = from; i < Math.min(count, from + BATCH); i++) tx.create("task", taskAt(i));
+      for (let i = from; i < Math.min(count, from + BATCH); i++) change(tx, i);
     });
 }
