@@ -32,7 +32,7 @@ services:
 describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRefusal, () => {
   // This runs before the cluster's files are removed, among which a task has mounts.
   after(async () => {
-    await (await cluster.manager()).swarm("stack", "rm", "shop");
+    await (await cluster.manager()).swarm("stack", "rm", "demo");
     await until(
       "the mounts are gone",
       async () => !fs.readFileSync("/proc/mounts", "utf8").includes(cluster.root),
@@ -117,13 +117,13 @@ describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRe
 
   it("deploys with the docker CLI", async function () {
     skipWhere(this, spawnSync("docker", ["--version"]).error ? "docker is not installed" : "");
-    assert.match(await sh("job", ci("docker --context")), /Updating service shop_web/);
+    assert.match(await sh("job", ci("docker --context")), /Updating service demo_web/);
     assert.equal(await sh("job", "docker context ls -q"), "default");
   });
 
   it("closes the terminal of a revoked token", async () => {
     const brief = await sh("admin", "swarm token create brief --team web");
-    const exec = "swarm service exec -t shop_web sh -c 'echo open; sleep 3600'";
+    const exec = "swarm service exec -t demo_web sh -c 'echo open; sleep 3600'";
     const { closed } = await start("bo", `env SWARM_ACCESS_TOKEN=${brief} ${exec}`, /^open/m);
     const began = systemClock.monotonic();
     await cluster.node("m1").delete("/skep/v1/tokens/brief");
@@ -133,24 +133,24 @@ describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRe
 
   it("follows Git: tries a broken commit once, and again when the swarm was unreachable", async () => {
     const settings = ci("REPOSITORY=")
-      .replace(/https:\S+/, file("shop.git"))
+      .replace(/https:\S+/, file("demo.git"))
       .replace("skep_…", token);
     const follow = (status: number) =>
       sh(
         "timer",
-        `set -a\n${settings}\nSTATE_DIRECTORY=state '${ROOT}/contrib/git/skep-follow-git' shop $APPLY_FLAGS`,
+        `set -a\n${settings}\nSTATE_DIRECTORY=state '${ROOT}/contrib/git/skep-follow-git' demo $APPLY_FLAGS`,
         status,
       );
     const push = (change: string) =>
       sh(
         "dev",
-        `cd work; git add .; git -c user.name=a -c user.email=a@example.com ${change}; git push ../shop.git HEAD:main`,
+        `cd work; git add .; git -c user.name=a -c user.email=a@example.com ${change}; git push ../demo.git HEAD:main`,
       );
     const commit = (command: string) => {
       fs.writeFileSync(file("work/compose.yaml"), composeOf(command));
       return push("commit -m change");
     };
-    await sh("dev", "git init --bare shop.git; git init work");
+    await sh("dev", "git init --bare demo.git; git init work");
     await commit("sleep 3602");
     await sh("admin", "swarm access close");
     assert.match(await follow(75), /cannot reach a manager/);
@@ -162,7 +162,7 @@ describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRe
     assert.match(await follow(1), /^\w+ has failed: push another commit.*\n$/);
     await push("revert --no-edit HEAD");
     assert.match(await follow(0), /^deploying/);
-    assert.match(JSON.stringify((await cluster.service("shop_web")).Spec), /"3602"/);
+    assert.match(JSON.stringify((await cluster.service("demo_web")).Spec), /"3602"/);
     assert.equal(await follow(0), "");
   });
 
@@ -178,7 +178,7 @@ describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRe
       `mkdir -p machine/usr/local/bin machine/etc/systemd/system; cd '${ROOT}'\n${steps}`,
     );
     assert.deepEqual(fs.readdirSync(`${root}/etc/systemd/system/timers.target.wants`), [
-      "skep-follow-git@shop.timer",
+      "skep-follow-git@demo.timer",
     ]);
   });
 
@@ -193,7 +193,7 @@ describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRe
     await sh("admin", "swarm access invite cy --team web >invitation");
     await cluster.node("m1").stop("SIGTERM");
     await cluster.leader();
-    assert.match(await sh("ada", "swarm service ls"), /shop_web/);
+    assert.match(await sh("ada", "swarm service ls"), /demo_web/);
     assert.match(await sh("ada", "swarm leave", 1), /cannot reach a manager/);
     assert.match(await sh("cy", "swarm login invitation"), /Logged in as cy/);
     cluster.node("m1").start();

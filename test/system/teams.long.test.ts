@@ -63,7 +63,7 @@ describe("two teams with the same Compose file", () => {
     await invite(example("swarm team create"));
     assert.match(
       await sh("ada", `exec <invitation\n${example("swarm login")}`),
-      /shop_web +replicated/,
+      /demo_web +replicated/,
     );
   });
 
@@ -88,11 +88,11 @@ describe("two teams with the same Compose file", () => {
       "till_key",
       "till_page",
     ]);
-    assert.match(await sh("bob", `${deploy} --prune shop`, true), /belongs to team web/);
+    assert.match(await sh("bob", `${deploy} --prune demo`, true), /belongs to team web/);
     for (const command of [
-      "service rm shop_web",
-      "config inspect shop_page",
-      "service update -d --network-add shop_default till_web",
+      "service rm demo_web",
+      "config inspect demo_page",
+      "service update -d --network-add demo_default till_web",
     ])
       assert.match(await sh("bob", `docker ${command}`, true), /does not belong to the team/);
     await sh("bob", "docker stack rm till");
@@ -101,15 +101,15 @@ describe("two teams with the same Compose file", () => {
 
   it("have their own record of changes, and lose what an admin takes", async () => {
     const history = await sh("ada", "swarm history");
-    assert.match(history, /shop_web/);
+    assert.match(history, /demo_web/);
     assert.doesNotMatch(history, /till|proxy/);
     await sh(
       "admin",
-      "swarm team unassign stack shop; swarm team unshare network proxy; swarm team assign network shop_default web",
+      "swarm team unassign stack demo; swarm team unshare network proxy; swarm team assign network demo_default web",
     );
     assert.equal(
       await sh("ada", "swarm service ls -q; swarm network ls --format {{.Name}}"),
-      "ingress\nshop_default",
+      "demo_default\ningress",
     );
   });
 });

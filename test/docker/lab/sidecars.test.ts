@@ -27,11 +27,11 @@ describe("docs/sidecars.md on whole machines", function () {
   const run = (line: string) => swarm(lab, ...line.split(" "));
   const sql = (statement: string) =>
     m1().run(
-      `docker exec -e PGPASSWORD=${PASSWORD} $(docker ps -qf name=shop_db) psql -qAtX -h /tmp -U postgres -c "${statement}"`,
+      `docker exec -e PGPASSWORD=${PASSWORD} $(docker ps -qf name=demo_db) psql -qAtX -h /tmp -U postgres -c "${statement}"`,
     );
   const count = async (what: string) =>
     Number(await sql(`select count(*) from runs where what = '${what}'`));
-  const tasks = async (): Promise<Task[]> => JSON.parse(await run("service ps -o json shop_app"));
+  const tasks = async (): Promise<Task[]> => JSON.parse(await run("service ps -o json demo_app"));
   const running = async () => (await tasks()).filter(({ Status }) => Status.State === "running");
   const ids = async () => (await running()).map(({ ID }) => ID).toSorted();
   const visit = () =>
@@ -64,7 +64,7 @@ describe("docs/sidecars.md on whole machines", function () {
     assert.match(output, /nginx version/);
     assert.deepEqual(await Promise.all(["migrate", "render", "warm-cache"].map(count)), [1, 3, 3]);
     assert.deepEqual(await answering(), await ids());
-    assert.doesNotMatch(await run("service inspect shop_app shop_db"), new RegExp(PASSWORD));
+    assert.doesNotMatch(await run("service inspect demo_app demo_db"), new RegExp(PASSWORD));
   });
 
   it("shows each container", async () => {
@@ -74,7 +74,7 @@ describe("docs/sidecars.md on whole machines", function () {
     assert.match(await run(`task exec --container proxy ${id} cat /proc/1/comm`), /^nginx/);
     assert.match(
       await run(`task stats --no-stream ${id}`),
-      /shop_app\.\d .*\n.*shop_app\.\d \[proxy\]/,
+      /demo_app\.\d .*\n.*demo_app\.\d \[proxy\]/,
     );
     assert.equal(await run(`task logs --raw --container pre-start-2 ${id}`), "rendered");
     assert.equal(await run(`logs --raw --container main ${id}`), "");
@@ -94,7 +94,7 @@ describe("docs/sidecars.md on whole machines", function () {
 
   it("loses no request in a rolling update", async () => {
     const visitor = visit();
-    await run("service update --quiet --env-add RELEASE=2 shop_app");
+    await run("service update --quiet --env-add RELEASE=2 demo_app");
     const { failures, hosts } = await visitor.tally();
     assert.deepEqual(failures, []);
     assert.equal(Object.keys(hosts).length, 6);
@@ -103,9 +103,9 @@ describe("docs/sidecars.md on whole machines", function () {
 
   it("touches no old task when the migration fails, and shows its output", async () => {
     const before = await ids();
-    await assert.rejects(run("service update --env-add BROKEN=1 shop_app"), /column x is missing/);
+    await assert.rejects(run("service update --env-add BROKEN=1 demo_app"), /column x is missing/);
     assert.deepEqual(await answering(), before);
-    await run("service rollback --quiet shop_app");
+    await run("service rollback --quiet demo_app");
     assert.deepEqual(await ids(), before);
     assert.equal(await count("migrate"), 2);
   });
@@ -144,7 +144,7 @@ describe("docs/sidecars.md on whole machines", function () {
 
     before(async () => {
       await run(
-        "service update --quiet --replicas 1 --restart-delay 1s --constraint-add node.hostname==w1 shop_app",
+        "service update --quiet --replicas 1 --restart-delay 1s --constraint-add node.hostname==w1 demo_app",
       );
     });
 
@@ -154,7 +154,7 @@ describe("docs/sidecars.md on whole machines", function () {
         it(`when ${victim} is killed during ${phase}`, async () => {
           const old = await settled();
           await sql(`truncate runs, holds; insert into holds values ('${phase}')`);
-          await run("service update --detach --force shop_app");
+          await run("service update --detach --force demo_app");
           const began = async () =>
             (await sql(`select task from runs where what = '${phase} began'`)) || undefined;
           const hit =
@@ -165,10 +165,10 @@ describe("docs/sidecars.md on whole machines", function () {
           await sql("truncate holds");
           if (phase === "migrate" && victim !== "swarmd") {
             // Whether half a migration may run again is the user's decision.
-            const state = () => run("service inspect -f {{.UpdateStatus.State}} shop_app");
+            const state = () => run("service inspect -f {{.UpdateStatus.State}} demo_app");
             await until("the update pauses", async () => (await state()) === "paused", SETTLE_MS);
             assert.equal(await count("migrate began"), 1);
-            await run("service update --quiet --force shop_app");
+            await run("service update --quiet --force demo_app");
           }
           const id = await settled(old);
           const survives =
@@ -184,7 +184,7 @@ describe("docs/sidecars.md on whole machines", function () {
       }
 
     it("and nothing after the stack is removed", async () => {
-      await m1().run("swarm stack rm shop");
+      await m1().run("swarm stack rm demo");
       const left = (name: string) =>
         lab.member(name).host.run("docker ps -aq; docker volume ls -q; find /dev/shm -type f");
       await until(

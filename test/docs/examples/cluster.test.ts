@@ -74,18 +74,18 @@ describe("the examples for several machines", function () {
 
   it("stacks.md: a plan", async () => {
     m1.write("/root/compose.yaml", shop("nginx:1.26"));
-    await m1.run("swarm stack deploy --detach shop");
-    await untilRunning(m1, "shop_web", 3);
+    await m1.run("swarm stack deploy --detach demo");
+    await untilRunning(m1, "demo_web", 3);
     await addImage(m1, "nginx:1.27");
     m1.write("/root/compose.yaml", shop("nginx:1.27"));
-    const plan = example("docs/stacks.md", "~ service shop_web").rest();
+    const plan = example("docs/stacks.md", "~ service demo_web").rest();
     // Which of two equal nodes gets the third task depends on their ids.
     assertShows(
-      await m1.run("swarm stack deploy --plan shop"),
+      await m1.run("swarm stack deploy --plan demo"),
       plan,
       /\d on machine\d|(?<=--planned )\w+|(?<=@)\w{12}/g,
     );
-    await m1.run("swarm stack rm shop");
+    await m1.run("swarm stack rm demo");
   });
 
   it("join-tokens.md: a limited token", async () => {

@@ -81,14 +81,14 @@ describe("the examples of releases, scaling and stacks", function () {
     m.write("/root/compose.yaml", example("docs/stacks.md", "8080:80").rest());
     const life = example("docs/stacks.md", "swarm stack logs");
     const apply = terminal(m, example("docs/stacks.md", "swarm apply").next());
-    await apply.shows(/\+ service shop_web[^]*\[y\/N\]/);
+    await apply.shows(/\+ service demo_web[^]*\[y\/N\]/);
     apply.type("y");
     await apply.succeeds();
     assert.equal(await m.run(get("127.0.0.1:8080")), "nginx");
     await m.run(life.next());
-    assert.match(await m.run(life.next()), /shop_web .* 1\/1 /);
+    assert.match(await m.run(life.next()), /demo_web .* 1\/1 /);
     const logs = terminal(m, life.next());
-    await logs.shows(/shop_web\.1.*nginx starts/);
+    await logs.shows(/demo_web\.1.*nginx starts/);
     await logs.interrupt();
     await m.run(life.next());
     assert.equal(await m.run("swarm service ls --quiet"), "");
