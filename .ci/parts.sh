@@ -59,7 +59,7 @@ read_arguments() {
 
 # run_part PART: runs it with its own counts and temporary directory, unless it has been started already.
 run_part() {
-  local part=$1 scratch=$scratch/part-$1 from=$SECONDS passed=0 failed=0 result=passed
+  local part=$1 scratch=$scratch/part-$1 from=$SECONDS passed=0 failed=0 result=passed lines_shown=+1
   mkdir "$scratch" 2>/dev/null || return 0
   echo "$part: started"
   {
@@ -97,5 +97,6 @@ run_parts() {
   { run_each "${forward[@]}" >&3 | run_each "${backward[@]}"; } 3>&1
   run_each "${due[@]}"
   for part in "${due[@]}"; do add_up "$part"; done
+  [ -z "$commit" ] || echo "the logs are in $records"
   show_results "${wanted[@]}"
 }

@@ -49,6 +49,7 @@ sum() {
 }
 
 # step NAME COMMAND…: runs it, and notes its time and the tests that it counts. A step without tests counts as one.
+# It prints the end of the output, or `lines_shown` in the notation of `tail -n`.
 step() {
   local name=$1 from=$SECONDS log=$scratch/log status good bad result=ok
   shift
@@ -59,12 +60,12 @@ step() {
   bad=$(sum "$log" 's/^ *([0-9]+) failing$/\1/p; s/^[0-9]+ passed, ([0-9]+) failed$/\1/p')
   if [ $status -eq 0 ]; then
     passed=$((passed + (good > 0 ? good : 1)))
-    tail -n 4 "$log" | sed 's/^/  /'
+    tail -n "${lines_shown:-4}" "$log" | sed 's/^/  /'
   else
     passed=$((passed + good))
     failed=$((failed + (bad > 0 ? bad : 1)))
     result="FAILED ($([ $status -eq 124 ] && echo "no end after $limit" || echo "exit code $status"))"
-    tail -n 1000 "$log" | sed 's/^/  /'
+    tail -n "${lines_shown:-1000}" "$log" | sed 's/^/  /'
     { echo "failed: $name" && { grep -E -m 2 -A 8 '^ *[0-9]+ failing|^FAILED' "$log" || tail -n 8 "$log"; }; } |
       cut -c 1-200 >>"$scratch/failures"
   fi

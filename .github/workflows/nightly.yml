@@ -25,6 +25,12 @@ jobs:
       - run: chown -R root .
       - run: npm ci
       - run: npm run test:${{ matrix.suite }}
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: logs-${{ matrix.suite }}
+          path: ~/.local/state/skep-release
+          include-hidden-files: true
   node:
     strategy:
       fail-fast: false

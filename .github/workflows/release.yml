@@ -25,7 +25,7 @@ jobs:
       - run: npm run package
       - uses: actions/upload-artifact@v4
         with:
-          name: ${{ matrix.runner }}
+          name: packages-${{ matrix.runner }}
           path: packages/skep*
   draft:
     needs: [gate, nightly, packages]
@@ -39,7 +39,7 @@ jobs:
       - uses: actions/setup-node@v5
         with: { node-version: 24 }
       - uses: actions/download-artifact@v5
-        with: { path: packages, merge-multiple: true }
+        with: { pattern: packages-*, path: packages, merge-multiple: true }
       - run: npm ci && npm pack --pack-destination packages
       - run: pipx install --include-deps 'mkdocs-material==9.*'
       - run: npm run manual && tar -czf "packages/skep-${GITHUB_REF_NAME#v}-manual.tar.gz" site

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs esp.test.ts, or the command that is given, under Debian's kernel in QEMU: for machines whose own kernel has no
 # ESP. The guest sees this machine's files, keeps what it writes in memory, and has no network.
+# SKEP_ESP_HOSTS=IPv4 or IPv6 runs only that half of the test.
 #
 # With --count-instructions first, the guest's clock advances by a nanosecond for each instruction, and it encrypts with
 # the processor's instructions for AES. Speeds then depend neither on the emulator nor on this machine's other work.
@@ -17,7 +18,8 @@ if [ "${1-}" = --count-instructions ]; then
   machine=(-smp 1 -icount shift=0)
   ciphers=aesni_intel
 fi
-[ $# -gt 0 ] || set -- node_modules/.bin/mocha --no-config --node-option import=tsx --timeout 600000 test/esp/esp.test.ts
+[ $# -gt 0 ] || set -- node_modules/.bin/mocha --no-config --node-option import=tsx --timeout 600000 \
+  --fail-zero --fgrep "ESP with ${SKEP_ESP_HOSTS-}" test/esp/esp.test.ts
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 

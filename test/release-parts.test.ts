@@ -1,0 +1,75 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { ROOT } from "./docs/blocks.ts";
+
+const SETUP = `set -uo pipefail
+PAIRED_PARTS=(a b c) RELEASE_PARTS=(a b c alone) SOAK_PARTS=(hours)
+git() { case $1 in status) cat changes ;; rev-parse) cat commit ;; esac; }
+. "$SCRIPTS/steps.sh"
+. "$SCRIPTS/parts.sh"
+for name in a b c alone hours; do eval "part_$name() { step $name seq 9; }"; done`;
+
+describe("the runner of the release tests", () => {
+  let home = "";
+  beforeEach(() => {
+    home = mkdtempSync(join(tmpdir(), "skep-parts-"));
+    writeFileSync(join(home, "commit"), "first");
+    writeFileSync(join(home, "changes"), "");
+  });
+  afterEach(() => rmSync(home, { recursive: true }));
+
+  function run(definitions = "", ...args: string[]) {
+    const script = `${SETUP}\n${definitions}\nread_arguments "$@"; run_parts; finish`;
+    const { status, stdout } = spawnSync("bash", ["-c", script, "release", ...args], {
+      cwd: home,
+      env: { PATH: process.env.PATH, HOME: home, SCRIPTS: join(ROOT, ".ci") },
+      encoding: "utf8",
+    });
+    return { status, stdout, started: stdout.match(/^\w+(?=: started)/gm)?.toSorted() ?? [] };
+  }
+
+  it("runs each part once, adds up the counts and keeps the whole output", () => {
+    const { status, stdout, started } = run("part_a() { step a echo 5 passing; }");
+    assert.deepEqual([status, started], [0, ["a", "alone", "b", "c"]]);
+    assert.match(stdout, /alone: started\nalone: passed.*\nthe logs[^]*\n8 passed, 0 failed\n$/);
+    const log = readFileSync(join(home, ".local/state/skep-release/first/b.log"), "utf8");
+    assert.match(log, /== b\n( {2}\d\n){9}/);
+  });
+
+  it("resumes with the parts that have not passed on this commit", () => {
+    assert.equal(run("part_b() { step one false; step two true; }").status, 1);
+    assert.equal(run("", "--status").status, 1);
+    assert.deepEqual(run().started, ["b"]);
+    assert.equal(run("", "--status").status, 0);
+    assert.deepEqual(run("", "c").started, ["c"]);
+    assert.deepEqual(run("", "--soak").started, ["hours"]);
+    writeFileSync(join(home, "commit"), "second");
+    assert.equal(run("", "--status").status, 1);
+  });
+
+  it("records nothing for uncommitted changes", () => {
+    writeFileSync(join(home, "changes"), " M file");
+    assert.equal(run().status, 0);
+    assert.equal(run("", "--status").status, 1);
+  });
+
+  it("refuses an unknown part", () => {
+    const { status, started } = run("", "a", "d");
+    assert.deepEqual([status, started], [2, []]);
+  });
+
+  for (const [fault, definitions] of Object.entries({
+    "a log cannot be written": 'mkdir -p "$records/a.log"',
+    "the counts are lost": 'part_a() { ln -s /dev/null "$scratch/counts"; step a false; }',
+    "a part is killed": "part_a() { kill -KILL $BASHPID; }",
+    "the checkout changes": "part_a() { echo second >commit; }",
+  }))
+    it(`fails if ${fault}`, () => {
+      assert.equal(run(definitions).status, 1);
+      writeFileSync(join(home, "commit"), "first");
+      assert.equal(run("", "--status").status, 1);
+    });
+});
