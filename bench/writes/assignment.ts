@@ -28,7 +28,7 @@ export async function timeToAssigned(
   { name, replicas }: { readonly name: string; readonly replicas: number },
   { clock, signal }: BenchModules,
 ): Promise<number> {
-  worker.process.kill("SIGSTOP");
+  send(worker, "SIGSTOP");
   try {
     await sleep(clock, FREEZE_MS, signal);
     const began = clock.now();
@@ -50,9 +50,15 @@ export async function timeToAssigned(
     return Math.max(1, last - began);
   } finally {
     await swarm.client.call("DELETE", `/services/${name}`);
-    worker.process.kill("SIGCONT");
+    send(worker, "SIGCONT");
     await gone(swarm, signal);
   }
+}
+
+/** Signals the daemon itself. An engine's `process` only waits for it. */
+function send(daemon: Daemon, signal: NodeJS.Signals): void {
+  if (daemon.pids) for (const pid of daemon.pids()) process.kill(pid, signal);
+  else daemon.process.kill(signal);
 }
 
 /** Waits until there are no tasks. */
