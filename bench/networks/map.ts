@@ -13,6 +13,7 @@ import {
 import { LocalRaft } from "../../test/fakes/local-raft.ts";
 import { anOverlay, anOverlayNode, anOverlayTask, on } from "../../test/fakes/overlays.ts";
 import { resultOf, type CaseResult } from "../report.ts";
+import { inBatches } from "../store/tasks.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
 
 const NODES = 1_000;
@@ -23,8 +24,6 @@ const CASES = [
 /** Warm-up changes, which are not measured because the code is still being compiled. */
 const WARM_UP = 100;
 const CHANGES = 400;
-/** Objects created in one transaction. */
-const BATCH = 1_000;
 
 const idOf = (kind: string, number: number): string => `${kind}${number}`.padEnd(25, "x");
 const host = (net: number, number: number): string => `10.${net}.${number >> 8}.${number & 255}`;
@@ -99,18 +98,14 @@ async function isSettled(answer: Promise<SettleResponse>): Promise<boolean> {
 }
 
 async function fill(store: Store, tasks: number): Promise<void> {
-  await store.update((tx) => {
-    tx.create("network", anOverlay("front", 1));
-    for (let i = 0; i < NODES; i++)
-      tx.create("node", anOverlayNode(idOf("node", i), [on("front", host(1, i + 1))]));
+  await store.update((tx) => tx.create("network", anOverlay("front", 1)));
+  await inBatches(store, NODES, (tx, i) =>
+    tx.create("node", anOverlayNode(idOf("node", i), [on("front", host(1, i + 1))])),
+  );
+  await inBatches(store, tasks, (tx, i) => {
+    const networks = [on("front", host(1, i + NODES + 1))];
+    tx.create("task", anOverlayTask(idOf("task", i), idOf("node", i % NODES), networks));
   });
-  for (let from = 0; from < tasks; from += BATCH)
-    await store.update((tx) => {
-      for (let i = from; i < from + BATCH; i++) {
-        const networks = [on("front", host(1, i + NODES + 1))];
-        tx.create("task", anOverlayTask(idOf("task", i), idOf("node", i % NODES), networks));
-      }
-    });
 }
 
 /** An agent that only acknowledges. Its messages are encoded as for a connection. */
