@@ -4,7 +4,9 @@ import type { Browser, Page } from "playwright-core";
 import { readPage } from "../dashboard/server/page-files.ts";
 import type { Swarm } from "../client/views/swarm.ts";
 import { sleep } from "../lib/clock.ts";
-import type { Usage } from "../lib/docker-api/skep-types.ts";
+import { splitSessionPath } from "../lib/dashboard-login.ts";
+import { DASHBOARD_PATH } from "../lib/docker-api/extensions.ts";
+import type { Caller, Usage } from "../lib/docker-api/skep-types.ts";
 import { chromiumPath, openBrowser, WITH_DASHBOARD } from "../test/dashboard/open-browser.ts";
 import { findingsIn, MINUTE, node, service, swarm, task } from "../test/fakes/lists.ts";
 import { SystemCluster } from "../test/system/cluster.ts";
@@ -98,13 +100,16 @@ const HOUR: Usage = {
   Latest: {},
 };
 
+const SESSION_KEY = "k".repeat(43);
+const CALLER: Caller = { Name: "bench", Role: "viewer", Label: "", Allowed: [] };
+
 /** Serves the page with lists that the benchmark changes. */
 class PageServer implements AsyncDisposable {
   #swarm = largeSwarm(0);
   #events: ServerResponse | undefined;
   readonly #page = readPage();
   readonly #server = createServer((request, response) => {
-    const name = (request.url ?? "").slice(1).replace(/\?.*$/, "");
+    const name = splitSessionPath(request.url ?? "").rest.replace(/\?.*$/, "");
     if (name === "api/events") {
       this.#events = response;
       response.flushHeaders();
@@ -122,11 +127,12 @@ class PageServer implements AsyncDisposable {
 
   async listen(): Promise<string> {
     await new Promise<void>((resolve) => this.#server.listen(0, "127.0.0.1", resolve));
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}/`;
+    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}${DASHBOARD_PATH}${SESSION_KEY}/`;
   }
 
   #answer(name: string, url: string): unknown {
     if (name === "skep/v1/health") return { Findings: findingsIn(this.#swarm), Well: [] };
+    if (name === "skep/v1/whoami") return CALLER;
     if (name === "skep/v1/usage") return HOUR;
     if (name === "tasks" && url.includes("filters=")) return this.#swarm.tasks.slice(0, CHANGES);
     return this.#swarm[name as keyof Swarm];
