@@ -31,8 +31,11 @@ export async function capture(
   });
   const [ready] = await once(child.stdout, "data");
   const printed = text(child.stdout);
-  await act();
-  child.stdin.end();
+  try {
+    await act();
+  } finally {
+    child.stdin.end();
+  }
   const lines = `${ready}${await printed}`.split("\n").slice(1, -1);
   return lines.map((line) => Buffer.from(line, "hex"));
 }
