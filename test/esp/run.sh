@@ -3,21 +3,14 @@
 # ESP. The guest sees this machine's files, keeps what it writes in memory, and has no network.
 # SKEP_ESP_HOSTS=IPv4 or IPv6 runs only that half of the test.
 #
-# With --count-instructions first, the guest's clock advances by a nanosecond for each instruction, and it encrypts with
-# the processor's instructions for AES. Speeds then depend neither on the emulator nor on this machine's other work.
+# The guest's clock advances by a nanosecond for each instruction, and it encrypts with the processor's instructions for
+# AES. So timeouts and speeds depend neither on the emulator nor on this machine's other work.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 for program in qemu-system-x86_64 busybox depmod; do
   command -v "$program" >/dev/null ||
     { echo "there is no $program: apt-get install qemu-system-x86 busybox-static kmod" >&2; exit 1; }
 done
-machine=(-smp 2)
-ciphers=
-if [ "${1-}" = --count-instructions ]; then
-  shift
-  machine=(-smp 1 -icount shift=0)
-  ciphers=aesni_intel
-fi
 [ $# -gt 0 ] || set -- node_modules/.bin/mocha --no-config --node-option import=tsx --timeout 600000 \
   --fail-zero --fgrep "ESP with ${SKEP_ESP_HOSTS-}" test/esp/esp.test.ts
 scratch=$(mktemp -d)
@@ -55,7 +48,7 @@ ln -s /proc/self/fd /dev/fd
 mount --bind $scratch/kernel/lib/modules /lib/modules
 for directory in /run /tmp; do mount -t tmpfs memory \$directory; done
 # In an emulator, loading them on demand takes longer than a node waits for a tool.
-modprobe -a $ciphers tun veth bridge vxlan xfrm_user esp4 esp6 gcm ghash_generic ctr seqiv drbg nf_conntrack_netlink \\
+modprobe -a aesni_intel tun veth bridge vxlan xfrm_user esp4 esp6 gcm ghash_generic ctr seqiv drbg nf_conntrack_netlink \\
   br_netfilter ip_vs ip_vs_rr nft_{chain_nat,compat,ct,fib_ipv4,fib_ipv6,hash,masq,nat,numgen,redir,reject_ipv4,reject_ipv6}
 ip link set lo up
 cd ${PWD@Q} && ${*@Q} </dev/null 2>&1 | cat
@@ -65,7 +58,7 @@ END
 chmod +x "$initrd/init"
 (cd "$initrd" && find . | busybox cpio -o -H newc 2>/dev/null) >"$scratch/initrd.cpio"
 
-qemu-system-x86_64 -cpu Westmere "${machine[@]}" -m 4G -nic none -no-reboot -display none -serial stdio \
+qemu-system-x86_64 -cpu Westmere -smp 1 -icount shift=0 -m 4G -nic none -no-reboot -display none -serial stdio \
   -kernel "$scratch/kernel/boot/vmlinuz-$version" -initrd "$scratch/initrd.cpio" \
   -append 'console=ttyS0 loglevel=1 panic=-1 mitigations=off' \
   -virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap </dev/null | tee "$scratch/output"
