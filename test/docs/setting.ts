@@ -1,7 +1,7 @@
 /** The prerequisites of the examples: machines with Skep, images, programs and certificates. */
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import { sleep, systemClock } from "../../lib/clock.ts";
+import { attempts } from "../fakes/attempts.ts";
 import type { Machine } from "../lab/machine.ts";
 import type { Site, SiteOptions } from "../lab/site.ts";
 import { ROOT } from "./blocks.ts";
@@ -84,16 +84,13 @@ export async function untilPrints(
   pattern: RegExp,
   withinMs = REPEAT_MAX_MS,
 ): Promise<string> {
-  const deadline = systemClock.monotonic() + withinMs;
-  for (;;) {
+  let last = "";
+  for await (const _ of attempts(withinMs, REPEAT_MS)) {
     const { code, out, err } = await machine.try(command);
     if (code === 0 && pattern.test(out.trimEnd())) return out.trimEnd();
-    assert.ok(
-      systemClock.monotonic() < deadline,
-      `${command}\ndid not print ${pattern}:\n${out}${err}`,
-    );
-    await sleep(systemClock, REPEAT_MS, new AbortController().signal);
+    last = out + err;
   }
+  assert.fail(`${command}\ndid not print ${pattern}:\n${last}`);
 }
 
 /** Waits until exactly `count` tasks of a service run. */

@@ -1,6 +1,6 @@
-import { sleep, systemClock } from "../../lib/clock.ts";
+import { attempts } from "./attempts.ts";
 
-/** Interval between checks of a condition. */
+/** Minimum interval between checks of a condition. */
 const POLL_MS = 5;
 /** Default timeout; shorter than mocha's, so that the error names the condition. */
 const WITHIN_MS = 60_000;
@@ -13,11 +13,9 @@ export async function eventually<T>(
   condition: () => Awaitable<T | undefined | null | false>,
   withinMs = WITHIN_MS,
 ): Promise<T> {
-  const deadline = systemClock.monotonic() + withinMs;
-  for (;;) {
+  for await (const _ of attempts(withinMs, POLL_MS)) {
     const value = await condition();
     if (value) return value;
-    if (systemClock.monotonic() > deadline) throw new Error(`waited in vain until ${what}`);
-    await sleep(systemClock, POLL_MS, new AbortController().signal);
   }
+  throw new Error(`waited in vain until ${what}`);
 }

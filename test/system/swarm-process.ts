@@ -13,6 +13,11 @@ const ROOT = path.join(import.meta.dirname, "..", "..");
 export const SWARMD = path.join(ROOT, "dist", "node", "main.js");
 export const SWARM = path.join(ROOT, "dist", "cli", "main.js");
 
+/** Without extra CAs, which these programs do not need and which slow down every start of Node.js 20. */
+function programEnv(): NodeJS.ProcessEnv {
+  return { ...process.env, NODE_EXTRA_CA_CERTS: undefined };
+}
+
 /** Exit status and output of a command. */
 export interface Run {
   readonly code: number | null;
@@ -28,8 +33,8 @@ export interface Stop {
 }
 
 /** Runs a program until it exits. */
-export async function run(file: string, args: readonly string[]): Promise<Run> {
-  const child = spawn(file, args, { stdio: ["ignore", "pipe", "pipe"] });
+export async function run(file: string, args: readonly string[], env = process.env): Promise<Run> {
+  const child = spawn(file, args, { env, stdio: ["ignore", "pipe", "pipe"] });
   const out: Buffer[] = [];
   const err: Buffer[] = [];
   child.stdout.on("data", (chunk: Buffer) => out.push(chunk));
@@ -166,7 +171,7 @@ export class SwarmProcess extends TestNode {
       stdio: ["ignore", log, log],
       detached: true,
       // Earlier releases would refuse the flag, but ignore the variable.
-      env: { ...process.env, SKEP_TIMEOUT_FACTOR: String(this.timeoutFactor) },
+      env: { ...programEnv(), SKEP_TIMEOUT_FACTOR: String(this.timeoutFactor) },
     });
     fs.closeSync(log);
   }
@@ -184,7 +189,7 @@ export class SwarmProcess extends TestNode {
 
   /** Runs the `swarm` command against this node. */
   swarm(...args: readonly string[]): Promise<Run> {
-    return run(process.execPath, [SWARM, "--host", `unix://${this.socket}`, ...args]);
+    return run(process.execPath, [SWARM, "--host", `unix://${this.socket}`, ...args], programEnv());
   }
 
   /** Starts a `swarm` command against this node that runs until it is stopped. */
