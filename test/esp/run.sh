@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Runs esp.test.ts, or the command that is given, under Debian's kernel in QEMU: for machines whose own kernel has no
 # ESP. The guest sees this machine's files, keeps what it writes in memory, and has no network.
-# SKEP_ESP_HOSTS=IPv4 or IPv6 runs only that half of the test.
 #
 # The guest's clock advances by a nanosecond for each instruction, and it encrypts with the processor's instructions for
 # AES. So timeouts and speeds depend neither on the emulator nor on this machine's other work.
@@ -12,7 +11,7 @@ for program in qemu-system-x86_64 busybox depmod; do
     { echo "there is no $program: apt-get install qemu-system-x86 busybox-static kmod" >&2; exit 1; }
 done
 [ $# -gt 0 ] || set -- node_modules/.bin/mocha --no-config --node-option import=tsx --timeout 600000 \
-  --fail-zero --fgrep "ESP with ${SKEP_ESP_HOSTS-}" test/esp/esp.test.ts
+  --fail-zero test/esp/esp.test.ts
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
