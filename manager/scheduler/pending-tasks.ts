@@ -7,6 +7,8 @@ import type { Explanation, Pipeline } from "./pipeline.ts";
 interface Blocked {
   readonly pipeline: Pipeline;
   readonly explanation: Explanation;
+  /** The generation of the nodes that the explanation describes. */
+  readonly generation: number;
 }
 
 /**
@@ -114,8 +116,8 @@ export class PendingTasks {
   }
 
   /** Blocks `group` until a node opens that `pipeline` accepts. */
-  block(group: Group, pipeline: Pipeline, explanation: Explanation): void {
-    group.blocked = { pipeline, explanation };
+  block(group: Group, pipeline: Pipeline, explanation: Explanation, generation: number): void {
+    group.blocked = { pipeline, explanation, generation };
     this.#blocked.add(group);
   }
 
@@ -124,6 +126,11 @@ export class PendingTasks {
     const waiting = this.#givenWaiting.get(task.nodeId);
     if (waiting) waiting.set(task.id, task);
     else this.#givenWaiting.set(task.nodeId, new Map([[task.id, task]]));
+  }
+
+  /** The blocked groups whose reason was found before the last change of the nodes. */
+  *stale({ generation }: NodeSet): Iterable<Group> {
+    for (const group of this.#blocked) if (group.blocked?.generation !== generation) yield group;
   }
 
   /** Makes a blocked group ready, so that its tasks get the latest reason. */

@@ -14,6 +14,12 @@ import { needsRoomOfPredecessor, opensSoon } from "./predecessor.ts";
 /** Shortest time between two updates of the reason why a task waits. */
 const EXPLAIN_PERIOD_MS = 1_000;
 
+/**
+ * A node can change and still refuse a group, for another reason. While nodes change, blocked groups are checked
+ * this often. Each costs a pass over the nodes.
+ */
+const RECHECK_PERIOD_MS = 10_000;
+
 /** How many tasks of a group preempt at the same time. Each costs a pass over the nodes in every round. */
 const CLAIMS_PER_GROUP_MAX = 32;
 
@@ -31,6 +37,7 @@ export class Placer {
   readonly #unlabelled = new Map<string, Task>();
   /** Blocked groups whose tasks do not have the latest reason. */
   readonly #outdated = new Set<Group>();
+  #recheckAtMs = -Infinity;
 
   constructor(facts: ClusterFacts = NO_FACTS) {
     this.nodes = new NodeSet(facts);
@@ -95,6 +102,10 @@ export class Placer {
       if (group.tasks.size === 0) this.#outdated.delete(group);
       else this.#pending.wake(group);
     }
+    if (options.nowMs >= this.#recheckAtMs) {
+      this.#recheckAtMs = options.nowMs + RECHECK_PERIOD_MS;
+      for (const group of this.#pending.stale(this.nodes)) this.#pending.wake(group);
+    }
     yield* this.#pending.open(this.nodes.takeOpenings(), this.nodes);
     const pipelines = new Map<string, Pipeline>();
     for (const [id, task] of this.#unlabelled) {
@@ -123,7 +134,8 @@ export class Placer {
 
   /** When the wait reason of blocked tasks is due for an update; undefined if all are current. */
   get explainAtMs(): number | undefined {
-    let earliest: number | undefined;
+    const [stale] = this.#pending.stale(this.nodes);
+    let earliest = stale ? this.#recheckAtMs : undefined;
     for (const { explainedAtMs } of this.#outdated)
       earliest = Math.min(earliest ?? Infinity, explainedAtMs + EXPLAIN_PERIOD_MS);
     return earliest;
@@ -172,7 +184,7 @@ export class Placer {
   /** Sets the wait reason on the group's tasks: on new tasks at once, on the others periodically. */
   *#block(group: Group, pass: GroupPass, nowMs: number): Iterable<Decision | null> {
     const explanation = pass.explain();
-    this.#pending.block(group, pass.pipeline, explanation);
+    this.#pending.block(group, pass.pipeline, explanation, this.nodes.generation);
     const isDue = nowMs - group.explainedAtMs >= EXPLAIN_PERIOD_MS;
     if (isDue) {
       group.explainedAtMs = nowMs;

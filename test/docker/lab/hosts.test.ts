@@ -202,7 +202,7 @@ describe("hosts with an engine each", function () {
         async () => {
           const [task] = await cluster.tasks("bound");
           const { State, Err, Message } = task?.Status ?? {};
-          assert.match(`${Err} ${Message}`, /no space left|disk not writable/i, State);
+          assert.match(`${State}: ${Err} ${Message}`, /no space left|disk not writable/i);
           return true;
         },
         SETTLE_MS,

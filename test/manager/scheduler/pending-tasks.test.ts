@@ -15,7 +15,7 @@ describe("waiting tasks", () => {
     pending.put(task);
     for (const group of pending.takeReady(new NodeSet())) {
       const pipeline = new Pipeline(task);
-      pending.block(group, pipeline, pipeline.explain(set.all()));
+      pending.block(group, pipeline, pipeline.explain(set.all()), set.generation);
     }
     const wakes = (opening: Opening, node: Node): boolean => {
       set.putNode(node, []);

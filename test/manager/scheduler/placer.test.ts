@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../lib/random.ts";
 import { Placer } from "../../../manager/scheduler/placer.ts";
+import { make } from "../../../proto/codec.ts";
 import { PlacementStrategy, TaskState, type Task } from "../../../proto/generated.ts";
 import { sizedNode, sizedService, tasksOf } from "./cases.ts";
 import { type Placement } from "../../../manager/scheduler/node-set.ts";
@@ -42,6 +43,42 @@ describe("the placer", () => {
     nowMs = 1_000;
     assert.equal(decide().length, 2);
     assert.equal(placer.explainAtMs, undefined);
+  });
+
+  describe("when nodes change and still refuse a task", () => {
+    const ENGINE = make("NodeCondition", { type: "Runtime", reason: "engine-failing" });
+    const DISK = make("NodeCondition", { type: "Disk", reason: "disk-full" });
+    let index = 100;
+    const report = (id: string, ...conditions: (typeof DISK)[]) => {
+      const node = sizedNode(id, 2, 8);
+      const meta = make("Meta", { version: make("Version", { index: index++ }) });
+      placer.nodes.putNode(
+        { ...node, meta, description: { ...node.description!, conditions } },
+        [],
+      );
+    };
+    const reasons = () => decide().map((decision) => "err" in decision && decision.err);
+
+    for (const [what, change, details] of [
+      ["has another condition", () => report("n1", ENGINE, DISK), " (disk not writable on 1 node)"],
+      ["joins", () => report("n2", ENGINE), " (Docker Engine not working on 2 nodes)"],
+      ["is removed", () => placer.nodes.removeNode("n1"), ""],
+    ] as const)
+      it(`updates the reason after a node ${what}`, () => {
+        const [task] = tasksOf(sizedService("web", { cpus: 1 }), 1) as [Task];
+        const err = "no suitable node (Docker Engine not working on 1 node)";
+        report("n1", ENGINE);
+        placer.note(task);
+        assert.deepEqual(reasons(), [err]);
+        placer.note({ ...task, status: { ...task.status!, err } });
+
+        nowMs = 2_000;
+        change();
+        assert.deepEqual([reasons(), placer.explainAtMs], [[], 10_000]);
+        nowMs = 10_000;
+        assert.deepEqual(reasons(), [`no suitable node${details}`]);
+        assert.equal(placer.explainAtMs, undefined);
+      });
   });
 
   it("has no more work once the waiting tasks are removed", () => {
