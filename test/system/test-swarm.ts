@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { NodeCondition } from "../../lib/docker-api/types.ts";
 import { filters, type NodeJson, type ServiceJson, type TaskJson } from "../../tools/demo/api.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { hostPortText } from "../../lib/host-port.ts";
@@ -11,6 +12,7 @@ export const CALL_LIMIT_MS = 120_000;
 export interface SystemNode extends NodeJson {
   readonly Version: { readonly Index: number };
   readonly Spec: { readonly Role: string; readonly Availability: string };
+  readonly Status: NodeJson["Status"] & { readonly Conditions?: readonly NodeCondition[] };
 }
 
 export interface SystemTask extends TaskJson {

@@ -59,6 +59,12 @@ describe("hosts with an engine each", function () {
    * but the count starts again with a new specification.
    */
   const spread = async (release: string): Promise<void> => {
+    // A node gets no containers for FLAP_HOLD_MS after its engine's second restart within a minute.
+    for (const name of ["w1", "w2"])
+      await until(`the engine of ${name} counts as working`, async () => {
+        const { Status } = await cluster.object(lab.member(name).swarmd);
+        return !Status.Conditions?.some(({ Type }) => Type === "Runtime");
+      });
     await change(spec(release));
     await until(
       "both workers run tasks of the new release",
