@@ -42,8 +42,6 @@ describe("docs/https.md, with Caddy, Traefik and a local ACME server", function 
   const site = useSite(LAN);
   let [manager, worker] = [] as unknown as [Machine, Machine];
   const [caddy, traefik] = blocksOf("docs/https.md").map(({ text }) => text.replace(/^\w+# /, ""));
-  const deploy = (command = ""): Promise<string> =>
-    manager.run(`ACME_DIRECTORY=https://${ACME}/acme/local/directory ${command}`);
   /** Verifies the certificate; prints the status, which is 000 after a timeout. */
   const CURL = `curl -s -m 3 --cacert root.crt -o /dev/null -w '%{http_code}\\n' https://${DOMAIN}/`;
   const served = (command = CURL): Promise<unknown> =>
@@ -52,6 +50,19 @@ describe("docs/https.md, with Caddy, Traefik and a local ACME server", function 
       async () => (await worker.try(command)).out === "200\n",
       90_000,
     );
+
+  /**
+   * A published port answers only once the task is reported as running. The local authority can be faster than that,
+   * and never repeats a refused challenge (smallstep/certificates#2804), so it is paused until the port answers.
+   */
+  async function deploy(command = ""): Promise<void> {
+    await worker.run("systemctl kill --signal STOP authority");
+    await Promise.all([
+      manager.run(`ACME_DIRECTORY=https://${ACME}/acme/local/directory ${command}`),
+      worker.run(`curl -sS -m 1 --retry 60 --retry-delay 1 --retry-all-errors http://${DOMAIN}/ &&
+        systemctl kill --signal CONT authority`),
+    ]);
+  }
 
   /** The statuses of the requests that are sent during a rolling update, and for a second after it. */
   async function statusesDuringUpdate(service: string): Promise<readonly string[]> {
@@ -94,7 +105,7 @@ describe("docs/https.md, with Caddy, Traefik and a local ACME server", function 
       }),
     );
     await worker.run(
-      "systemd-run --setenv HOME=/root /opt/proxies/caddy run --config /root/Caddyfile",
+      "systemd-run --unit authority --setenv HOME=/root /opt/proxies/caddy run --config /root/Caddyfile",
     );
     const root = worker.file("/root/.local/share/caddy/pki/authorities/local/root.crt");
     await eventually("the authority has a root", () => fs.existsSync(root));
@@ -117,6 +128,11 @@ describe("docs/https.md, with Caddy, Traefik and a local ACME server", function 
     await served();
     assert.deepEqual(await statusesDuringUpdate("site_web"), ["200"]);
     await manager.run("swarm stack rm site");
+    await eventually(
+      "Caddy has stopped",
+      async () => (await manager.run("docker ps -q")) === "",
+      60_000,
+    );
   });
 
   it("Traefik gets a certificate, and loses no request in an update", async () => {
