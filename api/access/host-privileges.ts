@@ -1,5 +1,6 @@
 import { isHarmlessTmpfsOption } from "../../lib/docker-api/tmpfs.ts";
 import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
+import { asksForRootOrGroups } from "../../model/process-user.ts";
 import { tmpfsOptionsOf } from "../../model/tmpfs.ts";
 import { codec, make } from "../../proto/codec.ts";
 import {
@@ -56,8 +57,7 @@ function containerPrivileges(container: ContainerSpec): readonly string[] {
 
 /** A process sees the node's own files, and can open every socket that its user and groups may open. */
 function processPrivileges(process: ProcessSpec): readonly string[] {
-  const { user, groups } = process;
-  const isOrdinary = !/^(|root|0+)$|:/.test(user) && groups.length === 0;
+  const isOrdinary = !asksForRootOrGroups(process);
   return [
     ...commonPrivileges(process),
     ...(isOrdinary ? [] : ["a process without an ordinary user (--user), or with groups"]),

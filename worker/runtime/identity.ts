@@ -16,6 +16,17 @@ export interface AccountFiles {
 /** The files of this machine. */
 export const HOST_ACCOUNTS: AccountFiles = { passwd: "/etc/passwd", group: "/etc/group" };
 
+/** The kernel reads 4294967295 as "do not change the id", and tools wrap larger numbers around to 0. */
+const ID_MAX = 4_294_967_294;
+
+/** The group of a number without an account on the node: `nogroup`, which owns no files. */
+const NO_GROUP = 65_534;
+
+function idOf(text: string | undefined, subject: string): number {
+  if (/^\d+$/.test(text ?? "") && Number(text) <= ID_MAX) return Number(text);
+  throw new SwarmError("invalid", `the id of ${subject} must be a number from 0 to ${ID_MAX}`);
+}
+
 function readLines(path: string): readonly (readonly string[])[] {
   try {
     return readFileSync(path, "utf8")
@@ -36,8 +47,7 @@ function lookup(path: string, key: string): readonly string[] | undefined {
 /** The number of a group given by name or number. Throws `invalid` for an unknown name. */
 export function resolveGroup(group: string, accounts: AccountFiles = HOST_ACCOUNTS): number {
   const found = lookup(accounts.group, group);
-  if (found) return Number(found[2]);
-  if (/^\d+$/.test(group)) return Number(group);
+  if (found || /^\d+$/.test(group)) return idOf(found ? found[2] : group, `group ${group}`);
   throw new SwarmError("invalid", `unable to find group ${group}: no matching entry in group file`);
 }
 
@@ -50,9 +60,11 @@ export function resolveIdentity(text: string, accounts: AccountFiles = HOST_ACCO
       "invalid",
       `unable to find user ${user}: no matching entry in passwd file`,
     );
-  const uid = Number(entry ? entry[2] : user);
-  const gid = group ? resolveGroup(group, accounts) : Number(entry?.[3] ?? 0);
-  return { uid, gid };
+  const uid = idOf(entry ? entry[2] : user, `user ${user}`);
+  if (group) return { uid, gid: resolveGroup(group, accounts) };
+  if (entry) return { uid, gid: idOf(entry[3], `the group of user ${user}`) };
+  // Images expect group 0, as in a container. Among the node's own files, that group opens the manager's socket.
+  return { uid, gid: accounts === HOST_ACCOUNTS && uid !== 0 ? NO_GROUP : 0 };
 }
 
 /** The numbers of the groups that have `user`, a name or a number, as a member. */
@@ -60,5 +72,5 @@ export function groupsOf(user: string, accounts: AccountFiles = HOST_ACCOUNTS): 
   const name = lookup(accounts.passwd, user)?.[0] ?? user;
   return readLines(accounts.group)
     .filter((fields) => (fields[3] ?? "").split(",").includes(name))
-    .map((fields) => Number(fields[2]));
+    .map((fields) => idOf(fields[2], `group ${fields[0]}`));
 }

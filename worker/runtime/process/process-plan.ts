@@ -4,6 +4,7 @@ import { isAbsolute } from "node:path";
 import { DEFAULTS } from "../../../lib/defaults.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { refusalOfProcess } from "../../../model/native-network.ts";
+import { asksForRootOrGroups } from "../../../model/process-user.ts";
 import { type ProcessSpec, type Task } from "../../../proto/generated.ts";
 import type { DeviceNode } from "../devices.ts";
 import { expandEnv, resourceEnv } from "../env.ts";
@@ -194,7 +195,7 @@ export function identityOf(spec: ProcessSpec, accounts: AccountFiles): Identity 
 
 /**
  * The user, groups and capabilities of the process. Names are looked up in `accounts`. The process gets
- * capabilities in `forbidden` only if its spec adds them.
+ * capabilities in `forbidden` only if its spec adds them. Throws `denied` for root in disguise.
  */
 export function privilegesOf(
   spec: ProcessSpec,
@@ -206,8 +207,15 @@ export function privilegesOf(
     ...(user === "" ? [] : groupsOf(user, accounts)),
     ...spec.groups.map((group) => resolveGroup(group, accounts)),
   ];
+  const { uid, gid } = identityOf(spec, accounts);
+  if (spec.rootFs === "" && !asksForRootOrGroups(spec) && [uid, gid, ...groups].includes(0))
+    throw new SwarmError(
+      "denied",
+      `on this node, user ${user} has the id or the group of root. Choose another user, or let an admin set --user ${user}:${gid}`,
+    );
   return {
-    ...identityOf(spec, accounts),
+    uid,
+    gid,
     groups: [...new Set(groups)],
     bounding: boundingSet(spec.capabilityAdd, [...spec.capabilityDrop, ...forbidden]),
     noNewPrivileges: spec.noNewPrivileges,

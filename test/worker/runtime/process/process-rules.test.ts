@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
@@ -14,8 +14,10 @@ import {
 import { fstabLine, pathInRoot } from "../../../../worker/runtime/process/mount-plan.ts";
 import {
   planProcess,
+  privilegesOf,
   refuseWithoutSandbox,
 } from "../../../../worker/runtime/process/process-plan.ts";
+import { HOST_ACCOUNTS } from "../../../../worker/runtime/identity.ts";
 import type { TaskInterface } from "../../../../worker/runtime/runtime.ts";
 import { processTask } from "../tasks.ts";
 
@@ -39,6 +41,47 @@ describe("capabilities of a process", () => {
       () => boundingSet(["a,+b"], []),
       (error) => isSwarmError(error, "invalid"),
     );
+  });
+});
+
+describe("the user of a process", () => {
+  let dir = "";
+  const accounts = () => ({ passwd: join(dir, "passwd"), group: join(dir, "group") });
+  const idsOf = (fields: object, files = accounts()) => {
+    const { uid, gid, groups } = privilegesOf(make("ProcessSpec", fields), files, []);
+    return [uid, gid, ...groups];
+  };
+
+  before(() => {
+    dir = mkdtempSync(join(tmpdir(), "accounts-"));
+    const users = ["root:x:0:0", "toor:x:0:7", "halt:x:7:0", "ada:x:8:8", "web:x:9:9", "+:::"];
+    writeFileSync(accounts().passwd, users.join("\n"));
+    writeFileSync(accounts().group, "root:x:0:ada\nlogs:x:4:web\n");
+  });
+  after(() => rmSync(dir, { recursive: true }));
+
+  it("has the ids of its account", () => {
+    assert.deepEqual(idsOf({ user: "web" }), [9, 9, 4]);
+  });
+
+  for (const user of ["4294967295", "4294967296", "18446744073709551616", "9:4294967296", "+"])
+    it(`cannot be ${user}, which the kernel would take for root`, () => {
+      assert.throws(() => idsOf({ user }), /must be a number from 0 to 4294967294/);
+    });
+
+  for (const user of ["toor", "halt", "7", "ada"])
+    it(`cannot be ${user}, whose account has the id or the group of root`, () => {
+      assert.throws(() => idsOf({ user }), /has the id or the group of root/);
+    });
+
+  it("has root's ids if the spec says so, which only an admin may", () => {
+    assert.deepEqual(idsOf({ user: "root" }), [0, 0]);
+    assert.deepEqual(idsOf({ user: "halt:0" }), [7, 0]);
+  });
+
+  it("is in nogroup if the node has no such account, and in group 0 only in its own root", () => {
+    assert.deepEqual(idsOf({ user: "54321" }, HOST_ACCOUNTS), [54321, 65534]);
+    assert.deepEqual(idsOf({ user: "54321", rootFs: "/srv/image" }), [54321, 0]);
   });
 });
 
