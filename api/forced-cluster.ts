@@ -91,7 +91,7 @@ async function applyAvailability(
       spec: { ...node.spec, availability },
     };
     try {
-      await request.control().updateNode(update, call);
+      await request.control().updateNode({ ...update, force: false }, call);
       return;
     } catch (error) {
       if (!isSwarmError(error, "out-of-sequence") || attempt === NODE_UPDATE_ATTEMPTS) throw error;

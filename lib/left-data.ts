@@ -14,6 +14,8 @@ const TEXTS: Readonly<Record<string, (name: string, owner: string, reason: strin
       ? `volume ${name} has data that belongs to no service`
       : `volume ${name} has data that no replica uses, but ${owner} mounts that name (see swarm volume choose --replica)`,
   waits: (name, owner) => `${owner} will wait for its volume ${name}`,
+  "waits-for-bind": (name, owner) => `${owner} will wait for its directory ${name}`,
+  "leaves-bind": (name, owner) => `${owner} will start elsewhere without its directory ${name}`,
   "starts-empty": (name, owner) => `${owner} will start elsewhere without its volume ${name}`,
 };
 

@@ -1,5 +1,7 @@
+/** When `depends_on` lets a task start. New code asks more of its dependencies than a task that replaces another. */
 import {
-  ServiceDependencyCondition,
+  RestartPolicyCondition,
+  ServiceDependencyCondition as Condition,
   TaskState,
   type Node,
   type Service,
@@ -8,9 +10,25 @@ import {
 } from "../proto/generated.ts";
 import { importedCompletions } from "./imported.ts";
 import { newestOf } from "./newest-task.ts";
+import { awaitsSteps, isRolledBack } from "./pre-start.ts";
 import { replicasOf } from "./scale.ts";
-import { hasEnded, indexOf, isAvailable, isLost, isWanted, stateOf } from "./task-state.ts";
+import { slotIdOf, type SlotId } from "./stop-rule.ts";
+import {
+  endedByItself,
+  hasEnded,
+  indexOf,
+  isAvailable,
+  isLost,
+  isWanted,
+  stateOf,
+} from "./task-state.ts";
+import { dirtyTest } from "./up-to-date.ts";
+import { isHalted, isUpdating } from "./update-options.ts";
+import { hasStarted } from "./volume-use.ts";
 import { isJob } from "./workload.ts";
+
+/** A deployment updates its services one after the other, and a migration may fail before it has reached the last. */
+const DEPLOYMENT_MS = 60_000;
 
 /** The part of the store that is needed to evaluate dependencies. */
 export interface DependencyView {
@@ -19,42 +37,131 @@ export interface DependencyView {
   readonly node: { get(id: string): Node | undefined };
 }
 
-/** Whether tasks that have this dependency may start now. */
-export function isMet(
-  { serviceName, condition }: ServiceDependency,
-  view: DependencyView,
-): boolean {
-  const [service] = view.service.named(serviceName);
-  if (!service) return false;
-  const imported = importedCompletions(service);
-  if (imported !== undefined && condition !== ServiceDependencyCondition.HEALTHY)
-    return imported >= (condition === ServiceDependencyCondition.STARTED ? 1 : totalOf(service));
-  const tasks = currentTasks(service, view);
-  switch (condition) {
-    case ServiceDependencyCondition.STARTED:
-      return tasks.some((task) => runs(task) || hasSucceeded(task));
-    case ServiceDependencyCondition.HEALTHY:
-      return isHealthy(service, tasks);
-    case ServiceDependencyCondition.COMPLETED:
-      return hasCompleted(service, tasks);
+/** A dependency that is not met. */
+export interface Unmet {
+  readonly dependency: ServiceDependency;
+  /** Whether it holds back a spec that has never run, and not the replacement of a task. */
+  readonly holdsRelease: boolean;
+  /** Why it will not be met unless a user acts, to follow "service NAME"; empty if it still may. */
+  readonly failure: string;
+  /** When the other service last changed. */
+  readonly sinceMs: number;
+  /** Whether it is migrating or being updated. */
+  readonly isBusy: boolean;
+}
+
+/** The dependencies that keep tasks of `dependent` from starting now. */
+export function unmetDependencies(dependent: Service, view: DependencyView): readonly Unmet[] {
+  const dependencies = dependent.spec?.dependsOn ?? [];
+  if (dependencies.length === 0) return [];
+  const holdsRelease = isNewRelease(dependent, view);
+  return dependencies.flatMap((dependency) => {
+    const [service] = view.service.named(dependency.serviceName);
+    if (!service) return { dependency, holdsRelease, failure: "", sinceMs: 0, isBusy: false };
+    const other = new Dependency(service, dependency.condition, view);
+    const isUndone = holdsRelease && wasRolledBackUnder(service, dependent);
+    const isMet = holdsRelease ? other.allowsRelease : other.allowsReplacement(dependent);
+    if (isMet && !isUndone) return [];
+    const failure = isUndone ? "was rolled back" : other.failure;
+    const sinceMs = service.meta?.updatedAtMs ?? 0;
+    return { dependency, holdsRelease, failure, sinceMs, isBusy: other.isBusy };
+  });
+}
+
+/** Whether the service has yet to start a task of its current spec. What a rollback returns to has run before. */
+function isNewRelease(service: Service, view: DependencyView): boolean {
+  if (isRolledBack(service)) return false;
+  const isDirty = dirtyTest(service, (id) => view.node.get(id));
+  const started: Task[] = [];
+  for (const task of view.task.by("service", service.id)) {
+    if (!hasStarted(task)) continue;
+    if (isWanted(task) && !isDirty(task)) return false;
+    started.push(task);
   }
+  // Older history does not count: a release that is deployed a second time waits for its migration again.
+  const last = newestOf(started);
+  return !last || isDirty(last);
 }
 
-/** The tasks of the service, without those that may run on lost nodes; for a job, those of its current run. */
-function currentTasks(service: Service, view: DependencyView): readonly Task[] {
-  const tasks = [...view.task.by("service", service.id)].filter(
-    (task) => task.nodeId === "" || hasEnded(task) || !isLost(view.node.get(task.nodeId)),
-  );
-  if (!isJob(service.spec)) return tasks;
-  const run = indexOf(service.jobStatus?.jobIteration ?? null);
-  return tasks.filter((task) => indexOf(task.jobIteration) === run);
+/** Whether `service` went back to its old release while the new one of `dependent`, which was meant for it, waited. */
+function wasRolledBackUnder(service: Service, dependent: Service): boolean {
+  if (!isRolledBack(service)) return false;
+  const waitsSinceMs = dependent.updateStatus?.startedAtMs || (dependent.meta?.updatedAtMs ?? 0);
+  const earlierMs = service.preStart?.error ? DEPLOYMENT_MS : 0;
+  return (service.updateStatus?.startedAtMs ?? 0) >= waitsSinceMs - earlierMs;
 }
 
-/** Whether every wanted task runs and is ready. A task with a health check is RUNNING only once it is healthy. */
-function isHealthy(service: Service, tasks: readonly Task[]): boolean {
-  const wanted = tasks.filter((task) => isWanted(task) && !hasEnded(task));
-  const least = service.spec?.mode === "replicated" ? replicasOf(service) : 1;
-  return wanted.length >= least && wanted.every(isAvailable);
+/** A service that another one depends on. */
+class Dependency {
+  readonly #service: Service;
+  readonly #condition: Condition;
+  /** Without those that may run on lost nodes; for a job, those of its current run. */
+  readonly #tasks: readonly Task[];
+  /** Those of {@link #tasks} that have the current spec. */
+  readonly #current: readonly Task[];
+
+  constructor(service: Service, condition: Condition, view: DependencyView) {
+    this.#service = service;
+    this.#condition = condition;
+    const run = indexOf(service.jobStatus?.jobIteration ?? null);
+    this.#tasks = [...view.task.by("service", service.id)].filter(
+      (task) =>
+        (task.nodeId === "" || hasEnded(task) || !isLost(view.node.get(task.nodeId))) &&
+        (!isJob(service.spec) || indexOf(task.jobIteration) === run),
+    );
+    const isDirty = dirtyTest(service, (id) => view.node.get(id));
+    this.#current = isJob(service.spec) ? this.#tasks : this.#tasks.filter((one) => !isDirty(one));
+  }
+
+  /** New code needs the dependency's new release: its steps have succeeded, and a task of it meets the condition. */
+  get allowsRelease(): boolean {
+    const service = this.#service;
+    const imported = importedCompletions(service);
+    if (imported !== undefined && this.#condition !== Condition.HEALTHY)
+      return imported >= (this.#condition === Condition.STARTED ? 1 : totalOf(service));
+    if (awaitsSteps(service)) return false;
+    if (this.#condition === Condition.STARTED) return this.#current.some(hasRun);
+    if (this.#condition === Condition.COMPLETED) return hasCompleted(service, this.#current);
+    // A task with a health check is RUNNING only once it is healthy.
+    const live = this.#tasks.filter(isLive);
+    const healthy = new Set(live.filter(isAvailable).map(slotIdOf));
+    const isWhole = healthy.size >= this.#least && live.every((one) => healthy.has(slotIdOf(one)));
+    return isWhole && (live.length === 0 || this.#current.some(isHealthy));
+  }
+
+  /** A replacement needs one task of any release. Its own migration ran before it first started, so it waits for no job. */
+  allowsReplacement(dependent: Service): boolean {
+    const isOneShot = isJob(this.#service.spec) || this.#condition === Condition.COMPLETED;
+    // Each run of a job is new work, though.
+    if (isOneShot) return !isJob(dependent.spec) || this.allowsRelease;
+    if (this.#condition === Condition.STARTED) return this.#tasks.some(hasRun);
+    return this.#least === 0 || this.#tasks.some(isHealthy);
+  }
+
+  get failure(): string {
+    const service = this.#service;
+    if (awaitsSteps(service) && service.preStart?.error && isHalted(service))
+      return "has a failed init step";
+    if (this.#condition !== Condition.COMPLETED)
+      return isHalted(service) ? "has a paused update" : "";
+    // A failed task stays wanted until the restart policy has been asked, which replaces it in the same transaction.
+    const hasFailed = this.#current.some((task) => endedByItself(task) && !hasSucceeded(task));
+    const isOver = this.#current.every((task) => !isWanted(task) || hasSucceeded(task));
+    return hasFailed && isOver ? "has failed" : "";
+  }
+
+  get isBusy(): boolean {
+    const { spec } = this.#service;
+    const condition = spec?.task?.restart?.condition ?? RestartPolicyCondition.ANY;
+    const runsOnce = isJob(spec) || condition !== RestartPolicyCondition.ANY;
+    const migrates =
+      this.#condition === Condition.COMPLETED && runsOnce && this.#current.some(isRunning);
+    return migrates || isUpdating(this.#service) || awaitsSteps(this.#service);
+  }
+
+  get #least(): number {
+    return this.#service.spec?.mode === "replicated" ? replicasOf(this.#service) : 1;
+  }
 }
 
 /** The minimum number of slots that have to complete. */
@@ -63,14 +170,11 @@ function totalOf({ spec }: Service): number {
 }
 
 function hasCompleted(service: Service, tasks: readonly Task[]): boolean {
-  const { spec } = service;
-  const perNode = spec?.mode === "global" || spec?.mode === "globalJob";
-  const slots = new Map<number | string, Task[]>();
+  const slots = new Map<SlotId, Task[]>();
   for (const task of tasks) {
-    const key = perNode ? task.nodeId : task.slot;
-    const slot = slots.get(key);
+    const slot = slots.get(slotIdOf(task));
     if (slot) slot.push(task);
-    else slots.set(key, [task]);
+    else slots.set(slotIdOf(task), [task]);
   }
   if (slots.size < totalOf(service)) return false;
   for (const slot of slots.values()) {
@@ -80,8 +184,20 @@ function hasCompleted(service: Service, tasks: readonly Task[]): boolean {
   return true;
 }
 
-function runs(task: Task): boolean {
+function isLive(task: Task): boolean {
+  return isWanted(task) && !hasEnded(task);
+}
+
+function isRunning(task: Task): boolean {
   return stateOf(task) === TaskState.RUNNING && isWanted(task);
+}
+
+function isHealthy(task: Task): boolean {
+  return isAvailable(task) && isWanted(task);
+}
+
+function hasRun(task: Task): boolean {
+  return isRunning(task) || hasSucceeded(task);
 }
 
 function hasSucceeded(task: Task): boolean {

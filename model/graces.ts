@@ -3,7 +3,7 @@ import { DEFAULTS } from "../lib/defaults.ts";
 import { NS_PER_MS } from "../lib/units.ts";
 import type { Cluster, Grace, Node, Service, TaskSpec } from "../proto/generated.ts";
 import { replicasOf } from "./scale.ts";
-import { hasData, hasDataOnNode } from "./task-data.ts";
+import { storageOf } from "./task-storage.ts";
 import { isLost, isShuttingDown } from "./task-state.ts";
 
 /** The cluster's settings with their defaults; Infinity stands for "never". See `NodeGraces`. */
@@ -46,7 +46,7 @@ export interface GraceSubject {
 /** How long the task's node may be silent before the task is replaced. */
 export function graceOf({ service, spec }: GraceSubject, graces: Graces): number {
   const isStateless =
-    service.spec?.mode === "replicated" && replicasOf(service) > 1 && !hasData(spec);
+    service.spec?.mode === "replicated" && replicasOf(service) > 1 && !storageOf(spec).isStateful;
   return (
     graceMs(service.spec?.replaceAfter) ?? (isStateless ? graces.statelessMs : graces.statefulMs)
   );
@@ -62,7 +62,7 @@ export function isGivenUp(node: Node | undefined, task: GraceSubject, graces: Gr
   if (!isLost(node)) return false;
   const absence = node?.status?.absence;
   if (!absence) return true;
-  if (hasDataOnNode(task.spec) && isBootAwaited(node))
+  if (storageOf(task.spec).kind === "node" && isBootAwaited(node))
     return absence.countedMs >= Math.max(graceOf(task, graces), graces.rebootMs);
   // Nothing runs on a machine that was shut down, so only its data is worth waiting for.
   return isShuttingDown(node) || absence.countedMs >= graceOf(task, graces);

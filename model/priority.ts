@@ -1,10 +1,10 @@
 /** Which tasks may displace which. Both settings are read from the service, so a change applies to its existing tasks. */
 import type { ServiceSpec, Task, TaskSpec } from "../proto/generated.ts";
-import { hasDataOnNode } from "./task-data.ts";
+import { storageOf } from "./task-storage.ts";
 
 /** Whether a task would leave data behind on its node. */
 export function isBoundToData(spec: TaskSpec | null): boolean {
-  return hasDataOnNode(spec) || spec?.placement?.stickyVolumes === true;
+  return storageOf(spec).kind === "node" || spec?.placement?.stickyVolumes === true;
 }
 
 /** Whether `task`, of a service with `spec`, may be stopped for a task with `priority`. */

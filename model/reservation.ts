@@ -1,7 +1,7 @@
 import type { GenericResource, Resources, Task } from "../proto/generated.ts";
 
 /** The resources that a task reserves, with its sidecars. Limits do not affect placement. */
-export function reservationOf({ spec }: Task): Resources | null {
+export function reservationOf({ spec }: Pick<Task, "spec">): Resources | null {
   const main = spec?.resources?.reservations ?? null;
   if (!spec || spec.sidecars.length === 0) return main;
   let { nanoCpus = 0, memoryBytes = 0 } = main ?? {};

@@ -80,6 +80,27 @@ export function isLost(node: Node | undefined): boolean {
   return node === undefined || node.status?.state === NodeState.DOWN;
 }
 
+/** Whether the swarm cannot tell what runs on the node now. It is down, or may be soon. */
+export function isSilent(node: Node | undefined): boolean {
+  return node?.status?.state !== NodeState.READY;
+}
+
+/** Whether the task is available, is meant to stay so, and its node can confirm that. */
+export function serves(task: Task, node: NodeLookup): boolean {
+  if (!isAvailable(task) || !isWanted(task) || task.preemption) return false;
+  return !task.status?.container?.paused && !isSilent(node(task.nodeId));
+}
+
+/** Whether a node has the task, and has not reported its end. */
+export function isOnNode(task: Task): boolean {
+  return stateOf(task) >= TaskState.ASSIGNED && !hasEnded(task);
+}
+
+/** The name of a node in messages; `id` if it is not known. */
+export function hostnameOf(id: string, node: NodeLookup): string {
+  return node(id)?.description?.hostname || id;
+}
+
 /** Whether the task is a stand-in: it replaces a task on a lost node only if it runs before that node is back. */
 export function isStandIn({ origin }: Task): boolean {
   return Boolean(origin?.standsInFor);
@@ -98,6 +119,11 @@ export function isVacated(node: Node | undefined): boolean {
 /** Whether the node is being drained. */
 export function isDrained(node: Node | undefined): boolean {
   return node?.spec?.availability === NodeAvailability.DRAIN;
+}
+
+/** Whether the node takes new tasks. */
+export function isSchedulable(node: Node | undefined): boolean {
+  return !isSilent(node) && node?.spec?.availability === NodeAvailability.ACTIVE;
 }
 
 /** Finds a node by its id. */

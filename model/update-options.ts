@@ -4,9 +4,12 @@ import {
   UpdateConfigFailureAction,
   UpdateConfigOrder,
   UpdateStatusState,
+  type Probe,
   type Service,
+  type TaskSpec,
 } from "../proto/generated.ts";
-import { releaseOf } from "./release.ts";
+import { isWaiting, releaseOf } from "./release.ts";
+import { workloadOf } from "./workload.ts";
 
 /** How the running update, or rollback, of a service proceeds. */
 export interface UpdateOptions {
@@ -15,6 +18,8 @@ export interface UpdateOptions {
   readonly delayMs: number;
   readonly failureAction: UpdateConfigFailureAction;
   readonly monitorMs: number;
+  /** How long the first new task is watched before other slots follow; 0 = they do not wait. */
+  readonly firstWatchMs: number;
   /** How long after its start the end of a new task counts as a failure of the update. */
   readonly failureWindowMs: number;
   /** 0…1 */
@@ -29,9 +34,40 @@ export function isRollback(service: Service): boolean {
   return service.updateStatus?.state === UpdateStatusState.ROLLBACK_STARTED;
 }
 
+/** Whether a failure or a user has paused the update or rollback, as opposed to a `wait` step of its release. */
+export function isHalted(service: Service): boolean {
+  const state = service.updateStatus?.state;
+  const isPaused = state === UpdateStatusState.PAUSED && !isWaiting(service);
+  return isPaused || state === UpdateStatusState.ROLLBACK_PAUSED;
+}
+
 /** Whether an update or a rollback is under way, and not paused. */
 export function isUpdating(service: Service): boolean {
   return service.updateStatus?.state === UpdateStatusState.UPDATING || isRollback(service);
+}
+
+type Check = Pick<Probe, "intervalNs" | "timeoutNs" | "retries">;
+
+/** How long a check takes to give up on a program that no longer answers. */
+function failureMs(check: Check, intervalMs: number, timeoutMs: number, retries: number): number {
+  const attemptMs =
+    (check.intervalNs / NS_PER_MS || intervalMs) + (check.timeoutNs / NS_PER_MS || timeoutMs);
+  return (check.retries || retries) * attemptMs;
+}
+
+/** How long the slowest probe or health check of a running task takes to fail; 0 without any. */
+function checksFailWithinMs(spec: TaskSpec | null | undefined): number {
+  const { probeIntervalMs, probeTimeoutMs, probeRetries } = DEFAULTS;
+  const { healthIntervalMs, healthTimeoutMs, healthRetries } = DEFAULTS;
+  const times = [0];
+  for (const probe of [spec?.readiness, spec?.liveness])
+    if (probe) times.push(failureMs(probe, probeIntervalMs, probeTimeoutMs, probeRetries));
+  const health = workloadOf(spec)?.healthcheck;
+  if (health && health.test[0] !== "NONE")
+    times.push(failureMs(health, healthIntervalMs, healthTimeoutMs, healthRetries));
+  // Without a readiness probe, a task runs before the start period of its liveness probe is over.
+  const startMs = spec?.readiness ? 0 : (spec?.liveness?.startPeriodNs ?? 0) / NS_PER_MS;
+  return startMs + Math.max(...times);
 }
 
 /**
@@ -42,9 +78,13 @@ export function updateOptions(service: Service): UpdateOptions {
   const { update, rollback } = service.spec ?? { update: null, rollback: null };
   const config = isRollback(service) ? rollback : update;
   const parallelism = config ? config.parallelism : 1;
-  const monitorMs = config?.monitorNs
-    ? config.monitorNs.value / NS_PER_MS
-    : DEFAULTS.updateMonitorMs;
+  const setMs = config?.monitorNs ? config.monitorNs.value / NS_PER_MS : undefined;
+  // Docker's client sends the default whenever a user sets any other option of updates.
+  const isDefault = setMs === undefined || setMs === DEFAULTS.updateMonitorMs;
+  const checksMs = isRollback(service) ? 0 : checksFailWithinMs(service.spec?.task);
+  const monitorMs = isDefault ? DEFAULTS.updateMonitorMs + checksMs : setMs;
+  // A rollback returns to what has worked, and "all at once" is for releases that cannot run side by side.
+  const watchesFirst = !isRollback(service) && parallelism !== 0;
   // The first tasks of a stepwise release are monitored until it ends, which is the purpose of the steps.
   const isInSteps = (releaseOf(service)?.release.steps.length ?? 0) > 0;
   return {
@@ -52,6 +92,7 @@ export function updateOptions(service: Service): UpdateOptions {
     delayMs: (config?.delayNs ?? 0) / NS_PER_MS,
     failureAction: config?.failureAction ?? UpdateConfigFailureAction.PAUSE,
     monitorMs,
+    firstWatchMs: watchesFirst ? (setMs ?? 0) : 0,
     failureWindowMs: isInSteps ? Infinity : monitorMs,
     maxFailureRatio: config?.maxFailureRatio ?? 0,
     startFirst: config?.order === UpdateConfigOrder.START_FIRST,

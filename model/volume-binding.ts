@@ -11,7 +11,7 @@ import {
 } from "../proto/generated.ts";
 import { nodeFits } from "./constraint.ts";
 import { importedNode } from "./imported.ts";
-import { hasLocalVolume } from "./task-data.ts";
+import { storageOf } from "./task-storage.ts";
 import { isDrained, type NodeLookup } from "./task-state.ts";
 import { isDeleted } from "./volume-copies.ts";
 import { lastUsed, type Location } from "./volume-location.ts";
@@ -47,8 +47,10 @@ export function isSticky(service: Service | undefined): boolean {
   return service?.spec?.task?.placement?.stickyVolumes ?? false;
 }
 
-function mustWait({ service, cluster }: Subject): boolean {
-  return cluster?.spec?.volumePolicy === VolumePolicy.WAIT && hasLocalVolume(service.spec?.task);
+/** Whether the cluster's policy forbids a replica of the service to start without its data. */
+export function mustWait({ service, cluster }: Subject): boolean {
+  const isOnNode = storageOf(service.spec?.task).kind === "node";
+  return isOnNode && cluster?.spec?.volumePolicy === VolumePolicy.WAIT;
 }
 
 /** Whether the replicas of the service stay with their data: by its own setting, or that of the cluster. */

@@ -21,6 +21,10 @@ export interface VolumeLookup {
   readonly claimedBy: (replica: Replica) => Iterable<VolumeCopy>;
   /** The services whose spec may mount the volume. */
   readonly mounting: (volume: VolumeName) => readonly Service[];
+  /** The services that nodes report on this path for. */
+  readonly binding: (path: string) => Iterable<Service>;
+  /** The nodes that have the path. */
+  readonly nodesWith: (path: string) => Iterable<Node>;
   readonly service: (name: string) => Service | undefined;
   readonly node: (id: string) => Node | undefined;
 }

@@ -2,6 +2,7 @@
 import type { Service, Task, VolumeCopy } from "../proto/generated.ts";
 import { nodeFits } from "./constraint.ts";
 import { replicasOf } from "./scale.ts";
+import { isSharedCopy } from "./task-storage.ts";
 import {
   activeClaims,
   claimOf,
@@ -73,7 +74,10 @@ export class Locator {
 
   #claimed(source: string, task: Task): readonly VolumeCopy[] {
     return [...this.#lookup.claimedBy(replicaOfTask(task))].filter(
-      (copy) => !copy.isRemote && !isOutdated(copy) && namesCopy(source, task, copy, this.#lookup),
+      (copy) =>
+        !isSharedCopy(copy, task.spec) &&
+        !isOutdated(copy) &&
+        namesCopy(source, task, copy, this.#lookup),
     );
   }
 
@@ -95,7 +99,8 @@ export class Locator {
     if (isPerNode(source)) return [];
     const key = volumeKey(volumeAt(source, task, nodeScopeOf(undefined)));
     const usable = [...this.#lookup.copies(key)].filter(
-      (copy) => !isOutdated(copy) && holdsData(copy) && !isNodeOwn(copy),
+      (copy) =>
+        !isOutdated(copy) && holdsData(copy) && !isNodeOwn(copy) && !isSharedCopy(copy, task.spec),
     );
     return preferring(usable, (copy) => copy.claims.length === 0 || activeClaims(copy).length > 0);
   }

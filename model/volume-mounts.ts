@@ -2,24 +2,13 @@
 import { isSwarmError } from "../lib/errors.ts";
 import { make } from "../proto/codec.ts";
 import type { Node, Service, Task, TaskSpec, VolumeName } from "../proto/generated.ts";
-import { isLocalMount } from "./task-data.ts";
+import { storageOf } from "./task-storage.ts";
 import { taskScope, type NodeScope } from "./task-scope.ts";
 import { expand, NAME_LIMITS } from "./template.ts";
-import { taskMounts } from "./workload.ts";
-
-const NONE: readonly string[] = [];
-const sources = new WeakMap<TaskSpec, readonly string[]>();
 
 /** The sources of the spec's local volumes, each once, in the order of its mounts. */
 export function volumeSources(spec: TaskSpec | null | undefined): readonly string[] {
-  const mounts = taskMounts(spec);
-  if (!spec || !mounts.length) return NONE;
-  let found = sources.get(spec);
-  if (!found) {
-    found = [...new Set(mounts.filter(isLocalMount).map(({ source }) => source))];
-    sources.set(spec, found);
-  }
-  return found;
+  return storageOf(spec).volumes;
 }
 
 /** Whether the source resolves to a different volume for each slot. */

@@ -11,6 +11,7 @@ export const WAIT_REASONS = [
   "allocator",
   "external-scheduler",
   "predecessor",
+  "stop-rule",
   PREEMPTION,
   "scheduler",
 ] as const;
@@ -24,6 +25,7 @@ export function waitReason(task: Task): string | undefined {
   const state = stateOf(task);
   if (desiredState > TaskState.COMPLETE || state > TaskState.READY) return undefined;
   const isRefused = state === TaskState.PENDING && status?.err !== "";
+  if (origin?.waitsFor) return "stop-rule";
   if (desiredState === TaskState.READY && !isRefused) {
     if (origin?.held) return "dependency";
     if (origin?.notBeforeMs) return "restart-delay";

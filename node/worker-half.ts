@@ -20,6 +20,7 @@ import {
   type WorkerModules,
   type WorkerOptions,
 } from "../worker/index.ts";
+import { thisHostsPaths } from "../worker/data/host-paths.ts";
 import { thisMachine } from "../worker/conditions/watch-machine.ts";
 import { BackupFiles } from "../worker/data/backup-files.ts";
 import type { ImageStore } from "../worker/runtime/node-data.ts";
@@ -112,6 +113,7 @@ export class WorkerHalf {
         ...link,
         runtime: this.#runtime,
         machine: thisMachine,
+        hostPaths: thisHostsPaths,
         backups: new BackupFiles(
           { stateDir: state.path, chosenDir: options.backups?.dir },
           this.#modules,

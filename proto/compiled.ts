@@ -16,8 +16,8 @@ export interface Part<T> {
   readonly fields: readonly number[];
 }
 
-/** Number of fields that fit in one small integer, with a bit for each. */
-const FIELDS_MAX = 30;
+/** Number of fields that fit in one 32-bit integer, with a bit for each. */
+const FIELDS_MAX = 32;
 
 /** Returns the `id` of message `name` and the fields that have changed, except for `meta`. */
 export function compileDifference<K extends keyof Messages>(

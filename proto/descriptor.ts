@@ -781,6 +781,41 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "BindSource": {
+       "fields": {
+        "path": {
+         "type": "string",
+         "id": 1
+        },
+        "state": {
+         "type": "State",
+         "id": 2
+        },
+        "isNetwork": {
+         "type": "bool",
+         "id": 3
+        }
+       },
+       "nested": {
+        "State": {
+         "values": {
+          "STATE_MISSING": 0,
+          "STATE_EMPTY": 1,
+          "STATE_FILLED": 2,
+          "STATE_SPECIAL": 3
+         }
+        }
+       }
+      },
+      "BindReport": {
+       "fields": {
+        "sources": {
+         "rule": "repeated",
+         "type": "BindSource",
+         "id": 1
+        }
+       }
+      },
       "NodeDescription": {
        "fields": {
         "hostname": {
@@ -853,6 +888,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "NodeCondition",
          "id": 290
+        },
+        "binds": {
+         "type": "BindReport",
+         "id": 650
         }
        }
       },
@@ -1523,6 +1562,10 @@ export const descriptor = JSON.parse(`{
         "spec": {
          "type": "NodeSpec",
          "id": 3
+        },
+        "force": {
+         "type": "bool",
+         "id": 650
         }
        }
       },
@@ -1935,6 +1978,11 @@ export const descriptor = JSON.parse(`{
          "type": "QuotaForecast",
          "id": 440
         },
+        "replacement": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 650
+        },
         "preempted": {
          "type": "uint64",
          "id": 540
@@ -2238,6 +2286,10 @@ export const descriptor = JSON.parse(`{
         "preempted": {
          "type": "uint64",
          "id": 540
+        },
+        "belowMinimum": {
+         "type": "string",
+         "id": 650
         }
        }
       },
@@ -3049,6 +3101,11 @@ export const descriptor = JSON.parse(`{
         "notReady": {
          "type": "uint64",
          "id": 520
+        },
+        "unguardedShares": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 650
         }
        }
       },
@@ -4100,6 +4157,10 @@ export const descriptor = JSON.parse(`{
         "vxlanUdpPort": {
          "type": "uint32",
          "id": 10
+        },
+        "isDrainForced": {
+         "type": "bool",
+         "id": 650
         }
        }
       },
@@ -4502,6 +4563,19 @@ export const descriptor = JSON.parse(`{
         "afterPreemption": {
          "type": "bool",
          "id": 540
+        },
+        "writtenNodes": {
+         "rule": "repeated",
+         "type": "LeftVolumes",
+         "id": 650
+        },
+        "waitsFor": {
+         "type": "string",
+         "id": 651
+        },
+        "isTrial": {
+         "type": "bool",
+         "id": 652
         }
        }
       },
@@ -4666,6 +4740,14 @@ export const descriptor = JSON.parse(`{
         "preemption": {
          "type": "Preemption",
          "id": 540
+        },
+        "stopsFirst": {
+         "type": "bool",
+         "id": 650
+        },
+        "lacksRoom": {
+         "type": "bool",
+         "id": 651
         }
        }
       },
@@ -6188,6 +6270,10 @@ export const descriptor = JSON.parse(`{
         "stickyVolumes": {
          "type": "bool",
          "id": 8
+        },
+        "sharedDirectories": {
+         "type": "bool",
+         "id": 650
         }
        }
       },
@@ -6726,6 +6812,10 @@ export const descriptor = JSON.parse(`{
         "preemptible": {
          "type": "bool",
          "id": 541
+        },
+        "minAvailable": {
+         "type": "uint32",
+         "id": 650
         }
        }
       },
@@ -7519,6 +7609,10 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 248
         },
+        "bindsDirectory": {
+         "type": "bool",
+         "id": 650
+        },
         "changedAtMs": {
          "type": "int64",
          "id": 242
@@ -7860,6 +7954,10 @@ export const descriptor = JSON.parse(`{
         "leaveData": {
          "type": "bool",
          "id": 260
+        },
+        "force": {
+         "type": "bool",
+         "id": 650
         }
        }
       },
@@ -8001,6 +8099,10 @@ export const descriptor = JSON.parse(`{
         "empty": {
          "type": "bool",
          "id": 5
+        },
+        "force": {
+         "type": "bool",
+         "id": 650
         }
        }
       },
@@ -8355,6 +8457,11 @@ export const descriptor = JSON.parse(`{
         "term": {
          "type": "uint64",
          "id": 600
+        },
+        "bindSources": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 650
         }
        }
       },

@@ -105,6 +105,14 @@ export const AddressUse = {
 } as const;
 export type AddressUse = (typeof AddressUse)[keyof typeof AddressUse];
 
+export const BindSourceState = {
+  MISSING: 0,
+  EMPTY: 1,
+  FILLED: 2,
+  SPECIAL: 3,
+} as const;
+export type BindSourceState = (typeof BindSourceState)[keyof typeof BindSourceState];
+
 /** Why swarmd is about to exit. */
 export const Departure = {
   NONE: 0,
@@ -751,6 +759,19 @@ export interface NodeCondition {
   readonly sinceMs: number;
 }
 
+/** What a node has at a path that services mount. */
+export interface BindSource {
+  readonly path: string;
+  readonly state: BindSourceState;
+  /** Whether it is on a network file system. */
+  readonly isNetwork: boolean;
+}
+
+export interface BindReport {
+  /** One for each path in SessionMessage.bind_sources. */
+  readonly sources: readonly BindSource[];
+}
+
 export interface NodeDescription {
   readonly hostname: string;
   readonly platform: Platform | null;
@@ -777,6 +798,8 @@ export interface NodeDescription {
   /** Set from when swarmd announces its exit until it registers again. */
   readonly departure: Departure;
   readonly conditions: readonly NodeCondition[];
+  /** Null from versions before 0.5.0. */
+  readonly binds: BindReport | null;
 }
 
 /** What the leader has concluded about an unreachable node. */
@@ -1043,6 +1066,8 @@ export interface UpdateNodeRequest {
   /** Version the caller read; required. */
   readonly version: Version | null;
   readonly spec: NodeSpec | null;
+  /** Drains the node even if a service falls below its `min_available`. */
+  readonly force: boolean;
 }
 
 export interface UpdateNodeResponse {
@@ -1220,6 +1245,8 @@ export interface PlanServiceResponse {
   /** The slots that would start without the data of their local volumes. */
   readonly withoutData: readonly number[];
   readonly quota: readonly QuotaForecast[];
+  /** Human-readable: how the tasks would be replaced, and what would delay that now. */
+  readonly replacement: readonly string[];
   /** Number of tasks of other services that would be displaced. */
   readonly preempted: number;
 }
@@ -1353,6 +1380,8 @@ export interface ServiceFate {
   readonly volumes: readonly string[];
   /** Tasks on other nodes that would be displaced. They count as moved or lost. */
   readonly preempted: number;
+  /** Why a drain or reboot of these nodes would need force; empty if the service keeps its `min_available`. */
+  readonly belowMinimum: string;
 }
 
 export interface WhatIfResponse {
@@ -1719,6 +1748,8 @@ export interface ServiceTaskCounts {
   readonly dependencies: readonly DependencyStatus[];
   /** How many of the running tasks are not ready. */
   readonly notReady: number;
+  /** Shared storage that two of its tasks would write to if the node of one were cut off. */
+  readonly unguardedShares: readonly string[];
 }
 
 export interface DependencyStatus {
@@ -2054,6 +2085,8 @@ export interface Node {
   readonly role: NodeRole;
   readonly attachments: readonly NetworkAttachment[];
   readonly vxlanUdpPort: number;
+  /** Its present drain may take services below their `min_available`. Written only by control. */
+  readonly isDrainForced: boolean;
 }
 
 export interface Endpoint {
@@ -2235,6 +2268,12 @@ export interface TaskOrigin {
   readonly held: boolean;
   /** Whether it replaces a preempted task. */
   readonly afterPreemption: boolean;
+  /** The nodes on which earlier tasks of the slot have written to its bind mounts. The last one has the current data. */
+  readonly writtenNodes: readonly LeftVolumes[];
+  /** Human-readable answer of the stop rule, while that holds the task back for more than a moment. */
+  readonly waitsFor: string;
+  /** It has a priority, and must show that it can be prepared before it displaces other tasks. */
+  readonly isTrial: boolean;
 }
 
 /** The node on which a slot has left its local volumes. */
@@ -2303,6 +2342,10 @@ export interface Task {
   readonly volumeAccess: VolumeAccess | null;
   /** Set if it has to make room. Written only by the scheduler; the orchestrator then replaces the task. */
   readonly preemption: Preemption | null;
+  /** It runs until its successor is prepared, which starts only after this task has stopped. The scheduler may therefore give its place to the successor. Written only by the orchestrator. */
+  readonly stopsFirst: boolean;
+  /** It was assigned only to be prepared: it takes no room on its node, and never starts. Written only by the scheduler. */
+  readonly lacksRoom: boolean;
 }
 
 /** The task that displaces another. */
@@ -2855,6 +2898,8 @@ export interface Placement {
   readonly scheduler: string;
   /** A replica returns to the node where its slot ran before, which has its volumes. */
   readonly stickyVolumes: boolean;
+  /** All nodes see the same files in the directories that the task mounts, directly or through a volume. */
+  readonly sharedDirectories: boolean;
 }
 
 export interface NetworkAttachmentConfig {
@@ -3031,6 +3076,8 @@ export type ServiceSpec = {
   readonly priority: number;
   /** Whether its tasks may be stopped to make room for those with a higher priority. */
   readonly preemptible: boolean;
+  /** Skep stops no task voluntarily if fewer than this many would be available afterwards. 0 = no limit. */
+  readonly minAvailable: number;
 } & ({ readonly mode: "replicated"; readonly replicated: ReplicatedMode } | { readonly mode: "global"; readonly global: GlobalMode } | { readonly mode: "replicatedJob"; readonly replicatedJob: ReplicatedJobMode } | { readonly mode: "globalJob"; readonly globalJob: GlobalJobMode } | { readonly mode?: undefined });
 
 export interface VolumeBackup {
@@ -3298,6 +3345,8 @@ export interface NodeVolume {
   readonly isEmpty: boolean;
   readonly isRemote: boolean;
   readonly instanceId: string;
+  /** Whether it refers to a directory of the node, which may be on a network file system. */
+  readonly bindsDirectory: boolean;
   /** The latest change of a file in it; 0 = not measured. */
   readonly changedAtMs: number;
   /** Added by the leader. */
@@ -3433,6 +3482,8 @@ export interface MoveWork {
   readonly overwrite: boolean;
   /** Whether to continue even if data other than bind mounts cannot be copied. */
   readonly leaveData: boolean;
+  /** Whether replicas stop even if their services fall below `min_available`. */
+  readonly force: boolean;
 }
 
 /** Asks what a move of one replica, or of all data on a node, would copy and leave. Nothing is changed. */
@@ -3484,7 +3535,7 @@ export interface UserVolumeWork {
   /** Restore: whether data may be replaced, and the size of the archive if it is known. */
   readonly overwrite: boolean;
   readonly sizeBytes: number;
-  /** Removal: even if an existing service needs the data, or if only a record is left. */
+  /** Removal: even if an existing service needs the data, or if only a record is left. With `stop`: as in MoveWork. */
   readonly force: boolean;
   /** Removal: unless KEPT, only if the copy still has this class, or is outdated. */
   readonly pruneClass: PruneClass;
@@ -3501,6 +3552,8 @@ export interface ChooseVolumeWork {
   readonly slot: number;
   /** Whether the volume may be missing on the node: the replicas then start without data. */
   readonly empty: boolean;
+  /** As in MoveWork. */
+  readonly force: boolean;
 }
 
 export interface ListBackupsWork {
@@ -3645,6 +3698,8 @@ export interface SessionMessage {
   readonly rootCa: string;
   /** The leader's Raft term; 0 from versions before 0.4.0. */
   readonly term: number;
+  /** The paths that the node is to report on in its description. */
+  readonly bindSources: readonly string[];
 }
 
 /** A task's resource usage, for autoscaling. */
@@ -4728,6 +4783,8 @@ export interface Messages {
   SilentPeer: SilentPeer;
   PortTrouble: PortTrouble;
   NodeCondition: NodeCondition;
+  BindSource: BindSource;
+  BindReport: BindReport;
   NodeDescription: NodeDescription;
   Absence: Absence;
   NodeStatus: NodeStatus;

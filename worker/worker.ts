@@ -28,6 +28,8 @@ import type {
 } from "../proto/generated.ts";
 import { runAgent } from "./agent/agent.ts";
 import { Assignments } from "./agent/assignments.ts";
+import { BindReports } from "./data/bind-reports.ts";
+import type { HostPaths } from "./data/host-paths.ts";
 import { CloneMark } from "./agent/clone-mark.ts";
 import { Announcement } from "./agent/departure.ts";
 import { loadManagers, ManagerList, saveManagers } from "./agent/managers.ts";
@@ -89,6 +91,8 @@ export interface WorkerModules {
   readonly runtime: Runtime;
   /** @default its disks and memory are not watched */
   readonly machine?: Machine;
+  /** @default it does not report on bind sources */
+  readonly hostPaths?: HostPaths;
   /** @default direct transfers are refused */
   readonly transfers?: TransferPort | undefined;
   /** @default the node keeps no backups */
@@ -132,6 +136,7 @@ export class Worker {
   readonly #csiInfo: CsiInfo;
   readonly #announcement: Announcement;
   readonly #cloneMark: CloneMark;
+  readonly #binds: BindReports | undefined;
   /** The most recent description. */
   #described: NodeDescription | undefined;
   #tasks: TaskSet | undefined;
@@ -161,6 +166,7 @@ export class Worker {
     this.conditions = new NodeConditions(modules);
     this.#cloneMark = new CloneMark(options.dir, { ...modules, conditions: this.conditions });
     this.#announcement = new Announcement(modules.clock);
+    this.#binds = modules.hostPaths && new BindReports(modules.hostPaths, modules.clock);
     this.#csiInfo = new CsiInfo({ ...modules, drivers: modules.csi ?? NO_DRIVERS });
   }
 
@@ -225,6 +231,7 @@ export class Worker {
       onSession: (message: SessionMessage): void => {
         this.#disconnectedAtMs = undefined;
         announcement.observe(message);
+        this.#binds?.ask(message.bindSources);
         this.#modules.onSession(message);
       },
       onSessionEnd: (): void => {
@@ -235,7 +242,9 @@ export class Worker {
       onClock: (found: readonly Observation[]): void => this.conditions.observe("clock", found),
       cloneMark: this.#cloneMark,
       onClones: (addrs: readonly string[]): void => this.#observeClones(addrs),
-      isDeparting: (): boolean => announcement.departure !== Departure.NONE,
+      // Both may change during the registration, before anything listens.
+      hasNews: (sent: NodeDescription): boolean =>
+        announcement.departure !== Departure.NONE || this.#binds?.isAnswered(sent.binds) === false,
     };
     const onManagers = (addrs: readonly string[]): void => {
       try {
@@ -253,6 +262,7 @@ export class Worker {
         plane?.portTroubles.onNews(listener),
         this.conditions.onNews(listener),
         announcement.onNews(listener),
+        this.#binds?.onNews(listener),
       ];
       return () => releases.forEach((release) => release?.());
     };
@@ -437,6 +447,7 @@ export class Worker {
     const portTroubles = this.#modules.dataPlane?.portTroubles.list() ?? [];
     const lostAddresses = this.#modules.lostAddresses?.() ?? [];
     const csiInfo = await this.#csiInfo.describe(signal);
+    const binds = (await this.#binds?.report(signal)) ?? null;
     const conditions = this.conditions.list;
     return make("NodeDescription", {
       hostname,
@@ -461,6 +472,7 @@ export class Worker {
       features: NODE_FEATURES,
       ownPorts: this.#options.ownPorts ?? [],
       hostPorts,
+      binds,
       storable: this.#modules.storable?.() ?? "",
     });
   }

@@ -17,6 +17,7 @@ import { SLOTS_SHOWN_MAX } from "../../lib/docker-api/extensions.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
+import { WAITS_FOR_LABEL } from "../../lib/docker-api/labels.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
 import { ageOf, changedAt, failedInRun, failingSlots } from "./failures.ts";
@@ -106,6 +107,22 @@ function held({ service, name, slots }: Examined): Found | undefined {
   };
 }
 
+/** A drain, an update or a failover that the stop rule holds up. Its reason has the command, if one helps. */
+function ruled({ name, word, slots }: Examined): Found | undefined {
+  const task = slots
+    .flatMap(({ tasks }) => tasks)
+    .find((one) => isWanted(one) && one.Labels?.[WAITS_FOR_LABEL]);
+  return (
+    task && {
+      Code: "task-held",
+      Cause: `the replacement of ${name}.${placeOf(task)} waits`,
+      Evidence: task.Labels?.[WAITS_FOR_LABEL] ?? "",
+      Next: `swarm service ps ${word}`,
+      TaskID: task.ID,
+    }
+  );
+}
+
 function stranded({ service, name, slots, down }: Examined): Found | undefined {
   // A global service's task cannot run on another node.
   if (service.Spec.Mode?.Global) return undefined;
@@ -175,7 +192,7 @@ function update({ service, name, word, now }: Examined): Found | undefined {
 function findingsOf(examined: Examined): readonly KnownFinding[] {
   const { service } = examined;
   const failure = failedRun(examined) ?? failing(examined);
-  const waits = unplaced(examined) ?? held(examined) ?? stranded(examined);
+  const waits = ruled(examined) ?? unplaced(examined) ?? held(examined) ?? stranded(examined);
   const ofUpdate = update(examined);
   // The update's own message has only the id of a task, which may be gone.
   const explained: readonly (typeof failure)[] =

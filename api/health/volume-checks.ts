@@ -1,6 +1,9 @@
 import { serviceName, tasksByService } from "../../client/views/swarm.ts";
 import { placeOf } from "../../client/views/task-place.ts";
 import {
+  dataDirectories,
+  directoriesLeftOn,
+  leftDirectoriesText,
   leftVolumesText,
   STICKY,
   unpinnedVolumes,
@@ -12,7 +15,8 @@ import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { shellWord } from "../../lib/words.ts";
-import { aboutService, type Check } from "./check.ts";
+import { aboutNode, aboutService, type Check } from "./check.ts";
+import type { Facts } from "./facts.ts";
 import { copyFindings } from "./copy-findings.ts";
 
 /** Without volume records, only a running task's label shows that it has left its volumes. */
@@ -34,6 +38,43 @@ function leftVolumes(service: Service, tasks: readonly Task[]): KnownFinding | u
         ? `swarm service update --constraint-add ${constraint} ${shellWord(name)}`
         : `swarm service ps ${shellWord(name)}`,
   };
+}
+
+/** Directories have no records, so the tasks tell. */
+function leftDirectory(
+  service: Service,
+  tasks: readonly Task[],
+  facts: Facts,
+): KnownFinding | undefined {
+  const task = tasks.find((one) => directoriesLeftOn(one).length > 0);
+  if (!task) return undefined;
+  const replica = `${serviceName(service)}.${placeOf(task)}`;
+  const choose = (node: string): string =>
+    `swarm volume choose ${shellWord(dataDirectories(task)[0] ?? "")} --replica ${shellWord(replica)} --node ${shellWord(node)}`;
+  const here = aboutNode(facts, task.NodeID ?? "").Name;
+  return {
+    Code: "directory-left-behind",
+    Level: "warning",
+    Subject: aboutService(service),
+    Cause: `${replica} runs on ${here}, and has left a directory behind`,
+    Evidence: `${leftDirectoriesText(task)}. To go on without it: ${choose(here)}. If all nodes see the same files there, set the label skep.volume=shared`,
+    Next: choose(directoriesLeftOn(task)[0] ?? ""),
+    TaskID: task.ID,
+  };
+}
+
+function unguarded(service: Service): KnownFinding | undefined {
+  const shares = service.ServiceStatus?.UnguardedShares;
+  return (
+    shares && {
+      Code: "shared-storage-unguarded",
+      Level: "note",
+      Subject: aboutService(service),
+      Cause: `service ${serviceName(service)} can run twice on shared storage`,
+      Evidence: `if its node is cut off, a second task starts while the first still writes to ${shares.join(", ")}. To guard only this service, set the label skep.replace-after=never`,
+      Next: "swarm update --volume-policy wait",
+    }
+  );
 }
 
 function unpinned(service: Service): KnownFinding | undefined {
@@ -63,7 +104,12 @@ export const volumes: Check = (facts) => {
   const named = new Set(found.map(({ Subject }) => Subject.ID));
   const mayLeave = nodes.length > 1 && !waitsForVolumes(swarm.Cluster?.Spec.Labels);
   const notes = mayLeave
-    ? services.filter(({ ID }) => !named.has(ID)).flatMap((one) => unpinned(one) ?? [])
+    ? services
+        .filter(({ ID }) => !named.has(ID))
+        .flatMap((one) => unguarded(one) ?? unpinned(one) ?? [])
     : [];
-  return { well: "", findings: [...found, ...notes] };
+  const directories = services.flatMap(
+    (service) => leftDirectory(service, byService.get(service.ID) ?? [], facts) ?? [],
+  );
+  return { well: "", findings: [...found, ...directories, ...notes] };
 };

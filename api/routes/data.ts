@@ -97,6 +97,7 @@ export const dataRoutes = {
       node: body.Node,
       overwrite: body.Overwrite,
       leaveData: body.LeaveData,
+      force: body.Force,
     };
     return takeOver(request, { kind: "move", move: asked });
   },
@@ -104,19 +105,24 @@ export const dataRoutes = {
   "POST /skep/v1/volumes/:name/choose": (request, { name, query, body }) => {
     const { volume, node } = volumeIn(name, query);
     if (node === "") throw badRequest("node must name the node whose copy is chosen");
-    const asked = { service: body.Service, slot: body.Slot, empty: body.Empty };
+    const asked = { service: body.Service, slot: body.Slot, empty: body.Empty, force: body.Force };
     return takeOver(request, { kind: "chooseVolume", chooseVolume: { volume, node, ...asked } });
   },
 
   "POST /skep/v1/volumes/:name/backup": async (request, { name, query, body }) => {
     const commandTaskIds =
       request.person.team && body.Command ? await tasksForCommand(request, name, query.node) : [];
-    const asked = { stop: body.Stop, command: body.Command, commandTaskIds };
+    const asked = { stop: body.Stop, command: body.Command, commandTaskIds, force: body.Force };
     return takeOver(request, { kind: "backup", backup: { ...volumeIn(name, query), ...asked } });
   },
 
   "POST /skep/v1/volumes/:name/restore": (request, { name, query, body }) => {
-    const asked = { stop: body.Stop, overwrite: body.Overwrite, sizeBytes: body.Size };
+    const asked = {
+      stop: body.Stop,
+      overwrite: body.Overwrite,
+      sizeBytes: body.Size,
+      force: body.Force,
+    };
     return takeOver(request, { kind: "restore", restore: { ...volumeIn(name, query), ...asked } });
   },
 

@@ -45,7 +45,8 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /nodes/:id/upd
   const control = request.control();
   const spec = readNodeSpec(request.body);
   const { id } = await findNode(request, param(request, "id"));
-  await control.updateNode({ id, version, spec }, request.call);
+  const force = looseFlag(request.query, "force");
+  await control.updateNode({ id, version, spec, force }, request.call);
   return empty();
 }
 

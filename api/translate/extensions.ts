@@ -1,15 +1,17 @@
 /** Translates between `skep.` labels and the fields that lib/options/table.ts names. */
 import type { Type } from "protobufjs";
 import {
+  LEFT_DIRECTORIES_LABEL,
   LEFT_VOLUMES_LABEL,
   OUTDATED_VOLUMES_LABEL,
   TEAM_LABEL,
+  WAITS_FOR_LABEL,
 } from "../../lib/docker-api/labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { isSkepLabel, optionOf, unknownLabel } from "../../lib/options/labels.ts";
 import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../lib/options/table.ts";
 import { refuse } from "../../lib/options/values.ts";
-import { leftVolumesOf } from "../../model/task-data.ts";
+import { leftDirectoriesOf, leftVolumesOf } from "../../model/task-storage.ts";
 import { make, messageType } from "../../proto/codec.ts";
 import type { Messages, Task } from "../../proto/generated.ts";
 import { typeName } from "../../proto/type-name.ts";
@@ -73,8 +75,12 @@ export function withOptions<K extends SpecName>(name: K, spec: Messages[K]): Mes
       const value = type.parse(labels[label]);
       if (needs && !labels[needs] && value !== false)
         refuse(`it needs ${needs}. Set that, or remove this label`);
-      if (field && isSet(value))
-        result = withField(messageType(name), result, field.split("."), value);
+      if (!field || !isSet(value)) continue;
+      const parts = type.isPartial
+        ? Object.entries(value as Message)
+        : [[undefined, value] as const];
+      for (const [key, part] of parts)
+        result = withField(messageType(name), result, field.split(".").concat(key ?? []), part);
     } catch (error) {
       throw isSwarmError(error) ? badRequest(`invalid ${label}: ${error.message}`) : error;
     }
@@ -100,6 +106,7 @@ export function taskExtensionLabels(task: Task): Labels {
   const isRefused = move !== null && moveRefusal?.requestedAtMs === move.requestedAtMs;
   const labels = Object.entries({
     "skep.reason": origin?.reason ?? "",
+    [WAITS_FOR_LABEL]: origin?.waitsFor ?? "",
     "skep.restarts": origin?.restarts ? String(origin.restarts) : "",
     "skep.not-before": origin?.notBeforeMs ? timeText(origin.notBeforeMs) : "",
     "skep.move-to": isRefused ? "" : (move?.nodeId ?? ""),
@@ -107,6 +114,9 @@ export function taskExtensionLabels(task: Task): Labels {
     "skep.stands-in-for": origin?.standsInFor ?? "",
     [OUTDATED_VOLUMES_LABEL]: task.status?.container?.outdatedVolumes.join(",") ?? "",
     [LEFT_VOLUMES_LABEL]: left ? left.hostname || left.nodeId : "",
+    [LEFT_DIRECTORIES_LABEL]: leftDirectoriesOf(task)
+      .map(({ hostname }) => hostname)
+      .join(","),
   });
   return Object.fromEntries(labels.filter(([, text]) => text !== ""));
 }

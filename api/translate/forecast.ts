@@ -61,6 +61,7 @@ export function planJson(answer: PlanServiceResponse): Skep.ServicePlan {
     ),
     Preempted: answer.preempted || undefined,
     WithoutData: some(answer.withoutData),
+    Replacement: some(answer.replacement),
   };
 }
 
@@ -77,6 +78,7 @@ export function whatIfJson(answer: WhatIfResponse): Skep.NodeLoss {
       Preempted: service.preempted || undefined,
       Explanation: service.explanation,
       Volumes: some(service.volumes),
+      BelowMinimum: some(service.belowMinimum),
     })),
   };
 }

@@ -92,6 +92,7 @@ function countsJson(counts: ServiceTaskCounts | undefined): Docker.Service["Serv
     NotReadyTasks: some(counts.notReady),
     DesiredTasks: counts.desired,
     CompletedTasks: counts.completed,
+    UnguardedShares: some(counts.unguardedShares),
     Dependencies: some(
       counts.dependencies.map(({ dependency, met }): Docker.DependencyStatus => ({
         Service: dependency?.serviceName ?? "",

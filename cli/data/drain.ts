@@ -10,6 +10,7 @@ import { leftLines, runMove } from "./move.ts";
 import type { OwnRouteKey } from "../../lib/routes/table.ts";
 
 interface DataFlags {
+  readonly force?: boolean;
   readonly leaveData?: boolean;
   readonly quiet?: boolean;
 }
@@ -21,10 +22,9 @@ export async function leftDataText(api: Api, node: string, context: Context): Pr
     return undefined;
   });
   if (!plan?.Left.length) return "";
-  return (
-    `Data stays on ${node}:\n${leftLines(plan.Left)}` +
-    `To move it instead, use --with-data. To undo the drain: swarm node activate ${shellWord(node)}\n`
-  );
+  const hasVolumes = plan.Left.some(({ Kind }) => !Kind.endsWith("-bind"));
+  const advice = hasVolumes ? "To move it instead, use --with-data. " : "";
+  return `Data stays on ${node}:\n${leftLines(plan.Left)}${advice}To undo the drain: swarm node activate ${shellWord(node)}\n`;
 }
 
 /** The behaviour of 0.3.0, for managers that cannot report the node's other data. */

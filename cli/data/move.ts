@@ -13,6 +13,7 @@ interface MoveOptions {
   readonly overwrite?: boolean | undefined;
   /** Whether to go on although some data cannot be copied. */
   readonly leaveData?: boolean | undefined;
+  readonly force?: boolean | undefined;
   readonly quiet?: boolean;
 }
 
@@ -50,8 +51,9 @@ export async function runMove(
     work.onProgress(progress);
   };
   try {
-    const { to: Node, overwrite: Overwrite, leaveData: LeaveData } = options;
-    const input = { id: replica.service, body: { Slot: replica.slot, Node, Overwrite, LeaveData } };
+    const { to: Node, overwrite: Overwrite, leaveData: LeaveData, force: Force } = options;
+    const body = { Slot: replica.slot, Node, Overwrite, LeaveData, Force };
+    const input = { id: replica.service, body };
     await operate({ ...work, onProgress }, "POST /skep/v1/services/:id/move", input);
   } catch (error) {
     const text = interruptionText(steps);

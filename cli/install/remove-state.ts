@@ -1,21 +1,15 @@
-import { lstatSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
+import { lstatSync, readdirSync, realpathSync, rmSync } from "node:fs";
 import path from "node:path";
-
-/** The mount points of this process. A bind mount cannot be told by its device number. */
-function mountPoints(): readonly string[] {
-  const lines = readFileSync("/proc/self/mountinfo", "utf8").trimEnd().split("\n");
-  return lines.map((line) =>
-    (line.split(" ")[4] ?? "").replace(/\\([0-7]{3})/g, (_, code: string) =>
-      String.fromCharCode(Number.parseInt(code, 8)),
-    ),
-  );
-}
+import { readMounts } from "../../lib/mount-table.ts";
 
 /** The outermost mount points below a directory, whose content belongs to someone else. None below a link. */
 export function mountsBelow(directory: string): readonly string[] {
   if (!lstatSync(directory).isDirectory()) return [];
   const real = realpathSync(directory);
-  const below = [...new Set(mountPoints())].filter((point) => isBelow(point, real));
+  // A bind mount cannot be told by its device number.
+  const below = [...new Set(readMounts().map(({ point }) => point))].filter((point) =>
+    isBelow(point, real),
+  );
   return below
     .filter((point) => !below.some((other) => isBelow(point, other)))
     .map((point) => path.join(directory, path.relative(real, point)));
@@ -34,7 +28,10 @@ export function removeState(directory: string): void {
   const empty = (parent: string): void => {
     for (const name of readdirSync(parent)) remove(path.join(parent, name));
   };
-  if (lstatSync(directory).isDirectory() && mountPoints().includes(realpathSync(directory)))
+  if (
+    lstatSync(directory).isDirectory() &&
+    readMounts().some(({ point }) => point === realpathSync(directory))
+  )
     empty(directory);
   else remove(directory);
 }

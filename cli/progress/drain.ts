@@ -1,4 +1,5 @@
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { WAITS_FOR_LABEL } from "../../lib/docker-api/labels.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 import type { Api } from "../../client/api.ts";
 import { readNames, type Names } from "../../client/calls/names.ts";
@@ -93,6 +94,8 @@ function isLater(other: Task, task: Task): boolean {
 function reasonOf(task: Task, successor: Task | undefined, { nodeName }: Names): string {
   if (stateRank(task.DesiredState) > stateRank("running")) return "stops";
   if (!successor) return "runs until another task can take its place";
+  const waitsFor = successor.Labels?.[WAITS_FOR_LABEL];
+  if (waitsFor) return `runs on, because ${waitsFor}`;
   const { State, Err } = successor.Status;
   if (!successor.NodeID)
     return `runs until its successor does, which has no node yet: ${Err || State}`;

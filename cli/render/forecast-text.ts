@@ -97,8 +97,9 @@ export function planText(plan: ServicePlan): string {
   const empty =
     slots.length === 0
       ? ""
-      : `\n${plural(slots.length, "replica")} would start without the data in local volumes: see "swarm volume ls".\n`;
-  return `${changes}\n${table}${waiting}${empty}\nNothing was changed.\n`;
+      : `\n${plural(slots.length, "replica")} would start without the data in local volumes or directories: see "swarm volume ls".\n`;
+  const order = plan.Replacement ? `\n${printableLines(plan.Replacement.join("\n"))}\n` : "";
+  return `${changes}\n${table}${order}${waiting}${empty}\nNothing was changed.\n`;
 }
 
 /** `swarm node what-if`. */
@@ -122,5 +123,9 @@ export function whatIfText({ Services, KeepsQuorum }: NodeLoss): string {
       ? []
       : [`${printable(`${Name} ${effect} its data in ${Volumes.join(", ")}`)}.\n`];
   });
-  return `${quorum}${renderTable([head, ...rows])}${data.length === 0 ? "" : `\n${data.join("")}`}`;
+  const limits = Services.flatMap(({ BelowMinimum }) =>
+    BelowMinimum ? `A drain or reboot needs --force: ${printable(BelowMinimum)}.\n` : [],
+  );
+  const notes = [...data, ...limits].join("");
+  return `${quorum}${renderTable([head, ...rows])}${notes && `\n${notes}`}`;
 }

@@ -26,7 +26,6 @@ const DEFAULT_RESTART_POLICY: RestartPolicy = {
 const DEFAULT_UPDATE_CONFIG: UpdateConfig = {
   Parallelism: 1,
   FailureAction: "pause",
-  Monitor: DEFAULTS.updateMonitorMs * NS_PER_MS,
   MaxFailureRatio: 0,
   Order: "stop-first",
 };

@@ -9,7 +9,10 @@ import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addListFlags, groupFilters, type ListFlags } from "../flags/list.ts";
 import { boolFlag } from "../flags/option.ts";
-import { leftVolumesText, volumesLeftOn } from "../../client/views/volumes.ts";
+import { isWanted } from "../../client/views/swarm.ts";
+import { leftDirectoriesText, leftVolumesText, volumesLeftOn } from "../../client/views/volumes.ts";
+import { WAITS_FOR_LABEL } from "../../lib/docker-api/labels.ts";
+import { printable } from "../render/printable.ts";
 import { isTableFormat, renderListing } from "../render/listing.ts";
 import { TASK_LISTING, taskName, taskRows, withContainerRows } from "../render/task-rows.ts";
 import { releaseText } from "../../client/views/rollout.ts";
@@ -55,7 +58,14 @@ export async function printTasks(
   // Printed to standard error, so that the table matches Docker's.
   for (const task of tasks) {
     const left = volumesLeftOn(task);
-    if (left !== "") context.err.write(`${taskName(task, names)}: ${leftVolumesText(left)}\n`);
+    const waits = isWanted(task) ? task.Labels?.[WAITS_FOR_LABEL] : undefined;
+    const notes = [
+      left && leftVolumesText(left),
+      leftDirectoriesText(task),
+      waits && `it waits because ${waits}`,
+    ];
+    for (const note of notes)
+      if (note) context.err.write(`${taskName(task, names)}: ${printable(note)}\n`);
   }
 }
 

@@ -15,11 +15,19 @@ async function selfId(api: Requests): Promise<string> {
   return info.Swarm.NodeID;
 }
 
-/** Writes a node's changed spec. Fails when the node has changed since it was read. */
-export async function writeNode(api: Requests, node: Node, spec: NodeSpec): Promise<void> {
+/**
+ * Writes a node's changed spec. Fails when the node has changed since it was read.
+ * @param force whether a drain may take services below their `skep.min-available`
+ */
+export async function writeNode(
+  api: Requests,
+  node: Node,
+  spec: NodeSpec,
+  force = false,
+): Promise<void> {
   await send(api, "POST /nodes/:id/update", {
     id: node.ID,
-    query: { version: node.Version.Index },
+    query: { version: node.Version.Index, force: force || undefined },
     body: spec,
   });
 }

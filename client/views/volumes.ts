@@ -1,8 +1,13 @@
 /** Services whose data is on one node: those that may leave it, and those that have. */
 import type { Mount, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
-import { LEFT_VOLUMES_LABEL, VOLUME_POLICY_LABEL } from "../../lib/docker-api/labels.ts";
-import { isLocalVolume } from "../../lib/local-volume.ts";
+import { mayHoldData } from "../../lib/bind-mount.ts";
+import {
+  LEFT_DIRECTORIES_LABEL,
+  LEFT_VOLUMES_LABEL,
+  VOLUME_POLICY_LABEL,
+} from "../../lib/docker-api/labels.ts";
+import { boundDirectory, isLocalVolume } from "../../lib/local-volume.ts";
 import { containerSpecs } from "./containers.ts";
 import { isWanted } from "./swarm.ts";
 
@@ -28,7 +33,12 @@ export function waitsForVolumes(
 
 /** The sources of the service's mounts of local volumes. They may be templates. */
 export function localVolumes(spec: ServiceSpec): readonly string[] {
-  const mounts = containerSpecs(spec).flatMap(({ Mounts = [] }) => Mounts.filter(isLocal));
+  const isShared = ({ VolumeOptions }: Mount): boolean =>
+    spec.Labels?.[STICKY.key] === "shared" &&
+    boundDirectory(VolumeOptions?.DriverConfig?.Options ?? {}) !== "";
+  const mounts = containerSpecs(spec)
+    .flatMap(({ Mounts = [] }) => Mounts)
+    .filter((mount) => isLocal(mount) && !isShared(mount));
   return [...new Set(mounts.map(({ Source = "" }) => Source))];
 }
 
@@ -48,4 +58,27 @@ export function volumesLeftOn(task: Task): string {
 /** The warning for a task that has left its volumes on the node `left`. */
 export function leftVolumesText(left: string): string {
   return `it started with empty volumes; the earlier data is on node ${left}`;
+}
+
+/** The other nodes on which the task's slot has written to its bind mounts, the latest last; none if the task is history. */
+export function directoriesLeftOn(task: Task): readonly string[] {
+  const names = isWanted(task) ? (task.Labels?.[LEFT_DIRECTORIES_LABEL] ?? "") : "";
+  return names === "" ? [] : names.split(",");
+}
+
+/** The sources of the task's bind mounts that may have data. */
+export function dataDirectories({ Spec }: Task): readonly string[] {
+  return containerSpecs({ TaskTemplate: Spec })
+    .flatMap(({ Mounts = [] }) => Mounts)
+    .filter(({ Type = "bind", ReadOnly }) => Type === "bind" && !ReadOnly)
+    .flatMap(({ Source = "", Target = "" }) => (mayHoldData(Source, Target) ? Source : []));
+}
+
+/** The warning for a task that has left its directories; empty if it has not. */
+export function leftDirectoriesText(task: Task): string {
+  const nodes = directoriesLeftOn(task).join(", ");
+  return (
+    nodes &&
+    `its earlier data is in the bind mount ${dataDirectories(task).join(", ")} on node ${nodes}`
+  );
 }

@@ -28,6 +28,7 @@ const TEXTS: Readonly<Record<string, (progress: WorkProgress) => string>> = {
     `The old data stays on ${Node}. To remove it: swarm volume rm --node ${Node} ${Subject}`,
   "stop-replica": ({ Subject }) => `Stopping ${Subject}`,
   chosen: ({ Subject, Node }) => `The copy of volume ${Subject} on ${Node} is the current one.`,
+  "chosen-directory": ({ Subject, Node }) => `${Subject} on ${Node} has the current data.`,
   superseded: ({ Subject, Node }) =>
     `The copy of volume ${Subject} on ${Node} is superseded. It was not deleted.`,
   command: ({ Subject }) => `Running the command in ${Subject}`,

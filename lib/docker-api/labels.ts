@@ -1,6 +1,12 @@
 /** The label of a task that runs on another node than its slot's local volumes. Its value is the name of that node. */
 export const LEFT_VOLUMES_LABEL = "skep.volumes-left-on";
 
+/** The label of a task whose slot has written to its bind mounts on other nodes. Its value has their names, the latest last. */
+export const LEFT_DIRECTORIES_LABEL = "skep.directories-left-on";
+
+/** The label of a task that the stop rule holds back, with the reason. */
+export const WAITS_FOR_LABEL = "skep.waits-for";
+
 /** The label with the name of the team that owns an object. */
 export const TEAM_LABEL = "skep.team";
 

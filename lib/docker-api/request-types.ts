@@ -38,7 +38,13 @@ export interface RunRequest extends ExecRequest {
   readonly VolumesOfSlot?: Count;
 }
 
-export interface MoveRequest {
+/** Of a request that stops replicas. */
+export interface ForceStop {
+  /** Continues although a service falls below its `skep.min-available`. */
+  readonly Force?: boolean;
+}
+
+export interface MoveRequest extends ForceStop {
   /** Not needed for a service's only replica. */
   readonly Slot?: Count;
   readonly Node?: string;
@@ -85,14 +91,14 @@ export type RemovalTerms = {
   readonly prune?: PruneClass;
 };
 
-export interface ChooseRequest {
+export interface ChooseRequest extends ForceStop {
   readonly Service?: string;
   readonly Slot?: Count;
   /** Continues with an empty volume on the node. */
   readonly Empty?: boolean;
 }
 
-export interface RestoreRequest {
+export interface RestoreRequest extends ForceStop {
   /** Stops the volume's tasks meanwhile. */
   readonly Stop?: boolean;
   readonly Overwrite?: boolean;

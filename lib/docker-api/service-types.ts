@@ -23,6 +23,8 @@ export interface Service extends Stored {
     readonly DesiredTasks: number;
     readonly CompletedTasks?: number;
     readonly Dependencies?: readonly DependencyStatus[];
+    /** Shared storage that two of its tasks would write to if the node of one were cut off. */
+    readonly UnguardedShares?: readonly string[];
   };
   /** The init step that runs once for the service, while it runs or after it has failed. `Job` names its service. */
   readonly PreStart?: { readonly Step: string; readonly Job: string; readonly Error?: string };

@@ -122,6 +122,8 @@ export interface ServicePlan {
   readonly Explanation: string;
   /** The slots that would start without the data of their local volumes. */
   readonly WithoutData?: readonly number[];
+  /** How the tasks would be replaced, and what would delay that now, in sentences. */
+  readonly Replacement?: readonly string[];
   /** How many tasks with a lower priority would be displaced. */
   readonly Preempted?: number;
   /** Absent unless the service's team has a quota. */
@@ -139,8 +141,10 @@ export interface NodeLoss {
     /** Tasks on other nodes that would be displaced. They count as moved or lost. */
     readonly Preempted?: number;
     readonly Explanation: string;
-    /** Its local volumes whose current data is on those nodes. */
+    /** Its local volumes and directories whose current data is on those nodes. */
     readonly Volumes?: readonly string[];
+    /** Says why draining or rebooting those nodes would break its `skep.min-available`. Absent if the limit holds. */
+    readonly BelowMinimum?: string;
   }[];
 }
 

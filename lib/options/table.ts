@@ -204,9 +204,15 @@ export const SERVICE_OPTIONS: OptionTable = {
     blocksExport: "use an external scheduler",
   },
   "skep.volume": {
-    field: "task.placement.stickyVolumes",
-    type: values.keyword("sticky"),
-    help: "Return a replica to the node that holds the local volumes of its slot",
+    field: "task.placement",
+    type: values.keywords({ sticky: "stickyVolumes", shared: "sharedDirectories" }),
+    help: "sticky: a replica waits for the node with its data. shared: all nodes see the same files in its directories",
+  },
+  "skep.min-available": {
+    field: "minAvailable",
+    type: values.count(0, 999_999),
+    flag: "min-available",
+    help: "Number of tasks that updates, drains and other planned stops leave available",
   },
   "skep.schedule": {
     field: "schedule.cron",

@@ -7,6 +7,8 @@ import { formatDuration, parseDuration } from "../units.ts";
 export interface ValueType<T = unknown> {
   /** Selects the kind of flag. A list holds the valid words. */
   readonly kind: "string" | "list" | "bool" | "uint" | "duration" | "grace" | readonly string[];
+  /** The value sets some fields of a message, and leaves the others. */
+  readonly isPartial?: true;
   /** `text` is never empty. Throws `invalid`. */
   parse(text: string): T;
   /** Never called for a protobuf default (0, false, "", null): those have no label. */
@@ -69,6 +71,20 @@ export function choice(...words: readonly string[]): ValueType<number> {
 export function keyword(word: string): ValueType<boolean> {
   const parse = (text: string): boolean => text === word || refuse(`"${text}" is not ${word}`);
   return { kind: [word], parse, format: () => word };
+}
+
+/** One of several booleans of a message. `fields` has their names, by the word that sets each. */
+export function keywords(
+  fields: Readonly<Record<string, string>>,
+): ValueType<Record<string, unknown>> {
+  const kind = Object.keys(fields);
+  const word = choice(...kind);
+  return {
+    kind,
+    isPartial: true,
+    parse: (text) => ({ [Object.values(fields)[word.parse(text)] ?? ""]: true }),
+    format: (message) => kind.find((one) => message[fields[one] ?? ""]) ?? "",
+  };
 }
 
 /** An integer from `min` to `max`. */

@@ -44,7 +44,7 @@ export const DOCKER_ROUTES = {
 
   "GET /nodes": route<List<Docker.Node, Page>>(view("common"), "dashboard"),
   "GET /nodes/:id": route<One<Docker.Node>>(view("common"), "dashboard"),
-  "POST /nodes/:id/update": route<Update<Docker.NodeSpec>>(ADMIN, "dashboard"),
+  "POST /nodes/:id/update": route<Update<Docker.NodeSpec, { force?: Flag }>>(ADMIN, "dashboard"),
   "DELETE /nodes/:id": route<Forced>(ADMIN, "dashboard"),
 
   "GET /services": route<List<Service, { status?: Flag }>>(view("list"), "dashboard"),

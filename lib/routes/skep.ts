@@ -177,11 +177,9 @@ export const SKEP_ROUTES = {
     "upgrades",
   ),
   /** backUpVolume: Sends a volume as an archive. `Command` runs in its task first, and `Stop` stops the task meanwhile. */
-  "POST /skep/v1/volumes/:name/backup": route<OnVolume<{ Stop?: boolean; Command?: string }>>(
-    ADMIN_OR_OWNER,
-    "dashboard",
-    "upgrades",
-  ),
+  "POST /skep/v1/volumes/:name/backup": route<
+    OnVolume<{ Stop?: boolean; Command?: string; Force?: boolean }>
+  >(ADMIN_OR_OWNER, "dashboard", "upgrades"),
   /** restoreVolume: Fills a volume from the archive that the client sends. */
   "POST /skep/v1/volumes/:name/restore": route<OnVolume<Ask.RestoreRequest>>(ADMIN, "upgrades"),
   /** listVolumeBackups: The scheduled backups of all volumes, or of one. */

@@ -14,19 +14,11 @@ import {
   type PlanServiceResponse,
   type Service,
   type Task,
-  type WhatIfRequest,
-  type WhatIfResponse,
 } from "../../proto/generated.ts";
 import { portName } from "../../proto/port-name.ts";
 import { factsOf, type ClusterFacts } from "../scheduler/cluster-facts.ts";
-import { defaultStrategyOf } from "../scheduler/strategies/index.ts";
 import { nameOf } from "../scheduler/filters/filter.ts";
-import {
-  forecastLoss,
-  forecastService,
-  type Forecast,
-  type ForecastOptions,
-} from "../scheduler/forecast.ts";
+import { forecastService, type Forecast } from "../scheduler/forecast.ts";
 import { isActive, NodeInfo } from "../scheduler/node-info.ts";
 import type { NodeSet } from "../scheduler/node-set.ts";
 import { Pace } from "../scheduler/pace.ts";
@@ -35,7 +27,7 @@ import { planQuota } from "../store/quota.ts";
 import { Transaction } from "../store/transaction.ts";
 import type { ControlModules } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
-import { keepsQuorum } from "./manager-status.ts";
+import { forecastOptions, whatIf } from "./node-loss.ts";
 import { checkReferences } from "./service-references.ts";
 import { withUserScale } from "./user-scale.ts";
 import { updatedService } from "./service-update.ts";
@@ -49,9 +41,9 @@ import { unreachableNodes } from "../../model/unreachable-nodes.ts";
 import { dirtyTest } from "../../model/up-to-date.ts";
 import { checkService } from "./validate/service.ts";
 import { stateOf } from "../../model/task-state.ts";
-import { staysWithData } from "../../model/volume-binding.ts";
+import { replacementNotes, replacementText } from "./replacement-text.ts";
 import { waitText } from "./wait-text.ts";
-import { dataOn, dataRulesOf } from "./volume-forecast.ts";
+import { dataRulesOf } from "./volume-forecast.ts";
 import { clusterMounts } from "../../model/workload.ts";
 import { checkImported } from "./validate/imported.ts";
 
@@ -120,20 +112,11 @@ async function explainTask(
     state: stateOf(task),
     message: preemptionText(task) || (task.status?.message ?? ""),
     err: task.status?.err ?? "",
-    waitsFor: waitText(task, store.view.node.get(task.nodeId)),
+    waitsFor: replacementText(store.view, task) || waitText(task, store.view.node.get(task.nodeId)),
     nodes: verdicts.map((verdict) => verdictOf(task, verdict, cutOff.has(verdict.info.id))),
     smallestChange: waitReason(task) === PREEMPTION ? "" : (smallestChange(verdicts) ?? ""),
     portTroubles: portTroubles(task, nodes),
   });
-}
-
-function options({ store, clock, random }: ControlModules): ForecastOptions {
-  return {
-    defaultStrategy: defaultStrategyOf(store.view),
-    nowMs: clock.monotonic(),
-    random,
-    pace: new Pace(clock),
-  };
 }
 
 function sharesOf(nodes: NodeSet, { placed }: Forecast) {
@@ -206,7 +189,7 @@ async function planService(
     isUpToDate,
     ...dataRulesOf(planned, store),
   };
-  const forecast = await forecastService(service, nodes, options(modules));
+  const forecast = await forecastService(service, nodes, forecastOptions(modules));
   const { kept, replaced, removed, waiting, explanation, leaving: withoutData } = forecast;
   const placements = sharesOf(nodes, forecast);
   return {
@@ -219,57 +202,12 @@ async function planService(
     withoutData,
     quota,
     preempted: forecast.victims?.length ?? 0,
+    replacement: replacementNotes(
+      store.view,
+      planned,
+      present.filter((task) => !isUpToDate(task)),
+    ),
   };
-}
-
-/** Forecasts which services would survive the loss of nodes. */
-async function whatIf(
-  modules: ControlModules,
-  request: WhatIfRequest,
-  call: Call,
-): Promise<WhatIfResponse> {
-  const { store, raft } = modules;
-  if (request.down.length === 0)
-    throw new SwarmError("invalid", "name at least one node that goes down");
-  const down = new Set(request.down.map((ref) => store.view.node.resolve(ref).id));
-  const nodes = await currentNodes(modules, down, call.signal);
-  const lost = [...down].flatMap((id) => [...store.view.task.by("node", id)]).filter(isActive);
-  const [cluster] = store.view.cluster.all();
-  const forecasts = await forecastLoss(lost, nodes, options(modules), ({ serviceId }) => {
-    const service = store.view.service.get(serviceId);
-    return service !== undefined && staysWithData({ service, cluster });
-  });
-  const data = dataOn(down, store.view);
-  const lostOf = new Map<string, Task[]>();
-  const victims = [...forecasts.values()].flatMap((one) => one.victims ?? []);
-  for (const task of [...lost, ...victims]) {
-    const tasks = lostOf.get(task.serviceId) ?? [];
-    tasks.push(task);
-    lostOf.set(task.serviceId, tasks);
-  }
-  const services = [...new Set([...lostOf.keys(), ...data.keys()])].map((serviceId) => {
-    const forecast = forecasts.get(serviceId);
-    // Tasks that wait for a node are not affected by the loss.
-    const placed = [...store.view.task.by("service", serviceId)].filter(
-      (task) => isActive(task) && task.nodeId !== "",
-    );
-    const gone = lostOf.get(serviceId) ?? [];
-    const waiting = forecast?.waiting ?? 0;
-    const preempted = gone.filter(({ nodeId }) => !down.has(nodeId)).length;
-    return make("ServiceFate", {
-      serviceId,
-      name:
-        (gone[0]?.serviceAnnotations ?? store.view.service.get(serviceId)?.spec?.annotations)
-          ?.name ?? "",
-      volumes: [...(data.get(serviceId) ?? [])].toSorted(),
-      untouched: placed.length - gone.length,
-      moved: [...(forecast?.placed.values() ?? [])].reduce((sum, count) => sum + count, 0),
-      lost: waiting,
-      preempted,
-      explanation: forecast?.explanation ?? "",
-    });
-  });
-  return { services, keepsQuorum: keepsQuorum(raft.status(), down) };
 }
 
 /** The read-only calls that explain and forecast scheduling. */

@@ -1,5 +1,5 @@
 import type { ListFilter, Node, Service, Task } from "../../proto/generated.ts";
-import { leftVolumesOf } from "../../model/task-data.ts";
+import { leftVolumesOf } from "../../model/task-storage.ts";
 import { taskName } from "../../model/task-name.ts";
 import { SCHEMAS, type Kind, type Objects, type Schema } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";

@@ -3,6 +3,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { SerialQueue } from "../../lib/serial-queue.ts";
 import type { Call } from "../../proto/call.ts";
 import {
+  NodeAvailability,
   NodeRole,
   type ControlApi,
   type GetNodeRequest,
@@ -18,6 +19,8 @@ import type { StoreView } from "../store/tables.ts";
 import { checkVersion, readView, type ControlModules } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { keepsQuorum, memberOf, withManagerStatus } from "./manager-status.ts";
+import { mustSurviveDrain } from "./node-loss.ts";
+import { isDrained } from "../../model/task-state.ts";
 import { removeNode } from "./node-removal.ts";
 import {
   translationText,
@@ -98,13 +101,18 @@ async function updateNode(
 ): Promise<UpdateNodeResponse> {
   const spec = checkNode(request.spec);
   const { store, raft } = modules;
+  const before = store.view.node.resolve(request.id);
+  const drains = spec.availability === NodeAvailability.DRAIN;
+  if (drains && !isDrained(before) && !request.force)
+    await mustSurviveDrain(modules, before.id, call.signal);
   const written = await store.update((tx) => {
     const stored = tx.view.node.resolve(request.id);
     const demotion =
       stored.spec?.desiredRole === NodeRole.MANAGER && spec.desiredRole === NodeRole.WORKER;
     if (demotion) checkDemotion(modules, tx.view, stored);
     checkVersion(stored, request.version);
-    const node: Node = { ...stored, spec };
+    const isDrainForced = drains && (request.force || stored.isDrainForced);
+    const node: Node = { ...stored, spec, isDrainForced };
     tx.update("node", node);
     return node;
   }, call);

@@ -8,7 +8,10 @@ import {
   type Task,
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { isMet } from "../../model/dependencies.ts";
+import { unmetDependencies } from "../../model/dependencies.ts";
+import { exclusiveShares, waitsForEviction } from "../../model/stop-rule.ts";
+import { storageOf } from "../../model/task-storage.ts";
+import { ruleContextOf } from "../store/rule-context.ts";
 import { importedCompletions } from "../../model/imported.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import { isJob } from "../../model/workload.ts";
@@ -75,9 +78,10 @@ export function countTasks(
   return serviceIds.map((serviceId) => {
     const service = view.service.get(serviceId);
     if (!service) return make("ServiceTaskCounts", { serviceId });
+    const unmet = unmetDependencies(service, view);
     const dependencies = (service.spec?.dependsOn ?? []).map((dependency) => ({
       dependency,
-      met: isMet(dependency, view),
+      met: !unmet.some((one) => one.dependency === dependency),
     }));
     const { desired, running, completed } = countsOf(service, view, lost.get(serviceId) ?? 0);
     const notReady = [...view.task.by("unready", serviceId)].filter(
@@ -90,8 +94,17 @@ export function countTasks(
       notReady,
       completed,
       dependencies,
+      unguardedShares: unguardedShares(service, view),
     });
   });
+}
+
+/** The running tasks of a service have the same mounts, so one stands for all. */
+function unguardedShares(service: Service, view: StoreView): readonly string[] {
+  const [task] = view.task.by("running", service.id);
+  if (!task || !storageOf(task.spec).isWritable) return [];
+  const ctx = ruleContextOf(service, view);
+  return waitsForEviction(ctx, task) ? [] : exclusiveShares(ctx, task);
 }
 
 /** The tasks of a replicated service are not read: clients poll these counts, and it may have 100,000. */

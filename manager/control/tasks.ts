@@ -1,4 +1,4 @@
-import { hasLocalVolume } from "../../model/task-data.ts";
+import { storageOf } from "../../model/task-storage.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import type { Call } from "../../proto/call.ts";
 import { TaskState } from "../../proto/generated.ts";
@@ -31,7 +31,7 @@ async function getTask(
  */
 function isOnlyRecord(task: Task): boolean {
   if (task.desiredState !== TaskState.REMOVE || !hasEnded(task)) return false;
-  return hasLocalVolume(task.spec) && !task.spec?.placement?.stickyVolumes;
+  return storageOf(task.spec).kind === "node" && !task.spec?.placement?.stickyVolumes;
 }
 
 async function listTasks(

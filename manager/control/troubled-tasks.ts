@@ -1,7 +1,7 @@
 import type { Clock } from "../../lib/clock.ts";
 import { SLOTS_SHOWN_MAX } from "../../lib/docker-api/extensions.ts";
 import { inSlices } from "../../lib/in-slices.ts";
-import { leftVolumesOf } from "../../model/task-data.ts";
+import { leftDirectoriesOf, leftVolumesOf } from "../../model/task-storage.ts";
 import { hasEnded, isLost, isUnready, isWanted, stateOf } from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { slotKey } from "../store/schema.ts";
@@ -30,7 +30,8 @@ function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
   if (open.some(({ nodeId }) => isLost(view.node.get(nodeId)))) return "lost";
   if (open.some(({ status }) => status?.container?.paused)) return "paused";
   if (open.some(isUnready)) return "unready";
-  if (open.some((task) => leftVolumesOf(task) !== null)) return "volumes";
+  if (open.some((task) => leftVolumesOf(task) || leftDirectoriesOf(task).length > 0))
+    return "volumes";
   if (open.some(({ status }) => status?.container?.outdatedVolumes.length)) return "options";
   return tasks.some(hasFailed) ? "restarted" : undefined;
 }

@@ -1,12 +1,16 @@
 /** Adds the records of local volumes to a scheduling forecast. */
+import { storageAt } from "../../model/bind-sources.ts";
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
 import {
   bindingTo,
   importedBinding,
+  isSticky,
   staysWithData,
   type DataContext,
 } from "../../model/volume-binding.ts";
 import { holdsData, isOutdated, liveClaims } from "../../model/volume-copies.ts";
+import { isWanted } from "../../model/task-state.ts";
+import { hasStarted } from "../../model/volume-use.ts";
 import { Locator } from "../../model/volume-location.ts";
 import type { Service } from "../../proto/generated.ts";
 import type { PlannedService } from "../scheduler/forecast.ts";
@@ -17,7 +21,7 @@ import { volumeLookupOf } from "../store/volume-lookup.ts";
 export function dataRulesOf(
   service: Service,
   store: { readonly view: StoreView },
-): Pick<PlannedService, "bindingOf" | "staysWithData"> {
+): Pick<PlannedService, "bindingOf" | "staysWithData" | "keptData"> {
   // A forecast yields between slots, and a view is valid only until then.
   const view = {
     get service() {
@@ -38,22 +42,37 @@ export function dataRulesOf(
     node: (id) => view.node.get(id),
     isGivenUp: (id, spec) => isGivenUp(view.node.get(id), { service, spec }, graces),
   };
-  const locator = new Locator(service, volumeLookupOf(view));
+  const lookup = volumeLookupOf(view);
+  const locator = new Locator(service, lookup);
+  const spec = service.spec?.task;
   return {
     bindingOf: (slot) =>
       (service.meta ? undefined : importedBinding(ctx, slot)) ??
       bindingTo(ctx, locator.locate(slot), false),
     staysWithData: staysWithData(ctx),
+    keptData: (task) => {
+      if (spec?.placement?.scheduler && !staysWithData(ctx)) return undefined;
+      const before = storageAt(task, lookup);
+      const after = storageAt(task, lookup, spec);
+      if (after.directories.some((path) => before.directories.includes(path))) return "directory";
+      const hasVolumes = before.volumes.length > 0 && after.volumes.length > 0;
+      return hasVolumes || isSticky(service) ? "volume" : undefined;
+    },
   };
 }
 
-/** The names of the volumes whose current data is on those nodes, by the id of each service that needs it. */
+/** The names of the volumes and the directories whose current data is on those nodes, by the id of each service that needs it. */
 export function dataOn(
-  nodeIds: Iterable<string>,
+  nodeIds: ReadonlySet<string>,
   view: StoreView,
 ): ReadonlyMap<string, ReadonlySet<string>> {
   const lookup = volumeLookupOf(view);
   const found = new Map<string, Set<string>>();
+  for (const task of [...nodeIds].flatMap((id) => [...view.task.by("node", id)])) {
+    if (task.slot === 0 || !isWanted(task) || !hasStarted(task)) continue;
+    for (const path of storageAt(task, lookup).directories)
+      found.set(task.serviceId, (found.get(task.serviceId) ?? new Set<string>()).add(path));
+  }
   for (const copy of [...nodeIds].flatMap((id) => [...view.volumeCopy.by("node", id)])) {
     if (isOutdated(copy) || !holdsData(copy)) continue;
     for (const { service, hasLeft } of liveClaims(copy, lookup)) {

@@ -2,7 +2,7 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { isIncomingName, isReplacedName } from "../../lib/local-volume.ts";
-import { leftVolumesOf } from "../../model/task-data.ts";
+import { leftVolumesOf } from "../../model/task-storage.ts";
 import { hasEnded, isLost, isWanted } from "../../model/task-state.ts";
 import { isOutdated, volumeKey } from "../../model/volume-copies.ts";
 import { replicaOf, volumeRuntime } from "../../model/volume-mounts.ts";
@@ -23,7 +23,7 @@ import type { Client, DataModules } from "./modules.ts";
 import { noteChoice, type Choice, type ChosenReplica, type Outcome } from "./records/choice.ts";
 import { CopyDraft, placeOf } from "./records/copy-draft.ts";
 import { refusal } from "./refusal.ts";
-import { untilRunsAgain } from "./replicas.ts";
+import { mustStayAvailable, untilRunsAgain } from "./replicas.ts";
 import { untilStored } from "./until-stored.ts";
 import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
 
@@ -33,12 +33,13 @@ function nameOf({ service, slot }: ChosenReplica): string {
   return `${service.spec?.annotations?.name}.${slot}`;
 }
 
-function tasksOf(view: StoreView, { service, slot }: ChosenReplica): readonly Task[] {
+/** The tasks in the replica's slot. */
+export function tasksOf(view: StoreView, { service, slot }: ChosenReplica): readonly Task[] {
   return [...view.task.by("slot", slotKey({ serviceId: service.id, slot, nodeId: "" }))];
 }
 
 /** Whether the replica has a running or starting task on another node. A task on a down node does not stop. */
-function isElsewhere(view: StoreView, replica: ChosenReplica, nodeId: string): boolean {
+export function isElsewhere(view: StoreView, replica: ChosenReplica, nodeId: string): boolean {
   return tasksOf(view, replica).some((task) => {
     if (task.nodeId === nodeId || hasEnded(task)) return false;
     // The orchestrator rebinds a task that waits for its data.
@@ -75,7 +76,7 @@ function choiceOf(
 }
 
 /** Throws unless the replica could run on the node once the choice is made. */
-function mustFit({ store }: DataModules, replica: ChosenReplica, nodeId: string): void {
+export function mustFit({ store }: DataModules, replica: ChosenReplica, nodeId: string): void {
   const node = store.view.node.resolve(nodeId);
   const info = new NodeInfo(node, factsOf(store));
   const own = tasksOf(store.view, replica);
@@ -93,7 +94,7 @@ function mustFit({ store }: DataModules, replica: ChosenReplica, nodeId: string)
 }
 
 /** Adds the holds of replicas, or releases them for `nodeId`. */
-function setHolds(
+export function setHolds(
   tx: Transaction,
   replicas: readonly ChosenReplica[],
   nodeId: string | undefined,
@@ -166,6 +167,10 @@ async function switchOver(
   const held = planned.replicas.filter((one) => isElsewhere(store.view, one, choice.nodeId));
   const job = held.find(({ service }) => service.spec?.mode !== "replicated");
   if (job) throw refusal(`${nameOf(job)} is running on another copy: try again when it has ended`);
+  mustStayAvailable(
+    modules,
+    held.flatMap((one) => tasksOf(store.view, one).filter(isWanted)),
+  );
   using taken = new LeaseSet();
   for (const copy of [...planned.current, ...planned.others])
     taken.add(leaseVolume(modules, placeOf(copy)));

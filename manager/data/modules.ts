@@ -19,6 +19,8 @@ export interface DataModules {
   readonly records: VolumeRecords;
   /** Set for the operation of a member, which is limited to what this team owns. */
   readonly team?: Team | undefined;
+  /** Set for an operation that may stop replicas although their services fall below `min_available`. */
+  readonly isForced?: boolean;
   /** Reads the passphrase of scheduled backups. @default they are not encrypted */
   readonly backupPassphrase?: (() => Promise<string | undefined>) | undefined;
 }

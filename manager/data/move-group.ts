@@ -1,7 +1,7 @@
 /** Which replicas have data on a node, which of them must move together, and what of their data cannot be copied. */
 import { isOnDisk } from "../../lib/local-volume.ts";
 import { newestOf } from "../../model/newest-task.ts";
-import { isLocalMount, isWritableBind } from "../../model/task-data.ts";
+import { isLocalMount, storageOf } from "../../model/task-storage.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import { isOutdated, replicaKey, volumeKey } from "../../model/volume-copies.ts";
 import { replicaOf, volumesOf } from "../../model/volume-mounts.ts";
@@ -126,13 +126,13 @@ function isDevice(found: NodeVolume | undefined): boolean {
 function leftBy(member: Resident, contents: NodeContents): readonly LeftData[] {
   const { service, slot, tasks, volumes } = member;
   const { spec } = tasks[0] ?? replicaOf(service, slot);
-  const binds = taskMounts(spec).filter(isWritableBind);
+  const binds = storageOf(spec).directories;
   const devices = [...volumes].filter(([key]) => isDevice(contents.listed.get(key)));
   const anonymous = new Set(tasks.flatMap((task) => anonymousTargets(task, contents)));
   return [
     ...devices.map(([, { name }]) => leftOf(member, "device", name)),
     ...[...anonymous].map((target) => leftOf(member, "anonymous", target)),
-    ...binds.map(({ source }) => leftOf(member, "bind", source)),
+    ...binds.map((source) => leftOf(member, "bind", source)),
   ];
 }
 

@@ -18,7 +18,7 @@ import type { DataModules } from "./modules.ts";
 import { serviceNameOf, type Group, type Resident } from "./move-group.ts";
 import { hostnameOf } from "./node-calls.ts";
 import { neededBy } from "./records/needs.ts";
-import { mustBeHoldable, obstacleOn, replicaName, usersOf } from "./replicas.ts";
+import { mustBeHoldable, mustStayAvailable, obstacleOn, replicaName, usersOf } from "./replicas.ts";
 import { refusal } from "./refusal.ts";
 import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
 
@@ -87,7 +87,8 @@ export function heldTasks({ members }: Group): readonly Task[] {
 }
 
 /** Throws unless the group can leave its node. */
-export function mustBeMovable({ store, records, team }: DataModules, group: Group): void {
+export function mustBeMovable(modules: DataModules, group: Group): void {
+  const { store, records, team } = modules;
   mustOwnServices(
     { store, team },
     group.members.map(({ service }) => service),
@@ -106,7 +107,8 @@ export function mustBeMovable({ store, records, team }: DataModules, group: Grou
         `${name}${shares} is stopped or a job, which can be moved only when all managers are upgraded. Next: swarm info`,
       );
   }
-  for (const task of heldTasks(group)) mustBeHoldable(store, task);
+  for (const task of heldTasks(group)) mustBeHoldable(modules, task);
+  mustStayAvailable(modules, heldTasks(group));
   if (group.copied.length === 0 && heldTasks(group).length === 0)
     throw refusal(`${first?.name} does not run, and has no volume that can be copied`);
 }

@@ -2,6 +2,8 @@
 import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { isAnonymousName, isIncomingName, isReplacedName } from "../../lib/local-volume.ts";
+import { storageAt } from "../../model/bind-sources.ts";
+import { hasEnded, isWanted } from "../../model/task-state.ts";
 import { staysWithData } from "../../model/volume-binding.ts";
 import { copyId, isOutdated, volumeKey } from "../../model/volume-copies.ts";
 import { make } from "../../proto/codec.ts";
@@ -90,7 +92,7 @@ function mustHaveRemote({ group, target }: MovePlan, there: NodeContents): void 
  */
 export async function planMove(
   modules: DataModules,
-  request: Omit<MoveWork, "leaveData">,
+  request: Omit<MoveWork, "leaveData" | "force">,
   signal: AbortSignal,
 ): Promise<MovePlan & { readonly contents: NodeContents }> {
   const { store } = modules;
@@ -187,6 +189,15 @@ function plainDrainOf({ store: { view }, records }: DataModules, node: Node): Mo
       .filter((volume) => !view.volumeCopy.get(copyId(node.id, volume))?.isRemote)
       .map(({ name }) => leftOf(one, kind, name));
   });
+  const lookup = volumeLookupOf(view);
+  for (const task of view.task.by("node", node.id)) {
+    const service = view.service.get(task.serviceId);
+    if (!service || task.slot === 0 || !isWanted(task) || hasEnded(task)) continue;
+    const kind = staysWithData({ service, cluster }) ? "waits-for-bind" : "leaves-bind";
+    const serviceName = task.serviceAnnotations?.name ?? "";
+    for (const name of storageAt(task, lookup, service.spec?.task).directories)
+      left.push(make("LeftData", { kind, name, serviceName, slot: task.slot }));
+  }
   return { moves: [], left };
 }
 

@@ -3,6 +3,7 @@ import { deadline } from "../../lib/deadline.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { slotOf } from "../../model/task-name.ts";
 import { replicasOf } from "../../model/scale.ts";
+import { decide, slotIdOf } from "../../model/stop-rule.ts";
 import { hasEnded, isLost, isWanted, stateOf } from "../../model/task-state.ts";
 import { volumesOf } from "../../model/volume-mounts.ts";
 import { TaskState, type Node, type Task, type VolumeName } from "../../proto/generated.ts";
@@ -10,6 +11,7 @@ import { factsOf } from "../scheduler/cluster-facts.ts";
 import { NodeInfo } from "../scheduler/node-info.ts";
 import { judge } from "../scheduler/verdict.ts";
 import { decidedBy } from "../store/asker.ts";
+import { ruleContextOf, type StoredRuleContext } from "../store/rule-context.ts";
 import { slotKey } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -62,8 +64,38 @@ function refusal(task: Task, why: string): SwarmError {
   return new SwarmError("failed-precondition", `${replicaName(task)} cannot be stopped: ${why}`);
 }
 
+/** Why the stop rule keeps some of `tasks` from stopping together; empty if it lets them. */
+function limitOn(view: StoreView, tasks: readonly Task[]): string {
+  const contexts = new Map<string, StoredRuleContext>();
+  for (const task of tasks) {
+    const service = view.service.resolve(task.serviceId);
+    const ctx = contexts.get(service.id) ?? ruleContextOf(service, view);
+    contexts.set(service.id, ctx);
+    const verdict = decide(ctx, { kind: "stop", cause: "copy", task });
+    if (!verdict.isAllowed) return verdict.reason;
+    ctx.noteDown(slotIdOf(task));
+  }
+  return "";
+}
+
+/** Throws if stopping `tasks` would break the `skep.min-available` of a service, unless the operation is forced. */
+export function mustStayAvailable({ store, isForced }: DataModules, tasks: readonly Task[]): void {
+  const [first] = tasks;
+  const limit = isForced ? "" : limitOn(store.view, tasks);
+  if (first && limit !== "")
+    throw refusal(first, `${limit}. Bring its missing replicas back first, or use --force`);
+}
+
+/** Says so if a forced operation breaks a limit: `--force` may have been given for another reason. */
+function warnIfBelowMinimum(view: StoreView, tasks: readonly Task[], client: Client): void {
+  const limit = limitOn(view, tasks);
+  if (limit !== "")
+    client.report({ step: "warning", message: `--force goes on although ${limit}` });
+}
+
 /** Throws unless the replica can be stopped now, and started again on its node. */
-export function mustBeHoldable(store: Store, task: Task): void {
+export function mustBeHoldable(modules: DataModules, task: Task): void {
+  const { store } = modules;
   const { view } = store;
   const service = view.service.get(task.serviceId);
   const node = view.node.get(task.nodeId);
@@ -80,19 +112,18 @@ export function mustBeHoldable(store: Store, task: Task): void {
   const obstacle = obstacleOn(store, now, node);
   if (obstacle !== "")
     throw refusal(task, `it could not start again on its node. First ${obstacle}`);
+  mustStayAvailable(modules, [now]);
 }
 
 /** Stops a replica, and resolves when its task has ended. The caller has the lease of its slot. */
-export async function hold(
-  { store, nodes }: DataModules,
-  task: Task,
-  client: Client,
-): Promise<void> {
+export async function hold(modules: DataModules, task: Task, client: Client): Promise<void> {
+  const { store, nodes } = modules;
   const { serviceId, slot, nodeId } = task;
+  if (modules.isForced) warnIfBelowMinimum(store.view, [task], client);
   client.report({ step: "stop", subject: replicaName(task), node: nodes.nameOf(nodeId) });
   await store.update(
     (tx) => {
-      mustBeHoldable(store, task);
+      mustBeHoldable(modules, task);
       const service = tx.view.service.resolve(serviceId);
       const holds = [...service.holds, { slot, nodeId, isReleased: false }];
       tx.update("service", { ...service, holds });

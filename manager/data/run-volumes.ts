@@ -1,5 +1,5 @@
 import { SwarmError } from "../../lib/errors.ts";
-import { isLocalMount } from "../../model/task-data.ts";
+import { isLocalMount } from "../../model/task-storage.ts";
 import { holdsData } from "../../model/volume-copies.ts";
 import { Locator } from "../../model/volume-location.ts";
 import { nodeScopeOf, replicaOf, volumeAt } from "../../model/volume-mounts.ts";

@@ -16,6 +16,7 @@ import type {
   UnneededImagesResponse,
   PushImageWork,
 } from "../../proto/generated.ts";
+import { chooseDirectory } from "./choose-directory.ts";
 import { chooseVolume } from "./choose.ts";
 import { backUpVolume } from "./backups/back-up.ts";
 import { listBackups, removeBackup, sendBackup } from "./backups/catalog.ts";
@@ -145,6 +146,10 @@ export class DataWork {
     const [team] = view.team.named(caller.team ?? "");
     if (caller.team && !team) throw new SwarmError("denied", `team ${caller.team} was removed`);
     const [modules, images, { signal }] = [{ ...this.#modules, team }, this.#images, client];
+    const forcedBy = ({ force }: { readonly force: boolean }): DataModules => ({
+      ...modules,
+      isForced: force,
+    });
     await client.send({ kind: "started", started: true });
     switch (work.kind) {
       case "listImages": {
@@ -159,15 +164,16 @@ export class DataWork {
       case "listVolumes":
         return sendInventory(await this.#listVolumes(work.listVolumes, modules, signal), client);
       case "planMoves": {
-        const plan = await planMoves(work.planMoves, modules, signal);
+        // A limit is no reason for data to stay behind. The move itself checks it.
+        const plan = await planMoves(work.planMoves, { ...modules, isForced: true }, signal);
         return client.send({ kind: "inventory", inventory: make("Inventory", { plan }) });
       }
       case "move":
-        return moveReplica(work.move, { ...modules, images }, client);
+        return moveReplica(work.move, { ...forcedBy(work.move), images }, client);
       case "backup":
-        return backUpVolume(work.backup, modules, client);
+        return backUpVolume(work.backup, forcedBy(work.backup), client);
       case "restore":
-        return restoreVolume(work.restore, modules, client);
+        return restoreVolume(work.restore, forcedBy(work.restore), client);
       case "listBackups":
         return listBackups(work.listBackups.volume, modules, client);
       case "readBackup":
@@ -179,7 +185,11 @@ export class DataWork {
       case "removeVolume":
         return removeVolume(work.removeVolume, modules, client);
       case "chooseVolume":
-        return chooseVolume(work.chooseVolume, modules, client);
+        return (work.chooseVolume.volume?.name.startsWith("/") ? chooseDirectory : chooseVolume)(
+          work.chooseVolume,
+          forcedBy(work.chooseVolume),
+          client,
+        );
       default:
         throw new SwarmError("unimplemented", "the leader does not support this request");
     }

@@ -1,3 +1,5 @@
+import { isDeepStrictEqual } from "node:util";
+import { askedPaths, bindSourcesOf } from "../../model/bind-sources.ts";
 import { trustedRoots } from "../../ca/rotation.ts";
 import { onAbort } from "../../lib/abort.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
@@ -80,6 +82,8 @@ export class Dispatcher implements DispatcherApi {
   readonly #assignmentTurns: Turns;
   readonly #reportTurns: Turns;
   readonly #lull: Lull;
+  /** The paths that nodes report on; undefined after a change. */
+  #bindSources: readonly string[] | undefined;
   #stopped = false;
 
   constructor(options: DispatcherOptions, modules: DispatcherModules) {
@@ -316,6 +320,7 @@ export class Dispatcher implements DispatcherApi {
       term: raft.status().leading,
       networkKeys: needsKeys(node, store.view) ? (cluster?.networkBootstrapKeys ?? []) : [],
       rootCa: cluster?.rootCa ? trustedRoots(cluster.rootCa) : "",
+      bindSources: (this.#bindSources ??= askedPaths(store.view.service.all())),
     };
   }
 
@@ -381,6 +386,11 @@ export class Dispatcher implements DispatcherApi {
         }
         this.#nodes.ring(event.object.id);
         return;
+      case "service":
+        if (!changesBindSources(event)) return;
+        this.#bindSources = undefined;
+        this.#nodes.ringAll();
+        return;
       case "cluster":
         this.#nodes.ringAll();
         return;
@@ -396,6 +406,15 @@ export class Dispatcher implements DispatcherApi {
       if (!signal.aborted && !isSwarmError(error, "cancelled")) throw error;
     }
   }
+}
+
+function changesBindSources({
+  change,
+  object,
+  old,
+}: StoreEvent & { readonly kind: "service" }): boolean {
+  if (change !== ChangeKind.UPDATE || !old) return bindSourcesOf(object).length > 0;
+  return old.spec !== object.spec && !isDeepStrictEqual(bindSourcesOf(old), bindSourcesOf(object));
 }
 
 /** Whether the node's kernel encrypts an overlay. Relays do not use the managers' keys. */

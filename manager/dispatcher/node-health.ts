@@ -4,7 +4,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { firstOf } from "../../lib/first-of.ts";
 import { isAboutRuntime } from "../../model/conditions.ts";
 import { graceMs, gracesOf, isBootAwaited, type Graces } from "../../model/graces.ts";
-import { hasDataOnNode } from "../../model/task-data.ts";
+import { storageOf } from "../../model/task-storage.ts";
 import { isLost } from "../../model/task-state.ts";
 import type { Call } from "../../proto/call.ts";
 import { codec } from "../../proto/codec.ts";
@@ -107,7 +107,8 @@ function hasAwaitedData(view: StoreView, node: Node): boolean {
   const countedMs = node.status?.absence?.countedMs ?? Infinity;
   if (isLost(node) && countedMs >= gracesOf(cluster).statefulMs) return false;
   for (const { claims } of view.volumeCopy.by("node", node.id)) if (claims.length > 0) return true;
-  for (const { spec } of view.task.by("node", node.id)) if (hasDataOnNode(spec)) return true;
+  for (const { spec } of view.task.by("node", node.id))
+    if (storageOf(spec).kind === "node") return true;
   return false;
 }
 

@@ -1,7 +1,9 @@
+import { isSilentWriter } from "../../model/stop-rule.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { ChangeKind, NodeRole, NodeState, TaskState, type Node } from "../../proto/generated.ts";
 import type { Controller } from "../store/controller.ts";
 import { retireNode } from "../store/retire-node.ts";
+import { ruleContextOf } from "../store/rule-context.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import {
   CHANGES_PER_TRANSACTION_MAX,
@@ -92,6 +94,9 @@ export class Orphans implements Controller {
         for (const task of tx.view.task.by("node", nodeId)) {
           const state = stateOf(task);
           if (state < TaskState.ASSIGNED || state > TaskState.RUNNING || !task.status) continue;
+          // Its successor waits until a user says that the machine is off, however long that takes.
+          const service = tx.view.service.get(task.serviceId);
+          if (service && isSilentWriter(ruleContextOf(service, tx.view), task)) continue;
           const message = "orphaned: the node has been down for too long";
           const status = { ...task.status, state: TaskState.ORPHANED, message, timestampMs: now };
           tx.update("task", { ...task, status });

@@ -11,6 +11,7 @@ import { inSlices } from "../../lib/in-slices.ts";
 import type { Modules } from "./modules.ts";
 import { Dependents } from "./plan/dependencies.ts";
 import { Draft } from "./plan/draft.ts";
+import { awaitsPlacementFacts, PLACEMENT_CHECK_MS } from "./plan/first-placement.ts";
 import { planPreStart } from "./plan/pre-start.ts";
 import { planRemoval } from "./plan/reap.ts";
 import { isNodeChange, isTaskChange } from "./plan/relevance.ts";
@@ -179,7 +180,8 @@ export class ServiceController implements Controller {
       if (service && tasks.size === 0) draft.removeService(service);
     } else {
       const ctx = contextOf(service, view, time.nowMs, this.#timeline);
-      if (!planPreStart(ctx, view, draft))
+      if (awaitsPlacementFacts(ctx, view)) draft.wake(ctx.now + PLACEMENT_CHECK_MS);
+      else if (!planPreStart(ctx, view, draft))
         this.#mode.plan(ctx, this.#table(id, tasks), draft, view);
     }
     if (tasks.size >= REST_TASKS_MIN && !draft.full) {

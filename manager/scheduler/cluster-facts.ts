@@ -1,13 +1,21 @@
+import type { NodesWith } from "../../model/bind-sources.ts";
+import { linkedServices } from "../../model/linked-services.ts";
+import { decide } from "../../model/stop-rule.ts";
 import {
   VolumePolicy,
   type Network,
+  type Node,
+  type TaskSpec,
   type ServiceSpec,
   type Task,
   type Volume,
   type VolumeCopy,
 } from "../../proto/generated.ts";
+import { ruleContextOf } from "../store/rule-context.ts";
 import { slotKey } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";
+import type { StoreView } from "../store/tables.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
 
 /** What filters look up about the cluster, apart from the nodes. */
 export interface ClusterFacts {
@@ -26,6 +34,13 @@ export interface ClusterFacts {
   readonly volumeCopy: (id: string) => VolumeCopy | undefined;
   /** The tasks in the same slot of the same service, including the given one. */
   readonly slotOf: (task: Task) => Iterable<Task>;
+  /** The nodes that have a path. */
+  readonly nodesWith: NodesWith;
+  readonly nodes: () => Iterable<Node>;
+  /** The task specs of the services that have to run on the same node as this one. */
+  readonly linkedSpecs: (serviceId: string) => readonly TaskSpec[];
+  /** Whether the stop rule lets the task be preempted, after the tasks that are `going`. */
+  readonly mayPreempt: (task: Task, going: readonly Task[]) => boolean;
 }
 
 /** The facts of a cluster without networks and volumes, in which every node is a member. */
@@ -39,6 +54,10 @@ export const NO_FACTS: ClusterFacts = {
   waitsForVolumes: () => false,
   volumeCopy: () => undefined,
   slotOf: (task) => [task],
+  nodesWith: () => [],
+  nodes: () => [],
+  linkedSpecs: () => [],
+  mayPreempt: () => true,
 };
 
 const GROUP = "group:";
@@ -59,7 +78,24 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
       [...store.view.cluster.all()].some(({ spec }) => spec?.volumePolicy === VolumePolicy.WAIT),
     volumeCopy: (id) => store.view.volumeCopy.get(id),
     slotOf: (task) => store.view.task.by("slot", slotKey(task)),
+    nodesWith: (path) => store.view.node.by("bindSource", path),
+    nodes: () => store.view.node.all(),
+    linkedSpecs: (serviceId) => {
+      const service = store.view.service.get(serviceId);
+      const linked = service ? linkedServices(service, volumeLookupOf(store.view)) : [];
+      return linked.flatMap(({ spec }) => spec?.task ?? []);
+    },
+    mayPreempt: (task, going) => mayPreempt(store.view, task, going),
   };
+}
+
+function mayPreempt(view: StoreView, task: Task, going: readonly Task[]): boolean {
+  const service = view.service.get(task.serviceId);
+  // Only a limit can keep a task that yields to a priority, and most services have none.
+  if (!service?.spec?.minAvailable) return true;
+  const ctx = ruleContextOf(service, view);
+  for (const other of going) if (other.serviceId === service.id) ctx.noteDown(other.slot);
+  return decide(ctx, { kind: "stop", cause: "preemption", task }).isAllowed;
 }
 
 /** One task's use of a volume. */

@@ -127,13 +127,14 @@ const CONFIRMED = "scheduler confirmed task can run on preassigned node";
 
 function assigned(
   task: Task,
-  { nodeId, genericResources, volumes }: Placement,
+  { nodeId, genericResources, volumes, lacksRoom = false }: Placement,
   nowMs: number,
 ): Task {
   return {
     ...task,
     nodeId,
     blockedByPredecessor: false,
+    lacksRoom,
     assignedGenericResources: genericResources,
     volumes,
     status: task.status && {

@@ -1,4 +1,5 @@
-import { hasLocalVolume } from "../../model/task-data.ts";
+import { nodeFits } from "../../model/constraint.ts";
+import { isDrained } from "../../model/task-state.ts";
 import type { Binding } from "../../model/volume-binding.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -10,7 +11,7 @@ import {
 } from "../../proto/generated.ts";
 import { schedulerOf, waitingForScheduler } from "./decision.ts";
 import { assign, GroupPass, type PlaceOptions } from "./group-pass.ts";
-import { groupKey, isActive } from "./node-info.ts";
+import { groupKey, isActive, type NodeInfo } from "./node-info.ts";
 import type { NodeSet } from "./node-set.ts";
 import type { Pace } from "./pace.ts";
 import { Pipeline } from "./pipeline.ts";
@@ -47,6 +48,8 @@ export interface PlannedService {
   readonly bindingOf: (slot: number) => Binding | undefined;
   /** Whether its replicas wait for the nodes with their data. */
   readonly staysWithData: boolean;
+  /** What keeps the successor of a present task on that task's node; undefined if nothing does. */
+  readonly keptData: (task: Task) => "volume" | "directory" | undefined;
 }
 
 /** A forecast may place 200,000 tasks, so it yields to the event loop. */
@@ -203,8 +206,6 @@ async function placeAtData(
   readonly atData: Forecast;
 }> {
   const placed = new Map<string, number>();
-  const { task: spec } = service.spec;
-  const remembers = service.staysWithData || (hasLocalVolume(spec) && !spec?.placement?.scheduler);
   const before = new Map(old.map((task) => [task.slot, task]));
   const free: number[] = [];
   const leaving: number[] = [];
@@ -214,10 +215,9 @@ async function placeAtData(
   for (const slot of slots) {
     if (pace.isOver(false)) await pace.pause();
     const task = before.get(slot);
-    const hasData = remembers && (spec?.placement?.stickyVolumes || hasLocalVolume(task?.spec));
+    const kept = task && service.keptData(task);
     const binding = service.bindingOf(slot);
-    const { volumeNodeId = hasData ? (task?.nodeId ?? "") : "", volumeWait = VolumeWait.NONE } =
-      binding ?? {};
+    const { volumeNodeId = kept ? task.nodeId : "", volumeWait = VolumeWait.NONE } = binding ?? {};
     const info = nodes.get(volumeNodeId);
     if (!info && volumeWait === VolumeWait.NONE) {
       free.push(slot);
@@ -234,7 +234,7 @@ async function placeAtData(
     if (info && pipeline.fits(info)) {
       assign(next, info);
       placed.set(info.id, (placed.get(info.id) ?? 0) + 1);
-    } else if (!info || service.staysWithData) {
+    } else if (!info || service.staysWithData || (kept === "directory" && mayWaitFor(next, info))) {
       waiting++;
       explanation ||= pipeline.explain(info ? [info] : nodes.all()).text;
     } else {
@@ -243,6 +243,11 @@ async function placeAtData(
     }
   }
   return { free, leaving, atData: { placed, waiting, explanation, victims } };
+}
+
+/** A task waits for room beside its directory, unless its constraints or a drain send it away. */
+function mayWaitFor({ spec }: Task, { node }: NodeInfo): boolean {
+  return !isDrained(node) && nodeFits(node, spec?.placement?.constraints ?? []);
 }
 
 /** Places the tasks that do not fit beside the `old` tasks, which then stop first. */
@@ -300,7 +305,8 @@ export async function forecastLoss(
 ): Promise<ReadonlyMap<string, Forecast>> {
   const orphans: Task[] = [];
   for (const task of lost.toSorted((a, b) => nodes.priorityOf(b) - nodes.priorityOf(a))) {
-    if (!isActive(task) || task.slot === 0) continue;
+    // A task that stops first has its successor already.
+    if (!isActive(task) || task.slot === 0 || task.stopsFirst) continue;
     // Otherwise a replica leaves its data behind after its grace period.
     const volumeNodeId = staysWithData(task) ? task.nodeId : "";
     orphans.push(unplaced(task, volumeNodeId));

@@ -27,10 +27,10 @@ export function groupKey(task: Task): string {
 
 /** Whether a task uses resources of its node. It does so until it has really ended. */
 export function holdsResources(task: Task): boolean {
-  return stateOf(task) <= TaskState.RUNNING;
+  return stateOf(task) <= TaskState.RUNNING && !task.lacksRoom;
 }
 
-/** Whether a task counts when tasks are spread evenly: it runs, or should run. */
+/** Whether a task runs, or should run. */
 export function isActive(task: Task): boolean {
   return task.desiredState <= TaskState.COMPLETE && holdsResources(task);
 }
@@ -204,7 +204,8 @@ export class NodeInfo {
       add(this.#generic, genericKind(claim), sign * amount);
     }
     if (task.volumes.length > 0) this.#useVolumes(task, sign);
-    if (!isActive(task)) return;
+    // The successor of a task that stops first is placed as if that were gone, so an update keeps the spread.
+    if (!isActive(task) || task.stopsFirst) return;
     this.total += sign;
     this.#count(task, sign);
   }
@@ -239,6 +240,7 @@ function weighsTheSame(before: Task, after: Task): boolean {
     before.endpoint === after.endpoint &&
     before.assignedGenericResources === after.assignedGenericResources &&
     before.volumes === after.volumes &&
+    before.stopsFirst === after.stopsFirst &&
     before.desiredState <= TaskState.COMPLETE === after.desiredState <= TaskState.COMPLETE
   );
 }

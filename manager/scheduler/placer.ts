@@ -1,5 +1,5 @@
 import { PREEMPTION } from "../../model/wait-reason.ts";
-import type { Task } from "../../proto/generated.ts";
+import { TaskState, type Task } from "../../proto/generated.ts";
 import { NO_FACTS, type ClusterFacts } from "./cluster-facts.ts";
 import { isNews, isPending, schedulerOf, waitingForScheduler, type Decision } from "./decision.ts";
 import { assign, GroupPass, placeOnNode, type PlaceOptions } from "./group-pass.ts";
@@ -9,7 +9,7 @@ import { PendingTasks, type Group } from "./pending-tasks.ts";
 import { Pipeline } from "./pipeline.ts";
 import { nameOf } from "./filters/filter.ts";
 import { Preemptor } from "./preempt.ts";
-import { needsRoomOfPredecessor, opensSoon } from "./predecessor.ts";
+import { needsRoomOfPredecessor, opensSoon, placeOverPredecessor } from "./predecessor.ts";
 
 /** Shortest time between two updates of the reason why a task waits. */
 const EXPLAIN_PERIOD_MS = 1_000;
@@ -150,6 +150,11 @@ export class Placer {
       yield this.#decided(placed);
       return;
     }
+    const prepared = placeOverPredecessor(task, pipeline, this.nodes);
+    if (prepared) {
+      yield this.#decided(prepared);
+      return;
+    }
     this.#pending.waitForNode(task);
     const blockedByPredecessor =
       needsRoomOfPredecessor(task, pipeline, this.nodes) &&
@@ -194,13 +199,25 @@ export class Placer {
     let waits: boolean | undefined;
     for (const task of group.tasks.values()) {
       const { pipeline } = pass;
+      const prepared = placeOverPredecessor(task, pipeline, this.nodes);
+      if (prepared) {
+        group.tasks.delete(task.id);
+        yield this.#decided(prepared);
+        continue;
+      }
       let blockedByPredecessor = needsRoomOfPredecessor(task, pipeline, this.nodes);
-      if (claimsLeft > 0 && !blockedByPredecessor) {
+      if (claimsLeft > 0 && !blockedByPredecessor && !isHeld(task)) {
         const claim = yield* this.#preemptor.claim(task, pass);
         claimsLeft = claim ? claimsLeft - 1 : 0;
         if (claim) {
           group.holdsRoom = true;
           const { victims, info } = claim;
+          // A trial displaces nothing. The orchestrator replaces it with a task that does, if the node can prepare it.
+          if (task.origin?.isTrial && victims.length > 0) {
+            group.tasks.delete(task.id);
+            yield this.#decided({ ...assign(task, info), lacksRoom: true });
+            continue;
+          }
           const err = `preempting: room is held on node ${nameOf(info)} until tasks there have stopped`;
           const wait = { task, err, filter: PREEMPTION, blockedByPredecessor, victims };
           if (victims.length > 0 || isNews(task, wait)) yield wait;
@@ -217,7 +234,14 @@ export class Placer {
       else if (task.status?.err === "" || isDue) yield { task, ...reason };
       else this.#outdated.add(group);
     }
+    // The next round gives back the room that the group holds.
+    if (!group.holdsRoom) this.#pending.dropIfEmpty(group);
   }
+}
+
+/** Whether the task waits for a dependency. A trial may, because it takes no room. */
+function isHeld({ desiredState, origin }: Task): boolean {
+  return desiredState === TaskState.READY && origin?.held === true && !origin.isTrial;
 }
 
 /** Whether `task` is stored as `placement` says. */

@@ -1,6 +1,7 @@
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { isActive, type NodeInfo } from "./node-info.ts";
-import type { NodeSet } from "./node-set.ts";
+import { assign } from "./group-pass.ts";
+import type { NodeSet, Placement } from "./node-set.ts";
 import type { Pipeline } from "./pipeline.ts";
 import { clusterMounts } from "../../model/workload.ts";
 
@@ -16,6 +17,30 @@ export function needsRoomOfPredecessor(task: Task, pipeline: Pipeline, nodes: No
   // A volume that becomes free may be usable on any node.
   const candidates = clusterMounts(task).length > 0 ? nodes.all() : places;
   return without(slot, places, () => fitsOnOne(task, pipeline, candidates));
+}
+
+/**
+ * Places a task that fits nowhere on the node of a predecessor that stops first, if it fits there in its place. The node has
+ * both for a moment, but the task is only prepared until the other one has stopped.
+ */
+export function placeOverPredecessor(
+  task: Task,
+  pipeline: Pipeline,
+  nodes: NodeSet,
+): Placement | undefined {
+  if (task.desiredState !== TaskState.READY) return undefined;
+  const slot = [...nodes.facts.slotOf(task)].filter(({ nodeId }) => nodeId !== "");
+  const predecessor = slot.find((other) => other.stopsFirst && isActive(other));
+  const info = predecessor && nodes.get(predecessor.nodeId);
+  if (!info || (task.nodeId !== "" && task.nodeId !== info.id)) return undefined;
+  // A task of a global service is counted on its node from the start.
+  const isCounted = info.remove(task) !== "none";
+  const others = slot.filter(({ id }) => id !== task.id);
+  const placement = without(others, new Set([info]), () =>
+    pipeline.fits(info) ? assign(task, info) : undefined,
+  );
+  if (!placement && isCounted) info.add(task);
+  return placement;
 }
 
 /** Whether a node will accept the task once the tasks that are being stopped there have ended. */

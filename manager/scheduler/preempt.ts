@@ -24,7 +24,7 @@ export class Preemptor {
   readonly #nodes: NodeSet;
   readonly #holds: Placement[] = [];
   /** The victims of this round, which the store does not show yet. */
-  readonly #chosen = new Set<string>();
+  readonly #chosen = new Map<string, Task>();
 
   constructor(nodes: NodeSet) {
     this.#nodes = nodes;
@@ -50,15 +50,18 @@ export class Preemptor {
     // The node may have changed during a pause.
     const claim = info && this.#offer(task, pass.pipeline, info);
     if (!claim) return undefined;
-    for (const { id } of claim.victims) this.#chosen.add(id);
+    for (const victim of claim.victims) this.#chosen.set(victim.id, victim);
     const held = { ...task, id: `held-${task.id}` };
-    this.#holds.push(this.#afterStops(info, () => assign(held, info)));
+    this.#holds.push(this.#afterStops(task, info, () => assign(held, info)));
     return claim;
   }
 
-  #afterStops<T>(info: NodeInfo, ask: () => T): T {
+  #afterStops<T>(claimant: Task, info: NodeInfo, ask: () => T): T {
+    const isPredecessor = (task: Task): boolean =>
+      task.stopsFirst && task.serviceId === claimant.serviceId && task.slot === claimant.slot;
     const stopping = info.tasks.filter(
-      (task) => !isActive(task) || task.preemption || this.#chosen.has(task.id),
+      (task) =>
+        !isActive(task) || task.preemption || this.#chosen.has(task.id) || isPredecessor(task),
     );
     return without(stopping, new Set([info]), ask);
   }
@@ -67,7 +70,7 @@ export class Preemptor {
     const nodes = this.#nodes;
     const priority = nodes.priorityOf(task);
     const isPrepared = info.tasks.some(({ preemption }) => preemption?.taskId === task.id);
-    return this.#afterStops(info, () => {
+    return this.#afterStops(task, info, () => {
       if (pipeline.fits(info)) return { info, victims: [], cost: isPrepared ? -2 : -1 };
       if (!pipeline.fitsApartFrom(resourceFilter, info)) return undefined;
       const candidates = info.tasks
@@ -77,12 +80,24 @@ export class Preemptor {
             yieldsTo(priority, one, nodes.facts.serviceSpec(one.serviceId)),
         )
         .sort((a, b) => nodes.priorityOf(b) - nodes.priorityOf(a) || a.slot - b.slot);
-      const victims = neededOf(candidates, pipeline, info);
+      const victims = neededOf(this.#stoppable(candidates), pipeline, info);
       // The highest priority among the victims decides, then their number.
       return (
         victims[0] && { info, victims, cost: nodes.priorityOf(victims[0]) + 1 - 1 / victims.length }
       );
     });
+  }
+
+  /** The candidates that the stop rule lets go together, and after those that were chosen already. The last go first. */
+  #stoppable(candidates: readonly Task[]): readonly Task[] {
+    const going = [...this.#chosen.values()];
+    const allowed: Task[] = [];
+    for (const task of candidates.toReversed()) {
+      if (!this.#nodes.facts.mayPreempt(task, going)) continue;
+      going.push(task);
+      allowed.push(task);
+    }
+    return allowed.reverse();
   }
 }
 

@@ -134,6 +134,9 @@ class Scheduler implements Controller {
   #markTask(task: Task, old: Task | undefined): void {
     this.#placer.change(task, old);
     const state = stateOf(task);
+    // It may preempt other tasks now.
+    const isReleased = state === TaskState.PENDING && task.desiredState !== old?.desiredState;
+    if (isReleased && task.origin?.held) this.#placer.nodes.openAll();
     const hadEnded = (old?.status?.state ?? TaskState.NEW) > TaskState.RUNNING;
     if (!hadEnded && (state === TaskState.FAILED || state === TaskState.REJECTED))
       this.#placer.nodes.noteFailure(task, this.#modules.clock.monotonic());

@@ -1,5 +1,6 @@
 import { blocksAround } from "../../lib/subnet.ts";
 import { replicaKey, volumeKey } from "../../model/volume-copies.ts";
+import { bindSourcesOf, presentPaths } from "../../model/bind-sources.ts";
 import { volumeSources } from "../../model/volume-mounts.ts";
 import { configIds, networkIds, secretIds } from "../../model/workload.ts";
 import {
@@ -183,7 +184,12 @@ export const SCHEMAS = {
     // Host names are not unique, and the spec's name is free text.
     nameOf: (node: Node) => node.description?.hostname ?? "",
     uniqueName: false,
-    indexes: {},
+    indexes: {
+      bindSource: {
+        keysOf: presentPaths,
+        isSame: (a: Node, b: Node) => a.description === b.description,
+      },
+    },
     leases: (node: Node) => attachmentLeases(node.attachments),
   },
   network: { ...named, leases: networkLeases, sharedLeases: blocksOfNetwork },
@@ -269,6 +275,7 @@ export const SCHEMAS = {
     ...named,
     indexes: {
       volume: { keysOf: volumeNames, isSame: isSameSpec },
+      bindSource: { keysOf: bindSourcesOf, isSame: isSameSpec },
       secret: {
         keysOf: (service: Service) => secretIds(service.spec?.task ?? null),
         isSame: isSameSpec,

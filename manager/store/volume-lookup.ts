@@ -21,6 +21,8 @@ export function volumeLookupOf(view: Tables): VolumeLookup {
     copies: (key) => view.volumeCopy.by("volume", key),
     claimedBy: (replica) => view.volumeCopy.by("replica", replicaKey(replica)),
     mounting: (volume) => mounting(view, volume),
+    binding: (path) => view.service.by("bindSource", path),
+    nodesWith: (path) => view.node.by("bindSource", path),
     service: (name) => {
       const [service] = view.service.named(name);
       return service;

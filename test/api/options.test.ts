@@ -89,6 +89,7 @@ describe("the table of skep. options", () => {
     for (const [name, table] of Object.entries(tables))
       for (const { field, type } of Object.values(table)) {
         if (!field || typeof type.kind === "string" || type.kind.length === 1) continue;
+        if (type.isPartial) continue;
         const values = fieldAt(messageType(name), field.split("."))?.resolvedType as Enum;
         for (const word of type.kind) {
           const constant = values.valuesById[Number(type.parse(word))] ?? "";

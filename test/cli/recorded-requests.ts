@@ -34,3 +34,11 @@ export function recordedRequests(
     return request;
   });
 }
+
+/** Docker's client fills in a monitor period, which would make an update watch its first task. `swarm` does not. */
+export function withoutDefaultMonitor(body: Json, args: string, base: Json = {}): Json {
+  const spec = structuredClone(body) as Record<string, Record<string, unknown> | undefined>;
+  for (const [kind, key] of Object.entries({ update: "UpdateConfig", rollback: "RollbackConfig" }))
+    if (!base[key] && !args.includes(`--${kind}-monitor`)) delete spec[key]?.["Monitor"];
+  return spec as Json;
+}

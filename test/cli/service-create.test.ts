@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm, words } from "./harness.ts";
 import { fillSwarm } from "./objects.ts";
-import { readGolden, recordedRequests } from "./recorded-requests.ts";
+import { readGolden, recordedRequests, withoutDefaultMonitor } from "./recorded-requests.ts";
 import { withoutBlanks } from "./without-blanks.ts";
 
 const GOLDEN = recordedRequests("service-create.json", {
@@ -29,7 +29,7 @@ describe("swarm service create", () => {
       });
       assert.equal(run.status, 0, run.err);
       const sent = api.received("POST", "/services/create")[0]?.body;
-      assert.deepEqual(withoutBlanks(sent), withoutBlanks(body));
+      assert.deepEqual(withoutBlanks(sent), withoutBlanks(withoutDefaultMonitor(body, args)));
     });
 
   it("starts a process without an image", async () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { FakeDockerApi, type Json } from "../fakes/docker-api.ts";
 import { runSwarm, words } from "./harness.ts";
 import { fillSwarm } from "./objects.ts";
-import { readGolden, recordedRequests } from "./recorded-requests.ts";
+import { readGolden, recordedRequests, withoutDefaultMonitor } from "./recorded-requests.ts";
 import { withoutBlanks } from "./without-blanks.ts";
 
 /** The service that is updated. */
@@ -49,7 +49,10 @@ describe("swarm service update", () => {
       assert.equal(run.out, "web\n");
       const sent = api.received("POST", "/services/")[0];
       assert.deepEqual(sent?.query, query);
-      assert.deepEqual(sorted(sent?.body as Json), sorted(body));
+      assert.deepEqual(
+        sorted(sent?.body as Json),
+        sorted(withoutDefaultMonitor(body, args, BASE["Spec"] as Json)),
+      );
     });
 
   it("changes swap and swappiness, and leaves them otherwise", async () => {

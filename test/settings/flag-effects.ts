@@ -106,6 +106,7 @@ const SERVICE = {
   "--oom-score-adj 7": "OomScoreAdj:7",
   "--proxy-protocol v2": "skep.network.proxy-protocol:v2",
   "--priority 7": "skep.priority:7",
+  "--min-available 7": "skep.min-available:7",
   "--preemptible": "skep.preemptible:true",
   "--replace-after 7m": "skep.replace-after:7m",
   "--restart-delay 7s": "Delay:7000000000",
@@ -276,6 +277,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
     "--role manager": "joining as a manager",
   },
   "node add | new": PACKAGE,
+  "node drain | beta": { "--force": "force:true" },
   "node drain | --wait beta": { "--quiet": "!1 task left" },
   "node inspect | alpha": { ...inspect(), ...PRETTY },
   "node evict": { "--held": "POST /skep/v1/nodes/evict" },
@@ -328,6 +330,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   "service logs | web": LOGS,
   "service ls": { ...FILTER, ...list("Name", "db", "db") },
   "service move | web": {
+    "--force": "Force:true",
     "--leave-data": "LeaveData:true",
     "--overwrite": "Overwrite:true",
     "--to beta": "Node:beta",
@@ -395,6 +398,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   "volume choose | --node beta data": {
     ...NO_PROGRESS,
     "--empty": "Empty:true",
+    "--force": "Force:true",
     "--replica web.2": "Service:web,Slot:2",
     "--runtime process": "runtime:process",
   },
@@ -414,6 +418,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   "volume restore | data -": {
     ...PLACE,
     ...NO_PROGRESS,
+    "--force": "Force:true",
     "--overwrite": "Overwrite:true",
     "--stop": "Stop:true",
   },

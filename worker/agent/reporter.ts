@@ -99,7 +99,14 @@ export class Reporter {
     if (isStarting(status.state, desiredState)) this.#starting.add(id);
     else this.#starting.delete(id);
     const isLast = status.state === TaskState.RUNNING && this.#starting.size === 0;
-    if (isLast || hasError(status) || needsReplacement(status.state, desiredState))
+    // An update stops the predecessor when it hears of this.
+    const isPrepared = status.state === TaskState.READY && desiredState === TaskState.READY;
+    if (
+      isLast ||
+      (isPrepared && this.#starting.size === 0) ||
+      hasError(status) ||
+      needsReplacement(status.state, desiredState)
+    )
       this.#isUrgent = true;
     this.#wakeup.set();
   }

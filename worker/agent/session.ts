@@ -77,8 +77,8 @@ export interface SessionModules {
   readonly describe: (signal: AbortSignal) => Promise<NodeDescription>;
   /** Registers a listener for changes of the description that must be sent at once; returns the unsubscriber. */
   readonly onNews: (listener: () => void) => () => void;
-  /** Whether the node has announced its departure, possibly during registration. @default false */
-  readonly isDeparting?: () => boolean;
+  /** Whether the description that it registered with is outdated already. @default false */
+  readonly hasNews?: (sent: NodeDescription) => boolean;
   /** Called for every session message; the first one means that the node is registered. */
   readonly onMessage: (message: SessionMessage) => void;
   /** The agent's identity claim at registration. */
@@ -247,7 +247,7 @@ export class Session {
     const wakeup = new AutoResetEvent();
     const wake = (): void => wakeup.set();
     const releases = [onNews(wake), onAbort(signal, wake)];
-    if (this.#modules.isDeparting?.()) wake();
+    if (this.#modules.hasNews?.(sent)) wake();
     try {
       for (let last = sent; ;) {
         const cancel = clock.after(DESCRIPTION_PERIOD_MS, wake);

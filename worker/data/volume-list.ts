@@ -11,6 +11,7 @@ import { make } from "../../proto/codec.ts";
 import type { ListVolumesWork, NodeVolume } from "../../proto/generated.ts";
 import type { StoredVolume, VolumeStore } from "../runtime/node-data.ts";
 import { listSettled } from "../runtime/volume-swap.ts";
+import { thisHostsPaths } from "./host-paths.ts";
 import { instanceIdOf } from "./instance-id.ts";
 import { runTool } from "./tool.ts";
 
@@ -55,6 +56,10 @@ async function contentOf(
   return { isEmpty: hasNothing, instanceId: await instanceIdOf(path, hasNothing, random) };
 }
 
+function bindsShare({ boundDir }: StoredVolume): boolean {
+  return boundDir ? thisHostsPaths.networkTest()(boundDir) : false;
+}
+
 /** The volumes of all runtimes. */
 export async function listVolumes(
   { name, withSizes }: Pick<ListVolumesWork, "name" | "withSizes">,
@@ -74,7 +79,8 @@ export async function listVolumes(
           isMounted: found.isMounted,
           hasStoppedContainer: found.hasStoppedContainer ?? false,
           ...(await contentOf(found, random)),
-          isRemote: found.isRemote,
+          isRemote: found.isRemote || bindsShare(found),
+          bindsDirectory: Boolean(found.boundDir),
           ...found.mount,
         }),
       );

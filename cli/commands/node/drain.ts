@@ -6,6 +6,7 @@ import { setAvailability } from "../../../client/calls/availability.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { leftDataText, moveAllData } from "../../data/drain.ts";
+import { forceStopFlag } from "../../flags/force-stop.ts";
 import { boolFlag, durationFlag } from "../../flags/option.ts";
 import { watchDrain } from "../../progress/drain.ts";
 import { forEachName } from "../../verbs/each.ts";
@@ -13,6 +14,7 @@ import { forEachName } from "../../verbs/each.ts";
 interface DrainFlags {
   /** Nanoseconds. */
   readonly deadline?: number;
+  readonly force?: boolean;
   readonly leaveData?: boolean;
   readonly quiet?: boolean;
   readonly wait?: boolean;
@@ -25,6 +27,7 @@ export function addNodeDrain(command: SwarmCommand, context: Context): void {
     .argument("NODE")
     .argument("[NODE...]")
     .addOption(durationFlag("deadline", "Maximum time to wait; the drain continues afterwards"))
+    .addOption(forceStopFlag())
     .addOption(boolFlag("leave-data", "With --with-data: drain although some data cannot be moved"))
     .addOption(boolFlag("q,quiet", "Suppress progress output"))
     .addOption(boolFlag("wait", "Wait until the nodes have no tasks left"))
@@ -51,7 +54,7 @@ async function runDrain(
   await forEachName(names, context, async (name) => {
     if (flags.withData) await moveAllData(api, name, flags, context);
     const left = flags.withData ? "" : await leftDataText(api, name, context);
-    nodes.push(await setAvailability(api, name, "drain", context));
+    nodes.push(await setAvailability(api, name, "drain", context, flags.force));
     context.err.write(left);
     context.out.write(`${name}\n`);
   });

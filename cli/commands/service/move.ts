@@ -7,11 +7,13 @@ import type { Context } from "../../context.ts";
 import { confirm } from "../../confirm.ts";
 import { leftLines, runMove } from "../../data/move.ts";
 import { replicaNamed } from "../../data/replica-name.ts";
+import { forceStopFlag } from "../../flags/force-stop.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 
 interface MoveFlags {
   readonly leaveData?: boolean;
   readonly overwrite?: boolean;
+  readonly force?: boolean;
   readonly quiet?: boolean;
   readonly to?: string;
 }
@@ -20,6 +22,7 @@ interface MoveFlags {
 export function addServiceMove(command: SwarmCommand, context: Context): void {
   command
     .argument("SERVICE", "or SERVICE.SLOT for one of several replicas")
+    .addOption(forceStopFlag())
     .addOption(boolFlag("leave-data", "Go on although some of the replica's data cannot be copied"))
     .addOption(
       boolFlag(

@@ -34,7 +34,12 @@ export function addVolumeBackup(command: SwarmCommand, context: Context): void {
         "command",
       ),
     )
-    .addOption(boolFlag("f,force", "Replace the file if it exists"))
+    .addOption(
+      boolFlag(
+        "f,force",
+        "Replace the file if it exists; with --stop, also disregard skep.min-available",
+      ),
+    )
     .addOption(boolFlag("q,quiet", "Suppress progress output"))
     .addOption(boolFlag("stop", "Stop the tasks that use the volume while it is read"));
   addPassphraseFlag(addPlaceFlags(command, CURRENT_COPY)).action(
@@ -62,7 +67,8 @@ async function backUp(
   const random = await context.random();
   using work = dataWorkOf(api, context, flags);
   const query = { node: flags.node, runtime: flags.runtime };
-  const input = { name, query, body: { Stop: flags.stop, Command: flags.exec } };
+  const Force = flags.stop && flags.force;
+  const input = { name, query, body: { Stop: flags.stop, Command: flags.exec, Force } };
   const archive = operation(work, callTo("POST /skep/v1/volumes/:name/backup", input));
   const content = passphrase === undefined ? archive : sealed(archive, passphrase, random);
   if (path !== "-") {

@@ -4,12 +4,14 @@ import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
 import { replicaNamed } from "../../data/replica-name.ts";
+import { forceStopFlag } from "../../flags/force-stop.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import { addPlaceFlags, type PlaceFlags } from "./place.ts";
 import { operate } from "../../../client/calls/operation.ts";
 
 interface ChooseFlags extends PlaceFlags {
   readonly empty?: boolean;
+  readonly force?: boolean;
   readonly quiet?: boolean;
   readonly replica?: string;
 }
@@ -17,8 +19,9 @@ interface ChooseFlags extends PlaceFlags {
 /** `swarm volume choose VOLUME --node NODE`. */
 export function addVolumeChoose(command: SwarmCommand, context: Context): void {
   command
-    .argument("VOLUME")
+    .argument("VOLUME", "or the source of a bind mount")
     .addOption(boolFlag("empty", "Start without data if the node does not have the volume"))
+    .addOption(forceStopFlag())
     .addOption(boolFlag("q,quiet", "Suppress progress output"))
     .addOption(
       textFlag(
@@ -38,7 +41,12 @@ export function addVolumeChoose(command: SwarmCommand, context: Context): void {
       const replica = flags.replica === undefined ? undefined : replicaNamed(flags.replica);
       using work = dataWorkOf(await apiOf(command, context), context, flags);
       const query = { node, runtime };
-      const body = { Service: replica?.service, Slot: replica?.slot, Empty: empty };
+      const body = {
+        Service: replica?.service,
+        Slot: replica?.slot,
+        Empty: empty,
+        Force: flags.force,
+      };
       await operate(work, "POST /skep/v1/volumes/:name/choose", { name, query, body });
     },
   );

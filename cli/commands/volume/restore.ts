@@ -4,11 +4,13 @@ import { addPassphraseFlag, type PassphraseFlags } from "../../backup/passphrase
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
+import { forceStopFlag } from "../../flags/force-stop.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { addPlaceFlags, CURRENT_COPY, type PlaceFlags } from "./place.ts";
 import { operate } from "../../../client/calls/operation.ts";
 
 interface RestoreFlags extends PlaceFlags, PassphraseFlags {
+  readonly force?: boolean;
   readonly overwrite?: boolean;
   readonly quiet?: boolean;
   readonly stop?: boolean;
@@ -19,6 +21,7 @@ export function addVolumeRestore(command: SwarmCommand, context: Context): void 
   command
     .argument("VOLUME")
     .argument("file|-")
+    .addOption(forceStopFlag())
     .addOption(
       boolFlag("overwrite", "Replace the volume's data, which is kept as a superseded copy"),
     )
@@ -31,7 +34,7 @@ export function addVolumeRestore(command: SwarmCommand, context: Context): void 
       const archive = await openArchive(file, flags, context);
       const sizeBytes = file === "-" ? 0 : (await stat(file)).size;
       using work = dataWorkOf(api, context, flags);
-      const body = { Stop: stop, Overwrite: overwrite, Size: sizeBytes };
+      const body = { Stop: stop, Overwrite: overwrite, Size: sizeBytes, Force: flags.force };
       const input = { name, query: { node, runtime }, body };
       await operate(work, "POST /skep/v1/volumes/:name/restore", input, { bytes: archive });
     },

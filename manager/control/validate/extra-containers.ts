@@ -2,7 +2,7 @@ import { MAIN_CONTAINER } from "../../../lib/docker-api/extra-containers.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { extrasOf, stepContainer } from "../../../model/containers.ts";
 import { serviceSteps } from "../../../model/pre-start.ts";
-import { isLocalMount } from "../../../model/task-data.ts";
+import { isLocalMount } from "../../../model/task-storage.ts";
 import { isJob } from "../../../model/workload.ts";
 import { codec, make } from "../../../proto/codec.ts";
 import type {

@@ -1,6 +1,6 @@
 /** The command that runs in a task before its volume is backed up. */
 import { SwarmError } from "../../../lib/errors.ts";
-import { isLocalMount } from "../../../model/task-data.ts";
+import { isLocalMount } from "../../../model/task-storage.ts";
 import { stateOf } from "../../../model/task-state.ts";
 import { nodeScopeOf, volumeAt } from "../../../model/volume-mounts.ts";
 import { workloadOf } from "../../../model/workload.ts";

@@ -152,7 +152,7 @@ export async function restoreVolume(
   const { found, recorded } = await findCopy(request, modules, false, client.signal);
   const placed = found ?? (recorded ? placeOf(recorded) : newPlace(request, modules));
   const node = modules.nodes.nameOf(placed.nodeId);
-  if (stop) for (const task of tasksOn(modules, placed)) mustBeHoldable(modules.store, task);
+  if (stop) for (const task of tasksOn(modules, placed)) mustBeHoldable(modules, task);
   else mustBeUnused(modules, placed, USE_STOP);
   if (
     found &&

@@ -6,6 +6,7 @@ import type { Client, DataModules } from "../modules.ts";
 import {
   hold,
   mustBeHoldable,
+  mustStayAvailable,
   release,
   replicaName,
   untilRunsAgain,
@@ -39,8 +40,9 @@ export class StoppedReplicas implements Disposable {
 
   /** Stops all of `tasks`, or none if one of them could not start again. */
   async stop(tasks: readonly Task[]): Promise<void> {
-    const { store, leases } = this.#modules;
-    for (const task of tasks) mustBeHoldable(store, task);
+    const { leases } = this.#modules;
+    for (const task of tasks) mustBeHoldable(this.#modules, task);
+    mustStayAvailable(this.#modules, tasks);
     for (const task of tasks)
       this.#leases.add(leases.take(slotLease(task.serviceId, task.slot), replicaName(task)));
     this.#tasks = tasks;

@@ -97,7 +97,7 @@ function identified(
 
 /** The record's team holds as long as the node has the same volume. Otherwise the labels decide. */
 function withAccess(copy: VolumeCopy, listed: NodeVolume, { view }: CopyDraft): VolumeCopy {
-  const { labels, instanceId, isLocal, isRemote } = listed;
+  const { labels, instanceId, isLocal, isRemote, bindsDirectory } = listed;
   const isAnother =
     instanceId && copy.instanceId ? instanceId !== copy.instanceId : isDeleted(copy);
   const [named] = view.team.named(labels[TEAM_LABEL] ?? "");
@@ -106,7 +106,7 @@ function withAccess(copy: VolumeCopy, listed: NodeVolume, { view }: CopyDraft): 
     ...copy,
     teamId,
     isShared: labels[SHARED_LABEL] === "true",
-    isBound: !isLocal && !isRemote,
+    isBound: bindsDirectory || (!isLocal && !isRemote),
   };
 }
 

@@ -1,7 +1,7 @@
 /** How a task's life cycle changes the records of its local volumes. */
 import { STACK_LABEL } from "../../../lib/docker-api/labels.ts";
 import { newestOf } from "../../../model/newest-task.ts";
-import { leftVolumesOf } from "../../../model/task-data.ts";
+import { leftVolumesOf } from "../../../model/task-storage.ts";
 import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
 import {
   claimOf,
@@ -74,7 +74,11 @@ class MountUse {
   note(use: VolumeUse): void {
     const task = this.#task;
     if (this.#placed.volume.name === "") return;
-    if (task.volumeUse === VolumeUse.STARTED && hasLeftInVain(task)) this.#undoStart();
+    // No data is left behind when a replica changes between nodes that share a directory.
+    const isShared =
+      task.spec?.placement?.sharedDirectories && this.#draft.get(this.#placed)?.isBound;
+    if (isShared) this.#touch();
+    else if (task.volumeUse === VolumeUse.STARTED && hasLeftInVain(task)) this.#undoStart();
     else if (task.volumeUse >= VolumeUse.STARTED || this.#isOneOff) this.#touch();
     else if (hasStarted(task)) this.#noteStart();
     else if (use === VolumeUse.ASSIGNED) this.#noteAssignment();

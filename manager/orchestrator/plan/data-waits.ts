@@ -1,10 +1,17 @@
+import { missingSources } from "../../../model/bind-sources.ts";
 import { conditionsOf, refusingConditions } from "../../../model/conditions.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
-import { createdAt, isStandIn, stateOf, stateSince } from "../../../model/task-state.ts";
+import {
+  createdAt,
+  isSchedulable,
+  isStandIn,
+  stateOf,
+  stateSince,
+} from "../../../model/task-state.ts";
+import { hasLocalVolume, storageOf } from "../../../model/task-storage.ts";
 import { staysWithData, waitsFor } from "../../../model/volume-binding.ts";
 import { PREEMPTION } from "../../../model/wait-reason.ts";
 import {
-  NodeAvailability,
   NodeState,
   TaskState,
   VolumeWait,
@@ -13,7 +20,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { historyOf, isOccupied, placeTask, type ServiceContext } from "./service-context.ts";
-import { bindingOf, DATA_NODE_WAIT_MS, goesByRecords, sharedWaitEnd } from "./slot-data.ts";
+import { bindingOf, DATA_NODE_WAIT_MS, goesByRecords } from "./slot-data.ts";
 import type { Slot } from "./slot.ts";
 
 /** Whether the task waits for its slot's data. */
@@ -33,7 +40,8 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
     placeTask(ctx, slot, draft, task.origin, mayLeave);
   };
   const tasks = historyOf(ctx, slot);
-  if (goesByRecords(ctx, tasks)) {
+  const hasDirectories = storageOf(ctx.service.spec?.task).directories.length > 0;
+  if (goesByRecords(ctx, tasks) || (hasDirectories && !hasLocalVolume(task.spec))) {
     const { volumeNodeId, volumeWait } = bindingOf(ctx, tasks, {
       slot: slot.slot,
       mayLeave: false,
@@ -42,13 +50,16 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
     if (volumeNodeId !== task.volumeNodeId || volumeWait !== task.volumeWait) return replace(false);
   }
   const host = ctx.node(task.volumeNodeId);
-  if (task.volumeWait === VolumeWait.SHARED && ctx.now < sharedWaitEnd(ctx))
-    return draft.wake(sharedWaitEnd(ctx));
   // The scheduler ignores a binding to a node that was removed.
   if (!host || staysWithData(ctx)) return draft.wake(ctx.now + DATA_NODE_WAIT_MS);
   const until = waitsFor(ctx, host) ? refusedUntil(ctx, slot, task, host) : ctx.now;
   if (ctx.now < until) return draft.wake(until);
   replace(true);
+}
+
+/** The node with the volumes that a task may leave behind, or with its directories; empty if there is none. */
+function dataNodeOf(task: Task | undefined): string {
+  return (task?.origin?.leftVolumes ?? task?.origin?.writtenNodes.at(-1))?.nodeId ?? "";
 }
 
 /**
@@ -57,9 +68,9 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
  */
 export function returnToData(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const task = slot.wanted.find(
-    (one) => one.desiredState === TaskState.READY && one.origin?.leftVolumes && !isStandIn(one),
+    (one) => one.desiredState === TaskState.READY && dataNodeOf(one) && !isStandIn(one),
   );
-  const host = ctx.node(task?.origin?.leftVolumes?.nodeId ?? "");
+  const host = ctx.node(dataNodeOf(task));
   if (!task || !host || task.volumeNodeId !== "" || task.nodeId === host.id) return;
   if (!isSchedulable(host) || refusingConditions(host, task.spec).length > 0) return;
   if ((host.meta?.updatedAtMs ?? 0) <= createdAt(task, ctx.now)) return;
@@ -67,10 +78,6 @@ export function returnToData(ctx: ServiceContext, slot: Slot, draft: Draft): voi
   if (bindingOf(ctx, historyOf(ctx, slot), successor).volumeNodeId !== host.id) return;
   draft.end(slot, task, TaskState.REMOVE);
   placeTask(ctx, slot, draft, task.origin);
-}
-
-function isSchedulable({ status, spec }: Node): boolean {
-  return status?.state === NodeState.READY && spec?.availability === NodeAvailability.ACTIVE;
 }
 
 /** When the node will have refused the task for long enough, or otherwise when to check again. */
@@ -83,8 +90,13 @@ function refusedUntil(ctx: ServiceContext, slot: Slot, task: Task, host: Node): 
   const mayOpen = task.blockedByPredecessor || isPreempting || isOccupied(ctx, slot) || isHung;
   if (status?.state !== NodeState.READY || !isRefused || mayOpen)
     return ctx.now + DATA_NODE_WAIT_MS;
-  const changes = [createdAt(task, ctx.now), status.sinceMs, ...slot.past.map(stateSince)];
   const isUnhealthy = refusingConditions(host, task.spec).length > 0;
+  // A directory is left only if its node fails. No data is left for a file that a user has forgotten to copy.
+  const isKept =
+    (task.origin?.writtenNodes.length ?? 0) > 0 ||
+    missingSources(task.spec, host, ctx.volumes.nodesWith).some(({ isUnmounted }) => !isUnmounted);
+  if (isKept && !isUnhealthy) return ctx.now + DATA_NODE_WAIT_MS;
+  const changes = [createdAt(task, ctx.now), status.sinceMs, ...slot.past.map(stateSince)];
   const graceMs = isUnhealthy ? graceOf({ ...ctx, spec: task.spec }, gracesOf(ctx.cluster)) : 0;
   const waitMs = Math.max(DATA_NODE_WAIT_MS, graceMs, ctx.engineHolds().get(host.id) ?? 0);
   const until = Math.max(...changes.map((atMs) => ctx.timeline.deadline(atMs, waitMs)));

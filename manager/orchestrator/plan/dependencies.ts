@@ -1,17 +1,11 @@
-import { isMet } from "../../../model/dependencies.ts";
+import type { Unmet } from "../../../model/dependencies.ts";
 import { ServiceDependencyCondition, type Service } from "../../../proto/generated.ts";
-import type { StoreView } from "../../store/tables.ts";
 
-/**
- * Why no task of `service` may start now: names the first dependency that is not met. Empty if all are met. Tasks
- * that already run are not affected.
- */
-export function heldBy(service: Service, view: StoreView): string {
-  for (const dependency of service.spec?.dependsOn ?? []) {
-    if (!isMet(dependency, view))
-      return `held until service ${dependency.serviceName} ${WORDS[dependency.condition]}`;
-  }
-  return "";
+/** Why no task of a service may start now: names the first of its unmet dependencies. Empty if there are none. */
+export function heldText([first]: readonly Unmet[]): string {
+  if (!first) return "";
+  const { serviceName, condition } = first.dependency;
+  return `held until service ${serviceName} ${WORDS[condition]}`;
 }
 
 const WORDS: Readonly<Record<ServiceDependencyCondition, string>> = {

@@ -1,6 +1,8 @@
 import { assert } from "../../../lib/assert.ts";
+import { permits, type Permit } from "../../../model/stop-rule.ts";
+import { isWanted, stateOf } from "../../../model/task-state.ts";
 import { codec } from "../../../proto/codec.ts";
-import type { Service, Task, TaskSpec, TaskState } from "../../../proto/generated.ts";
+import { TaskState, type Service, type Task, type TaskSpec } from "../../../proto/generated.ts";
 import type { Slot } from "./slot.ts";
 
 /**
@@ -129,14 +131,20 @@ export class Draft {
 
   /** Replaces `old`, a wanted task of `slot`, with `task`, the new state of the same task. */
   replace(slot: Slot, old: Task, task: Task): void {
+    assert(isWanted(task), "only `end` stops a task");
     this.#touch(slot);
     slot.wanted = slot.wanted.map((other) => (other === old ? task : other));
     this.#write(old, task);
   }
 
-  /** Raises the task's desired state to `desired`, which ends it. A task that is new in this draft is dropped. */
-  end(slot: Slot, task: Task, desired: TaskState): void {
+  /**
+   * Raises the task's desired state to `desired`, which ends it. A task that is new in this draft is dropped. One that
+   * runs needs a permit of the stop rule: see `stop` in stops.ts.
+   */
+  end(slot: Slot, task: Task, desired: TaskState, permit?: Permit): void {
     if (task.desiredState >= desired) return;
+    const runs = isWanted(task) && stateOf(task) === TaskState.RUNNING;
+    assert(!runs || permits(permit, task), "the stop rule has allowed the task to stop");
     const ended = { ...task, desiredState: desired };
     this.#touch(slot);
     slot.wanted = slot.wanted.filter((other) => other !== task);
@@ -145,7 +153,7 @@ export class Draft {
     this.#write(task, ended);
   }
 
-  /** Like {@link end}, for a task that is not in the slots of a plan. */
+  /** Like {@link end}, for a task whose service is being removed. No rule keeps such a task. */
   endStray(task: Task, desired: TaskState): void {
     this.#write(task, { ...task, desiredState: desired });
   }

@@ -1,20 +1,25 @@
+import { newestOf, orderOf } from "../../../model/newest-task.ts";
+import { startsFirst } from "../../../model/stop-rule.ts";
 import {
   createdAt,
   endedByItself,
+  hostnameOf,
   indexOf,
   isAvailable,
+  isDrained,
   isShuttingDown,
   isUnready,
+  isVacated,
   stateOf,
   stateSince,
 } from "../../../model/task-state.ts";
-import { TaskState, UpdateConfigOrder, type Service, type Task } from "../../../proto/generated.ts";
+import { TaskState, VolumeWait, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { mayRestart, originAfterMove } from "./restart-policy.ts";
 import { isLeaving, placeTask, type ServiceContext } from "./service-context.ts";
-import { newestOf, orderOf } from "../../../model/newest-task.ts";
 import { type Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
+import { markStopsFirst, stop } from "./stops.ts";
 
 /** How long a drained task waits for a successor that has no node yet. */
 export const DRAIN_PLACE_WAIT_MS = 60_000;
@@ -30,10 +35,9 @@ export const SHUTDOWN_START_WAIT_MS = 60_000;
 export const DRAIN_ATTEMPTS_MAX = 5;
 
 /**
- * Moves running tasks away from nodes that are drained or shut down. `unsettled` holds the slots that may have such tasks. With
- * start-first order, each task runs until its successor does, and {@link planSurplus} then ends it. With stop-first
- * order, the service keeps its last running task until another one runs. Both waits are limited, so that a drained
- * node always becomes empty. An unready task does not count as running.
+ * Moves running tasks away from nodes that are drained, shut down or no longer suit them. `unsettled` holds the slots that
+ * may have such tasks. Each gets a successor first, and stops when the rule allows it. Waits for a successor are limited, so
+ * that the node becomes empty. Only `skep.min-available` holds a task for longer.
  */
 export function planDrain(
   ctx: ServiceContext,
@@ -43,80 +47,75 @@ export function planDrain(
 ): void {
   const leaving = unsettled.filter((slot) => slot.wanted.some((task) => isLeaving(ctx, task)));
   if (leaving.length === 0) return;
-  const slots = sorted.all;
-  const startFirst = startsFirst(ctx.service);
-  let running = countRunning(slots);
   // Unready tasks go first, so that the last ready one can wait for their successors.
   const rank = ({ wanted }: Slot): number => Number(wanted.some(isAvailable));
+  const slots = sorted.all;
   for (const slot of leaving.sort((a, b) => rank(a) - rank(b))) {
+    if (draft.full) return;
+    beginMove(ctx, slot, draft);
     const task = slot.wanted.find((other) => isLeaving(ctx, other));
-    if (!task || draft.full) return;
-    if (startFirst) moveStartFirst(ctx, slot, task, draft);
-    else if (isUnready(task)) moveStopFirst(ctx, slot, task, draft);
-    else if (running > 1 || slots.length === 1 || waitedForOthers(ctx, slots, task, draft)) {
-      moveStopFirst(ctx, slot, task, draft);
-      running--;
-    }
+    if (!task) continue;
+    const successor = slot.wanted.find((other) => other !== task && !isLeaving(ctx, other));
+    const isOutOfTime = successor !== undefined && hasHadItsTime(ctx, task, successor, draft);
+    const minimum = minimumFor(ctx, task, slots, slot, draft);
+    stop(ctx, slot, { cause: "drain", task, successor, isOutOfTime, minimum }, draft);
   }
+}
+
+/** Creates the successor of the slot's task, unless it has one or the restart policy allows none. */
+function beginMove(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+  const [task] = slot.wanted;
+  if (!task || !slot.wanted.every((one) => isLeaving(ctx, one))) return;
+  const isLater = (other: Task): boolean => orderOf(other) > orderOf(task);
+  const tried = newestOf(slot.past, (other) => endedByItself(other) && isLater(other));
+  if (!mayRestart(tried ?? task, ctx.service)) return;
+  for (const one of slot.wanted)
+    if (!startsFirst(ctx.service, "drain", one)) markStopsFirst(slot, one, draft);
+  placeTask(ctx, slot, draft, originAfterMove(task, ctx.service, reasonOf(ctx, task)));
+}
+
+function hasHadItsTime(ctx: ServiceContext, task: Task, successor: Task, draft: Draft): boolean {
+  const attempts = restartsOf(ctx, successor) - restartsOf(ctx, task);
+  return attempts >= DRAIN_ATTEMPTS_MAX || isWaitOver(ctx, task, successor, draft);
 }
 
 /**
- * Whether two tasks of one slot may run at the same time: always, unless the update configuration says stop-first.
+ * How many other tasks must be available before `task` stops. The service's own limit holds however long that takes, unless
+ * the drain was forced or the machine goes down anyway. In those cases, and for the last task of a service without a limit,
+ * the task waits only while another one is coming.
  */
-function startsFirst({ spec }: Service): boolean {
-  return !spec?.update || spec.update.order === UpdateConfigOrder.START_FIRST;
+function minimumFor(
+  ctx: ServiceContext,
+  task: Task,
+  slots: readonly Slot[],
+  own: Slot,
+  draft: Draft,
+): number {
+  const limit = ctx.service.spec?.minAvailable ?? 0;
+  const host = ctx.node(task.nodeId);
+  if (limit > 0 && !host?.isDrainForced && !isShuttingDown(host)) return limit;
+  const minimum = Math.max(1, limit);
+  if (ctx.available().size > minimum) return minimum;
+  const isComing = (other: Task): boolean =>
+    (stateOf(other) < TaskState.RUNNING || isUnready(other)) &&
+    !awaitsLostData(ctx, other) &&
+    !isWaitOver(ctx, task, other, draft);
+  // A successor whose own predecessor still runs adds nothing, and two such slots would wait for each other.
+  const isFilling = (slot: Slot): boolean =>
+    slot !== own && !slot.wanted.some(isAvailable) && slot.wanted.some(isComing);
+  return slots.some(isFilling) ? minimum : 0;
 }
 
-function countRunning(slots: readonly Slot[]): number {
-  let running = 0;
-  for (const slot of slots) if (slot.wanted.some(isAvailable)) running++;
-  return running;
-}
-
-function moveStartFirst(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
-  const successor = slot.wanted.find((other) => other !== task && !isLeaving(ctx, other));
-  if (successor) {
-    if (isAvailable(successor)) return;
-    const attempts = restartsOf(ctx, successor) - restartsOf(ctx, task);
-    const hasGivenUp = attempts >= DRAIN_ATTEMPTS_MAX;
-    if (hasGivenUp || isWaitOver(ctx, task, successor, draft))
-      draft.end(slot, task, TaskState.SHUTDOWN);
-    return;
-  }
-  const isLater = (other: Task): boolean => orderOf(other) > orderOf(task);
-  const tried = newestOf(slot.past, (other) => endedByItself(other) && isLater(other));
-  if (!mayRestart(tried ?? task, ctx.service)) {
-    draft.end(slot, task, TaskState.SHUTDOWN);
-    return;
-  }
-  placeTask(ctx, slot, draft, originAfterMove(task, ctx.service, reasonOf(ctx, task)));
-  draft.wake(ctx.now + waitMs(ctx, task, false));
-  draft.awaitRunning();
-}
-
-function moveStopFirst(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
-  const follows = slot.wanted.length === 1 && mayRestart(task, ctx.service);
-  draft.end(slot, task, TaskState.SHUTDOWN);
-  if (follows) placeTask(ctx, slot, draft, originAfterMove(task, ctx.service, reasonOf(ctx, task)));
+/** Whether the task waits for data that it cannot get to during this drain. */
+function awaitsLostData({ node }: ServiceContext, task: Task): boolean {
+  if (task.nodeId !== "") return false;
+  return task.volumeWait !== VolumeWait.NONE || isVacated(node(task.volumeNodeId));
 }
 
 /** Restarts counted under the current specification. */
 function restartsOf({ service }: ServiceContext, task: Task): number {
   const current = indexOf(task.specVersion) === indexOf(service.specVersion);
   return current ? (task.origin?.restarts ?? 0) : 0;
-}
-
-/** Whether the last running task has waited long enough for another one to run. */
-function waitedForOthers(
-  ctx: ServiceContext,
-  slots: readonly Slot[],
-  last: Task,
-  draft: Draft,
-): boolean {
-  const coming = slots
-    .flatMap((slot) => slot.wanted)
-    .filter((task) => stateOf(task) < TaskState.RUNNING || isUnready(task));
-  return coming.every((task) => isWaitOver(ctx, last, task, draft));
 }
 
 /** How long `leaving` waits for another task, depending on whether that task has a node. */
@@ -139,6 +138,7 @@ function isWaitOver(ctx: ServiceContext, leaving: Task, coming: Task, draft: Dra
 
 function reasonOf(ctx: ServiceContext, task: Task): string {
   const node = ctx.node(task.nodeId);
-  const name = node?.description?.hostname || task.nodeId;
-  return `moved: node ${name} ${isShuttingDown(node) ? "shuts down" : "is drained"}`;
+  const name = hostnameOf(task.nodeId, ctx.node);
+  if (isShuttingDown(node)) return `moved: node ${name} shuts down`;
+  return `moved: node ${name} ${isDrained(node) ? "is drained" : "no longer meets its constraints"}`;
 }

@@ -1,6 +1,9 @@
 import { nodeFits } from "../../../model/constraint.ts";
 import { genericAmount, genericKind, reservationOf } from "../../../model/reservation.ts";
+import { decide } from "../../../model/stop-rule.ts";
 import { stateOf } from "../../../model/task-state.ts";
+import { isHalted, isUpdating } from "../../../model/update-options.ts";
+import { isJob } from "../../../model/workload.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   NodeAvailability,
@@ -11,6 +14,7 @@ import {
   type Task,
   type Volume,
 } from "../../../proto/generated.ts";
+import { ruleContextOf } from "../../store/rule-context.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { lastGood } from "./release.ts";
 
@@ -32,20 +36,27 @@ export function planEnforceNode(view: StoreView, node: Node, now: number): reado
   const tasks = [...view.task.by("node", node.id)].filter(isHeld).sort(byAge);
   for (const task of tasks) {
     const service = view.service.get(task.serviceId);
-    const spec = isHeldBack(task, service) ? task.spec : (service?.spec?.task ?? task.spec);
-    const fits = nodeFits(node, spec?.placement?.constraints ?? []) && take(room, task);
-    if (!fits) rejected.push(rejectedTask(task, now, NODE_MESSAGE, NODE_REASON));
+    const spec = awaitsUpdate(task, service) ? task.spec : (service?.spec?.task ?? task.spec);
+    // A task that is only prepared may be meant for the room of another one.
+    const needsRoom = task.desiredState !== TaskState.READY;
+    const fits =
+      nodeFits(node, spec?.placement?.constraints ?? []) && (!needsRoom || take(room, task));
+    if (!fits && mayBeRejected(task, service, view))
+      rejected.push(rejectedTask(task, now, NODE_MESSAGE, NODE_REASON));
   }
   return rejected;
 }
 
-/** Whether the task is in a slot that a stepwise release has not reached yet. */
-function isHeldBack({ specVersion }: Task, service: Service | undefined): boolean {
-  return (
-    service !== undefined &&
-    specVersion?.index !== service.specVersion?.index &&
-    lastGood(service) !== undefined
-  );
+/** Whether an update that is under way or paused has yet to reach the task, and so to apply the new constraints to it. */
+function awaitsUpdate({ specVersion }: Task, service: Service | undefined): boolean {
+  if (!service || specVersion?.index === service.specVersion?.index) return false;
+  return isUpdating(service) || isHalted(service) || lastGood(service) !== undefined;
+}
+
+/** The successor of a rejected task starts while the node still stops it. If the rule forbids that, `planDrain` moves the task. */
+function mayBeRejected(task: Task, service: Service | undefined, view: StoreView): boolean {
+  if (!service || isJob(service.spec)) return true;
+  return decide(ruleContextOf(service, view), { kind: "stop", cause: "rejection", task }).isAllowed;
 }
 
 /** The tasks that use `volume` while it is drained, marked as REJECTED. */

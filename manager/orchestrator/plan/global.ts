@@ -1,6 +1,6 @@
 import { nodeFits } from "../../../model/constraint.ts";
-import { endedByItself, isLost, isVacated } from "../../../model/task-state.ts";
-import { NodeAvailability, TaskState, type Node } from "../../../proto/generated.ts";
+import { endedByItself, isLost, isShuttingDown, isVacated } from "../../../model/task-state.ts";
+import { NodeAvailability, type Node } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
 import { reconcileSlots } from "./reconcile-slots.ts";
@@ -9,6 +9,7 @@ import { contextAt, placeTask, type ServiceContext } from "./service-context.ts"
 import { BY_NODE, newestTask, slotAt, type Slot } from "./slot.ts";
 import { planStarts } from "./starts.ts";
 import { unsorted, type ServiceSlots } from "./steady.ts";
+import { giveUp, stop, withdraw } from "./stops.ts";
 import { planSucceeded } from "./surplus.ts";
 
 /**
@@ -26,7 +27,7 @@ export function planGlobal(
   for (const node of view.node.all()) {
     const slot = slotAt(slots, BY_NODE, node.id);
     const own = contextAt(ctx, slot);
-    if (!belongsOn(own, node)) endAll(slot, draft);
+    if (!belongsOn(own, node)) leave(own, slot, node, draft);
     else if (node.spec?.availability === NodeAvailability.PAUSE || isLost(node)) {
       planPaused(own, slot, draft);
       if (slot.wanted.length > 0) resting.push(slot);
@@ -36,8 +37,15 @@ export function planGlobal(
   reconcileSlots(ctx, { ...unsorted(kept), resting }, draft);
 }
 
+/** Stops the tasks of a node that the service no longer belongs on. They have no successor, but the service may have a limit. */
+function leave(ctx: ServiceContext, slot: Slot, node: Node, draft: Draft): void {
+  if (isLost(node) || isShuttingDown(node) || node.isDrainForced) return endAll(ctx, slot, draft);
+  for (const task of slot.wanted) if (!draft.full) stop(ctx, slot, { cause: "drain", task }, draft);
+}
+
 /** Finishes what has begun on a paused node, but starts nothing new. */
 function planPaused(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+  withdraw(slot, draft);
   planStarts(ctx, [slot], draft);
   planSucceeded(ctx, slot, draft);
 }
@@ -59,10 +67,10 @@ function fill(ctx: ServiceContext, slot: Slot, draft: Draft): Slot {
 }
 
 /** Permanently ends all running tasks of `slot`. */
-export function endAll(slot: Slot, draft: Draft): void {
+export function endAll(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   for (const task of slot.wanted) {
     if (draft.full) return;
-    draft.end(slot, task, TaskState.SHUTDOWN);
+    giveUp(ctx, slot, task, draft);
   }
 }
 

@@ -1,11 +1,12 @@
-import { awaitsSteps } from "../../../model/pre-start.ts";
 import { bindingTo, UNBOUND } from "../../../model/volume-binding.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { newTask } from "./new-task.ts";
-import { contextAt, historyOf, isOccupied, type ServiceContext } from "./service-context.ts";
+import { contextAt, historyOf, startedIfAllowed, type ServiceContext } from "./service-context.ts";
 import { DATA_NODE_WAIT_MS, goesByRecords } from "./slot-data.ts";
+import { withNode, writtenNodesOf } from "./slot-directories.ts";
+import { stop } from "./stops.ts";
 import { BY_NUMBER, slotAt, type Slots } from "./slot.ts";
 
 /**
@@ -17,22 +18,28 @@ export function planHolds(ctx: ServiceContext, slots: Slots, draft: Draft): bool
   const { service } = ctx;
   for (const { slot: number, nodeId, isReleased } of service.holds) {
     const slot = slotAt(slots, BY_NUMBER, number);
-    if (!isReleased) for (const task of slot.wanted) draft.end(slot, task, TaskState.SHUTDOWN);
+    // The rule was asked about the service's limit when the hold was taken, and a user may have overruled that.
+    for (const task of isReleased ? [] : slot.wanted)
+      stop(ctx, slot, { cause: "copy", task, minimum: 0 }, draft);
     // A hold may be released before its task was ever stopped.
     if (!isReleased || slot.wanted.length > 0) continue;
     const at = contextAt(ctx, slot);
-    const locations = goesByRecords(at, historyOf(at, slot)) ? at.locator.locate(number) : [];
+    const history = historyOf(at, slot);
+    const locations = goesByRecords(at, history) ? at.locator.locate(number) : [];
+    const written = writtenNodesOf(at, history);
     const { leftVolumes, ...binding } = bindingTo(at, locations, false) ?? {
       ...UNBOUND,
-      volumeNodeId: nodeId,
+      volumeNodeId: nodeId || (written.at(-1)?.nodeId ?? ""),
     };
+    const hasDirectories = written.length > 0 && binding.volumeNodeId !== "";
     const origin = make("TaskOrigin", {
       reason: "started again after its volumes were copied",
       leftVolumes,
+      writtenNodes: hasDirectories ? withNode(written, binding.volumeNodeId, at.volumes) : written,
     });
-    const waits = isOccupied(ctx, slot) || (at === ctx && awaitsSteps(service));
-    const desired = waits ? TaskState.READY : TaskState.RUNNING;
-    draft.create(slot, { ...newTask(at, slot, desired, origin), ...binding });
+    const task = { ...newTask(at, slot, TaskState.READY, origin), ...binding };
+    // It ran a moment ago, so it does not wait for its dependencies. Those that share its volumes may be held too.
+    draft.create(slot, startedIfAllowed({ ...at, held: "" }, slot, task));
     draft.wake(ctx.now + DATA_NODE_WAIT_MS);
   }
   const holds = service.holds.filter(({ isReleased }) => !isReleased);

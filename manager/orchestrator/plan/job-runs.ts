@@ -12,6 +12,7 @@ import { planRestarts } from "./restarts.ts";
 import type { ServiceContext } from "./service-context.ts";
 import { groupTasks, type Slot, type SlotRule, type Slots } from "./slot.ts";
 import { planStarts } from "./starts.ts";
+import { giveUp } from "./stops.ts";
 
 /** The number of the current run of `service`, a job. */
 export function runNumber(service: Service): number {
@@ -40,13 +41,13 @@ export function presentRun(ctx: ServiceContext, slots: Slots, rule: SlotRule, dr
   );
   for (const slot of run.values())
     for (const task of [...slot.wanted, ...slot.past])
-      if (!isPresent(task) && !draft.full) draft.end(slot, task, TaskState.REMOVE);
+      if (!isPresent(task) && !draft.full) giveUp(ctx, slot, task, draft, TaskState.REMOVE);
   return run;
 }
 
 /** Ends the tasks of a slot that has not completed. */
-export function endUnfinished(slot: Slot, draft: Draft): void {
-  if (!slot.wanted.every(isCompleted)) endAll(slot, draft);
+export function endUnfinished(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+  if (!slot.wanted.every(isCompleted)) endAll(ctx, slot, draft);
 }
 
 function planSideRuns(
@@ -65,7 +66,7 @@ function planSideRuns(
     const slots: Slot[] = [];
     for (const slot of groupTasks(own, rule).values()) {
       if (mayContinue(ctx, slot)) slots.push(slot);
-      else endUnfinished(slot, draft);
+      else endUnfinished(ctx, slot, draft);
     }
     planRestarts(side, slots, draft);
     planStarts(side, slots, draft);

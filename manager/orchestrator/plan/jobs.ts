@@ -54,7 +54,7 @@ export function planGlobalJob(
   for (const node of view.node.all()) {
     const slot = slotAt(run, BY_NODE, node.id);
     if (!belongsOn(ctx, node)) {
-      endUnfinished(slot, draft);
+      endUnfinished(ctx, slot, draft);
       continue;
     }
     planRestarts(ctx, [slot], draft);
@@ -64,7 +64,7 @@ export function planGlobalJob(
     if (!open || !hasRun(ctx) || draft.full) continue;
     if (slot.wanted.length === 0 && !isDoneWith(ctx, slot)) placeTask(ctx, slot, draft);
   }
-  for (const slot of run.values()) if (!view.node.get(slot.nodeId)) endUnfinished(slot, draft);
+  for (const slot of run.values()) if (!view.node.get(slot.nodeId)) endUnfinished(ctx, slot, draft);
 }
 
 /** Whether the job has been started in this swarm. A job with a schedule waits for its time. */

@@ -11,6 +11,7 @@ import {
   stateOf,
   stateSince,
 } from "../../../model/task-state.ts";
+import { decide } from "../../../model/stop-rule.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, UpdateStatusState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
@@ -19,6 +20,7 @@ import { originAfterMove } from "./restart-policy.ts";
 import { goalOf, isOccupied, placeTask, type ServiceContext } from "./service-context.ts";
 import type { Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
+import { stop } from "./stops.ts";
 import { isUpdating, updateOptions, type UpdateOptions } from "../../../model/update-options.ts";
 
 /** How long a move waits until the successor has a node. */
@@ -92,7 +94,8 @@ function follow(
     draft.wake(until);
     return true;
   }
-  draft.end(slot, successor, TaskState.SHUTDOWN);
+  // A successor that runs is not ready, so the rule has nothing to keep.
+  if (!stop(ctx, slot, { cause: "update", task: successor }, draft)) return true;
   refuse(slot, task, errorOf(successor, "its successor did not run in time"), draft);
   return true;
 }
@@ -126,6 +129,8 @@ function refusalOf(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): s
       origin?.movedTaskId === task.id && origin.moveRequestedAtMs === task.move?.requestedAtMs,
   );
   if (failed) return errorOf(failed, "its successor ended");
+  const verdict = decide(ctx, { kind: "stop", cause: "rebalance", task });
+  if (!verdict.isAllowed && verdict.rule === "one-writer") return verdict.reason;
   const target = ctx.node(task.move?.nodeId ?? "");
   if (isLost(target)) return "the other node is down";
   if (isShuttingDown(target)) return "the other node shuts down";

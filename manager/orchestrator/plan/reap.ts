@@ -3,10 +3,11 @@ import { DEFAULTS } from "../../../lib/defaults.ts";
 import { hasEnded, isWanted, stateOf } from "../../../model/task-state.ts";
 import { isSticky } from "../../../model/volume-binding.ts";
 import { isRecorded } from "../../../model/volume-use.ts";
-import { TaskState, type Cluster, type Task } from "../../../proto/generated.ts";
+import { TaskState, type Cluster, type Service, type Task } from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
+import { lastWithDirectories } from "./slot-directories.ts";
 import { lastWithData, remembersNodes, volumeNodeOf } from "./slot-history.ts";
 
 /**
@@ -17,10 +18,15 @@ import { lastWithData, remembersNodes, volumeNodeOf } from "./slot-history.ts";
 export function planReap(view: StoreView, tasks: Iterable<Task>, draft: Draft): void {
   const rest: Task[] = [];
   const slot = [...tasks];
-  const volumeRecord = volumeRecordOf(slot, view);
+  const service = view.service.get(slot[0]?.serviceId ?? "");
+  // These are kept when the service is scaled down, so that the slot returns to its node after a scale-up.
+  const records = [
+    volumeRecordOf(slot, service, view),
+    service && !service.pendingDelete ? lastWithDirectories(service, slot) : undefined,
+  ];
   for (const task of slot) {
     if (draft.full) return;
-    if (task !== volumeRecord && isRemovable(task, view)) draft.remove(task);
+    if (!records.includes(task) && isRemovable(task, view)) draft.remove(task);
     else rest.push(task);
   }
   const [first] = rest;
@@ -43,13 +49,13 @@ export function slotOf(view: StoreView, task: Task): Iterable<Task> {
   return task.serviceId === "" ? [task] : view.task.by("slot", slotKey(task));
 }
 
-/**
- * The task that records where a slot's data is, if the service is sticky or the volume records do not cover it. It is
- * kept when the service is scaled down, so that the slot returns to its node after a scale-up.
- */
-function volumeRecordOf(slot: readonly Task[], view: StoreView): Task | undefined {
-  const [first] = slot;
-  const service = first && first.slot !== 0 ? view.service.get(first.serviceId) : undefined;
+/** The task that records where a slot's volumes are, if the service is sticky or the volume records do not cover it. */
+function volumeRecordOf(
+  slot: readonly Task[],
+  service: Service | undefined,
+  view: StoreView,
+): Task | undefined {
+  if (slot[0]?.slot === 0) return undefined;
   if (!remembersNodes(service) || (!isSticky(service) && slot.every(isRecorded))) return undefined;
   const isKnown = volumeNodeOf(slot, (id) => view.node.get(id), isSticky(service)) !== "";
   return isKnown ? lastWithData(slot, isSticky(service)) : undefined;

@@ -8,7 +8,7 @@ import {
   stateOf,
   type NodeLookup,
 } from "../../../model/task-state.ts";
-import { ChangeKind, TaskState, type Node } from "../../../proto/generated.ts";
+import { ChangeKind, TaskState, type Node, type Task } from "../../../proto/generated.ts";
 import type { StoreEvent } from "../../store/tables.ts";
 
 /**
@@ -28,12 +28,22 @@ export function isTaskChange(
   if (task.preemption && !old.preemption) return true;
   if (hasEnded(task)) return !hasEnded(old);
   if (isUnready(old) !== isUnready(task)) return true;
+  if (old.status?.container?.paused && !task.status?.container?.paused) return true;
   if (old.nodeId !== task.nodeId) {
     const host = node(task.nodeId);
     if (isLost(host) || isVacated(host) || isStandIn(task)) return true;
   }
+  if (task.desiredState === TaskState.READY) return isPreparationStep(old, task);
   const runs = stateOf(task) === TaskState.RUNNING;
   return awaitsRunning && runs && stateOf(old) !== TaskState.RUNNING;
+}
+
+/** Whether a task that may not start yet has come as far as a predecessor or a trial waits for, or cannot come further. */
+function isPreparationStep(old: Task, task: Task): boolean {
+  const state = stateOf(task);
+  if (state === TaskState.NEW) return old.status?.err !== task.status?.err;
+  if (task.origin?.isTrial && old.nodeId !== task.nodeId) return true;
+  return state === TaskState.READY && stateOf(old) !== state;
 }
 
 /** Whether a change of a node may change where tasks can run. Heartbeats and addresses do not. */
@@ -42,6 +52,7 @@ export function isNodeChange(old: Node | undefined, node: Node, change: ChangeKi
   return (
     old.status?.state !== node.status?.state ||
     old.status?.absence?.countedMs !== node.status?.absence?.countedMs ||
+    old.isDrainForced !== node.isDrainForced ||
     old.role !== node.role ||
     !same(old.spec, node.spec) ||
     !same(old.description, node.description)

@@ -8,6 +8,7 @@ import { reconcileSlots } from "./reconcile-slots.ts";
 import { mayRestart } from "./restart-policy.ts";
 import { contextAt, placeTask, type ServiceContext } from "./service-context.ts";
 import { BY_NUMBER, newestTask, slotAt, type Slot } from "./slot.ts";
+import { giveUp } from "./stops.ts";
 import { unsorted, type ServiceSlots } from "./steady.ts";
 
 /** Plans a replicated service. Scaling comes first, so that no task is restarted only to be removed. */
@@ -44,8 +45,8 @@ function planScale(
   const live = (): Slot[] =>
     [...slots.values()].filter((slot) => !held.has(slot.slot) && !dead.has(slot));
   const liveCount = slots.size - dead.size - [...held].filter((one) => slots.has(one)).length;
-  const ranked = liveCount > replicas ? bySeniority(live()) : undefined;
-  for (const slot of ranked?.splice(replicas) ?? []) discard(slot, draft);
+  const ranked = liveCount > replicas ? keptFirst(ctx, bySeniority(live())) : undefined;
+  for (const slot of ranked?.splice(replicas) ?? []) discard(ctx, slot, draft);
   const added: Slot[] = [];
   const unused = new Set(dead);
   for (; liveCount + added.length < replicas && !draft.full; number++) {
@@ -55,8 +56,15 @@ function planScale(
     placeTask(contextAt(ctx, slot), slot, draft);
     added.push(slot);
   }
-  for (const slot of unused) discard(slot, draft);
+  for (const slot of unused) discard(ctx, slot, draft);
   return () => ranked ?? [...live(), ...added];
+}
+
+/** A service with a limit keeps its available slots, whatever that does to its spread. */
+function keptFirst({ service, available }: ServiceContext, slots: Slot[]): Slot[] {
+  if (!service.spec?.minAvailable) return slots;
+  const rank = ({ slot }: Slot): number => Number(!available().has(slot));
+  return slots.sort((a, b) => rank(a) - rank(b));
 }
 
 /** Whether the service has the right number of slots. A quick check for the common case. */
@@ -101,9 +109,9 @@ export function bySeniority(slots: readonly Slot[]): Slot[] {
 }
 
 /** Permanently ends all tasks of a slot. The reaper removes them when they have stopped. */
-export function discard(slot: Slot, draft: Draft): void {
+function discard(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   for (const task of [...slot.wanted, ...slot.past]) {
     if (draft.full) return;
-    draft.end(slot, task, TaskState.REMOVE);
+    giveUp(ctx, slot, task, draft, TaskState.REMOVE);
   }
 }

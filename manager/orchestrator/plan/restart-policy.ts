@@ -19,7 +19,7 @@ import {
   type Task,
   type TaskOrigin,
 } from "../../../proto/generated.ts";
-import type { ServiceContext } from "./service-context.ts";
+import type { VolumeContext } from "./slot-data.ts";
 
 /** A task that ends within this time of its start counts as crashed. */
 export const CRASH_LIFETIME_MS = 10_000;
@@ -92,7 +92,10 @@ function windowAfter(
 }
 
 /** When the task may start: at once, or after the delay that it was created with. */
-export function mayStartAt(task: Task, { service, now, timeline }: ServiceContext): number {
+export function mayStartAt(
+  task: Task,
+  { service, now, timeline }: Pick<VolumeContext, "service" | "now" | "timeline">,
+): number {
   if (!task.origin?.notBeforeMs) return 0;
   const madeMs = createdAt(task, now);
   const waitMs = task.origin.notBeforeMs - madeMs;

@@ -24,6 +24,7 @@ import {
 import { newestOf } from "../../../model/newest-task.ts";
 import { type Slot } from "./slot.ts";
 import { beginStandIn, followStandIn } from "./stand-ins.ts";
+import { giveUp, stop } from "./stops.ts";
 import { inheritUpdate, runningUpdate, updateOrigin } from "./update-origin.ts";
 
 /**
@@ -45,7 +46,11 @@ export function planRestarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: 
 function replace(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const [going, waiting] = dueAndNot(ctx, slot, draft);
   const healthy = slot.wanted.some((task) => takesOver(ctx, slot, task, going));
-  for (const task of going) draft.end(slot, task, TaskState.SHUTDOWN);
+  for (const task of going) {
+    // A preempted task that the rule keeps is asked about again when another task runs.
+    if (!task.preemption || isAbandoned(ctx, task)) giveUp(ctx, slot, task, draft);
+    else if (!stop(ctx, slot, { cause: "preemption", task }, draft)) return;
+  }
   // Tasks that wait for their retry time are replaced then, with their back-off.
   if (healthy || waiting.length > 0) return;
   const last = newestOf(going, (task) => !ctx.isDirty(task)) ?? newestOf(going);

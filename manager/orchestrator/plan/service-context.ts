@@ -1,52 +1,57 @@
 import type { Timeline } from "../../../lib/timeline.ts";
 import { engineHolds } from "../../../model/conditions.ts";
-import { gracesOf, isGivenUp } from "../../../model/graces.ts";
+import { unmetDependencies, type Unmet } from "../../../model/dependencies.ts";
 import { awaitsSteps, hasPassed } from "../../../model/pre-start.ts";
-import { hasData } from "../../../model/task-data.ts";
+import { reservationOf } from "../../../model/reservation.ts";
+import { decide, isAbandoned, mayStillRun, mustLeaveNode } from "../../../model/stop-rule.ts";
 import {
   endedByItself,
   isLost,
-  isShuttingDown,
   isStandIn,
   isVacated,
   stateOf,
   isWanted,
 } from "../../../model/task-state.ts";
 import { dirtyTest, type IsDirty, asksTheSame } from "../../../model/up-to-date.ts";
-import { staysWithData } from "../../../model/volume-binding.ts";
+import { isHalted, updateOptions } from "../../../model/update-options.ts";
 import { Locator } from "../../../model/volume-location.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   TaskState,
+  UpdateStatusState,
   VolumeWait,
   type Service,
   type Task,
   type TaskOrigin,
 } from "../../../proto/generated.ts";
+import { ruleContextOf, type StoredRuleContext } from "../../store/rule-context.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { volumeLookupOf } from "../../store/volume-lookup.ts";
-import { heldBy } from "./dependencies.ts";
+import { heldText } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";
 import { newTask, type TaskSource } from "./new-task.ts";
 import { isJob } from "../../../model/workload.ts";
 import { lastGood, withPreviousSpec } from "./release.ts";
+import { mayStartAt } from "./restart-policy.ts";
 import { newestTask, type Slot } from "./slot.ts";
-import { bindingOf, DATA_NODE_WAIT_MS, sharedWaitEnd, type VolumeContext } from "./slot-data.ts";
+import { bindingOf, DATA_NODE_WAIT_MS, type VolumeContext } from "./slot-data.ts";
+import { writtenNodesOf } from "./slot-directories.ts";
 import { isForSpec } from "./update-origin.ts";
 
+export { isAbandoned, mayStillRun };
+
 /** The inputs of a plan for one service, apart from its tasks. */
-export interface ServiceContext extends TaskSource, VolumeContext {
+export interface ServiceContext extends TaskSource, VolumeContext, StoredRuleContext {
   /** The stored tasks of a slot by its number, from all runs of a job. */
   readonly storedIn: (slot: number) => Iterable<Task>;
   readonly isDirty: IsDirty;
   /** See {@link engineHolds}. */
   readonly engineHolds: () => ReadonlyMap<string, number>;
-  /** Why no task of the service may start yet; empty if they may. */
-  readonly held: string;
+  /** The dependencies that `held` is about. */
+  readonly unmet: readonly Unmet[];
   /** Why the store would refuse the given state of the service; empty if it would not. */
   readonly refusal: (service: Service) => string;
-  /** The context for slots that a release in steps has not reached, or that wait for init steps; undefined if there are none. */
+  /** The context for slots that keep the previous spec until the update reaches them; undefined if there are none. */
   readonly heldBack: ServiceContext | undefined;
 }
 
@@ -57,49 +62,65 @@ export function contextOf(
   now: number,
   timeline: Timeline,
 ): ServiceContext {
-  const node = (id: string) => view.node.get(id);
-  const [cluster] = view.cluster.all();
-  const graces = gracesOf(cluster);
-  const held = heldBy(service, view);
-  const refusal = (wanted: Service) => view.refusal("service", wanted)?.message ?? "";
-  const volumes = volumeLookupOf(view);
+  // Both contexts count the available slots together.
+  const { available, noteDown } = ruleContextOf(service, view);
   let holds: ReadonlyMap<string, number> | undefined;
-  const about = (one: Service, heldBack?: ServiceContext): ServiceContext => ({
-    service: one,
-    cluster,
-    now,
-    timeline,
-    node,
-    isGivenUp: (nodeId, spec) => isGivenUp(node(nodeId), { service: one, spec }, graces),
-    volumes,
-    locator: new Locator(one, volumes),
-    storedIn: (slot) => view.task.by("slot", slotKey({ serviceId: one.id, slot, nodeId: "" })),
-    isDirty: dirtyTest(one, node),
-    engineHolds: () => (holds ??= engineHolds(view.node.all())),
-    held,
-    refusal,
-    heldBack,
-  });
+  const about = (one: Service): ServiceContext => {
+    const rule = ruleContextOf(one, view);
+    const unmet = unmetDependencies(one, view);
+    return {
+      ...rule,
+      available,
+      noteDown,
+      now,
+      timeline,
+      locator: new Locator(one, rule.volumes),
+      tasksOf: (serviceId) => view.task.by("service", serviceId),
+      storedIn: (slot) => view.task.by("slot", slotKey({ serviceId: one.id, slot, nodeId: "" })),
+      isDirty: dirtyTest(one, rule.node),
+      isDelayed: (task) => mayStartAt(task, { service: one, now, timeline }) > now,
+      engineHolds: () => (holds ??= engineHolds(view.node.all())),
+      unmet,
+      held: heldText(unmet),
+      refusal: (wanted) => view.refusal("service", wanted)?.message ?? "",
+      heldBack: undefined,
+    };
+  };
+  const ctx = about(service);
   const waits = awaitsSteps(service);
-  const before = waits ? lastPassed(service, view) : lastGood(service);
-  const ctx = about(
-    service,
-    before && hasPassed(service, before.spec?.task) ? about(before) : undefined,
-  );
-  return waits ? { ...ctx, held: held || "held until its init steps have succeeded" } : ctx;
+  const before = (waits ? undefined : lastGood(service)) ?? stillServing(ctx, view);
+  return {
+    ...ctx,
+    held: ctx.held || (waits ? "held until its init steps have succeeded" : ""),
+    heldBack: before && hasPassed(service, before.spec?.task) ? about(before) : undefined,
+  };
 }
 
-/** While init steps hold a spec back, tasks that serve are replaced by tasks of the previous one. */
-function lastPassed(service: Service, view: StoreView): Service | undefined {
+/** Whether the current spec waits for a migration, is being watched on its first task, or has failed. */
+function isInDoubt({ service, unmet }: ServiceContext): boolean {
+  if (awaitsSteps(service) || unmet.some(({ holdsRelease }) => holdsRelease)) return true;
+  const state = service.updateStatus?.state;
+  if (state === UpdateStatusState.PAUSED) return isHalted(service);
+  const isAhead = state === undefined || state === UpdateStatusState.UPDATING;
+  return isAhead && updateOptions(service).firstWatchMs > 0;
+}
+
+/**
+ * The service with its previous spec, while the current one is in doubt and tasks of the previous one remain. They are
+ * replaced by their own kind. Otherwise every crash or drain would lose one more replica to the new release.
+ */
+function stillServing(ctx: ServiceContext, view: StoreView): Service | undefined {
+  const { service } = ctx;
   const { spec, previousSpec } = service;
-  if (!spec || !previousSpec || asksTheSame(previousSpec, spec)) return undefined;
+  if (!spec || !previousSpec || isJob(spec) || !isInDoubt(ctx)) return undefined;
+  if (asksTheSame(previousSpec, spec)) return undefined;
   for (const task of view.task.by("service", service.id))
-    if (isWanted(task) && hasPassed(service, task.spec)) return withPreviousSpec(service);
+    if (isWanted(task) && ctx.isDirty(task)) return withPreviousSpec(service);
   return undefined;
 }
 
 /**
- * The context that applies to `slot`: while a release in steps has not reached it, the one with the last good
+ * The context that applies to `slot`: until an update that holds slots back has reached it, the one with the last good
  * specification.
  */
 export function contextAt(ctx: ServiceContext, slot: Slot): ServiceContext {
@@ -122,31 +143,18 @@ export function goalOf({ service }: ServiceContext): TaskState {
 }
 
 /**
- * Whether `task` runs on a node that is drained or shuts down, and may stay until its successor runs. Tasks of jobs may
- * not stay: their work would be done twice.
+ * Whether `task` runs on a node that it has to leave, and may stay until the stop rule lets it go. Tasks of jobs may not
+ * stay: their work would be done twice.
  */
 export function isLeaving(ctx: ServiceContext, task: Task): boolean {
   const { service, node } = ctx;
   if (task.nodeId === "" || isJob(service.spec) || stateOf(task) !== TaskState.RUNNING)
     return false;
-  // Sticky volumes bind the successor to the same node, so there is nothing to wait for.
-  if (staysWithData(ctx)) return false;
   const host = node(task.nodeId);
-  if (isShuttingDown(host) && hasData(task.spec)) return false;
-  return isVacated(host) && !isLost(host);
-}
-
-/** Whether `task` may still be running somewhere, or start, although it should not. */
-export function mayStillRun(ctx: ServiceContext, task: Task): boolean {
-  const state = stateOf(task);
-  if (state < TaskState.ASSIGNED || state > TaskState.RUNNING) return false;
-  return !isAbandoned(ctx, task);
-}
-
-/** Whether the swarm has stopped waiting for the task's node. Draining a down node abandons it. */
-export function isAbandoned(ctx: ServiceContext, { nodeId, spec }: Task): boolean {
-  const host = ctx.node(nodeId);
-  return isLost(host) && (isVacated(host) || ctx.isGivenUp(nodeId, spec));
+  if (isLost(host) || !mustLeaveNode(ctx, task)) return false;
+  if (isVacated(host)) return true;
+  // The constraint enforcer rejects the tasks that it may, and an update replaces those whose service has changed.
+  return !ctx.isDirty(task) && !decide(ctx, { kind: "stop", cause: "rejection", task }).isAllowed;
 }
 
 /** Whether an earlier task of `slot` may still be running. */
@@ -175,8 +183,7 @@ export function historyOf(ctx: ServiceContext, slot: Slot): readonly Task[] {
 }
 
 /**
- * Creates a task in `slot`. It is only prepared (desired state READY) while something prevents its start: the delay of
- * its origin, its predecessor, or the dependencies of the service.
+ * Creates a task in `slot`. It is only prepared (desired state READY) while something prevents its start.
  * @param mayLeave whether it may run away from the node with the slot's data, even though that node is up
  */
 export function placeTask(
@@ -187,28 +194,43 @@ export function placeTask(
   mayLeave = false,
 ): void {
   const isRestart = !isForSpec(given);
-  const { volumeNodeId, leftVolumes, volumeWait } = bindingOf(ctx, historyOf(ctx, slot), {
+  const history = historyOf(ctx, slot);
+  const { leftVolumes, ...binding } = bindingOf(ctx, history, {
     slot: slot.slot,
     mayLeave,
     isRestart,
   });
   const standsInFor = originalIn(ctx, slot)?.id ?? "";
-  const isPlain = given === null && leftVolumes === null && standsInFor === "";
-  const origin = isPlain ? null : make("TaskOrigin", { ...given, standsInFor, leftVolumes });
-  const waits =
-    (origin?.notBeforeMs ?? 0) > ctx.now ||
-    ctx.held !== "" ||
-    standsInFor !== "" ||
-    isOccupied(ctx, slot);
-  const desired = waits ? TaskState.READY : goalOf(ctx);
-  const task = newTask(ctx, slot, desired, ctx.held === "" ? origin : heldOrigin(ctx, origin));
-  const traceparent = isRestart ? "" : traceparentOf(ctx.service);
-  draft.create(slot, { ...task, volumeNodeId, volumeWait, traceparent });
-  if (standsInFor !== "") draft.awaitRunning();
+  const writtenNodes = writtenNodesOf(ctx, history);
+  const isTrial = mayDisplace(ctx, slot);
+  const notes = { standsInFor, leftVolumes, writtenNodes, isTrial, waitsFor: "" };
+  const isPlain = !given && !leftVolumes && !standsInFor && !isTrial && writtenNodes.length === 0;
+  const origin = isPlain ? null : make("TaskOrigin", { ...given, ...notes });
+  const task = {
+    ...newTask(ctx, slot, TaskState.READY, ctx.held === "" ? origin : heldOrigin(ctx, origin)),
+    ...binding,
+    traceparent: isRestart ? "" : traceparentOf(ctx.service),
+  };
+  // A stand-in and a trial are started only when they have a node.
+  const awaitsNode = standsInFor !== "" || isTrial;
+  draft.create(slot, awaitsNode ? task : startedIfAllowed(ctx, slot, task));
+  if (awaitsNode) draft.awaitRunning();
   // No event signals that the node has no room.
-  if (volumeNodeId !== "" || volumeWait !== VolumeWait.NONE)
+  if (binding.volumeNodeId !== "" || binding.volumeWait !== VolumeWait.NONE)
     draft.wake(ctx.now + DATA_NODE_WAIT_MS);
-  if (volumeWait === VolumeWait.SHARED) draft.wake(sharedWaitEnd(ctx));
+}
+
+/** A new task for `slot`, with the desired state that starts it if the rule allows that already. */
+export function startedIfAllowed(ctx: ServiceContext, slot: Slot, task: Task): Task {
+  const others = [...slot.past, ...slot.wanted];
+  const { isAllowed } = decide(ctx, { kind: "start", task, others });
+  return isAllowed ? { ...task, desiredState: goalOf(ctx) } : task;
+}
+
+/** Whether the scheduler would preempt other tasks for a task in `slot` that finds no room. */
+function mayDisplace({ service: { spec } }: ServiceContext, { slot }: Slot): boolean {
+  if (!spec?.priority || slot === 0 || spec.task?.placement?.scheduler) return false;
+  return reservationOf({ spec: spec.task }) !== null;
 }
 
 /** The traceparent of the latest change. Scheduled runs are not part of that trace. */

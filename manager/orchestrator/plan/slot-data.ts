@@ -1,34 +1,27 @@
 /** Where the data of a slot is, and whether its next task has to run there. */
-import type { Timeline } from "../../../lib/timeline.ts";
-import { hasLocalVolume } from "../../../model/task-data.ts";
+import { hasLocalVolume } from "../../../model/task-storage.ts";
 import { isWanted } from "../../../model/task-state.ts";
 import {
   bindingTo,
   importedBinding,
   isSticky,
+  mustWait,
   UNBOUND,
+  waitsFor,
   type Binding,
-  type DataContext,
 } from "../../../model/volume-binding.ts";
-import type { VolumeLookup } from "../../../model/volume-copies.ts";
-import { slotCount, type Locator } from "../../../model/volume-location.ts";
-import { volumeRuntime, volumeSources } from "../../../model/volume-mounts.ts";
+import type { Locator } from "../../../model/volume-location.ts";
 import { hasStarted, isRecorded } from "../../../model/volume-use.ts";
-import { VolumeWait, type Service, type Task } from "../../../proto/generated.ts";
+import { VolumeWait, type Task } from "../../../proto/generated.ts";
+import { firstNodeOf, type PlacementContext } from "./first-placement.ts";
+import { writtenNodesOf } from "./slot-directories.ts";
 import { bindingByTasks, type Successor } from "./slot-history.ts";
 
 /** How long a task waits for room on the node with its data, while that node is up. */
 export const DATA_NODE_WAIT_MS = 30_000;
 
-/** How long a new service waits for an older one to place a volume that both mount. */
-const SHARED_WAIT_MS = 5_000;
-
-/** A {@link DataContext} with the records of volumes. */
-export interface VolumeContext extends DataContext {
-  readonly now: number;
-  /** Stored times must be compared with `now` through this timeline. */
-  readonly timeline: Timeline;
-  readonly volumes: VolumeLookup;
+/** A {@link PlacementContext} that finds the volumes of the service's replicas. */
+export interface VolumeContext extends PlacementContext {
   readonly locator: Locator;
 }
 
@@ -37,36 +30,10 @@ export function goesByRecords({ service }: VolumeContext, tasks: readonly Task[]
   return hasLocalVolume(service.spec?.task) && tasks.every(isRecorded);
 }
 
-/** When the service no longer waits for others to place the volumes that it shares with them. */
-export function sharedWaitEnd({ service, timeline }: VolumeContext): number {
-  return timeline.at(service.meta?.createdAtMs ?? 0) + SHARED_WAIT_MS;
-}
-
-function startsOneTask(service: Service): boolean {
-  const { mode, schedule } = service.spec ?? {};
-  return (
-    (mode === "replicated" || mode === "replicatedJob") && !schedule && slotCount(service) === 1
-  );
-}
-
-/** Whether an older service mounts one of the volumes, as in a stack that is being deployed. Both should get the same copy. */
-function awaitsSharer(ctx: VolumeContext): boolean {
-  const { service, volumes } = ctx;
-  if (ctx.now >= sharedWaitEnd(ctx) || !startsOneTask(service)) return false;
-  const spec = service.spec?.task;
-  return volumeSources(spec).some((name) => {
-    const sharers = volumes.mounting({ runtime: volumeRuntime(spec), name });
-    const first = sharers.find(startsOneTask);
-    const isNew =
-      [...volumes.claimedBy({ service: first?.spec?.annotations?.name ?? "", slot: 1 })].length ===
-      0;
-    return !name.includes("{{") && first !== undefined && first.id !== service.id && isNew;
-  });
-}
-
 /**
- * Binds the successor of `tasks` to the node with their data, or records that it leaves the data behind. An imported
- * slot starts on its node from the other swarm, which has its image and its data.
+ * Binds the successor of `tasks` to the node with their data, or records that it leaves the data behind. The first of these
+ * that knows a node decides: the swarm that the service was imported from, its volumes, its directories, and the services
+ * that it is linked with.
  */
 export function bindingOf(
   ctx: VolumeContext,
@@ -76,16 +43,40 @@ export function bindingOf(
   const { slot, mayLeave } = successor;
   if (slot === 0) return UNBOUND;
   const locations = goesByRecords(ctx, tasks) ? ctx.locator.locate(slot) : undefined;
-  const hasRun = tasks.some(hasStarted) || locations?.some(({ own }) => own);
-  const first = hasRun || mayLeave ? undefined : importedBinding(ctx, slot);
-  if (first) return first;
-  if (!locations) return bindingByTasks(ctx, tasks, successor);
-  const recorded = bindingTo(ctx, locations, mayLeave);
-  if (recorded) return recorded;
-  // A sticky service may have bind mounts too, and a waiting task may predate the volume records.
+  const hasOwnCopy = locations?.some(({ own }) => own) ?? false;
+  const isFirst = !hasOwnCopy && !mayLeave && !tasks.some(hasStarted);
+  const imported = isFirst ? importedBinding(ctx, slot) : undefined;
+  if (imported) return imported;
+  const home = writtenNodesOf(ctx, tasks).at(-1)?.nodeId;
+  const recorded = locations && bindingTo(ctx, locations, mayLeave);
+  if (recorded) {
+    // A volume that the service mounts from now on must not take it away from its directories.
+    const isSplit = home !== undefined && !hasOwnCopy && recorded.volumeNodeId !== home;
+    return isSplit && mustWait(ctx) ? { ...UNBOUND, volumeWait: VolumeWait.SPLIT } : recorded;
+  }
+  const byTasks = unrecordedBinding(ctx, tasks, successor, locations !== undefined);
+  if (byTasks.volumeNodeId !== "" || byTasks.leftVolumes) return byTasks;
+  if (home !== undefined) return directoryBinding(ctx, home, mayLeave);
+  return { ...UNBOUND, volumeNodeId: (isFirst && firstNodeOf(ctx)?.id) || "" };
+}
+
+/** The binding by the slot's tasks. Once the records cover the slot, that matters only for a sticky or waiting task. */
+function unrecordedBinding(
+  ctx: VolumeContext,
+  tasks: readonly Task[],
+  successor: Successor,
+  hasRecords: boolean,
+): Binding {
+  if (!hasRecords) return bindingByTasks(ctx, tasks, successor);
   const isBound =
     isSticky(ctx.service) || tasks.some((task) => isWanted(task) && task.volumeNodeId !== "");
   const { volumeNodeId } = isBound ? bindingByTasks(ctx, tasks, successor) : UNBOUND;
-  if (volumeNodeId !== "") return { ...UNBOUND, volumeNodeId };
-  return awaitsSharer(ctx) ? { ...UNBOUND, volumeWait: VolumeWait.SHARED } : UNBOUND;
+  return { ...UNBOUND, volumeNodeId };
+}
+
+/** Under the policy `wait`, a task stays bound even to a node that was removed, until a user chooses another. */
+function directoryBinding(ctx: VolumeContext, nodeId: string, mayLeave: boolean): Binding {
+  const host = ctx.node(nodeId);
+  const stays = host ? !mayLeave && waitsFor(ctx, host) : mustWait(ctx);
+  return stays ? { ...UNBOUND, volumeNodeId: nodeId } : UNBOUND;
 }

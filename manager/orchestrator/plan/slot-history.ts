@@ -1,9 +1,9 @@
 /**
- * Where the data of a slot is, according to its tasks. This is used for bind mounts, for a sticky service without
+ * Where the data of a slot is, according to its tasks. This is used for a sticky service without
  * volumes, and for tasks that the volume records do not include yet.
  */
 import { newestOf } from "../../../model/newest-task.ts";
-import { hasDataOnNode, hasLocalVolume, leftVolumesOf } from "../../../model/task-data.ts";
+import { hasLocalVolume, leftVolumesOf } from "../../../model/task-storage.ts";
 import { isStandIn, type NodeLookup } from "../../../model/task-state.ts";
 import {
   isSticky,
@@ -13,7 +13,7 @@ import {
   type DataContext,
 } from "../../../model/volume-binding.ts";
 import { hasStarted } from "../../../model/volume-use.ts";
-import { NodeState, TaskState, type Service, type Task } from "../../../proto/generated.ts";
+import { TaskState, type Service, type Task } from "../../../proto/generated.ts";
 
 /** The next task of a slot. */
 export interface Successor {
@@ -38,7 +38,7 @@ function nodeWithData(task: Task, sticky: boolean): string {
     const isUnused = status?.state === TaskState.REJECTED && !status.container;
     return isUnused ? volumeNodeId : nodeId || volumeNodeId;
   }
-  if (!hasDataOnNode(spec)) return "";
+  if (!hasLocalVolume(spec)) return "";
   return hasStarted(task) ? nodeId : volumeNodeId || (origin?.leftVolumes?.nodeId ?? "");
 }
 
@@ -54,7 +54,7 @@ export function volumeNodeOf(tasks: readonly Task[], node: NodeLookup, sticky = 
   return node(nodeId) ? nodeId : "";
 }
 
-/** A bind mount pins a task only to a node that is expected back: the directory may be the same on all nodes. */
+/** Binds a task to the node on which the slot ran last, or notes that it leaves its volumes there. */
 export function bindingByTasks(
   ctx: DataContext,
   tasks: readonly Task[],
@@ -62,13 +62,11 @@ export function bindingByTasks(
 ): Binding {
   const spec = ctx.service.spec?.task;
   const sticky = isSticky(ctx.service);
-  const remembers = remembersNodes(ctx.service);
-  const last = remembers || hasDataOnNode(spec) ? lastWithData(tasks, sticky) : undefined;
+  const last = remembersNodes(ctx.service) ? lastWithData(tasks, sticky) : undefined;
   if (!last) return UNBOUND;
   const nodeId = nodeWithData(last, sticky);
   const host = ctx.node(nodeId);
-  const isWanted = remembers || host?.status?.state !== NodeState.READY;
-  if (host && isWanted && !mayLeave && waitsFor(ctx, host)) {
+  if (host && !mayLeave && waitsFor(ctx, host)) {
     // A task that crashes on its empty volume must not hide where the data is.
     const before = isRestart ? leftVolumesOf({ ...last, nodeId }) : null;
     return { ...UNBOUND, volumeNodeId: nodeId, leftVolumes: before };

@@ -6,6 +6,7 @@ import { mayRestart } from "./restart-policy.ts";
 import { isAbandoned, originalIn, placeTask, type ServiceContext } from "./service-context.ts";
 import { newestOf, orderOf } from "../../../model/newest-task.ts";
 import { type Slot } from "./slot.ts";
+import { giveUp } from "./stops.ts";
 
 /**
  * Decides between a task on a lost node and its stand-in. If the stand-in runs first, it takes over. If the node is back
@@ -18,9 +19,9 @@ export function followStandIn(ctx: ServiceContext, slot: Slot, draft: Draft): vo
   const hasRun = isAvailable(standIn) || isCompleted(standIn);
   if (original && !hasRun) {
     if (originalIn(ctx, slot) === original) return draft.awaitRunning();
-    if (!isAbandoned(ctx, original)) return draft.end(slot, standIn, TaskState.REMOVE);
+    if (!isAbandoned(ctx, original)) return giveUp(ctx, slot, standIn, draft, TaskState.REMOVE);
   }
-  if (original) draft.end(slot, original, TaskState.SHUTDOWN);
+  if (original) giveUp(ctx, slot, original, draft);
   draft.replace(slot, standIn, { ...standIn, origin: { ...standIn.origin, standsInFor: "" } });
 }
 
@@ -38,5 +39,5 @@ export function beginStandIn(
   if (mayRestart(tried ?? original, ctx.service))
     placeTask(ctx, slot, draft, originAfter(ctx, original));
   // A task that is never restarted is kept while its node may come back, unless a job waits for it to end.
-  else if (tried || isJob(ctx.service.spec)) draft.end(slot, original, TaskState.SHUTDOWN);
+  else if (tried || isJob(ctx.service.spec)) giveUp(ctx, slot, original, draft);
 }

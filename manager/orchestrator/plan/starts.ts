@@ -1,72 +1,58 @@
-import { hasPassed } from "../../../model/pre-start.ts";
-import { createdAt, hasEnded, isStandIn } from "../../../model/task-state.ts";
+import { decide } from "../../../model/stop-rule.ts";
+import { createdAt, hasEnded, isStandIn, stateOf } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
-import {
-  goalOf,
-  heldOrigin,
-  isOccupied,
-  mayStillRun,
-  type ServiceContext,
-} from "./service-context.ts";
-import type { Slot } from "./slot.ts";
-import { updateOptions } from "../../../model/update-options.ts";
+import { newTask } from "./new-task.ts";
 import { mayStartAt } from "./restart-policy.ts";
+import { goalOf, heldOrigin, isOccupied, type ServiceContext } from "./service-context.ts";
+import type { Slot } from "./slot.ts";
+import { noteWait, OLD_TASK_WAIT_MS, predecessorIn } from "./stops.ts";
 
-/**
- * How long a prepared task waits for a predecessor that reports nothing. Then it starts beside the predecessor if the
- * service's updates are start-first. Otherwise two tasks of a slot never run at the same time, and the task's origin
- * says what it waits for.
- */
-const OLD_TASK_WAIT_MS = 60_000;
-
-/**
- * Starts prepared tasks (desired state READY) when their delay is over, their predecessor has stopped, and the
- * dependencies of the service are met. The origin of a waiting task says what it waits for.
- */
+/** Starts prepared tasks (desired state READY) when the stop rule allows it. A waiting task says what it waits for. */
 export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
   for (const slot of slots) {
     for (const task of slot.wanted) {
       if (task.desiredState !== TaskState.READY || hasEnded(task)) continue;
       if (draft.full) return;
-      // The scheduler may assign it to the original's node just as that node returns.
-      if (isStandIn(task) && task.nodeId === "") continue;
-      if (ctx.held !== "") {
-        const known = task.origin?.reason.includes(ctx.held) ?? false;
-        if (!known) draft.replace(slot, task, { ...task, origin: heldOrigin(ctx, task.origin) });
-        continue;
-      }
-      // It was prepared for a spec whose init steps did not succeed. The update replaces it.
-      if (!hasPassed(ctx.service, task.spec)) continue;
-      const at = startTime(ctx, slot, task);
-      if (at > ctx.now) draft.wake(at);
-      else if (isOccupied(ctx, slot) && !updateOptions(ctx.service).startFirst)
-        explainWait(ctx, slot, task, draft);
-      else draft.replace(slot, task, { ...task, desiredState: goalOf(ctx) });
+      if (ctx.held !== "" && !task.origin?.reason.includes(ctx.held))
+        draft.replace(slot, task, { ...task, origin: heldOrigin(ctx, task.origin) });
+      else planStart(ctx, slot, task, draft);
     }
   }
 }
 
-/** When the task may start, or has to report why it cannot. */
-function startTime(ctx: ServiceContext, slot: Slot, task: Task): number {
-  const notBefore = mayStartAt(task, ctx);
-  if (!isOccupied(ctx, slot)) return notBefore;
-  const made = createdAt(task, ctx.now);
-  return Math.max(notBefore, ctx.timeline.at(made) + OLD_TASK_WAIT_MS);
+function planStart(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
+  const others = [...slot.past, ...slot.wanted].filter((other) => other !== task);
+  const outOfTimeAt = ctx.timeline.at(createdAt(task, ctx.now)) + OLD_TASK_WAIT_MS;
+  const isOutOfTime = ctx.now >= outOfTimeAt;
+  const verdict = decide(ctx, { kind: "start", task, others, isOutOfTime });
+  if (verdict.isAllowed) return start(ctx, slot, task, draft);
+  if (ctx.isDelayed(task)) draft.wake(mayStartAt(task, ctx));
+  if (isOccupied(ctx, slot) && !isOutOfTime) draft.wake(outOfTimeAt);
+  // While its predecessor is wanted, the task waits for the permit to stop that one, and says why.
+  if (predecessorIn(slot)) return;
+  if (verdict.rule !== "one-writer" || !isOutOfTime) return noteWait(slot, task, verdict, draft);
+  // No wake-up is needed: the end of that task is an event.
+  const { reason } = verdict;
+  if (task.origin?.reason === reason) return;
+  const origin = make("TaskOrigin", { ...task.origin, reason, held: false, waitsFor: "" });
+  draft.replace(slot, task, { ...task, origin });
 }
 
-/** Records which task blocks the start. No wake-up is needed: the end of that task is an event. */
-function explainWait(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
-  // Past tasks may be in a different order in the next plan, which must produce the same message.
-  const [old] = slot.past
-    .filter((other) => mayStillRun(ctx, other))
-    .map(({ id }) => id)
-    .toSorted();
-  const reason = `waits until task ${old} has stopped`;
-  if (task.origin?.reason === reason) return;
-  draft.replace(slot, task, {
-    ...task,
-    origin: make("TaskOrigin", { ...task.origin, reason, held: false }),
-  });
+function start(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
+  const origin = task.origin?.waitsFor ? { ...task.origin, waitsFor: "" } : task.origin;
+  // The scheduler may assign a stand-in to the original's node just as that node returns, and a trial to a full node.
+  const awaitsNode = (isStandIn(task) || origin?.isTrial) && task.nodeId === "";
+  if (awaitsNode || (task.lacksRoom && stateOf(task) !== TaskState.READY)) {
+    if (origin !== task.origin) draft.replace(slot, task, { ...task, origin });
+    return draft.awaitRunning();
+  }
+  if (!task.lacksRoom)
+    return draft.replace(slot, task, { ...task, origin, desiredState: goalOf(ctx) });
+  // The trial has its image and may start. Its double displaces other tasks, and gets their room when they have stopped.
+  const { volumeNodeId, volumeWait, traceparent } = task;
+  const double = newTask(ctx, slot, goalOf(ctx), origin && { ...origin, isTrial: false });
+  draft.end(slot, task, TaskState.REMOVE);
+  draft.create(slot, { ...double, volumeNodeId, volumeWait, traceparent });
 }

@@ -1,7 +1,8 @@
+import { nodeFits } from "../../../model/constraint.ts";
 import {
   indexOf,
-  isLost,
   isMoving,
+  isSilent,
   isStandIn,
   isStranded,
   isUnready,
@@ -41,13 +42,15 @@ export function unsorted(slots: readonly Slot[]): SortedSlots {
 /** The properties of a steady slot; undefined if it is not steady. */
 export function steadyOf({ wanted, past }: Slot, node: NodeLookup): Steady | undefined {
   const [task] = wanted;
-  if (!task || wanted.length > 1 || task.preemption) return undefined;
+  if (!task || wanted.length > 1 || task.preemption || task.stopsFirst) return undefined;
   if (task.desiredState !== TaskState.RUNNING || stateOf(task) > TaskState.RUNNING)
     return undefined;
   if (isMoving(task) || isStranded(task) || isStandIn(task) || isUnready(task)) return undefined;
   if (task.nodeId !== "") {
     const host = node(task.nodeId);
-    if (isLost(host) || isVacated(host)) return undefined;
+    if (!host || isSilent(host) || isVacated(host)) return undefined;
+    const constraints = task.spec?.placement?.constraints;
+    if (constraints?.length && !nodeFits(host, constraints)) return undefined;
   } else if (task.volumeNodeId !== "" || task.volumeWait !== VolumeWait.NONE) return undefined;
   const { origin } = task;
   return {

@@ -6,51 +6,69 @@ import {
   isVacated,
   stateOf,
 } from "../../../model/task-state.ts";
+import type { StopCause } from "../../../model/stop-rule.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
-import type { ServiceContext } from "./service-context.ts";
+import { isLeaving, placeTask, type ServiceContext } from "./service-context.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { type Slot } from "./slot.ts";
+import { markStopsFirst, predecessorIn, stop, withdraw } from "./stops.ts";
+
+const NO_ROOM = "stop-first: no node has room for it next to task";
 
 /**
- * Reduces each slot to one wanted task, the successor, which is up to date. Running tasks end when the successor is ready,
- * others at once. If the successor fits nowhere without their resources, they end first.
+ * Reduces each slot to one wanted task, the successor, which is up to date. Tasks that do not run end at once, and
+ * running ones when the successor serves. Those that have to stop earlier are left to the update or the drain.
  */
 export function planSurplus(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
   for (const slot of slots) {
-    if (slot.wanted.length < 2 || slot.wanted.some(isStandIn)) continue;
+    if (slot.wanted.some(isStandIn)) continue;
     if (draft.full) return;
     const successor = successorOf(ctx, slot);
-    const runs = successor !== undefined && isAvailable(successor);
-    const needsRoom = successor !== undefined && isBlocked(successor);
-    const others = slot.wanted.filter((task) => task !== successor);
-    for (const task of others)
-      if (runs || needsRoom || !isRunning(task)) draft.end(slot, task, TaskState.SHUTDOWN);
-    if (needsRoom) explainStopFirst(slot, successor, others, draft);
-    if (!runs) draft.awaitRunning();
+    if (!successor) continue;
+    if (successor.stopsFirst) keep(ctx, slot, successor, draft);
+    else if (slot.wanted.length > 1) endOthers(ctx, slot, successor, draft);
   }
 }
 
-/**
- * Whether the successor needs the resources of its predecessor. Does not apply to moves: a task is never stopped to
- * make room for its own move.
- */
-function isBlocked(successor: Task): boolean {
-  return successor.blockedByPredecessor && !isStranded(successor);
+/** A task that was to stop first stays after all: its successor is gone, or the drain or the update was taken back. */
+function keep(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
+  if (slot.wanted.length === 1) draft.replace(slot, task, { ...task, stopsFirst: false });
+  else if (predecessorIn(slot) !== task) endOthers(ctx, slot, task, draft);
+  // If both are outdated, the running update takes the slot over.
+  else if (!isLeaving(ctx, task) || ctx.isDirty(task)) withdraw(slot, draft);
 }
 
-function explainStopFirst(
-  slot: Slot,
-  successor: Task,
-  others: readonly Task[],
-  draft: Draft,
-): void {
-  const ids = others.map(({ id }) => id).join(", ");
-  const why = `stop-first: no node has room for it next to task ${ids}`;
-  const reason = successor.origin?.reason ? `${successor.origin.reason}; ${why}` : why;
-  const origin = make("TaskOrigin", { ...successor.origin, reason });
-  draft.replace(slot, successor, { ...successor, origin });
+function endOthers(ctx: ServiceContext, slot: Slot, successor: Task, draft: Draft): void {
+  for (const task of slot.wanted)
+    if (task !== successor && (!isRunning(task) || isAvailable(successor)))
+      stop(ctx, slot, { cause: causeOf(ctx, task), task, successor }, draft);
+  if (isAvailable(successor)) return;
+  draft.awaitRunning();
+  turnStopFirst(ctx, slot, successor, draft);
+}
+
+function causeOf(ctx: ServiceContext, task: Task): StopCause {
+  if (isLeaving(ctx, task)) return "drain";
+  return isMoving(task) && !ctx.isDirty(task) ? "rebalance" : "update";
+}
+
+/**
+ * Turns a start-first replacement into a stop-first one if the successor needs the room or port of its predecessor. Does
+ * not apply to moves: a task is never stopped to make room for its own move.
+ */
+function turnStopFirst(ctx: ServiceContext, slot: Slot, successor: Task, draft: Draft): void {
+  const task = predecessorIn(slot);
+  const { blockedByPredecessor, origin } = successor;
+  if (!task || task.stopsFirst || !blockedByPredecessor || isStranded(successor)) return;
+  // Some manager cannot store the mark, so it was dropped.
+  if (origin?.reason.includes(NO_ROOM)) return;
+  const why = `${NO_ROOM} ${task.id}`;
+  const reason = origin?.reason ? `${origin.reason}; ${why}` : why;
+  draft.end(slot, successor, TaskState.REMOVE);
+  markStopsFirst(slot, task, draft);
+  placeTask(ctx, slot, draft, make("TaskOrigin", { ...origin, reason }));
 }
 
 /** Ends the predecessors of a successor once it runs. A successor that never runs ends none. */
@@ -64,7 +82,9 @@ export function planSucceeded(ctx: ServiceContext, slot: Slot, draft: Draft): vo
 /** The task that remains in the slot. */
 export function successorOf(ctx: ServiceContext, slot: Slot): Task | undefined {
   const current = slot.wanted.filter((task) => !ctx.isDirty(task));
-  const stays = current.filter((task) => !isVacated(ctx.node(task.nodeId)) && !isMoving(task));
+  const stays = current.filter(
+    (task) => !isVacated(ctx.node(task.nodeId)) && !isLeaving(ctx, task) && !isMoving(task),
+  );
   const candidates = [stays, current, slot.wanted].find((tasks) => tasks.length > 0) ?? [];
   return candidates.find(isAvailable) ?? candidates.find(isRunning) ?? newestOf(candidates);
 }

@@ -1,8 +1,19 @@
-import { indexOf, isAvailable } from "../../../model/task-state.ts";
+import {
+  createdAt,
+  hostnameOf,
+  indexOf,
+  isAvailable,
+  isSchedulable,
+  isSilent,
+  serves,
+  stateOf,
+} from "../../../model/task-state.ts";
+import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
-import type { ServiceContext } from "./service-context.ts";
+import { isLeaving, type ServiceContext } from "./service-context.ts";
 import type { Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
+import { predecessorIn } from "./stops.ts";
 import type { UpdateOptions } from "../../../model/update-options.ts";
 import { runningUpdate } from "./update-origin.ts";
 import {
@@ -25,7 +36,15 @@ export interface UpdateProgress {
   readonly waiting: WaitingSlots;
   /** Slots whose new task does not run yet, or whose delay is not over. */
   readonly busy: number;
+  /** Slots that the update has reached. */
+  readonly begun: number;
+  /** Slots whose outdated task has yet to stop for its successor, each with whether it counts as busy. */
+  readonly preparing: ReadonlyMap<Slot, boolean>;
+  /** See `Stop.down`. */
+  readonly down: ReadonlyMap<Slot, string>;
   readonly failures: readonly UpdateFailure[];
+  /** When the first slot was finished; Infinity if none is. */
+  readonly firstDoneAt: number;
   /** When the last slot was finished; −Infinity if none is. */
   readonly lastDoneAt: number;
 }
@@ -84,21 +103,56 @@ export function readProgress(
 ): UpdateProgress {
   const tally = new Tally(ctx, { options, draft });
   for (const group of slots.groups) tally.addGroup(group);
-  for (const slot of slots.others) tally.addSlot(slot);
+  const prepared: Slot[] = [];
+  for (const slot of slots.others) {
+    if (isPreparedIn(ctx, slot)) prepared.push(slot);
+    else tally.addSlot(slot);
+  }
+  for (const slot of slots.resting ?? []) tally.noteIfAbsent(slot);
+  // A prepared successor is not late while it waits for its turn, so these are judged last.
+  const turnAt = tally.busy > 0 ? ctx.now : tally.lastDoneAt;
+  for (const slot of prepared) tally.addSlot(slot, turnAt);
   return tally;
+}
+
+/** The outdated task of `slot` that an up-to-date successor waits for. Drains stop their tasks themselves. */
+function outdatedPredecessorIn(ctx: ServiceContext, slot: Slot): Task | undefined {
+  const task = predecessorIn(slot);
+  if (!task || !ctx.isDirty(task) || isLeaving(ctx, task)) return undefined;
+  return slot.wanted.some((other) => !ctx.isDirty(other)) ? task : undefined;
+}
+
+/** Whether the slot's successor only waits for the outdated task to stop. */
+export function isPreparedIn(ctx: ServiceContext, slot: Slot): boolean {
+  const isPrepared = slot.wanted.some((task) => stateOf(task) === TaskState.READY);
+  return isPrepared && outdatedPredecessorIn(ctx, slot)?.stopsFirst === true;
+}
+
+/** Whether the slot's task is starting after its predecessor has stopped for it, even if the update has given up on it. */
+function isTakingOver({ wanted, past }: Slot): boolean {
+  return wanted.some(
+    (task) =>
+      (stateOf(task) === TaskState.READY || stateOf(task) === TaskState.STARTING) &&
+      past.some(
+        (one) => one.stopsFirst && (one.meta?.updatedAtMs ?? 0) >= createdAt(task, Infinity),
+      ),
+  );
 }
 
 /** Sums up the results of the slots. */
 class Tally implements UpdateProgress {
   readonly waiting = new WaitingSlots();
   readonly failures: UpdateFailure[] = [];
+  readonly preparing = new Map<Slot, boolean>();
+  readonly down = new Map<Slot, string>();
   busy = 0;
+  begun = 0;
   slots = 0;
+  firstDoneAt = Infinity;
   lastDoneAt = -Infinity;
   readonly #ctx: ServiceContext;
   readonly #plan: PlanOfUpdate;
   readonly #update: number;
-  #begun = 0;
 
   constructor(ctx: ServiceContext, plan: PlanOfUpdate) {
     this.#ctx = ctx;
@@ -107,7 +161,7 @@ class Tally implements UpdateProgress {
   }
 
   get total(): number {
-    return this.#begun + this.waiting.size;
+    return this.begun + this.waiting.size;
   }
 
   /**
@@ -125,30 +179,54 @@ class Tally implements UpdateProgress {
     if (isWaiting === undefined) for (const slot of slots) this.#readSlot(slot);
   }
 
-  addSlot(slot: Slot): void {
+  addSlot(slot: Slot, turnAt?: number): void {
     this.slots++;
-    this.#readSlot(slot);
+    this.#readSlot(slot, turnAt);
   }
 
-  #readSlot(slot: Slot): void {
-    const verdict = verdictOn(this.#ctx, slot, this.#update, this.#plan);
-    const handover = verdict ? undefined : handoverOf(this.#ctx, slot, this.#plan);
+  /** Counts a slot as down whose task is on a silent node, or waits for the node with its data. */
+  noteIfAbsent(slot: Slot): void {
+    const { node } = this.#ctx;
+    if (slot.steady || slot.wanted.some((task) => serves(task, node))) return;
+    const isAbsent = ({ nodeId, volumeNodeId }: Task): boolean =>
+      nodeId === ""
+        ? volumeNodeId !== "" && !isSchedulable(node(volumeNodeId))
+        : isSilent(node(nodeId));
+    const task = slot.wanted.find(isAbsent);
+    if (!task) return;
+    const name = hostnameOf(task.nodeId || task.volumeNodeId, node);
+    this.down.set(slot, `the replica on node ${name} is missing, and counts as being updated`);
+  }
+
+  #readSlot(slot: Slot, turnAt?: number): void {
+    const ctx = this.#ctx;
+    const plan = turnAt === undefined ? this.#plan : { ...this.#plan, turnAt };
+    const busyBefore = this.busy;
+    const verdict = verdictOn(ctx, slot, this.#update, plan);
+    const handover = verdict ? undefined : handoverOf(ctx, slot, plan);
     // A replacement that this update did not start counts as part of it only if it takes too long.
     const judged = verdict ?? (handover?.failure ? handover : undefined);
     if (judged) this.#count(judged, 1);
-    else if (isOutOfDate(this.#ctx, slot)) this.waiting.add(slot);
+    else if (isOutOfDate(ctx, slot)) this.waiting.add(slot);
     else if (handover) this.busy++;
+    const isBusy = this.busy > busyBefore;
+    if (outdatedPredecessorIn(ctx, slot)) this.preparing.set(slot, isBusy);
+    const isServed = slot.wanted.some((task) => serves(task, ctx.node));
+    if (!isServed && (isBusy || isTakingOver(slot))) this.down.set(slot, "");
+    this.noteIfAbsent(slot);
   }
 
   #count({ doneAt, failure }: SlotVerdict, slots: number): void {
     const { options, draft } = this.#plan;
-    this.#begun += slots;
+    this.begun += slots;
     if (failure) this.failures.push(failure);
     if (doneAt === undefined || doneAt + options.delayMs > this.#ctx.now) {
       this.busy += slots;
       if (doneAt !== undefined) draft.wake(doneAt + options.delayMs);
     }
-    if (doneAt !== undefined) this.lastDoneAt = Math.max(this.lastDoneAt, doneAt);
+    if (doneAt === undefined) return;
+    this.firstDoneAt = Math.min(this.firstDoneAt, doneAt);
+    this.lastDoneAt = Math.max(this.lastDoneAt, doneAt);
   }
 }
 

@@ -7,6 +7,7 @@ import {
   isUnready,
   isWanted,
   notReadyReason,
+  stateOf,
   stateSince,
 } from "../../../model/task-state.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
@@ -32,6 +33,8 @@ export interface UpdateFailure {
 export interface PlanOfUpdate {
   readonly options: UpdateOptions;
   readonly draft: Draft;
+  /** For a successor that was prepared ahead: when the slots before it were finished. Its deadline counts from then. */
+  readonly turnAt?: number;
 }
 
 /** The result of one slot's task. */
@@ -129,7 +132,10 @@ function judge(
   // The task was on a lost node and has no successor. If the slot is outdated, the update starts it again.
   if (!isWanted(task)) return isOutOfDate(ctx, slot) ? undefined : { doneAt: timeline.at(made) };
   if (isAvailable(task)) return { doneAt: noteRunning(ctx, slot, task, draft) };
-  return awaitDeadline(ctx, task, made, plan);
+  // A task that was prepared ahead has its full time from when its predecessor stops.
+  const stops = slot.past.filter(({ stopsFirst }) => stopsFirst);
+  const stoppedAt = stops.map((one) => one.meta?.updatedAtMs ?? 0);
+  return awaitDeadline(ctx, task, Math.max(made, ...stoppedAt), plan);
 }
 
 /**
@@ -162,12 +168,15 @@ function awaitDeadline(
   ctx: ServiceContext,
   task: Task,
   since: number,
-  { options, draft }: PlanOfUpdate,
+  { options, draft, turnAt = -Infinity }: PlanOfUpdate,
 ): SlotVerdict {
   // The time without room after a preemption is not the fault of the update.
   const waitedUntil = task.nodeId === "" ? ctx.now : stateSince(task);
   const start = task.origin?.afterPreemption ? Math.max(since, waitedUntil) : since;
-  const deadline = ctx.timeline.deadline(start, options.deadlineMs);
+  const deadline = Math.max(
+    ctx.timeline.deadline(start, options.deadlineMs),
+    turnAt + options.deadlineMs,
+  );
   if (ctx.now >= deadline) return { doneAt: deadline, failure: overdue(task, options, deadline) };
   draft.wake(deadline);
   draft.awaitRunning();
@@ -191,8 +200,15 @@ function earlyEnd(taskId: string, at: number): SlotVerdict {
 
 function overdue(task: Task, options: UpdateOptions, at: number): UpdateFailure {
   const limit = formatDuration(options.deadlineMs * NS_PER_MS);
-  const waits = task.desiredState === TaskState.READY ? (task.origin?.reason ?? "") : "";
-  const why = task.status?.err || waits || task.status?.message || "no reason is known";
+  const isPrepared = stateOf(task) === TaskState.READY || task.origin?.held;
+  const waits =
+    task.desiredState === TaskState.READY && isPrepared ? (task.origin?.reason ?? "") : "";
+  const why =
+    task.origin?.waitsFor ||
+    task.status?.err ||
+    waits ||
+    task.status?.message ||
+    "no reason is known";
   const text = notReadyReason(task)
     ? `because task ${task.id} was not ready within ${limit}: ${notReadyReason(task)}`
     : `because task ${task.id} did not run within ${limit}: ${why}`;

@@ -1,5 +1,6 @@
 import { stepName } from "../../../lib/docker-api/extra-containers.ts";
 import { timeAsId } from "../../../lib/timeline.ts";
+import { briefDuration, NS_PER_MS } from "../../../lib/units.ts";
 import { awaitsSteps, digestOf } from "../../../model/pre-start.ts";
 import {
   currentShare,
@@ -8,7 +9,8 @@ import {
   releaseOf,
   slotsOf,
 } from "../../../model/release.ts";
-import { isAvailable } from "../../../model/task-state.ts";
+import { startsFirst } from "../../../model/stop-rule.ts";
+import { isAvailable, stateOf } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   TaskState,
@@ -20,17 +22,32 @@ import {
   type UpdateStatus,
 } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
-import { placeTask, type ServiceContext } from "./service-context.ts";
+import { originalIn, placeTask, type ServiceContext } from "./service-context.ts";
+import { STEP_MS_MAX } from "./pre-start.ts";
 import { nextTurn, overdueText, releaseDeadline } from "./release.ts";
 import type { Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
-import { isRollback, updateOptions, type UpdateOptions } from "../../../model/update-options.ts";
+import { markStopsFirst, predecessorIn, stop } from "./stops.ts";
+import {
+  isHalted,
+  isRollback,
+  updateOptions,
+  type UpdateOptions,
+} from "../../../model/update-options.ts";
 import { runningUpdate, updateOrigin } from "./update-origin.ts";
-import { isAnyOutOfDate, readProgress, type UpdateProgress } from "./update-progress.ts";
+import {
+  isAnyOutOfDate,
+  isPreparedIn,
+  readProgress,
+  type UpdateProgress,
+} from "./update-progress.ts";
 import { isOutOfDate, type UpdateFailure } from "./update-verdict.ts";
 
 /** Added to a delay that is longer than the monitor period, so that the last task is monitored too. */
 const MONITOR_MARGIN_MS = 1_000;
+
+/** How often an update looks at a dependency that it waits for. No event says that a job is not restarted. */
+const DEPENDENCY_CHECK_MS = 1_000;
 
 /**
  * Takes one step of a rolling update or rollback: checks the slots begun so far, pauses or rolls back if too many
@@ -38,13 +55,12 @@ const MONITOR_MARGIN_MS = 1_000;
  * the monitor period. All state is in the service's status and on the tasks, so any leader can take the next step.
  */
 export function planUpdate(ctx: ServiceContext, slots: SortedSlots, draft: Draft): void {
-  const state = ctx.service.updateStatus?.state;
-  if (state === UpdateStatusState.ROLLBACK_PAUSED) return;
-  if (state === UpdateStatusState.PAUSED && !isWaiting(ctx.service)) return;
+  if (isHalted(ctx.service)) return;
   if (awaitsSteps(ctx.service)) return awaitSteps(ctx, draft);
   const begun = begin(ctx, slots, draft);
   if (!begun) return;
   const options = updateOptions(begun.service);
+  if (awaitDependencies(begun, options, draft)) return;
   const progress = readProgress(begun, slots, options, draft);
   const { resting = [] } = slots;
   const goal = slotsOf(currentShare(begun.service), progress.slots + resting.length);
@@ -53,16 +69,62 @@ export function planUpdate(ctx: ServiceContext, slots: SortedSlots, draft: Draft
   const due = Math.min(Math.max(0, missing), progress.waiting.size);
   const text = decisiveFailure(progress, goal, options)?.text ?? missedDeadline(begun, draft);
   if (text !== undefined) giveUp(begun, text, options, draft);
-  else if (due > 0 || progress.busy > 0) beginSlots(begun, progress, due, options, draft);
-  else if (isWatched(begun, progress, options, draft)) goOn(begun, progress, options, draft);
+  else if (due > 0 || progress.busy > 0) {
+    if (progress.begun === 0) clearHold(begun, draft);
+    stopPredecessors(begun, progress, draft);
+    beginSlots(begun, progress, due, draft);
+  } else if (isWatched(begun, progress, options, draft)) goOn(begun, progress, options, draft);
 }
 
 /** An update begins when the service's init steps have succeeded, and fails with them. */
 function awaitSteps(ctx: ServiceContext, draft: Draft): void {
-  const { preStart: status, spec } = ctx.service;
+  const { preStart: status, spec, previousSpec } = ctx.service;
+  // The steps wait for the service's dependencies too.
+  const failure = previousSpec ? dependencyFailure(ctx) : undefined;
+  if (failure) return giveUp(ctx, failure, updateOptions(ctx.service), draft);
   if (!status?.error || status.digest !== digestOf(spec?.task)) return;
   const text = `because init step ${stepName(status.done)} failed: ${status.error}`;
   giveUp(ctx, text, updateOptions(ctx.service), draft);
+}
+
+function dependencyFailure({ unmet }: ServiceContext): string | undefined {
+  const failed = unmet.find(({ holdsRelease, failure }) => holdsRelease && failure !== "");
+  return failed && `because service ${failed.dependency.serviceName} ${failed.failure}`;
+}
+
+/**
+ * A new release touches no slot until its dependencies are met, so the old one keeps serving. It fails with a dependency,
+ * or if that stays unmet and unchanged for the update's deadline. Returns whether the update does nothing else now.
+ */
+function awaitDependencies(ctx: ServiceContext, options: UpdateOptions, draft: Draft): boolean {
+  const { service, timeline } = ctx;
+  const status = service.updateStatus;
+  if (!status || isWaiting(service)) return false;
+  const unmet = ctx.unmet.find(({ holdsRelease }) => holdsRelease);
+  if (!unmet) return false;
+  // A migration that is running gets as long as an init step would.
+  const ownMs = (service.spec?.release?.deadlineNs ?? 0) / NS_PER_MS;
+  const limitMs = Math.max(options.deadlineMs, unmet.isBusy ? ownMs || STEP_MS_MAX : 0);
+  const isLate = timeline.deadline(Math.max(status.startedAtMs, unmet.sinceMs), limitMs) <= ctx.now;
+  const limit = briefDuration(limitMs * NS_PER_MS);
+  const text =
+    dependencyFailure(ctx) ??
+    (isLate ? `because after ${limit} it is still ${ctx.held}` : missedDeadline(ctx, draft));
+  const message = `update in progress, but ${ctx.held}`;
+  if (text !== undefined) giveUp(ctx, text, options, draft);
+  else if (status.message !== message)
+    draft.updateService({ ...service, updateStatus: { ...status, message } });
+  draft.wake(ctx.now + DEPENDENCY_CHECK_MS);
+  return true;
+}
+
+/** Takes back the message of {@link awaitDependencies} when the first slot begins. */
+function clearHold({ service }: ServiceContext, draft: Draft): void {
+  const status = service.updateStatus;
+  if (status?.state !== UpdateStatusState.UPDATING || !service.spec?.dependsOn.length) return;
+  const message = progressText(releaseOf(service)?.release.steps ?? [], status.release?.step ?? 0);
+  if (status.message !== message)
+    draft.updateService({ ...service, updateStatus: { ...status, message } });
 }
 
 /** The context, with a running update in the service's status; undefined if there is nothing to update. */
@@ -76,7 +138,8 @@ function begin(ctx: ServiceContext, slots: SortedSlots, draft: Draft): ServiceCo
   // A service without slots gets new ones only when nothing is held back, so the update has to end.
   const isStuck =
     ctx.heldBack !== undefined && slots.all.length + (slots.resting ?? []).length === 0;
-  if (!asked && !isStuck && !isAnyOutOfDate(ctx, slots)) return undefined;
+  if (!asked && !isStuck && !isAnyOutOfDate(ctx, slots) && !isAnyPrepared(ctx, slots))
+    return undefined;
   if (draft.full) return undefined;
   const { release = null } = ctx.service.spec ?? {};
   const progress = release && make("ReleaseProgress", { stepSinceMs: ctx.now });
@@ -195,32 +258,73 @@ function complete(ctx: ServiceContext, { failures }: UpdateProgress, draft: Draf
   draft.updateService(withStatus(ctx, state, `${back ? "rollback" : "update"} completed${rest}`));
 }
 
-/** Begins `due` of the waiting slots, those without a running task first, as they have nothing to lose. */
-function beginSlots(
-  ctx: ServiceContext,
-  { waiting, busy }: UpdateProgress,
-  due: number,
-  { parallelism, startFirst, deadlineMs }: UpdateOptions,
-  draft: Draft,
-): void {
-  draft.awaitRunning();
-  let free = Math.min(parallelism - busy, due);
-  // In most steps no slot can begin. Sorting thousands of slots is worthwhile only if one can.
-  if (free <= 0) return;
-  const update = runningUpdate(ctx.service);
-  for (const slot of waiting.inOrder()) {
-    if (free-- <= 0 || draft.full) break;
-    for (const old of slot.wanted)
-      if (!startFirst || !keeps(slot, old)) draft.end(slot, old, TaskState.SHUTDOWN);
-    placeTask(ctx, slot, draft, updateOrigin(update));
-    // If the task never changes, no event triggers another plan.
-    draft.wake(ctx.now + deadlineMs);
+/** Whether a successor is ready to take over although its update is over, as when an image was pushed late. */
+function isAnyPrepared(ctx: ServiceContext, { others }: SortedSlots): boolean {
+  for (const slot of others) if (isPreparedIn(ctx, slot)) return true;
+  return false;
+}
+
+/** Stops the outdated tasks whose successors are prepared, as far as the rule allows. */
+function stopPredecessors(ctx: ServiceContext, progress: UpdateProgress, draft: Draft): void {
+  const down = new Map(progress.down);
+  for (const slot of [...progress.preparing.keys()].sort((a, b) => a.slot - b.slot)) {
+    const task = predecessorIn(slot);
+    if (!task || draft.full) continue;
+    const successor = slot.wanted.find((other) => other !== task);
+    const ownReason = down.get(slot);
+    down.delete(slot);
+    const isStopped = stop(ctx, slot, { cause: "update", task, successor, down }, draft);
+    if (isStopped || ownReason !== undefined) down.set(slot, ownReason ?? "");
   }
 }
 
-/** Whether `task` keeps running until its successor runs. Of a task and its replacement, only the ready one does. */
-function keeps({ wanted }: Slot, task: Task): boolean {
-  return wanted.length === 1 || isAvailable(task);
+/** Begins up to `due` of the waiting slots, those without a running task first, as they have nothing to lose. */
+function beginSlots(
+  ctx: ServiceContext,
+  progress: UpdateProgress,
+  due: number,
+  draft: Draft,
+): void {
+  const { parallelism, delayMs, startFirst, firstWatchMs } = updateOptions(ctx.service);
+  draft.awaitRunning();
+  // Until the first new task has passed its watch, it is the only one.
+  const watchedAt = progress.firstDoneAt + firstWatchMs;
+  const isWatching = firstWatchMs > 0 && ctx.now < watchedAt;
+  if (isWatching) draft.wake(watchedAt);
+  let free = isWatching ? 1 - Math.max(progress.begun, progress.busy) : parallelism - progress.busy;
+  // The next successors are prepared while the present ones stop and start. Otherwise each pull would lengthen the update.
+  const isPreparing = (slot: Slot): boolean => slot.wanted.some(({ stopsFirst }) => stopsFirst);
+  const preparing = [...progress.preparing].filter(([slot, isBusy]) => isBusy && isPreparing(slot));
+  const looksAhead = !isWatching && !startFirst && delayMs === 0;
+  let ahead = looksAhead ? parallelism - preparing.length : 0;
+  // In most steps no slot can begin. Sorting thousands of slots is worthwhile only if one can.
+  const mayLookAhead = (): boolean => ahead > 0 && free > -parallelism;
+  if (due === 0 || (free <= 0 && !mayLookAhead())) return;
+  for (const slot of progress.waiting.inOrder().slice(0, due)) {
+    // Beginning a slot that does not serve would stop its task at once.
+    const mayBegin = free > 0 || (mayLookAhead() && slot.wanted.some(isAvailable));
+    if (!mayBegin || draft.full) break;
+    beginSlot(ctx, slot, draft);
+    free--;
+    if (isPreparing(slot)) ahead--;
+  }
+}
+
+function beginSlot(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+  // One running task stays for now. Others are left from an earlier replacement.
+  const kept = slot.wanted.find(isAvailable) ?? slot.wanted.find(isRunning);
+  for (const task of slot.wanted)
+    if (task !== kept) stop(ctx, slot, { cause: "update", task, minimum: 0 }, draft);
+  // On a node that was given up, the task stays as the original of a stand-in.
+  if (kept && !startsFirst(ctx.service, "update", kept) && kept !== originalIn(ctx, slot))
+    markStopsFirst(slot, kept, draft);
+  placeTask(ctx, slot, draft, updateOrigin(runningUpdate(ctx.service)));
+  // If the task never changes, no event triggers another plan.
+  draft.wake(ctx.now + updateOptions(ctx.service).deadlineMs);
+}
+
+function isRunning(task: Task): boolean {
+  return stateOf(task) === TaskState.RUNNING;
 }
 
 /** The service with a new state of its update. An update that begins gets its own start time. */

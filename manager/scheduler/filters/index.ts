@@ -1,3 +1,4 @@
+import { bindSourceFilter, linkedServiceFilter } from "./bind-sources.ts";
 import { conditionFilters } from "./conditions.ts";
 import { constraintFilter } from "./constraints.ts";
 import { deviceFilter } from "./devices.ts";
@@ -40,4 +41,6 @@ export const FILTERS: readonly Filter[] = [
   forbiddenCopyFilter,
   outdatedCopyFilter,
   lockedCopyFilter,
+  bindSourceFilter,
+  linkedServiceFilter,
 ];

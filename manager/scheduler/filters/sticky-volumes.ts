@@ -1,4 +1,4 @@
-import { hasLocalVolume } from "../../../model/task-data.ts";
+import { storageOf } from "../../../model/task-storage.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
@@ -6,7 +6,9 @@ import { nameOf, nodes, type Filter } from "./filter.ts";
 /** Whether the volumes of a replica are on another node, which it has to wait for. */
 function isElsewhere({ volumeNodeId, spec }: Task, { id, facts }: NodeInfo): boolean {
   if (volumeNodeId === "" || volumeNodeId === id) return false;
-  return facts.isMember(volumeNodeId) || (facts.waitsForVolumes() && hasLocalVolume(spec));
+  return (
+    facts.isMember(volumeNodeId) || (facts.waitsForVolumes() && storageOf(spec).kind === "node")
+  );
 }
 
 /** Accepts only the node with a replica's volumes. Once that node is removed, the cluster's volume policy decides. */

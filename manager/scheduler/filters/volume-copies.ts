@@ -97,9 +97,4 @@ export const volumeWaitFilters: readonly Filter[] = [
     "its volumes are on different nodes",
     `bring the volumes to one node, or start without one of them: ${CHOOSE} with --empty`,
   ),
-  waitFilter(
-    "SHARED",
-    "waiting for another service to create a volume that both use",
-    "wait a few seconds",
-  ),
 ];

@@ -1,4 +1,5 @@
-import { hasLocalVolume } from "../../../model/task-data.ts";
+import { isBoundToData } from "../../../model/priority.ts";
+import { startsFirst } from "../../../model/stop-rule.ts";
 import { TaskState, UpdateStatusState, type Service, type Task } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 
@@ -20,14 +21,14 @@ export function hasOpenMove({ move, moveRefusal }: Task): boolean {
   return move !== null && move.requestedAtMs !== moveRefusal?.requestedAtMs;
 }
 
-/** Whether a task may be moved now: it runs, leaves no volume behind, its service is stable, and nothing is about to end it. */
+/** Whether a task may be moved now: it runs, leaves no data behind, may overlap with its successor, its service is stable, and nothing is about to end it. */
 export function isMovable(task: Task, service: Service): boolean {
   return (
     task.status?.state === TaskState.RUNNING &&
     task.desiredState === TaskState.RUNNING &&
     task.slot !== 0 &&
-    !(task.spec?.placement?.stickyVolumes ?? false) &&
-    !hasLocalVolume(task.spec) &&
+    !isBoundToData(task.spec) &&
+    startsFirst(service, "rebalance", task) &&
     !hasOpenMove(task) &&
     isAtRest(service)
   );

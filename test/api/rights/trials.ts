@@ -233,6 +233,7 @@ export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, strin
     admin: "min=1,max=2,metric=http://metrics.invalid / 5",
   },
   "skep.priority": { operator: "5" },
+  "skep.min-available": { operator: "0" },
   "skep.preemptible": { operator: "true" },
   "skep.replace-after": { operator: "1m" },
   "skep.backup.schedule": { operator: "0 3 * * *" },

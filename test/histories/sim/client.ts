@@ -242,7 +242,7 @@ export class SimClient {
         version: meta?.version ?? null,
         spec: spec && { ...spec, availability },
       };
-      return control.updateNode(request, this.#call);
+      return control.updateNode({ ...request, force: false }, this.#call);
     });
   }
 

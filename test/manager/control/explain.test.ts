@@ -12,7 +12,7 @@ import {
 } from "../../../proto/generated.ts";
 import { aService, aTask } from "../../fakes/objects.ts";
 import { sizedNode, sizedService, type Wish } from "../scheduler/cases.ts";
-import { aServiceSpec, ControlHarness, refused } from "./harness.ts";
+import { aMember, aServiceSpec, ControlHarness, refused } from "./harness.ts";
 
 const RUNNING = make("TaskStatus", { state: TaskState.RUNNING });
 
@@ -389,5 +389,20 @@ describe("control: forecasts", () => {
     assert.deepEqual(await fate("n1"), ["web 1 1 0"], "a task that waits is not untouched");
     await refused(fate(), "invalid", "name at least one node that goes down");
     await refused(fate("n9"), "not-found", "node n9 not found");
+  });
+});
+
+describe("control: the quorum in what-if", () => {
+  it("needs a majority of all managers, not of those that remain", async () => {
+    const harness = new ControlHarness();
+    const keeps = async (managers: number, ...down: readonly string[]) => {
+      harness.members = Array.from({ length: managers }, (_, at) => aMember(at + 1, `n${at + 1}`));
+      return (await harness.api.whatIf({ down }, harness.call)).keepsQuorum;
+    };
+    for (const id of ["n1", "n2"]) await harness.put("node", sizedNode(id, 2, 8));
+    assert.deepEqual(
+      [await keeps(2, "n1"), await keeps(3, "n1"), await keeps(4, "n1", "n2")],
+      [false, true, false],
+    );
   });
 });

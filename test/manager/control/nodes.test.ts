@@ -111,7 +111,11 @@ describe("control: nodes", () => {
       );
       const stale = { id: "m1", version: { index: 1 }, spec: nodeSpec() };
       const isFirst = /the last manager/;
-      await refused(harness.api.updateNode(stale, harness.call), "failed-precondition", isFirst);
+      await refused(
+        harness.api.updateNode({ ...stale, force: false }, harness.call),
+        "failed-precondition",
+        isFirst,
+      );
     });
 
     it("waits for a new manager to become a voter", async () => {

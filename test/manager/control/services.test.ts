@@ -649,8 +649,9 @@ describe("control: services", () => {
         completed: 0,
         notReady: 0,
         dependencies: [],
+        unguardedShares: [],
       },
-      { serviceId: "gone", desired: 0, running: 0, completed: 0, notReady: 0, dependencies: [] },
+      make("ServiceTaskCounts", { serviceId: "gone" }),
     ]);
     const failed = make("TaskStatus", { state: TaskState.FAILED });
     await harness.store.update((tx) => {
@@ -680,6 +681,7 @@ describe("control: services", () => {
         completed: 1,
         notReady: 0,
         dependencies: [],
+        unguardedShares: [],
       },
     ]);
   });

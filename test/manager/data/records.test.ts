@@ -138,7 +138,7 @@ describe("the records of local volumes", () => {
         "node3",
       );
       assert.deepEqual(
-        [...dataOn(["node3"], view)],
+        [...dataOn(new Set(["node3"]), view)],
         [[cluster.service("db").id, new Set(["data"])]],
       );
     });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { ORCHESTRATORS } from "../../../manager/orchestrator/orchestrators.ts";
 import { DATA_NODE_WAIT_MS } from "../../../manager/orchestrator/plan/slot-data.ts";
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";
-import { leftVolumesOf } from "../../../model/task-data.ts";
+import { leftVolumesOf } from "../../../model/task-storage.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   Departure,
@@ -208,10 +208,15 @@ describe("tasks on unreachable nodes", () => {
       await open(1, { task: taskWith([VOLUME]) });
       await down(3_000);
       await cluster.newImage("app", "next");
+      const [old] = cluster.running("app");
       await pass(10_000);
-      assert.deepEqual(places(), []);
+      assert.deepEqual(
+        cluster.running("app").map(({ id }) => id),
+        [old?.id],
+      );
       await back();
       assert.deepEqual(places(), ["node1"]);
+      assert.notEqual(cluster.running("app")[0]?.id, old?.id);
     });
 
     it("names the node with its data when it starts elsewhere, also after a crash", async () => {
@@ -235,7 +240,7 @@ describe("tasks on unreachable nodes", () => {
       await cluster.setAvailability("node1", NodeAvailability.PAUSE);
       await cluster.newImage("app", "next");
       await pass(DATA_NODE_WAIT_MS - 1_000);
-      assert.deepEqual(places(), []);
+      assert.deepEqual(places(), ["node1"], "the old task runs until then");
       await pass(DATA_NODE_WAIT_MS + 2_000);
       assert.deepEqual(
         cluster.running("app").map((task) => [task.nodeId, leftVolumesOf(task)?.nodeId]),

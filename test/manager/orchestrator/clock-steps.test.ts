@@ -23,7 +23,7 @@ import { Harness } from "./harness.ts";
 const S = 1e9;
 const HOUR = 3_600_000;
 const STEPS = { "40 seconds": 40_000, "3 hours": 3 * HOUR, "2 years": 17_520 * HOUR };
-const { COMPLETED, ROLLBACK_STARTED, UPDATING } = UpdateStatusState;
+const { COMPLETED, ROLLBACK_COMPLETED, UPDATING } = UpdateStatusState;
 
 const CASES = Object.entries(STEPS).flatMap(([size, ms]) => [
   { title: `the clock is set forward by ${size}`, byMs: ms, isNewLeader: false },
@@ -102,7 +102,8 @@ for (const { title, byMs, isNewLeader } of CASES)
       await step();
       await cluster.clock.advance(589_000);
       assert.equal(state(), UPDATING);
-      await until(ROLLBACK_STARTED, 51_000);
+      // No old task was stopped, so the rollback has nothing to do.
+      await until(ROLLBACK_COMPLETED, 51_000);
     });
 
     it("a task that ends long after its monitor period does not fail the update", async () => {

@@ -83,11 +83,11 @@ describe("draining a node", () => {
     await cluster.converged("web", 2);
   });
 
-  it("stops the last task of a stop-first service after a minute when no other node fits", async () => {
+  it("keeps the tasks of a stop-first service for a minute when no other node fits", async () => {
     await allOnOne(2, stopFirst);
     await drain();
     await cluster.clock.advance(59_000);
-    assert.equal(cluster.running("web").length, 1);
+    assert.equal(cluster.running("web").length, 2);
     await cluster.clock.advance(1_000);
     assert.equal(cluster.running("web").length, 0);
   });

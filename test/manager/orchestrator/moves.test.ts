@@ -213,7 +213,7 @@ describe("moving tasks", () => {
     });
   });
 
-  it("refuses to move outdated tasks while an update is paused", async () => {
+  it("moves a task that a paused update has not reached with its own spec", async () => {
     await allOnOne(2, make("UpdateConfig", { parallelism: 1 }));
     fate = { ends: { state: TaskState.REJECTED, afterMs: 100 } };
     await cluster.setAvailability("node1", NodeAvailability.PAUSE);
@@ -223,8 +223,10 @@ describe("moving tasks", () => {
     await cluster.clock.until(paused, 60_000);
     const old = cluster.running("web").filter((task) => task.nodeId === "node1");
     assert.equal(old.length, 1, "the other one was to be replaced");
+    fate = {};
     const [task] = await move(1);
     await cluster.clock.advance(0);
-    assert.equal(refusalOf(task), "the update of its service is paused");
+    const moved = cluster.running("web").find(({ slot }) => slot === task?.slot);
+    assert.deepEqual([moved?.nodeId, moved?.spec], ["node2", task?.spec]);
   });
 });

@@ -86,16 +86,17 @@ describe("a task that runs but is not ready", () => {
     await open(2);
     await report(old[1]!, "503");
     await drain();
-    const next = await successor();
-    assert.deepEqual(old.map(stored).map(isWanted), [true, false]);
-    await report(next, "");
-    assert.equal(oldLeft(), 0);
+    const seen: boolean[][] = [];
+    cluster.store.onCommit(() => seen.push(old.map(stored).map(isWanted)));
+    await cluster.clock.until(() => oldLeft() === 0, 100_000);
+    assert.deepEqual([...new Set(seen.map(String))], ["true,true", "true,false", "false,false"]);
   });
 
   it("fails an update within the monitor period", async () => {
     await open(2);
     await cluster.newImage("web", "two");
     const next = await successor();
+    await cluster.clock.until(() => oldLeft() === 1, 60_000);
     await report(next, "");
     await report(next, "503");
     assert.equal(status()?.state, UpdateStatusState.PAUSED);

@@ -43,12 +43,10 @@ describe("rolling update", () => {
       loops: [runReplicated],
       fate: (task) => fateOf(task),
     });
-    const config = { monitorNs: { value: 5 * S }, ...update };
-    const back = { monitorNs: { value: 5 * S }, ...rollback };
     await cluster.add(
       aService("web", {
         replicas,
-        spec: { update: make("UpdateConfig", config), rollback: make("UpdateConfig", back) },
+        spec: { update: make("UpdateConfig", update), rollback: make("UpdateConfig", rollback) },
       }),
     );
     await cluster.converged("web", replicas);
@@ -182,7 +180,7 @@ describe("rolling update", () => {
     assert.equal(images().filter((image) => image === "v2").length, 4);
     await cluster.stop();
     await open(4, { parallelism: 1, maxFailureRatio: 0.49 });
-    fates.v2 = { ends: { state: TaskState.FAILED, afterMs: 100 } };
+    fates.v2 = { prepareMs: 1_000, ends: { state: TaskState.FAILED, afterMs: 100 } };
     await cluster.newImage("web", "v2");
     await until(UpdateStatusState.PAUSED);
     const failed = cluster.tasks("web").filter((t) => t.status?.state === TaskState.FAILED);
@@ -349,8 +347,10 @@ describe("rolling update", () => {
   it("pauses a rollback whose tasks never start", async () => {
     const failureAction = UpdateConfigFailureAction.ROLLBACK;
     await open(2, { parallelism: 1, failureAction, progressDeadlineNs: { value: 120 * S } });
-    fateOf = (task) =>
-      (task.meta?.createdAtMs ?? 0) > began ? { stuckAt: TaskState.PENDING } : {};
+    fateOf = (task) => {
+      if (imageOf(task) === "v2") return { ends: { state: TaskState.FAILED, afterMs: 1_000 } };
+      return (task.meta?.createdAtMs ?? 0) > began ? { stuckAt: TaskState.PENDING } : {};
+    };
     const began = cluster.clock.now();
     await cluster.clock.advance(1);
     await cluster.newImage("web", "v2");
@@ -414,6 +414,7 @@ describe("rolling update", () => {
 
   it("resumes under a new leader where the old one stopped", async () => {
     await open(6, { parallelism: 1, delayNs: 10 * S });
+    fates.v2 = { prepareMs: 1_000 };
     await cluster.newImage("web", "v2");
     await cluster.clock.advance(25_000);
     const before = images().filter((image) => image === "v2").length;
@@ -421,7 +422,7 @@ describe("rolling update", () => {
     const started = status()?.startedAtMs;
     await cluster.stop();
     cluster.start();
-    assert.equal(await until(UpdateStatusState.COMPLETED), 25_000 + 11_000);
+    assert.equal(await until(UpdateStatusState.COMPLETED), 31_000 + 11_000);
     assert.equal(status()?.startedAtMs, started);
   });
 

@@ -13,7 +13,7 @@ import {
   type Task,
 } from "../../../proto/generated.ts";
 import { replicasOf } from "../../../model/scale.ts";
-import { hasLocalVolume } from "../../../model/task-data.ts";
+import { hasLocalVolume } from "../../../model/task-storage.ts";
 import { nodeFits } from "../../../model/constraint.ts";
 import { waitingForScheduler } from "../../../manager/scheduler/decision.ts";
 import { addressProblem } from "./address-checks.ts";
@@ -108,7 +108,17 @@ function programProblem(view: StoreView, workers: readonly SimWorker[]): string 
   return null;
 }
 
+function awaitsMigration({ spec, updateStatus }: Service, view: StoreView): boolean {
+  return (spec?.dependsOn ?? []).some(({ serviceName }) => {
+    const [other] = view.service.named(serviceName);
+    const isNamed = updateStatus?.message.endsWith(`service ${serviceName} has completed`);
+    return isNamed && view.task.by("running", other?.id ?? "").size > 0;
+  });
+}
+
 function serviceProblem(service: Service, view: StoreView): string | null {
+  // It gives a migration that runs an hour, which is longer than the simulation waits.
+  if (isUpdating(service) && awaitsMigration(service, view)) return null;
   if (isUpdating(service)) return `its update goes on: ${service.updateStatus?.message}`;
   const tasks = [...view.task.by("service", service.id)];
   const open = tasks.filter(
@@ -225,8 +235,9 @@ function isExcused(task: Task, service: Service): boolean {
   const { spec, preStart, updateStatus } = service;
   const isHalted = preStart?.error || updateStatus?.state === UpdateStatusState.PAUSED;
   if (isHalted && !hasPassed(service, task.spec)) return task.desiredState === TaskState.READY;
-  // A stand-in may start only when it has a node.
-  if (task.desiredState <= TaskState.READY && !(task.origin?.standsInFor && task.nodeId === ""))
+  // A stand-in, and the trial of a task with a priority, may start only when they have a node.
+  const awaitsNode = (task.origin?.standsInFor || spec?.priority) && task.nodeId === "";
+  if (task.desiredState <= TaskState.READY && !awaitsNode)
     return (spec?.dependsOn.length ?? 0) > 0 && (task.origin?.reason ?? "") !== "";
   const { err = "" } = task.status ?? {};
   // By then its external scheduler has tried all nodes and was refused.

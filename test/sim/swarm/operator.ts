@@ -47,7 +47,10 @@ export class Operator extends Person {
     const node = others[this.random.int(Math.max(1, others.length))];
     if (!node?.spec) return;
     const spec = { ...node.spec, desiredRole };
-    await api.updateNode({ id: node.id, version: node.meta?.version ?? null, spec }, call);
+    await api.updateNode(
+      { id: node.id, version: node.meta?.version ?? null, spec, force: false },
+      call,
+    );
   }
 
   /** Removes a node that is not a manager. Managers that are told to leave are not removed. */

@@ -1,10 +1,12 @@
-import { hasDataOnNode } from "../../../model/task-data.ts";
+import { storageOf } from "../../../model/task-storage.ts";
 import { nodeFits } from "../../../model/constraint.ts";
 import { reservationOf } from "../../../model/reservation.ts";
+import { slotKey } from "../../../manager/store/schema.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
 import { stateOf } from "../../../model/task-state.ts";
 import {
   NodeAvailability,
+  NodeState,
   PublishMode,
   TaskState,
   type Node,
@@ -19,6 +21,33 @@ const DECISION_AGE_US = 3_000_000;
 
 const isOnNode = (task: Task): boolean =>
   stateOf(task) >= TaskState.ASSIGNED && stateOf(task) <= TaskState.RUNNING;
+
+const mayRun = ({ desiredState }: Task): boolean =>
+  desiredState > TaskState.READY && desiredState <= TaskState.COMPLETE;
+
+/** The tasks that take room on the node of `task`. A prepared successor has the room of the task that stops first for it. */
+function neighboursOf(task: Task, view: StoreView): readonly Task[] {
+  const all = [...view.task.by("node", task.nodeId)].filter(
+    (one) => isOnNode(one) && !one.lacksRoom,
+  );
+  const isReplaced = (old: Task): boolean =>
+    old.stopsFirst &&
+    all.some((one) => one.desiredState === TaskState.READY && slotKey(one) === slotKey(old));
+  return all.filter((one) => !isReplaced(one));
+}
+
+/** A task that was prepared in the room of another one does not start beside it. */
+function checkReleased(task: Task, view: StoreView): void {
+  const isBeside = [...view.task.by("slot", slotKey(task))].some(
+    (old) => old.stopsFirst && old.nodeId === task.nodeId && isOnNode(old),
+  );
+  const isUp = view.node.get(task.nodeId)?.status?.state !== NodeState.DOWN;
+  demand(
+    !task.lacksRoom && !(isBeside && isUp),
+    "reservations",
+    () => `${show(task)} starts without room`,
+  );
+}
 
 /** The invariants of each placement. */
 export class PlacementChecks {
@@ -37,6 +66,9 @@ export class PlacementChecks {
       if (event.kind !== "task" || !event.old) continue;
       const { object: task, old } = event;
       if (task.preemption && !old.preemption) checkVictim(task, view);
+      const isReleased = old.desiredState === TaskState.READY && mayRun(task);
+      if (isReleased) checkReleased(task, view);
+      if (task.lacksRoom) continue;
       if (stateOf(old) >= TaskState.ASSIGNED || stateOf(task) !== TaskState.ASSIGNED) continue;
       checkRoom(task, view);
       checkNeighbours(task, view);
@@ -53,7 +85,7 @@ function checkVictim(task: Task, view: StoreView): void {
   const spec = view.service.get(task.serviceId)?.spec;
   const yields = !spec || (spec.preemptible && spec.priority < task.preemption!.priority);
   demand(
-    yields && task.slot !== 0 && !hasDataOnNode(task.spec),
+    yields && task.slot !== 0 && storageOf(task.spec).kind !== "node",
     "preemption",
     () => `${show(task)} may not be displaced`,
   );
@@ -64,15 +96,22 @@ function checkRoom(task: Task, view: StoreView): void {
   const total = view.node.get(task.nodeId)?.description?.resources;
   if (!total || !reservationOf(task)) return;
   let [cpus, memory] = [0, 0];
-  for (const other of view.task.by("node", task.nodeId)) {
-    if (!isOnNode(other)) continue;
+  for (const other of neighboursOf(task, view)) {
     for (const one of [other.spec, ...(other.spec?.sidecars ?? [])]) {
       cpus += one?.resources?.reservations?.nanoCpus ?? 0;
       memory += one?.resources?.reservations?.memoryBytes ?? 0;
     }
   }
-  const fits = cpus <= total.nanoCpus && memory <= total.memoryBytes;
-  demand(fits, "reservations", () => `${show(task)} does not fit on node ${task.nodeId}`);
+  // Successors that were withdrawn before they started may still overbook a resource that this task does not need.
+  const { nanoCpus = 0, memoryBytes = 0 } = reservationOf(task) ?? {};
+  const fits =
+    (nanoCpus === 0 || cpus <= total.nanoCpus) &&
+    (memoryBytes === 0 || memory <= total.memoryBytes);
+  demand(
+    fits,
+    "reservations",
+    () => `${show(task)} does not fit beside ${neighboursOf(task, view).map(show).join(", ")}`,
+  );
 }
 
 /** Host ports are used only once, and a service does not exceed its limit of replicas per node. */
@@ -80,9 +119,8 @@ function checkNeighbours(task: Task, view: StoreView): void {
   const most = task.spec?.placement?.maxReplicas ?? 0;
   const ports = hostPorts(task);
   let siblings = 0;
-  for (const other of view.task.by("node", task.nodeId)) {
-    if (!isOnNode(other)) continue;
-    const active = other.desiredState <= TaskState.COMPLETE;
+  for (const other of neighboursOf(task, view)) {
+    const active = other.desiredState <= TaskState.COMPLETE && !other.stopsFirst;
     const alike = hashOf(other.spec?.placement ?? null) === hashOf(task.spec?.placement ?? null);
     if (other.serviceId === task.serviceId && active && alike) siblings++;
     const clash = other.id !== task.id && hostPorts(other).some((port) => ports.includes(port));

@@ -1,4 +1,4 @@
-import { stateOf } from "../../../model/task-state.ts";
+import { isAvailable, stateOf } from "../../../model/task-state.ts";
 import { isJob } from "../../../model/workload.ts";
 import { NODE_REASON } from "../../../manager/orchestrator/plan/enforce.ts";
 import { updateOptions, type UpdateOptions } from "../../../model/update-options.ts";
@@ -51,9 +51,10 @@ export class UpdateChecks {
   check(events: readonly StoreEvent[], view: StoreView): void {
     const ended = endedBy(events);
     for (const event of events) {
-      if (event.kind === "task" && event.change !== ChangeKind.REMOVE)
+      if (event.kind === "task" && event.change !== ChangeKind.REMOVE) {
         this.#follow(event.object, event.old, view, ended);
-      else if (event.kind === "service" && event.old) this.#judge(event.object, event.old, view);
+        if (ended.has(event.object.id)) this.#stopped(event.object, view);
+      } else if (event.kind === "service" && event.old) this.#judge(event.object, event.old, view);
     }
   }
 
@@ -91,6 +92,20 @@ export class UpdateChecks {
     const since = seen.begun.get(slot);
     const early = since === undefined || now - since < updateOptions(service).monitorMs - FRESH_MS;
     if (failed && early && isUpdating(service)) seen.failed.set(slot, now);
+  }
+
+  /** A slot that was prepared ahead counts against the parallelism from when its old task is stopped. */
+  #stopped(old: Task, view: StoreView): void {
+    const service = view.service.get(old.serviceId);
+    const slot = [...view.task.by("slot", slotKey(old))];
+    const successor = slot.find((task) => task.desiredState <= TaskState.COMPLETE);
+    if (!service || !successor?.origin || !isAvailable(old) || isGone(old, view)) return;
+    checkParallelism(
+      successor,
+      service,
+      this.#of(service.id, successor.origin.updateStartedAtMs),
+      view,
+    );
   }
 
   #judge(service: Service, old: Service, view: StoreView): void {
@@ -192,7 +207,14 @@ function checkParallelism(made: Task, service: Service, seen: Seen, view: StoreV
       (task.meta?.createdAtMs ?? 0) >
         (made.meta?.createdAtMs ?? 0) - updateOptions(service).deadlineMs,
   );
+  // As many again may be prepared, while their old tasks keep running.
+  const isAhead = (task: Task): boolean =>
+    task.desiredState === TaskState.READY &&
+    [...view.task.by("slot", slotKey(task))].some(
+      (old) => stateOf(old) === TaskState.RUNNING && old.desiredState <= TaskState.COMPLETE,
+    );
+  const begun = busy.filter((task) => !isAhead(task));
   const text = (): string =>
-    `${busy.length} of ${parallelism} at a time: ${busy.map(show).join(", ")}`;
-  demand(busy.length <= parallelism, "update", text);
+    `${begun.length} of ${parallelism} at a time: ${busy.map(show).join(", ")}`;
+  demand(begun.length <= parallelism && busy.length <= 2 * parallelism, "update", text);
 }

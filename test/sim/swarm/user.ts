@@ -128,7 +128,10 @@ export class User extends Person<UserModules> {
     const zone = ["a", "b"][this.random.int(2)]!;
     const annotations = make("Annotations", { labels: { zone } });
     const spec = { ...node.spec, availability, annotations };
-    await api.updateNode({ id: node.id, version: node.meta?.version ?? null, spec }, call);
+    await api.updateNode(
+      { id: node.id, version: node.meta?.version ?? null, spec, force: false },
+      call,
+    );
   }
 
   async #changeCluster(api: ControlApi, call: Call): Promise<void> {
@@ -150,7 +153,10 @@ export class User extends Person<UserModules> {
       // The others may stay drained or paused: their tasks have to run elsewhere or wait.
       if (node.spec.availability === NodeAvailability.ACTIVE || node.id !== OPEN_WORKER) continue;
       const spec = { ...node.spec, availability: NodeAvailability.ACTIVE };
-      await api.updateNode({ id: node.id, version: node.meta?.version ?? null, spec }, call);
+      await api.updateNode(
+        { id: node.id, version: node.meta?.version ?? null, spec, force: false },
+        call,
+      );
     }
   }
 }

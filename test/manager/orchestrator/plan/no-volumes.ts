@@ -6,6 +6,8 @@ const volumes: VolumeLookup = {
   copies: () => [],
   claimedBy: () => [],
   mounting: () => [],
+  binding: () => [],
+  nodesWith: () => [],
   service: () => undefined,
   node: () => undefined,
 };
@@ -14,4 +16,9 @@ const volumes: VolumeLookup = {
 export const noVolumes = (service: Service) => ({
   volumes,
   locator: new Locator(service, volumes),
+  tasksOf: () => [],
+  unmet: [],
+  isDelayed: () => false,
+  available: () => new Set<number>(),
+  noteDown: () => {},
 });

@@ -1,0 +1,17 @@
+/** Which bind mounts hold data. Only the paths can tell before a task has run. */
+
+/** The kernel's and the runtime's own directories. Desktops mount disks below /run/media. */
+const NOT_FILES = /^\/(?:dev|proc|sys|(?:var\/)?run(?!\/media))(?:\/|$)/;
+
+const LOGS = /^\/var\/log(?:\/|$)|\/logs?\/?$|\.log$/;
+
+/** Sockets, and settings that people often mount without `:ro`. */
+const SETTINGS =
+  /^\/etc\/(?:localtime|timezone|hosts|machine-id)$|(?:\.(?:sock|socket|conf|cnf|cfg|ini|toml|ya?ml|pem|crt|key|d)|\/Caddyfile)\/?$/;
+
+/** Whether a task that may write to this bind mount is expected to need the content later. */
+export function mayHoldData(source: string, target: string): boolean {
+  if (NOT_FILES.test(source) || SETTINGS.test(source)) return false;
+  // The target says what the program writes there, wherever the node keeps it.
+  return !LOGS.test(target) && !/^\/var\/log(?:\/|$)/.test(source);
+}

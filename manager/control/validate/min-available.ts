@@ -1,0 +1,21 @@
+import { UpdateConfigOrder, type ServiceSpec } from "../../../proto/generated.ts";
+import { isJob } from "../../../model/workload.ts";
+import { invalid } from "./check.ts";
+
+/** Refuses a limit that the service could not keep, or under which it could never be updated. */
+export function checkMinAvailable(spec: ServiceSpec): void {
+  const { minAvailable } = spec;
+  if (minAvailable === 0) return;
+  if (isJob(spec))
+    throw invalid("skep.min-available is not for jobs, whose tasks are meant to end");
+  if (spec.mode !== "replicated") return;
+  const replicas = spec.autoscale?.replicasMin ?? spec.replicated.replicas;
+  const startsFirst = spec.update?.order === UpdateConfigOrder.START_FIRST;
+  if (replicas > minAvailable || (replicas === minAvailable && startsFirst)) return;
+  const lack =
+    replicas < minAvailable ? "fewer than that" : "so none could ever be stopped for an update";
+  throw invalid(
+    `service ${spec.annotations?.name} needs ${minAvailable} available (skep.min-available) and would have ${replicas} replicas, ${lack}. ` +
+      "Keep more replicas, or lower the limit with --min-available (0 removes it)",
+  );
+}

@@ -1,0 +1,68 @@
+/**
+ * Where a slot has written to its bind mounts. Directories have no records, so each task hands that list on to its
+ * successor (`origin.writtenNodes`).
+ */
+import { storageAt } from "../../../model/bind-sources.ts";
+import { newestOf } from "../../../model/newest-task.ts";
+import { hostnameOf, isStandIn, isWanted } from "../../../model/task-state.ts";
+import { storageOf } from "../../../model/task-storage.ts";
+import type { VolumeLookup } from "../../../model/volume-copies.ts";
+import { hasStarted } from "../../../model/volume-use.ts";
+import type { LeftVolumes, Service, Task } from "../../../proto/generated.ts";
+
+/** The list keeps this many nodes: the first, which has the original data, and the latest ones. */
+const WRITTEN_NODES_MAX = 8;
+
+interface Subject {
+  readonly service: Service;
+  readonly volumes: VolumeLookup;
+}
+
+/** The latest of a slot's tasks that shows where the directories that its service still mounts are. */
+export function lastWithDirectories(service: Service, tasks: readonly Task[]): Task | undefined {
+  const { directories } = storageOf(service.spec?.task);
+  if (directories.length === 0) return undefined;
+  const shows = (task: Task): boolean =>
+    task.slot !== 0 &&
+    // A successor knows only what had happened before it was created, so it counts once it has taken over.
+    (hasStarted(task) || (hasWrittenNodes(task) && !tasks.some((one) => precedes(one, task)))) &&
+    !(isStandIn(task) && !hasStarted(task)) &&
+    storageOf(task.spec).directories.some((path) => directories.includes(path));
+  return newestOf(tasks, shows);
+}
+
+function hasWrittenNodes({ origin }: Task): boolean {
+  return (origin?.writtenNodes.length ?? 0) > 0;
+}
+
+function precedes(running: Task, successor: Task): boolean {
+  return running !== successor && isWanted(running) && hasStarted(running);
+}
+
+/** The nodes on which a slot with `tasks` has written to directories that are not shared. The last has the current data. */
+export function writtenNodesOf(
+  { service, volumes }: Subject,
+  tasks: readonly Task[],
+): readonly LeftVolumes[] {
+  const last = lastWithDirectories(service, tasks);
+  if (!last) return [];
+  const before = last.origin?.writtenNodes ?? [];
+  const nodes = hasStarted(last) ? withNode(before, last.nodeId, volumes) : before;
+  const isOnNode = ({ nodeId }: LeftVolumes): boolean =>
+    storageAt({ ...last, nodeId }, volumes, service.spec?.task).directories.length > 0;
+  return nodes.filter(isOnNode);
+}
+
+/** The list with that node as the latest. */
+export function withNode(
+  nodes: readonly LeftVolumes[],
+  nodeId: string,
+  { node }: VolumeLookup,
+): readonly LeftVolumes[] {
+  const known = nodes.find((one) => one.nodeId === nodeId);
+  const all = [
+    ...nodes.filter((one) => one !== known),
+    known ?? { nodeId, hostname: hostnameOf(nodeId, node) },
+  ];
+  return all.length > WRITTEN_NODES_MAX ? all.toSpliced(1, 1) : all;
+}

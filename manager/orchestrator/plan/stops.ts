@@ -1,0 +1,81 @@
+/** How plans stop tasks: they ask the stop rule, and record its answer where users see it. */
+import { decide, slotIdOf, type Stop, type Verdict } from "../../../model/stop-rule.ts";
+import { hasEnded, isStandIn, serves, stateOf } from "../../../model/task-state.ts";
+import { make } from "../../../proto/codec.ts";
+import { TaskState, type Task } from "../../../proto/generated.ts";
+import type { Draft } from "./draft.ts";
+import type { ServiceContext } from "./service-context.ts";
+import type { Slot } from "./slot.ts";
+
+/**
+ * How long a prepared task waits for a predecessor that reports nothing. Then it starts beside the predecessor if the
+ * service's updates are start-first. Otherwise it says what it waits for.
+ */
+export const OLD_TASK_WAIT_MS = 60_000;
+
+/** Stops a task of `slot` if the rule allows it, and returns whether it did. Otherwise the successor says why it waits. */
+export function stop(
+  ctx: ServiceContext,
+  slot: Slot,
+  request: Omit<Stop, "kind">,
+  draft: Draft,
+): boolean {
+  const { task, successor } = request;
+  const verdict = decide(ctx, { kind: "stop", ...request });
+  if (successor) noteWait(slot, successor, verdict, draft);
+  if (verdict.isAllowed) {
+    draft.end(slot, task, TaskState.SHUTDOWN, verdict);
+    if (successor?.desiredState === TaskState.READY) draft.wake(ctx.now + OLD_TASK_WAIT_MS);
+    // Later stops in this plan must know of this one.
+    if (!slot.wanted.some((other) => serves(other, ctx.node))) ctx.noteDown(slotIdOf(slot));
+  } else draft.awaitRunning();
+  return verdict.isAllowed;
+}
+
+/** Ends a task for which there is no choice: its slot is removed, or its node is given up. */
+export function giveUp(
+  ctx: ServiceContext,
+  slot: Slot,
+  task: Task,
+  draft: Draft,
+  desired: TaskState = TaskState.SHUTDOWN,
+): void {
+  const verdict = decide(ctx, { kind: "stop", cause: "loss", task });
+  if (verdict.isAllowed) draft.end(slot, task, desired, verdict);
+}
+
+/** Records a wait that may last on `task`, or clears it. Waits that the tasks' own states explain cost no write. */
+export function noteWait(slot: Slot, task: Task, verdict: Verdict, draft: Draft): void {
+  const isLasting =
+    !verdict.isAllowed && (verdict.rule === "stay-available" || verdict.rule === "silent-writer");
+  const waitsFor = isLasting ? verdict.reason : "";
+  if (waitsFor === (task.origin?.waitsFor ?? "")) return;
+  draft.replace(slot, task, { ...task, origin: make("TaskOrigin", { ...task.origin, waitsFor }) });
+}
+
+/** Begins a stop-first replacement of `task`, which keeps running while its successor is prepared. */
+export function markStopsFirst(slot: Slot, task: Task, draft: Draft): void {
+  if (!task.stopsFirst) draft.replace(slot, task, { ...task, stopsFirst: true });
+}
+
+/** The running task of `slot` that has to stop before the other one may start; undefined if there is no such pair. */
+export function predecessorIn({ wanted }: Slot): Task | undefined {
+  const isPrepared = (task: Task): boolean =>
+    task.desiredState === TaskState.READY || task.blockedByPredecessor;
+  const [first, second, third] = wanted;
+  if (!first || !second || third || wanted.some(isStandIn)) return undefined;
+  const predecessor = isPrepared(first) ? second : first;
+  return stateOf(predecessor) === TaskState.RUNNING && wanted.some(isPrepared)
+    ? predecessor
+    : undefined;
+}
+
+/** Withdraws a stop-first replacement that has not stopped its task yet. A successor that has failed stays as history. */
+export function withdraw(slot: Slot, draft: Draft): void {
+  const task = predecessorIn(slot);
+  if (!task?.stopsFirst) return;
+  for (const other of slot.wanted)
+    if (other !== task)
+      draft.end(slot, other, hasEnded(other) ? TaskState.SHUTDOWN : TaskState.REMOVE);
+  draft.replace(slot, task, { ...task, stopsFirst: false });
+}

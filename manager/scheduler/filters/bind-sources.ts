@@ -1,0 +1,84 @@
+import { missingSources, type MissingSource } from "../../../model/bind-sources.ts";
+import { nodeFits } from "../../../model/constraint.ts";
+import { isSchedulable } from "../../../model/task-state.ts";
+import { hostPathOf } from "../../../model/task-storage.ts";
+import { taskMounts } from "../../../model/workload.ts";
+import type { Node, Task, TaskSpec } from "../../../proto/generated.ts";
+import type { ClusterFacts } from "../cluster-facts.ts";
+import { isPending, schedulerOf } from "../decision.ts";
+import type { NodeInfo } from "../node-info.ts";
+import { nameOf, nodes, type Filter } from "./filter.ts";
+
+function meetsConstraints(node: Node, spec: TaskSpec | null): boolean {
+  return nodeFits(node, spec?.placement?.constraints ?? []);
+}
+
+/** Only nodes that meet the constraints show that a path is to be had. */
+function missingOn(
+  spec: TaskSpec | null,
+  node: Node,
+  facts: ClusterFacts,
+): readonly MissingSource[] {
+  function* candidatesWith(path: string): Iterable<Node> {
+    for (const other of facts.nodesWith(path)) if (meetsConstraints(other, spec)) yield other;
+  }
+  return missingSources(spec, node, candidatesWith);
+}
+
+/** A task of a global service has its node, which rejects it as in Docker. */
+function missing({ spec, slot }: Task, { node, facts }: NodeInfo): readonly MissingSource[] {
+  return slot === 0 ? [] : missingOn(spec, node, facts);
+}
+
+/** Accepts nodes that have the task's bind sources, if any node has them. */
+export const bindSourceFilter: Filter = {
+  name: "bind-sources",
+  about: "node",
+  prepare(task) {
+    if (!taskMounts(task.spec).some(hostPathOf)) return undefined;
+    return (info) => missing(task, info).length === 0;
+  },
+  shortages: (task, info) =>
+    missing(task, info).map(({ path, isUnmounted }) => ({
+      what: "bind source",
+      needed: path,
+      available: isUnmounted ? "no network file system" : "missing",
+      change: `${isUnmounted ? "mount the network file system at" : "create"} ${path} on node ${nameOf(info)}`,
+      cost: 1,
+    })),
+  explain: (count) => `bind source missing on ${nodes(count)}`,
+};
+
+/** A check for the first task of linked services. It accepts any node if none suits them all. */
+function linkedCheck(task: Task, facts: ClusterFacts): (node: Node) => boolean {
+  // Moves and choices ask the filters too, about tasks that are not pending. They check each of the services themselves.
+  const isFree = isPending(task) && task.nodeId === "" && task.volumeNodeId === "";
+  const isFirst = isFree && schedulerOf(task) === "";
+  const linked = isFirst ? facts.linkedSpecs(task.serviceId) : [];
+  if (linked.length === 0) return () => true;
+  const suits = (node: Node): boolean =>
+    [task.spec, ...linked].every(
+      (spec) => meetsConstraints(node, spec) && missingOn(spec, node, facts).length === 0,
+    );
+  const isPossible = [...facts.nodes()].some((node) => isSchedulable(node) && suits(node));
+  return isPossible ? suits : () => true;
+}
+
+/** The others follow the first of several linked services to its node, so that has to suit them too. */
+export const linkedServiceFilter: Filter = {
+  name: "linked-services",
+  about: "node",
+  prepare(task) {
+    if (taskMounts(task.spec).length === 0) return undefined;
+    let check: ((node: Node) => boolean) | undefined;
+    return ({ node, facts }) => (check ??= linkedCheck(task, facts))(node);
+  },
+  shortages(task, info) {
+    if (linkedCheck(task, info.facts)(info.node)) return [];
+    const change = `give node ${nameOf(info)} the bind sources and labels that the services with the same volumes need`;
+    return [
+      { what: "linked services", needed: "a node for all", available: "some", change, cost: 2 },
+    ];
+  },
+  explain: (count) => `services with the same volumes cannot run on ${nodes(count)}`,
+};

@@ -1,0 +1,35 @@
+import { gracesOf, isGivenUp } from "../../model/graces.ts";
+import { availableSlots, type RuleContext, type SlotId } from "../../model/stop-rule.ts";
+import type { Node, Service } from "../../proto/generated.ts";
+import type { StoreView } from "./tables.ts";
+import { volumeLookupOf } from "./volume-lookup.ts";
+
+export interface StoredRuleContext extends RuleContext {
+  /** Counts a slot as unavailable whose task the caller is about to stop. */
+  readonly noteDown: (slot: SlotId) => void;
+}
+
+/** What the stop rule knows about `service` in `view`. Only the orchestrator starts tasks, and adds what delays them. */
+export function ruleContextOf(service: Service, view: StoreView): StoredRuleContext {
+  const node = (id: string): Node | undefined => view.node.get(id);
+  const [cluster] = view.cluster.all();
+  const graces = gracesOf(cluster);
+  // Most callers never ask, and a large service is not read for them.
+  let available: Set<SlotId> | undefined;
+  const down: SlotId[] = [];
+  return {
+    service,
+    cluster,
+    node,
+    isGivenUp: (nodeId, spec) => isGivenUp(node(nodeId), { service, spec }, graces),
+    volumes: volumeLookupOf(view),
+    held: "",
+    isDelayed: () => false,
+    available: () => {
+      available ??= availableSlots(service, view.task.by("running", service.id), node);
+      for (const slot of down.splice(0)) available.delete(slot);
+      return available;
+    },
+    noteDown: (slot) => void down.push(slot),
+  };
+}

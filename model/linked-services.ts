@@ -1,0 +1,45 @@
+/** Services that have to run on one node, because they mount the same data, directly or through others. */
+import type { Service } from "../proto/generated.ts";
+import { storageAt } from "./bind-sources.ts";
+import { hostPathOf } from "./task-storage.ts";
+import type { VolumeLookup } from "./volume-copies.ts";
+import { slotCount } from "./volume-location.ts";
+import { replicaOf, volumeRuntime } from "./volume-mounts.ts";
+import { taskMounts } from "./workload.ts";
+
+/** Larger groups are cut off. Their other members still follow the volumes that they mount themselves. */
+const LINKED_MAX = 100;
+
+/** Whether the service has one task. Several replicas have separate data, so nothing can be placed with all of them. */
+export function hasOneTask(service: Service): boolean {
+  const { mode } = service.spec ?? {};
+  return (mode === "replicated" || mode === "replicatedJob") && slotCount(service) === 1;
+}
+
+/** The services that mount a local volume of `service`, or a directory on which one of the two keeps data. */
+function* neighboursOf(service: Service, lookup: VolumeLookup): Iterable<Service> {
+  const task = replicaOf(service, 1);
+  const { volumes, directories } = storageAt(task, lookup);
+  for (const name of volumes)
+    if (!name.includes("{{")) yield* lookup.mounting({ runtime: volumeRuntime(task.spec), name });
+  for (const path of taskMounts(task.spec).map(hostPathOf))
+    for (const other of lookup.binding(path)) {
+      const isData =
+        directories.includes(path) ||
+        storageAt(replicaOf(other, 1), lookup).directories.includes(path);
+      if (isData) yield other;
+    }
+}
+
+/** The other services with one task that are linked to `service`, the nearest first. */
+export function linkedServices(service: Service, lookup: VolumeLookup): readonly Service[] {
+  if (!hasOneTask(service)) return [];
+  const found = new Map([[service.id, service]]);
+  // The loop also visits the services that it adds.
+  for (const member of found.values())
+    for (const other of neighboursOf(member, lookup))
+      if (found.size < LINKED_MAX && hasOneTask(other) && !found.has(other.id))
+        found.set(other.id, other);
+  found.delete(service.id);
+  return [...found.values()];
+}

@@ -1,0 +1,310 @@
+/**
+ * The one rule for when a running task may stop, and when its successor may start (docs/decisions/0033-stop-rule.md).
+ * Planners decide what they would like to happen. Whether it may happen now is decided only here.
+ */
+import {
+  TaskState,
+  UpdateConfigOrder,
+  VolumePolicy,
+  VolumeWait,
+  type Service,
+  type Task,
+} from "../proto/generated.ts";
+import { storageAt } from "./bind-sources.ts";
+import { nodeFits } from "./constraint.ts";
+import { hasPassed } from "./pre-start.ts";
+import { replicasOf } from "./scale.ts";
+import {
+  hostnameOf,
+  isAvailable,
+  isLost,
+  isOnNode,
+  isShuttingDown,
+  isVacated,
+  isWanted,
+  serves,
+  stateOf,
+  type NodeLookup,
+} from "./task-state.ts";
+import { storageOf } from "./task-storage.ts";
+import { updateOptions } from "./update-options.ts";
+import type { DataContext } from "./volume-binding.ts";
+import type { VolumeLookup } from "./volume-copies.ts";
+import { isPerSlot } from "./volume-mounts.ts";
+
+/** Why a task is to stop. */
+export type StopCause =
+  /** An update or a rollback replaces it. */
+  | "update"
+  /** Its node is drained, shuts down, or no longer meets its constraints. */
+  | "drain"
+  | "rebalance"
+  | "preemption"
+  /** Its volumes are moved, backed up or restored. */
+  | "copy"
+  /** It is to be rejected, which tells the swarm that it has ended before it really has. */
+  | "rejection"
+  /** Not voluntary: a user has removed its slot, or the swarm has given up on its node. */
+  | "loss";
+
+/** The request to stop a task. */
+export interface Stop {
+  readonly kind: "stop";
+  readonly cause: StopCause;
+  readonly task: Task;
+  /** @default none is created before the task has stopped */
+  readonly successor?: Task | undefined;
+  /** The successor has had its time, and the task waits for it no longer. @default false */
+  readonly isOutOfTime?: boolean;
+  /** How many other tasks must be available, instead of the service's own limit. */
+  readonly minimum?: number;
+  /** For an update: the other slots that are down, each with the cause. That is empty if it is the update itself. @default none */
+  readonly down?: ReadonlyMap<unknown, string>;
+}
+
+/** The request to start a task. */
+export interface Start {
+  readonly kind: "start";
+  readonly task: Task;
+  /** The other tasks of its slot. */
+  readonly others: readonly Task[];
+  /** It has waited long for a predecessor that was told to stop. @default false */
+  readonly isOutOfTime?: boolean;
+}
+
+/** A slot's number, or its node in a global service. */
+export type SlotId = number | string;
+
+/** What the rule knows about a service. */
+export interface RuleContext extends DataContext {
+  readonly volumes: VolumeLookup;
+  /** Why no task of the service may start yet; empty if they may. */
+  readonly held: string;
+  /** Whether the task has yet to wait for the delay of its restart policy. */
+  readonly isDelayed: (task: Task) => boolean;
+  /** See {@link availableSlots}. Called only for services with a limit. */
+  readonly available: () => ReadonlySet<SlotId>;
+}
+
+const GRANTED = Symbol("granted");
+
+/** Proof that the rule allows a step. Only this file can make one, and no running task can be stopped without it. */
+export interface Permit {
+  readonly isAllowed: true;
+  readonly [GRANTED]: Task;
+}
+
+/** Why a step has to wait. */
+export interface Wait {
+  readonly isAllowed: false;
+  readonly rule: "one-writer" | "silent-writer" | "prepare-first" | "stay-available" | "turn";
+  /** Human-readable. */
+  readonly reason: string;
+}
+
+export type Verdict = Permit | Wait;
+
+/** Decides whether a task may stop, or start, now. */
+export function decide(ctx: RuleContext, step: Stop | Start): Verdict {
+  const wait = step.kind === "stop" ? stopObstacle(ctx, step) : startObstacle(ctx, step);
+  return wait ?? { isAllowed: true, [GRANTED]: step.task };
+}
+
+/** Whether `permit` was given for `task`. */
+export function permits(permit: Permit | undefined, task: Task): boolean {
+  return permit?.[GRANTED] === task;
+}
+
+/** Whether the successor of `task` starts while `task` still runs. */
+export function startsFirst(service: Service, cause: StopCause, task: Task): boolean {
+  if (task.stopsFirst) return false;
+  if (cause === "update") return updateOptions(service).startFirst;
+  const { update } = service.spec ?? {};
+  if (update?.order === UpdateConfigOrder.START_FIRST) return true;
+  // One writer. Docker's default order cannot be told from a chosen one, so any update configuration counts for a drain.
+  return !storageOf(task.spec).isWritable && (cause === "rebalance" || !update);
+}
+
+/** The slots of the service in which one of `tasks` serves, and is not about to be stopped for a copy. */
+export function availableSlots(
+  { holds }: Service,
+  tasks: Iterable<Task>,
+  node: NodeLookup,
+): Set<SlotId> {
+  const slots = new Set<SlotId>();
+  for (const task of tasks) if (serves(task, node)) slots.add(slotIdOf(task));
+  for (const { slot, isReleased } of holds) if (!isReleased) slots.delete(slot);
+  return slots;
+}
+
+/** The slot of a task. */
+export function slotIdOf({ slot, nodeId }: Pick<Task, "slot" | "nodeId">): SlotId {
+  return slot || nodeId;
+}
+
+/** Says that a service would fall below its limit, with only `available` tasks. */
+export function belowMinimumText({ spec }: Service, available: number): string {
+  const tasks = `${available} available task${available === 1 ? "" : "s"}`;
+  return `service ${spec?.annotations?.name} would have ${tasks}, and needs ${spec?.minAvailable} (skep.min-available)`;
+}
+
+/** Whether `task` may be running somewhere, or start, as far as the swarm still waits for its node. */
+export function mayStillRun(ctx: DataContext, task: Task): boolean {
+  return isOnNode(task) && !task.lacksRoom && !isAbandoned(ctx, task);
+}
+
+/** Whether the task's node is drained, shuts down, or does not meet the service's constraints. */
+export function mustLeaveNode({ service, node }: DataContext, { nodeId }: Task): boolean {
+  const host = node(nodeId);
+  const constraints = service.spec?.task?.placement?.constraints ?? [];
+  return host !== undefined && (isVacated(host) || !nodeFits(host, constraints));
+}
+
+/** Whether the swarm has stopped waiting for the task's node. Draining a down node abandons it. */
+export function isAbandoned(ctx: DataContext, { nodeId, spec }: Task): boolean {
+  const host = ctx.node(nodeId);
+  return isLost(host) && (isVacated(host) || ctx.isGivenUp(nodeId, spec));
+}
+
+/** The shared storage that only this task is meant to write to. Several replicas that mount the same are made for that. */
+export function exclusiveShares(
+  { service, volumes }: Pick<RuleContext, "service" | "volumes">,
+  task: Task,
+): readonly string[] {
+  if (service.spec?.mode !== "replicated") return [];
+  // The label skep.volume=shared does not replace tasks, so it is read from the service.
+  const spec = task.spec && { ...task.spec, placement: service.spec.task?.placement ?? null };
+  const { shared } = storageAt(task, volumes, spec);
+  return replicasOf(service) <= 1 ? shared : shared.filter(isPerSlot);
+}
+
+/** Whether the task's successor waits until a user says that the task's machine is off. */
+export function waitsForEviction(
+  ctx: Pick<RuleContext, "service" | "cluster" | "volumes">,
+  task: Task,
+): boolean {
+  const isCareful =
+    ctx.cluster?.spec?.volumePolicy === VolumePolicy.WAIT ||
+    ctx.service.spec?.replaceAfter?.forever;
+  return Boolean(isCareful) && exclusiveShares(ctx, task).length > 0;
+}
+
+/** Whether the task may still be writing to shared storage on a node that is down, but is not known to be off. */
+export function isSilentWriter(
+  ctx: Pick<RuleContext, "service" | "cluster" | "volumes">,
+  task: Task,
+): boolean {
+  const host = ctx.volumes.node(task.nodeId);
+  // An evicted node has no absence. A removed one, and one that has announced its shutdown, count as off too.
+  const isOnlySilent = isLost(host) && Boolean(host?.status?.absence) && !isShuttingDown(host);
+  const wasStarted = isOnNode(task) && task.desiredState !== TaskState.READY;
+  return isOnlySilent && wasStarted && waitsForEviction(ctx, task);
+}
+
+function wait(rule: Wait["rule"], reason: string): Wait {
+  return { isAllowed: false, rule, reason };
+}
+
+function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
+  const { cause, task, successor } = stop;
+  if (cause === "loss" || stateOf(task) !== TaskState.RUNNING) return undefined;
+  if (cause === "rejection") {
+    const isGuarded = storageOf(task.spec).isWritable || Boolean(ctx.service.spec?.minAvailable);
+    return isGuarded ? wait("one-writer", "the task has to be replaced in order") : undefined;
+  }
+  // A successor that serves has taken over, so nothing is lost.
+  if (successor && serves(successor, ctx.node)) return undefined;
+  // Rebalancing is never worth a gap, so it moves only tasks that may overlap.
+  if (cause === "rebalance")
+    return startsFirst(ctx.service, cause, task)
+      ? wait("prepare-first", "the successor is not ready")
+      : wait("one-writer", "it has writable storage, and its service does not say start-first");
+  const unprepared = successor && !stop.isOutOfTime && successorObstacle(ctx, stop, successor);
+  return unprepared || availabilityObstacle(ctx, stop);
+}
+
+/** Prepare first: the task stays while its successor could not start at once. */
+function successorObstacle(ctx: RuleContext, stop: Stop, successor: Task): Wait | undefined {
+  if (hasNoNodeToGoTo(stop, successor)) return undefined;
+  const isStarted = successor.desiredState > TaskState.READY;
+  const overlaps = isStarted || startsFirst(ctx.service, stop.cause, stop.task);
+  if (overlaps && !successor.blockedByPredecessor)
+    return wait("prepare-first", "the successor is not ready");
+  const isPrepared = stateOf(successor) === TaskState.READY || needsStopToPrepare(stop, successor);
+  return isPrepared
+    ? startPrecondition(ctx, successor)
+    : wait("prepare-first", "the successor is not prepared");
+}
+
+/** Whether the successor waits for data on the very node that the task has to leave. */
+function hasNoNodeToGoTo({ cause, task }: Stop, successor: Task): boolean {
+  if (cause !== "drain" || successor.nodeId !== "") return false;
+  return successor.volumeNodeId === task.nodeId || successor.volumeWait !== VolumeWait.NONE;
+}
+
+/**
+ * Whether the successor can get a node only after the task has stopped. That is so if it needs the task's cluster volume
+ * on another node, or its address. Nor do external schedulers, and managers that cannot store `stopsFirst`, count
+ * the task's place as free.
+ */
+function needsStopToPrepare({ task }: Stop, successor: Task): boolean {
+  if (stateOf(successor) >= TaskState.ASSIGNED) return false;
+  const lacksAddress = stateOf(successor) === TaskState.NEW && Boolean(successor.status?.err);
+  const isPlacedOutside = Boolean(successor.spec?.placement?.scheduler);
+  return successor.blockedByPredecessor || lacksAddress || isPlacedOutside || !task.stopsFirst;
+}
+
+/** Stay available: enough other tasks must serve. A task that does not serve itself can always go. */
+function availabilityObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
+  const { service } = ctx;
+  const { task, down, minimum = service.spec?.minAvailable ?? 0 } = stop;
+  if (!isAvailable(task)) return undefined;
+  const isFull = down !== undefined && down.size >= updateOptions(service).parallelism;
+  // Slots that the update itself has taken down come back in a moment, so that wait needs no explanation.
+  const absent = isFull ? [...down.values()].find(Boolean) : undefined;
+  if (isFull) return absent ? wait("stay-available", absent) : wait("turn", "it is not its turn");
+  if (minimum > 0) {
+    const available = ctx.available();
+    const others = available.size - Number(available.has(slotIdOf(task)));
+    if (others < minimum) {
+      const isOwnLimit = minimum === service.spec?.minAvailable;
+      const reason = isOwnLimit ? belowMinimumText(service, others) : "no other task is available";
+      return wait("stay-available", reason);
+    }
+  }
+  return undefined;
+}
+
+/** What a task waits for, apart from the other tasks of its slot. */
+function startPrecondition(ctx: RuleContext, task: Task): Wait | undefined {
+  if (ctx.held !== "") return wait("prepare-first", ctx.held);
+  if (!hasPassed(ctx.service, task.spec))
+    return wait("prepare-first", "its init steps have not succeeded");
+  return ctx.isDelayed(task) ? wait("prepare-first", "its restart is delayed") : undefined;
+}
+
+function startObstacle(ctx: RuleContext, { task, others, isOutOfTime }: Start): Wait | undefined {
+  const writer = others.find((other) => isSilentWriter(ctx, other));
+  if (writer) {
+    const name = hostnameOf(writer.nodeId, ctx.node);
+    const risk = `node ${name} is silent, and may still write to ${exclusiveShares(ctx, writer).join(", ")}`;
+    return wait("silent-writer", `${risk}. If that machine is off, run: swarm node evict ${name}`);
+  }
+  // A predecessor that was told to stop may hang, and only a service that says start-first goes on without it. One that
+  // is still wanted stays until this task runs, if the two may overlap.
+  const goesOn = isOutOfTime === true && updateOptions(ctx.service).startFirst;
+  const mayOverlap = (other: Task): boolean =>
+    isWanted(other)
+      ? startsFirst(ctx.service, mustLeaveNode(ctx, other) ? "drain" : "update", other)
+      : goesOn && !other.stopsFirst;
+  const isInTheWay = (other: Task): boolean => mayStillRun(ctx, other) && !mayOverlap(other);
+  // The order of a slot's tasks differs between plans, and the message must not.
+  const [first] = others
+    .filter(isInTheWay)
+    .map(({ id }) => id)
+    .toSorted();
+  const predecessor = first
+    ? wait("one-writer", `waits until task ${first} has stopped`)
+    : undefined;
+  return startPrecondition(ctx, task) ?? predecessor;
+}

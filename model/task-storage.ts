@@ -1,0 +1,145 @@
+/** The one description of what a task stores, and where (docs/volumes.md). */
+import { mayHoldData } from "../lib/bind-mount.ts";
+import { boundDirectory, isLocalVolume, isOnDisk } from "../lib/local-volume.ts";
+import {
+  BindSourceState,
+  MountType,
+  type BindSource,
+  type LeftVolumes,
+  type Mount,
+  type Task,
+  type TaskSpec,
+  type VolumeCopy,
+} from "../proto/generated.ts";
+import { taskMounts } from "./workload.ts";
+
+type MaybeSpec = TaskSpec | null | undefined;
+
+export interface Storage {
+  /** `node` if any of the data is on the task's node only, even if some is shared. */
+  readonly kind: "none" | "node" | "shared";
+  /** The sources of the named volumes on the node, each once. They may be templates. */
+  readonly volumes: readonly string[];
+  /** The sources of the writable bind mounts with data on the node. */
+  readonly directories: readonly string[];
+  /** The sources of the writable mounts that tasks on other nodes would see too. */
+  readonly shared: readonly string[];
+  /** Whether a second task with this storage could damage the data. */
+  readonly isWritable: boolean;
+  /** Whether it has storage, or an anonymous volume, which ends with the task. */
+  readonly isStateful: boolean;
+}
+
+/** What a node has reported about mounts. A spec does not show a network file system, or the options of an external volume. */
+export interface Site {
+  readonly bindSource: (source: string) => BindSource | undefined;
+  readonly copy: (source: string) => VolumeCopy | undefined;
+}
+
+/** Where the content of one mount is. `task` stands for an anonymous volume. */
+type Place = "nowhere" | "task" | "volume" | "directory" | "shared";
+
+const NO_REPORTS: Site = { bindSource: () => undefined, copy: () => undefined };
+
+const NO_STORAGE: Storage = {
+  kind: "none",
+  volumes: [],
+  directories: [],
+  shared: [],
+  isWritable: false,
+  isStateful: false,
+};
+
+/** Whether the mount is a named volume that its own options put on the disk of one node. */
+export function isLocalMount({ type, source, volume }: Mount): boolean {
+  const { name: driver = "", options } = volume?.driver ?? {};
+  const fileSystem = options?.["type"] ?? "";
+  return type === MountType.VOLUME && isLocalVolume({ source, driver, fileSystem });
+}
+
+/** The path on the node that a bind mount or a volume's options refer to; empty if there is none. */
+export function hostPathOf({ type, source, volume }: Mount): string {
+  if (type === MountType.BIND) return source;
+  return type === MountType.VOLUME ? boundDirectory(volume?.driver?.options ?? {}) : "";
+}
+
+/** Whether tasks with this spec find the copy's data on other nodes too. */
+export function isSharedCopy({ isRemote, isBound }: VolumeCopy, spec: MaybeSpec): boolean {
+  return isRemote || (isBound && spec?.placement?.sharedDirectories === true);
+}
+
+function placeOfVolume(mount: Mount, spec: TaskSpec, site: Site): Place {
+  const { name: driver = "", options } = mount.volume?.driver ?? {};
+  const fileSystem = options?.["type"] ?? "";
+  if (fileSystem === "tmpfs") return "task";
+  if (!isOnDisk({ driver, fileSystem })) return "shared";
+  if (!isLocalMount(mount)) return "task";
+  const path = hostPathOf(mount);
+  if (path !== "" && (spec.placement?.sharedDirectories || site.bindSource(path)?.isNetwork))
+    return "shared";
+  const copy = site.copy(mount.source);
+  return copy && isSharedCopy(copy, spec) ? "shared" : "volume";
+}
+
+function placeOf(mount: Mount, spec: TaskSpec, site: Site): Place {
+  const { type, source, target, readOnly } = mount;
+  if (type === MountType.CLUSTER) return "shared";
+  if (type === MountType.VOLUME) return placeOfVolume(mount, spec, site);
+  if (type !== MountType.BIND || readOnly || !mayHoldData(source, target)) return "nowhere";
+  const reported = site.bindSource(source);
+  if (reported?.state === BindSourceState.SPECIAL) return "nowhere";
+  return spec.placement?.sharedDirectories || reported?.isNetwork ? "shared" : "directory";
+}
+
+function describe(spec: TaskSpec, site: Site): Storage {
+  const mounts = taskMounts(spec).map((mount) => ({ ...mount, place: placeOf(mount, spec, site) }));
+  const sourcesIn = (place: Place, among = mounts): readonly string[] => [
+    ...new Set(among.filter((one) => one.place === place).map(({ source }) => source)),
+  ];
+  const writable = mounts.filter(({ readOnly }) => !readOnly);
+  const volumes = sourcesIn("volume");
+  const directories = sourcesIn("directory");
+  const elsewhere = sourcesIn("shared").length > 0 ? "shared" : "none";
+  return {
+    kind: volumes.length + directories.length > 0 ? "node" : elsewhere,
+    volumes,
+    directories,
+    shared: sourcesIn("shared", writable),
+    isWritable: writable.some(({ place }) => place !== "nowhere" && place !== "task"),
+    isStateful: mounts.some(({ place }) => place !== "nowhere"),
+  };
+}
+
+const described = new WeakMap<TaskSpec, Storage>();
+
+/**
+ * The storage of a task with `spec`. Without a `site`, whatever the spec does not show to be shared counts as being on the
+ * node. That is the safe mistake: the task waits for its node, and does not start without its data.
+ */
+export function storageOf(spec: MaybeSpec, site?: Site): Storage {
+  if (!spec || taskMounts(spec).length === 0) return NO_STORAGE;
+  if (site) return describe(spec, site);
+  const storage = described.get(spec) ?? describe(spec, NO_REPORTS);
+  described.set(spec, storage);
+  return storage;
+}
+
+/** Whether the task has a named volume that, by its spec, exists on its node only. */
+export function hasLocalVolume(spec: MaybeSpec): boolean {
+  return storageOf(spec).volumes.length > 0;
+}
+
+/** The node with the local volumes of the task's slot, if the task is on another one; otherwise null. */
+export function leftVolumesOf({ nodeId, volumeNodeId, origin, spec }: Task): LeftVolumes | null {
+  if (nodeId === "") return null;
+  // The node was removed while the task waited for it.
+  if (volumeNodeId !== "" && volumeNodeId !== nodeId && hasLocalVolume(spec))
+    return { nodeId: volumeNodeId, hostname: "" };
+  const left = origin?.leftVolumes;
+  return left && left.nodeId !== nodeId ? left : null;
+}
+
+/** The other nodes on which the task's slot has written to its bind mounts, the latest last. */
+export function leftDirectoriesOf({ nodeId, origin }: Task): readonly LeftVolumes[] {
+  return nodeId === "" ? [] : (origin?.writtenNodes ?? []).filter((one) => one.nodeId !== nodeId);
+}

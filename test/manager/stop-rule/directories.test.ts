@@ -1,0 +1,222 @@
+import assert from "node:assert/strict";
+import { STACK_LABEL } from "../../../lib/docker-api/labels.ts";
+import { leftDirectoriesOf, storageOf } from "../../../model/task-storage.ts";
+import { make } from "../../../proto/codec.ts";
+import { NodeAvailability, type Mount } from "../../../proto/generated.ts";
+import { aService } from "../../fakes/objects.ts";
+import { bind, NFS, RuleCluster, taskWith, volume } from "./cluster.ts";
+
+const DATA = bind("/srv/data");
+const CONFIG = bind("/srv/app.json", { target: "/app.json", readOnly: true });
+const BOUND = volume("bound", { type: "none", o: "bind", device: "/srv/data" });
+const SHARED = { placement: make("Placement", { sharedDirectories: true }) };
+
+describe("the storage of a task", () => {
+  const kindOf = (mount: Mount, more = {}) => storageOf(taskWith([mount], more)).kind;
+
+  it("is on the node for named volumes and writable directories", () => {
+    const files = ["/srv/db.sqlite", "/run/media/disk/db", "/etc/letsencrypt", "/srv/kafka-logs"];
+    for (const mount of [
+      volume("data"),
+      BOUND,
+      DATA,
+      ...files.map((one) => bind(one, { target: one })),
+    ])
+      assert.equal(kindOf(mount), "node", mount.source);
+  });
+
+  it("is shared on a file server, and for directories if the service says so", () => {
+    assert.deepEqual(
+      [kindOf(NFS), kindOf(DATA, SHARED), kindOf(BOUND, SHARED)],
+      Array(3).fill("shared"),
+    );
+    assert.equal(kindOf(volume("data"), SHARED), "node", "the label does not cover a plain volume");
+  });
+
+  it("is none for sockets, logs, settings and anonymous volumes", () => {
+    const paths = [
+      "/var/run/docker.sock",
+      "/etc/localtime",
+      "/srv/nginx.conf",
+      "/dev/dri",
+      "/var/log",
+    ];
+    const mounts = [...paths.map((one) => bind(one)), bind("/srv/x", { target: "/app/logs" })];
+    for (const mount of [...mounts, CONFIG, volume("")])
+      assert.equal(kindOf(mount), "none", mount.source);
+  });
+});
+
+describe("tasks with bind mounts", () => {
+  let cluster: RuleCluster;
+  afterEach(() => cluster.harness.stop());
+
+  const left = (id = "db") =>
+    leftDirectoriesOf(cluster.running(id)[0]!).map(({ nodeId }) => nodeId);
+  const scale = (replicas: number) =>
+    cluster.harness.respec("db", (spec) => ({
+      ...spec,
+      mode: "replicated",
+      replicated: { replicas },
+    }));
+
+  /** `db` runs on node2, which other tasks make the fullest node. */
+  async function open(policy: "wait" | "start-empty", task = taskWith([DATA])): Promise<void> {
+    cluster = await RuleCluster.open(2, policy);
+    await cluster.report("/srv/data", "empty", "filled");
+    await cluster.harness.setAvailability("node1", NodeAvailability.PAUSE);
+    await cluster.add("db", 1, { task });
+    await cluster.add("other", 3);
+    await cluster.harness.setAvailability("node1", NodeAvailability.ACTIVE);
+    await cluster.report("/srv/data", "filled", "filled");
+  }
+
+  it("go to the nodes that have their sources, and anywhere if none has", async () => {
+    cluster = await RuleCluster.open(3);
+    await cluster.report("/srv/app.json", "missing", "filled", "filled");
+    await cluster.report("/nowhere", "missing", "missing", "missing");
+    await cluster.add("web", 4, { task: taskWith([CONFIG]) });
+    await cluster.add("lost", 1, { task: taskWith([bind("/nowhere")]) });
+    assert.deepEqual(cluster.nodes("web").toSorted(), ["node2", "node2", "node3", "node3"]);
+    assert.equal(cluster.nodes("lost").length, 1);
+  });
+
+  it("are placed only when all nodes have answered, or after three seconds", async () => {
+    cluster = await RuleCluster.open(2);
+    await cluster.report("/other", "empty", "empty");
+    await cluster.harness.add(aService("web", { replicas: 2, spec: { task: taskWith([CONFIG]) } }));
+    await cluster.report("/srv/app.json", "filled");
+    await cluster.pass(2);
+    assert.deepEqual(cluster.harness.tasks("web"), []);
+    await cluster.pass(3);
+    assert.deepEqual(cluster.nodes("web"), ["node1", "node1"]);
+  });
+
+  it("begin on the only node whose directory has files", async () => {
+    cluster = await RuleCluster.open(3);
+    await cluster.report("/srv/data", "empty", "empty", "filled");
+    await cluster.add("db", 1, { task: taskWith([DATA]) });
+    assert.deepEqual(cluster.nodes("db"), ["node3"]);
+  });
+
+  it("avoid a mount point whose share is not mounted", async () => {
+    cluster = await RuleCluster.open(3);
+    await cluster.report("/srv/data", "empty", "network", "network");
+    await cluster.add("web", 4, { task: taskWith([DATA]) });
+    assert.deepEqual(cluster.nodes("web").toSorted(), ["node2", "node2", "node3", "node3"]);
+  });
+
+  for (const [what, act] of Object.entries({
+    "an update": () => cluster.harness.newImage("db", "v2"),
+    "a crash": () => cluster.crash(cluster.running("db")[0]!),
+    "scaling to 0 and back": () =>
+      scale(0)
+        .then(() => cluster.pass(5))
+        .then(() => scale(1)),
+    "a pause of the node": async () => {
+      await cluster.harness.setAvailability("node2", NodeAvailability.PAUSE);
+      await cluster.crash(cluster.running("db")[0]!);
+      await cluster.pass(600);
+      await cluster.harness.setAvailability("node2", NodeAvailability.ACTIVE);
+    },
+  }))
+    it(`stay with their directory through ${what}`, async () => {
+      await open("start-empty");
+      const [old] = cluster.running("db");
+      await act();
+      await cluster.pass(10);
+      assert.deepEqual([cluster.nodes("db"), left()], [["node2"], []]);
+      assert.notEqual(cluster.running("db")[0]?.id, old?.id);
+    });
+
+  it("remember each directory that they have left, also after updates and after going back", async () => {
+    await open("start-empty");
+    await cluster.drain("node2");
+    await cluster.pass(5);
+    assert.deepEqual([cluster.nodes("db"), left()], [["node1"], ["node2"]]);
+    await cluster.harness.setAvailability("node2", NodeAvailability.ACTIVE);
+    await cluster.harness.newImage("db", "v2");
+    await cluster.pass(5);
+    assert.deepEqual([cluster.nodes("db"), left()], [["node1"], ["node2"]]);
+    await cluster.drain("node1");
+    await cluster.pass(5);
+    assert.deepEqual([cluster.nodes("db"), left()], [["node2"], ["node1"]]);
+  });
+
+  for (const [what, leave] of Object.entries({
+    "is drained": () => cluster.drain("node2"),
+    "is down": () => cluster.down("node2", "evicted"),
+    "was removed": async () => {
+      await cluster.down("node2", "evicted");
+      await cluster.api.removeNode({ ref: "node2", force: true }, cluster.call);
+    },
+  })) {
+    it(`wait under the policy wait if the node with their directory ${what}`, async () => {
+      await open("wait");
+      await leave();
+      await cluster.pass(3_600);
+      assert.deepEqual([cluster.nodes("db"), cluster.waiting("db")?.volumeNodeId], [[], "node2"]);
+    });
+
+    for (const [how, task] of Object.entries({
+      "the nodes report a network file system": taskWith([DATA]),
+      "the service says that it is shared": taskWith([DATA], SHARED),
+      "the service says that its volume's directory is shared": taskWith([BOUND], SHARED),
+    }))
+      it(`move if their node ${what} and ${how}`, async () => {
+        await open("wait", task);
+        if (!task.placement) await cluster.report("/srv/data", "network", "network");
+        await leave();
+        await cluster.pass(5);
+        assert.deepEqual([cluster.nodes("db"), left()], [["node1"], []]);
+      });
+  }
+
+  it("do not leave a volume because its node lacks a new bind source", async () => {
+    await open("start-empty", taskWith([volume("data")]));
+    await cluster.report("/srv/app.json", "filled", "missing");
+    await cluster.harness.respec("db", (spec) => ({
+      ...spec,
+      task: taskWith([volume("data"), CONFIG]),
+    }));
+    await cluster.pass(300);
+    assert.deepEqual(cluster.nodes("db"), ["node2"]);
+  });
+
+  describe("that are linked", () => {
+    async function deploy(services: Record<string, readonly Mount[]>): Promise<readonly string[]> {
+      for (const [name, mounts] of Object.entries(services)) {
+        const annotations = make("Annotations", { name, labels: { [STACK_LABEL]: "app" } });
+        await cluster.harness.add(
+          aService(name, { spec: { annotations, task: taskWith(mounts) } }),
+        );
+        await cluster.pass(0.3);
+      }
+      await cluster.pass(5);
+      return Object.keys(services).flatMap((name) => cluster.nodes(name));
+    }
+
+    it("share the node that suits them all, also if the last of a stack links the others", async () => {
+      cluster = await RuleCluster.open(3);
+      await cluster.report("/srv/app.json", "missing", "missing", "filled");
+      const nodes = await deploy({
+        db: [volume("a")],
+        files: [volume("b")],
+        app: [volume("a"), volume("b")],
+        proxy: [volume("b"), CONFIG],
+      });
+      assert.deepEqual(nodes, Array(4).fill("node3"));
+    });
+
+    it("share the node with a directory that one of them writes to", async () => {
+      cluster = await RuleCluster.open(3);
+      await cluster.report("/srv/data", "empty", "empty", "empty");
+      const nodes = await deploy({
+        reader: [{ ...DATA, readOnly: true }],
+        db: [DATA],
+        dump: [DATA],
+      });
+      assert.deepEqual(nodes, Array(3).fill(nodes[0]));
+    });
+  });
+});
