@@ -1713,6 +1713,14 @@ export const descriptor = JSON.parse(`{
         "rollbackTo": {
          "type": "uint64",
          "id": 6
+        },
+        "retry": {
+         "type": "bool",
+         "id": 7
+        },
+        "rollbackWithoutRunTo": {
+         "type": "uint64",
+         "id": 8
         }
        },
        "nested": {
@@ -4273,6 +4281,10 @@ export const descriptor = JSON.parse(`{
         "lastExecutionMs": {
          "type": "int64",
          "id": 2
+        },
+        "isSkipped": {
+         "type": "bool",
+         "id": 3
         }
        }
       },

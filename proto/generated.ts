@@ -1135,6 +1135,10 @@ export interface UpdateServiceRequest {
   readonly registryAuthFromPrevious: boolean;
   /** Restore the revision with this number; `spec` is null then. 0 = none. */
   readonly rollbackTo: number;
+  /** Also resumes a paused update, and runs a failed init step again. */
+  readonly retry: boolean;
+  /** Like rollback_to, but a job does not run. It is no flag beside that, which an older leader would ignore. */
+  readonly rollbackWithoutRunTo: number;
 }
 
 export interface UpdateServiceResponse {
@@ -2128,6 +2132,8 @@ export interface UpdateStatus {
 export interface JobStatus {
   readonly jobIteration: Version | null;
   readonly lastExecutionMs: number;
+  /** The run has no tasks and counts as complete: a rollback has restored a spec that has run before. */
+  readonly isSkipped: boolean;
 }
 
 /** A current or former spec of a service. */
