@@ -179,6 +179,8 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/
   const { query } = request;
   const version = versionOf(query, "service");
   const back = readRollback(query);
+  const retry = strictFlag(query, "retry");
+  if (retry && (back.rollback || back.rollbackTo)) throw badRequest("a rollback cannot have retry");
   const authFrom = query.get("registryAuthFrom") ?? "";
   if (authFrom !== "" && authFrom !== "spec" && authFrom !== "previous-spec")
     throw badRequest("unsupported registryAuthFrom value");
@@ -194,8 +196,9 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/
   const previous = back.rollback === UpdateServiceRequestRollback.PREVIOUS && stored?.previousSpec;
   const result = revision ? codec("ServiceSpec").decode(revision.spec) : previous || spec;
   const taken = await checkHostPorts(request, result, stored?.spec ?? null);
+  const registryAuthFromPrevious = authFrom === "previous-spec";
   const { warnings } = await control.updateService(
-    { id, version, spec, ...back, registryAuthFromPrevious: authFrom === "previous-spec" },
+    { id, version, spec, ...back, registryAuthFromPrevious, retry },
     request.call,
   );
   const all = [...(given?.warnings ?? []), ...taken, ...warnings];

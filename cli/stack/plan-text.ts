@@ -147,6 +147,7 @@ function serviceLines({
   Spec,
   Fields,
   HostAccess,
+  Retry,
   Tasks,
   Running,
 }: ServiceChange): readonly string[] {
@@ -157,6 +158,7 @@ function serviceLines({
       `~ service ${Name}`,
       ...indented([
         ...Fields.map(changeText),
+        ...(Retry ? [`retries ${Retry}`] : []),
         ...hostAccessLines(HostAccess),
         ...taskLines(Spec, Tasks, placesOf(Running)),
       ]),

@@ -19,10 +19,17 @@ export async function revisionsIfKept(api: Requests, name: string): Promise<read
   return (await ifFound(readRevisions(api, name))) ?? [];
 }
 
+/** Whether the service's tasks run to completion. */
+export function isJobSpec({ Mode }: ServiceSpec): boolean {
+  return Boolean(Mode?.ReplicatedJob ?? Mode?.GlobalJob);
+}
+
 /** Options for writing a service. */
 export interface WriteOptions {
   /** `previous` swaps the spec with the previous one; a number restores that revision. */
   readonly rollback?: "previous" | number;
+  /** Also resumes a paused update, and runs a failed init step again. */
+  readonly retry?: true | undefined;
   /** Source of the registry credentials when no header carries them. */
   readonly registryAuthFrom?: "spec";
   readonly headers?: Readonly<Record<string, string>>;
@@ -62,11 +69,11 @@ export async function writeService(
   api: Requests,
   service: Service,
   spec: ServiceSpec,
-  { rollback, registryAuthFrom, headers }: WriteOptions = {},
+  { rollback, retry, registryAuthFrom, headers }: WriteOptions = {},
 ): Promise<readonly string[]> {
   const reply = await send(api, "POST /services/:id/update", {
     id: service.ID,
-    query: { version: service.Version.Index, rollback, registryAuthFrom },
+    query: { version: service.Version.Index, rollback, retry, registryAuthFrom },
     body: withRemovals(spec, service),
     headers,
   });

@@ -1,6 +1,7 @@
 import { NS_PER_MS } from "../../lib/units.ts";
 import { DEFAULTS } from "../../lib/defaults.ts";
-import type { ServiceMode } from "../../lib/docker-api/service-types.ts";
+import type { Service, ServiceMode } from "../../lib/docker-api/service-types.ts";
+import { isJobSpec } from "../calls/services.ts";
 import { releaseText, waitsForUser } from "../views/rollout.ts";
 import { placeOf } from "../views/task-place.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
@@ -80,7 +81,7 @@ export function stepProgress(before: ProgressState, snapshot: Snapshot, now: num
   const { state, outcome } = afterUpdateStatus(before, snapshot);
   const failures = countFailures(before.failures, snapshot.tasks);
   const counted = tally(snapshot, failures);
-  const isJob = isJobMode(snapshot);
+  const isJob = isJobSpec(snapshot.service.Spec);
   const since = counted.isConverged ? (state.convergedSince ?? now) : undefined;
   const next: ProgressState = { ...state, convergedSince: since, failures };
   const left = since === undefined ? 0 : since + monitorMs(snapshot) - now;
@@ -163,8 +164,9 @@ function endedOutcome(snapshot: Snapshot): Outcome {
   return { kind: "failed", message };
 }
 
-function isJobMode({ service: { Spec } }: Snapshot): boolean {
-  return Boolean(Spec.Mode?.ReplicatedJob ?? Spec.Mode?.GlobalJob);
+/** Whether the service's update or rollback is paused. */
+export function isPaused({ UpdateStatus: update }: Service): boolean {
+  return update?.State === "paused" || update?.State === "rollback_paused";
 }
 
 function monitorMs({ service: { Spec } }: Snapshot): number {

@@ -4,7 +4,7 @@ import type { Service } from "../../lib/docker-api/service-types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { send } from "../api.ts";
-import { createService, readService, writeService } from "../calls/services.ts";
+import { createService, isJobSpec, readService, writeService } from "../calls/services.ts";
 import { serviceName } from "../views/swarm.ts";
 import {
   removeOldVersions,
@@ -133,10 +133,11 @@ async function writeAll(
 
 async function write(
   { api, onStep, onWarning }: StackWork,
-  { name: Name, service, changes, access, headers, isUntouched, spec: plain }: PreparedService,
+  prepared: PreparedService,
   versions: FileVersions,
 ): Promise<Deployed> {
-  const spec = withVersions(plain, versions);
+  const { name: Name, service, changes, access, headers, isUntouched, retry } = prepared;
+  const spec = withVersions(prepared.spec, versions);
   if (!service) {
     onStep({ Action: "create", Kind: "service", Name, ID: "" });
     const { ID, Warnings } = await createService(api, spec, headers);
@@ -144,15 +145,17 @@ async function write(
     return { ID, Name, Changed: true };
   }
   const { ID } = service;
-  const Changed = changes.length > 0;
+  const Changed = changes.length > 0 || retry !== undefined;
   // Writing a job runs it again. Another service may have a new login.
-  const isLeft = !Changed && Boolean(spec.Mode?.ReplicatedJob ?? spec.Mode?.GlobalJob);
+  const isLeft = !Changed && isJobSpec(spec);
   onStep({ Action: Changed ? "update" : "keep", Kind: isLeft ? "job" : "service", Name, ID });
   for (const line of hostAccessLines(access)) onWarning(`Service ${Name} ${line}.`);
+  if (retry) onWarning(`Service ${Name} retries ${retry}.`);
   if (isLeft || isUntouched) return { ID, Name, Changed };
   const login =
     Object.keys(headers).length > 0 ? { headers } : { registryAuthFrom: "spec" as const };
-  for (const warning of await writeService(api, await sameSpec(api, service), spec, login))
+  const options = { ...login, retry: retry ? (true as const) : undefined };
+  for (const warning of await writeService(api, await sameSpec(api, service), spec, options))
     onWarning(warning);
   return { ID, Name, Changed };
 }

@@ -4,6 +4,7 @@ import type { Stack } from "../compose/load.ts";
 import { GPU_KIND, isGpuKind, reservedGpus } from "../../lib/docker-api/host-access.ts";
 import type { GenericResource, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { send, type Api } from "../api.ts";
+import { isJobSpec } from "../calls/services.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import { changeText } from "../views/spec-changes.ts";
 import { absorbedWarning } from "./absorbed.ts";
@@ -61,8 +62,7 @@ export function newKeyWarnings({
       ({ Field }) => Field !== "Image" && byKeys.has(Field) && !byOthers.has(Field),
     );
     if (fresh.length === 0) return [];
-    const isJob = spec.Mode?.ReplicatedJob ?? spec.Mode?.GlobalJob;
-    return `Service ${name} gets settings from keys that docker stack and Skep 0.3.0 ignore: ${fresh.map(changeText).join("; ")}. ${isJob ? "The job runs again. " : ""}To run it without them, remove those keys from the file.`;
+    return `Service ${name} gets settings from keys that docker stack and Skep 0.3.0 ignore: ${fresh.map(changeText).join("; ")}. ${isJobSpec(spec) ? "The job runs again. " : ""}To run it without them, remove those keys from the file.`;
   });
   return [...warnings, ...absorbed.map(absorbedWarning)];
 }

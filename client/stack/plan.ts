@@ -31,6 +31,7 @@ export function planIdOf({ stack, present, versions, services, prune }: Prepared
     services.map(({ spec }) => withVersions(spec, versions)),
     stack.networks,
     [...versions],
+    ...services.flatMap(({ name, retry }) => (retry ? name : [])),
   ];
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, PLAN_ID_CHARS);
 }
@@ -90,8 +91,8 @@ export async function planStack(
   for (const warning of newKeyWarnings(prepared)) work.onWarning(warning);
   const places = await readPlaces(api, prepared.present.services);
   const Services: ServiceChange[] = [];
-  for (const { name, spec, service, changes, access } of prepared.services) {
-    if (service && changes.length === 0) continue;
+  for (const { name, spec, service, changes, access, retry } of prepared.services) {
+    if (service && changes.length === 0 && !retry) continue;
     const Tasks = await planService(api, service, judgeable(spec, prepared));
     Services.push({
       Action: service ? "update" : "create",
@@ -99,6 +100,7 @@ export async function planStack(
       Spec: withVersions(spec, prepared.versions),
       Fields: changes,
       ...(access && ({ HostAccess: access } satisfies Partial<ServiceChange>)),
+      ...(retry && ({ Retry: retry } satisfies Partial<ServiceChange>)),
       Tasks,
       Running: places.get(service?.ID ?? "") ?? [],
     });

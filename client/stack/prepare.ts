@@ -21,6 +21,7 @@ import { findVersions, withVersions } from "./file-versions.ts";
 import { hostAccessChange } from "./host-access.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { inOrder } from "./order.ts";
+import { withRetries } from "./retries.ts";
 import { readStackObjects } from "./stack-objects.ts";
 import { validate } from "./validate.ts";
 import type { Prepared, PreparedService } from "./prepared.ts";
@@ -169,7 +170,7 @@ export async function prepare(
     : { stack: loaded, versions: await findVersions(work.api, loaded), untouched: undefined };
   const byName = new Map(present.services.map((service) => [service.Spec.Name, service]));
   const limit = new Limit(REQUESTS_MAX);
-  const services = await Promise.all(
+  const compared = await Promise.all(
     inOrder(await withOfferedGpus(work.api, stack), (spec) => spec).map((spec) =>
       limit.run(
         () =>
@@ -184,6 +185,8 @@ export async function prepare(
       ),
     ),
   );
+  // An edit deploys only what was edited.
+  const services = untouched ? compared : await withRetries(work.api, compared);
   const wanted = new Set(services.map(({ name }) => name));
   const others = present.services.filter(({ Spec }) => !wanted.has(Spec.Name ?? ""));
   const joiners = new Set(findAbsorbed(others, loaded.services).map(({ service }) => service));

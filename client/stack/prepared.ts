@@ -20,6 +20,8 @@ export interface PreparedService {
   readonly access: HostAccessChange | undefined;
   /** An edit does not concern it, so it is neither validated nor written. */
   readonly isUntouched: boolean;
+  /** What has failed and is tried again; it follows the word "retries". */
+  readonly retry?: string | undefined;
   /** The login to its registry. */
   readonly headers: Readonly<Record<string, string>>;
 }

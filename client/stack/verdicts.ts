@@ -6,7 +6,7 @@ import type { Deployed } from "../../lib/docker-api/stack-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { countFailures, failureText, type Failure } from "../progress/failures.ts";
 import { hasEnded, type Snapshot } from "../progress/snapshot.ts";
-import { PROGRESS_START, stepProgress, type ProgressState } from "../progress/step.ts";
+import { isPaused, PROGRESS_START, stepProgress, type ProgressState } from "../progress/step.ts";
 import { tally } from "../progress/tally.ts";
 import { isUnplaced, PLACEMENT_PATIENCE_MS, type Trouble } from "../progress/trouble.ts";
 import { outdatedVolumes, type OutdatedVolume } from "../views/outdated-volumes.ts";
@@ -108,9 +108,8 @@ class Watched {
   /** The snapshot without the result of an update, if that says nothing about the present tasks. */
   #judged(snapshot: Snapshot, isConverged: boolean, hasFailures: boolean): Snapshot {
     const { UpdateStatus: update, ...service } = snapshot.service;
-    const isPaused = update?.State === "paused" || update?.State === "rollback_paused";
     const isOutdated = this.#isUntouched
-      ? !isPaused || (isConverged && !waitsForUser(snapshot.service))
+      ? !isPaused(snapshot.service) || (isConverged && !waitsForUser(snapshot.service))
       : update?.State === "completed" && hasFailures;
     return isOutdated ? { ...snapshot, service } : snapshot;
   }

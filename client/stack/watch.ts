@@ -26,10 +26,11 @@ export async function waitForStack(
 }
 
 /** The current state of the services, in three requests regardless of their number. */
-async function readSnapshots(
+export async function readSnapshots(
   api: Api,
   ids: readonly string[],
 ): Promise<ReadonlyMap<string, Snapshot>> {
+  if (ids.length === 0) return new Map();
   const services = await send(api, "GET /services", { query: { filters: { id: ids } } });
   if (services.length === 0) return new Map();
   const [tasks, nodes] = await Promise.all([

@@ -116,6 +116,8 @@ export interface ServiceChange {
   readonly Fields: readonly FieldChange[];
   /** Absent if its access to nodes stays as it is. */
   readonly HostAccess?: HostAccessChange;
+  /** What would be tried again, in words: a failed job or init step, or an update that one of these has paused. */
+  readonly Retry?: string;
   /** What would happen to its tasks, if no other service changed. */
   readonly Tasks: ServicePlan;
   /** Where its tasks are now. */
@@ -147,7 +149,7 @@ export interface StackStep {
 export interface Deployed {
   readonly ID: string;
   readonly Name: string;
-  /** Whether there was anything to change. */
+  /** Whether there was anything to change or to retry. */
   readonly Changed: boolean;
 }
 

@@ -15,7 +15,12 @@ type Forced = { query: { force?: Flag } };
 type FileSpec = Docker.SecretOrConfig["Spec"];
 type NewFile = { body: FileSpec; response: { ID: string } };
 type NewService = { body: ServiceRequest; response: Warned & { ID: string } };
-type ServiceUpdate = { rollback?: string | number; registryAuthFrom?: string; restart?: Flag };
+type ServiceUpdate = {
+  rollback?: string | number;
+  registryAuthFrom?: string;
+  restart?: Flag;
+  retry?: Flag;
+};
 type Rotation = `rotate${"WorkerToken" | "ManagerToken" | "ManagerUnlockKey"}`;
 type LogFlag = "stdout" | "stderr" | "follow" | "timestamps" | "details" | "warnings";
 type Logs = {

@@ -5,7 +5,9 @@ import { readTraceparent } from "../../lib/tracer.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import {
+  SteerUpdateRequestAction,
   UpdateServiceRequestRollback,
+  UpdateStatusState,
   type ControlApi,
   type CreateServiceRequest,
   type CreateServiceResponse,
@@ -27,13 +29,13 @@ import {
 import { plainEndpoint } from "../../model/endpoint.ts";
 import { askerOf } from "../store/asker.ts";
 import { chargeQuota, limitedTeam } from "../store/quota.ts";
-import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { checkVersion, readView, type ControlModules } from "./context.ts";
 import { withServiceDefaults } from "./defaults.ts";
 import { listObjects } from "./list.ts";
 import { redactService } from "./redact.ts";
 import { specOfRevision, withRevision } from "./revisions.ts";
+import { withStepRetried } from "./retry-step.ts";
 import { countTasks } from "./service-counts.ts";
 import { checkReferences } from "./service-references.ts";
 import {
@@ -131,10 +133,11 @@ async function createService(
 function planned(
   stored: Service,
   request: UpdateServiceRequest,
-  view: StoreView,
+  tx: Transaction,
   nowMs: number,
 ): Service {
-  const { rollback, rollbackTo, registryAuthFromPrevious } = request;
+  const { view } = tx;
+  const { rollback, rollbackTo, registryAuthFromPrevious, retry } = request;
   if (rollbackTo !== 0) {
     checkVersion(stored, request.version);
     return planRollbackTo(stored, specOfRevision(stored, rollbackTo, view), nowMs);
@@ -143,11 +146,15 @@ function planned(
   const wanted = isUpdate ? withMode(checkService(request.spec, stored.spec)) : undefined;
   checkVersion(stored, request.version);
   if (!wanted) return rolledBackService(stored, nowMs);
-  return updatedService(stored, wanted, {
+  const service = updatedService(stored, wanted, {
     nowMs,
     registryAuthFromPrevious,
     isProven: isProven(stored, view),
   });
+  if (!retry) return service;
+  // A change of labels or replicas alone leaves a release in steps paused.
+  const isPaused = service.updateStatus?.state === UpdateStatusState.PAUSED;
+  return withStepRetried(tx, isPaused ? { ...service, updateStatus: null } : service);
 }
 
 async function updateService(
@@ -159,7 +166,7 @@ async function updateService(
   const update = (tx: Transaction): Service => {
     const stored = tx.view.service.resolve(request.id);
     const timeMs = clock.now();
-    const wanted = planned(stored, request, tx.view, timeMs);
+    const wanted = planned(stored, request, tx, timeMs);
     const spec =
       wanted.spec && checkReferences(tx.view, modules.raft.status(), wanted.spec, stored.id);
     const revisions = withRevision(stored, spec, { timeMs, askedBy: askerOf(call) }, tx.view);
@@ -185,7 +192,8 @@ async function steerUpdate(
   const written = await store.update((tx) => {
     const stored = tx.view.service.resolve(ref);
     const timeMs = clock.now();
-    const service = steered(stored, action, timeMs);
+    const next = steered(stored, action, timeMs);
+    const service = action === SteerUpdateRequestAction.CONTINUE ? withStepRetried(tx, next) : next;
     const revisions = withRevision(
       stored,
       service.spec,

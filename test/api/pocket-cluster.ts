@@ -28,6 +28,8 @@ const fateOf = ({ jobIteration }: Task): Fate =>
 export class PocketCluster {
   readonly node = new FakeSwarmNode();
   readonly store = new Store({ clock: systemClock, random: systemRandom });
+  /** Decides what happens to tasks. Where it returns undefined, they run or complete. */
+  fate: (task: Task) => Fate | undefined = () => undefined;
   readonly #raft = new LocalRaft(this.store);
   readonly #abort = new AbortController();
   #running: Promise<unknown> = Promise.resolve();
@@ -131,7 +133,11 @@ export class PocketCluster {
     };
     const { signal } = this.#abort;
     this.#running = Promise.all([
-      runController(new ScriptedAgents(modules, fateOf), modules, signal),
+      runController(
+        new ScriptedAgents(modules, (task) => this.fate(task) ?? fateOf(task)),
+        modules,
+        signal,
+      ),
       runAllocator(modules, signal),
       ...Object.values(ORCHESTRATORS).map((loop) => loop(modules, signal)),
     ]);

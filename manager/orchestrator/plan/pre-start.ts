@@ -13,9 +13,11 @@ import { updateOptions } from "../../../model/update-options.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   TaskState,
+  UpdateStatusState,
   type PreStartStatus,
   type Service,
   type Task,
+  type UpdateStatus,
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
@@ -52,10 +54,27 @@ export function planPreStart(ctx: ServiceContext, view: StoreView, draft: Draft)
     task,
     jobContext: job ? contextOf(job, view, ctx.now, ctx.timeline) : ctx,
   };
-  const isOpen = status.jobId !== "" && status.error === "";
+  // A step that was given up, because it was overdue or its node was down, may still succeed.
+  const isOpen = status.jobId !== "" && (status.error === "" || hasSucceeded(task));
   const change = record(service, status) ?? (isOpen ? follow : proceed)(ctx, step, draft);
-  if (change) draft.updateService({ ...service, preStart: { ...status, ...change } });
-  return change !== undefined;
+  if (!change) return false;
+  const isLate = status.error !== "" && (change.done ?? 0) > status.done;
+  const updateStatus = isLate ? afterLateSuccess(service, status) : service.updateStatus;
+  draft.updateService({ ...service, preStart: { ...status, ...change }, updateStatus });
+  return true;
+}
+
+function hasSucceeded(task: Task | undefined): boolean {
+  return task !== undefined && stateOf(task) === TaskState.COMPLETE;
+}
+
+/** Resumes an update or a rollback if the step has paused it, rather than a user. */
+function afterLateSuccess({ updateStatus }: Service, step: PreStartStatus): UpdateStatus | null {
+  if (!updateStatus?.message.includes(step.error)) return updateStatus;
+  if (updateStatus.state === UpdateStatusState.PAUSED) return null;
+  if (updateStatus.state !== UpdateStatusState.ROLLBACK_PAUSED) return updateStatus;
+  const message = "rollback continued after its init step has succeeded";
+  return { ...updateStatus, state: UpdateStatusState.ROLLBACK_STARTED, message };
 }
 
 /** Notes that the current spec needs no more steps. */
@@ -80,11 +99,11 @@ function removeJob({ job, task }: Step, draft: Draft): void {
 /** Waits for a step. One that has begun is never stopped, even if it is no longer needed: it may be half done. */
 function follow(ctx: ServiceContext, step: Step, draft: Draft): Change {
   const { status, task } = step;
-  const isDone = task !== undefined && stateOf(task) === TaskState.COMPLETE;
+  const isDone = hasSucceeded(task);
   const isNeeded = awaitsSteps(ctx.service) && status.digest === digestOf(ctx.service.spec?.task);
   if (isDone || (!isNeeded && isUnstarted(task))) {
     removeJob(step, draft);
-    return { jobId: "", done: status.done + Number(isDone) };
+    return { jobId: "", done: status.done + Number(isDone), error: "" };
   }
   draft.wake(ctx.now + CHECK_MS);
   const error = failureOf(ctx, step);
@@ -113,13 +132,17 @@ function failureOf(
     : `it has not started within ${limit}: ${err || jobContext.held || message}`;
 }
 
-/** Begins the next step, if one is due. A failed step's job is kept for its logs until the user changes the service. */
+/** Begins the next step, if one is due. A failed step's job is kept for its logs until the user retries it or changes the service. */
 function proceed(ctx: ServiceContext, step: Step, draft: Draft): Change {
   const { service } = ctx;
   const { status, task } = step;
   const digest = digestOf(service.spec?.task);
   const isSame = status.digest === digest;
+  const mayEndLate = step.job !== undefined && task !== undefined && !hasEnded(task);
+  if (mayEndLate) draft.wake(ctx.now + CHECK_MS);
   if (isSame && status.error !== "") return undefined;
+  // The failure outlasts a rollback meanwhile, so that deploying that spec again cannot start the step a second time.
+  if (mayEndLate && !awaitsSteps(service)) return undefined;
   // If that spec is deployed again, its steps start over.
   if (!isSame && status.digest !== "") return { digest: "" };
   if (task && mayStillRun(step.jobContext, task)) {

@@ -4,6 +4,7 @@ import {
   rolledBackService,
   updatedService,
 } from "../../../manager/control/service-update.ts";
+import { withStepRetried } from "../../../manager/control/retry-step.ts";
 import { checkServiceSteps } from "../../../manager/control/validate/extra-containers.ts";
 import { STEP_MS_MAX } from "../../../manager/orchestrator/plan/pre-start.ts";
 import { runReplicated, runReplicatedJobs } from "../../../manager/orchestrator/service-modes.ts";
@@ -77,6 +78,10 @@ describe("init steps that run once for a service", () => {
     cluster.change("web", (service) => rolledBackService(service, cluster.clock.now()));
   const stepTask = () => cluster.tasks(cluster.service("web").preStart!.jobId)[0]!;
   const status = () => cluster.service("web").updateStatus!;
+  const retry = () =>
+    cluster.store.update((tx) =>
+      tx.update("service", withStepRetried(tx, { ...cluster.service("web"), updateStatus: null })),
+    );
   async function starts(expected: string, ms = 60_000) {
     await cluster.clock.advance(ms);
     assert.equal(started.splice(0).join(" "), expected);
@@ -178,6 +183,58 @@ describe("init steps that run once for a service", () => {
     await cluster.setNodeState(stepTask().nodeId, NodeState.DOWN);
     await starts("");
     assert.match(status().message, /its node is down/);
+  });
+
+  it("resume at the failed one when a user retries", async () => {
+    failing = "1b";
+    await create();
+    await starts("1a 1b");
+    await retry();
+    await starts("1b");
+    assert.equal(status().state, UpdateStatusState.PAUSED);
+    failing = "";
+    await retry();
+    await starts("1b 1 1");
+    assert.equal(cluster.store.view.service.size, 1);
+  });
+
+  it("count a success that a lost node reports late, and are not retried before", async () => {
+    await create();
+    await starts("1a", 1_000);
+    const { nodeId } = stepTask();
+    await cluster.setNodeState(nodeId, NodeState.DOWN);
+    await starts("");
+    await assert.rejects(retry(), /may still be running.*swarm service rm web-a-/);
+    await cluster.setNodeState(nodeId, NodeState.READY);
+    await starts("1b 1 1");
+    assert.equal(cluster.service("web").preStart?.error, "");
+  });
+
+  it("are retried after their node was lost only when their job has been removed", async () => {
+    await create();
+    await starts("1a", 1_000);
+    await cluster.setNodeState(stepTask().nodeId, NodeState.DOWN);
+    await starts("");
+    const job = cluster.service(stepTask().serviceId);
+    await cluster.store.update((tx) => tx.remove("service", job));
+    await retry();
+    await starts("1a 1b 1 1");
+  });
+
+  it("do not start beside a lost one when a spec that was rolled back is deployed again", async () => {
+    await create({
+      update: make("UpdateConfig", { failureAction: UpdateConfigFailureAction.ROLLBACK }),
+    });
+    await starts("1a 1b 1 1");
+    await update({ task: taskSpec("2") });
+    await starts("2a", 1_000);
+    await cluster.setNodeState(stepTask().nodeId, NodeState.DOWN);
+    await cluster.clock.advance(120_000);
+    assert.equal(status().state, UpdateStatusState.ROLLBACK_COMPLETED);
+    started = [];
+    await update({ task: taskSpec("2") });
+    await starts("");
+    assert.equal(status().state, UpdateStatusState.ROLLBACK_COMPLETED);
   });
 
   it("wait for the service's dependencies, but not for ever", async () => {
