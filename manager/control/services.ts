@@ -29,6 +29,7 @@ import {
 import { plainEndpoint } from "../../model/endpoint.ts";
 import { askerOf } from "../store/asker.ts";
 import { chargeQuota, limitedTeam } from "../store/quota.ts";
+import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { checkVersion, readView, type ControlModules } from "./context.ts";
 import { withServiceDefaults } from "./defaults.ts";
@@ -133,10 +134,9 @@ async function createService(
 function planned(
   stored: Service,
   request: UpdateServiceRequest,
-  tx: Transaction,
+  view: StoreView,
   nowMs: number,
 ): Service {
-  const { view } = tx;
   const { rollback, rollbackTo, registryAuthFromPrevious, retry } = request;
   if (rollbackTo !== 0) {
     checkVersion(stored, request.version);
@@ -151,10 +151,9 @@ function planned(
     registryAuthFromPrevious,
     isProven: isProven(stored, view),
   });
-  if (!retry) return service;
   // A change of labels or replicas alone leaves a release in steps paused.
   const isPaused = service.updateStatus?.state === UpdateStatusState.PAUSED;
-  return withStepRetried(tx, isPaused ? { ...service, updateStatus: null } : service);
+  return retry && isPaused ? { ...service, updateStatus: null } : service;
 }
 
 async function updateService(
@@ -166,11 +165,12 @@ async function updateService(
   const update = (tx: Transaction): Service => {
     const stored = tx.view.service.resolve(request.id);
     const timeMs = clock.now();
-    const wanted = planned(stored, request, tx, timeMs);
+    const wanted = planned(stored, request, tx.view, timeMs);
     const spec =
       wanted.spec && checkReferences(tx.view, modules.raft.status(), wanted.spec, stored.id);
     const revisions = withRevision(stored, spec, { timeMs, askedBy: askerOf(call) }, tx.view);
-    const service: Service = { ...wanted, spec, revisions, traceparent: traceparentOf(call) };
+    const next: Service = { ...wanted, spec, revisions, traceparent: traceparentOf(call) };
+    const service = request.retry ? withStepRetried(tx, next) : next;
     if (request.rollbackTo === 0 && request.rollback !== UpdateServiceRequestRollback.PREVIOUS)
       chargeQuota(tx, spec, stored.spec);
     const isRollback =
