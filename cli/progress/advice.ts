@@ -58,7 +58,7 @@ export async function stepAdvice(
       ? [...(await lastOutput(api, task)), `Full output: swarm service logs ${step.Job}`]
       : []),
     ...(UpdateStatus?.State === "paused"
-      ? [`Run the steps again: swarm service update --force ${Spec.Name}`]
+      ? [`Run the step again: swarm service update --continue ${Spec.Name}`]
       : []),
   ];
 }

@@ -4,8 +4,9 @@ import { tasksOf, listTasks } from "../../client/calls/tasks.ts";
 import type { Context } from "../context.ts";
 import { outdatedVolumes, outdatedWarning } from "../../client/views/outdated-volumes.ts";
 import { printable } from "../render/printable.ts";
-import { adviceOn, portAdvice, stepAdvice } from "./advice.ts";
+import { adviceOn, portAdvice } from "./advice.ts";
 import { openDisplay } from "./display.ts";
+import { failureAdvice } from "./failure.ts";
 import { polls } from "../../client/progress/poll.ts";
 import { workOf } from "../work.ts";
 import { needsOtherSpecs, newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
@@ -83,7 +84,7 @@ export async function awaitService(
       return;
     }
     if (outcome.kind === "failed") {
-      for (const line of await stepAdvice(api, snapshot.service))
+      for (const line of await failureAdvice(api, snapshot.service.ID, outcome.message, true))
         context.err.write(`${printable(line)}\n`);
       throw new SwarmError("failed-precondition", outcome.message);
     }

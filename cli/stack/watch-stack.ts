@@ -9,8 +9,9 @@ import { byName } from "../../lib/by-name.ts";
 import type { Deployed } from "../../lib/docker-api/stack-types.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
-import { adviceOn, stepAdvice } from "../progress/advice.ts";
+import { adviceOn } from "../progress/advice.ts";
 import { openDisplay } from "../progress/display.ts";
+import { failureAdvice } from "../progress/failure.ts";
 import { EXIT_UNPLACEABLE } from "../progress/watch.ts";
 import { printable } from "../render/printable.ts";
 import { workOf } from "../work.ts";
@@ -39,8 +40,9 @@ export async function watchStack(
   };
   try {
     const services = await waitForStack(workOf(api, context), deployed, show);
-    for (const { state, service } of services)
-      if (state === "failed" && service?.PreStart) display.print(await stepAdvice(api, service));
+    for (const { state, service, reason } of services)
+      if (state === "failed" && service)
+        display.print(await failureAdvice(api, service.ID, reason, false));
     end(services, context);
   } catch (error) {
     if (!context.signal.aborted) throw error;

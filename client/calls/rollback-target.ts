@@ -22,3 +22,10 @@ export async function revisionBefore(
 export function differs(before: ServiceSpec, after: ServiceSpec): boolean {
   return specChanges(before, after).some(({ Field }) => Field !== "ForceUpdate");
 }
+
+/** Whether the specs differ at most in the counts of restarts and replicas. */
+export function isSameRelease(a: ServiceSpec, b: ServiceSpec): boolean {
+  return specChanges(a, b).every(
+    ({ Field }) => Field === "ForceUpdate" || Field === "Replicated.Replicas",
+  );
+}

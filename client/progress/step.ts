@@ -29,6 +29,8 @@ export interface ProgressState {
   readonly isRollingBack: boolean;
   /** The final message of the rollback. */
   readonly rollbackNote: string | undefined;
+  /** Why the update failed, as far as it was seen: the message of a completed rollback no longer says it. */
+  readonly cause?: string | undefined;
   /** Whether the user asked for the rollback. Otherwise it means that an update failed. */
   readonly isRollbackWanted: boolean;
   /** Undefined before the first round. */
@@ -88,10 +90,11 @@ export function stepProgress(before: ProgressState, snapshot: Snapshot, now: num
   const isStable = since !== undefined && (isJob || left <= 0) && !isReleasing(snapshot);
   const stable = isStable ? stableOutcome(next) : endedOutcome(snapshot);
   const final = outcome.kind === "waiting" ? stable : outcome;
+  const trouble = final.kind === "waiting" ? findTrouble(snapshot, failures) : undefined;
   return {
-    state: next,
+    state: trouble && !next.isRollingBack ? { ...next, cause: trouble.text } : next,
     outcome: final,
-    trouble: final.kind === "waiting" ? findTrouble(snapshot, failures) : undefined,
+    trouble,
     view: {
       overall: overallText(counted.done, counted.total, isJob, next.isRollingBack),
       lines: counted.lines.length > LINES_MAX ? [] : counted.lines,
@@ -120,7 +123,12 @@ function afterUpdateStatus(
       return { state, outcome: fail("service update paused") };
     case "rollback_started":
       return {
-        state: { ...state, isRollingBack: true, rollbackNote: message || state.rollbackNote },
+        state: {
+          ...state,
+          isRollingBack: true,
+          rollbackNote: message || state.rollbackNote,
+          cause: message || state.cause,
+        },
         outcome: WAITING,
       };
     case "rollback_paused":
@@ -150,7 +158,8 @@ function isReleasing({ service: { Spec, UpdateStatus } }: Snapshot): boolean {
 /** The outcome when every task runs: on the new spec, or on the previous one because the update failed. */
 function stableOutcome(state: ProgressState): Outcome {
   if (!state.isRollingBack || state.isRollbackWanted) return CONVERGED;
-  const why = state.rollbackNote === undefined ? "" : `: ${state.rollbackNote}`;
+  const cause = state.cause ?? state.rollbackNote;
+  const why = cause === undefined ? "" : `: ${cause}`;
   return { kind: "failed", message: `the service was rolled back${why}` };
 }
 

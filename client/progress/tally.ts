@@ -60,7 +60,8 @@ function isBefore(task: Task, other: Task): boolean {
   return stateRank(task.Status.State) < stateRank(other.Status.State);
 }
 
-function isRunningAsWanted(task: Task): boolean {
+/** Whether the task runs, is ready, and has not been told to stop. */
+export function isRunningAsWanted(task: Task): boolean {
   return (
     stateRank(task.DesiredState) <= stateRank("running") &&
     task.Status.State === "running" &&

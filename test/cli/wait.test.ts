@@ -55,7 +55,7 @@ describe("commands that wait", () => {
     api.script(({ path }) => (path.endsWith("/history") ? history : undefined));
     const failed = await swarm("service wait web");
     assert.equal(failed.status, 1);
-    assert.match(failed.err, /^swarm: web: the service was rolled back/);
+    assert.match(failed.err, /^swarm: web: the service was rolled back/m);
     history = revisions(false, false, true);
     assert.equal((await swarm("service wait web")).status, 0);
   });

@@ -1,0 +1,121 @@
+/** Explains a failed update: its cause, whether the service still answers, and how to go back. */
+import { ifFound, type Api } from "../../client/api.ts";
+import { isSameRelease } from "../../client/calls/rollback-target.ts";
+import { isJobSpec, readService, revisionsIfKept } from "../../client/calls/services.ts";
+import { tasksOf } from "../../client/calls/tasks.ts";
+import { createdAt } from "../../client/progress/failures.ts";
+import { isOfThisRun, isOnActiveNode, type Snapshot } from "../../client/progress/snapshot.ts";
+import { isRunningAsWanted } from "../../client/progress/tally.ts";
+import { neededBy } from "../../client/stack/order.ts";
+import { readSnapshots } from "../../client/stack/watch.ts";
+import { serviceName } from "../../client/views/swarm.ts";
+import { placeOf } from "../../client/views/task-place.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { messageOf } from "../../lib/errors.ts";
+import { lastOutput, stepAdvice } from "./advice.ts";
+
+const isRolledBack = ({ UpdateStatus }: Service): boolean =>
+  UpdateStatus?.State === "rollback_started" || UpdateStatus?.State === "rollback_completed";
+
+/** What is wrong with a task, as the rest of a sentence; undefined if nothing is known to be. */
+function faultOf({ Status, NotReady, JobIteration }: Task): string | undefined {
+  const { State, Err, ContainerStatus } = Status;
+  const code = ContainerStatus?.ExitCode ? ` with exit code ${ContainerStatus.ExitCode}` : "";
+  if (State === "failed") return `failed${code}: ${Err || Status.Message}`;
+  if (State === "rejected") return `was rejected: ${Err}`;
+  if (State === "complete") return JobIteration ? undefined : "ended with exit code 0";
+  if (NotReady) return `is not ready: ${NotReady}`;
+  return Err && State !== "shutdown" ? `has not started: ${Err}` : undefined;
+}
+
+/** The tasks of the spec that has failed. After a rollback, that is the newest revision. */
+async function suspects(api: Api, now: Snapshot, all: readonly Task[]): Promise<readonly Task[]> {
+  if (!isRolledBack(now.service)) return now.tasks.filter((task) => isOfThisRun(task, now));
+  const since = Date.parse((await revisionsIfKept(api, now.service.ID)).at(-1)?.Time ?? "") || 0;
+  const current = new Set(now.tasks.map(({ ID }) => ID));
+  return all.filter((task) => !current.has(task.ID) && createdAt(task) >= since);
+}
+
+/** The failed step or task, with its output. `reason` may name the task. */
+async function causeLines(api: Api, now: Snapshot, reason: string): Promise<readonly string[]> {
+  const { service } = now;
+  if (service.PreStart?.Error) return stepAdvice(api, service);
+  const all = await tasksOf(api, service.ID);
+  const tasks = (await suspects(api, now, all)).toSorted((a, b) => createdAt(b) - createdAt(a));
+  const task =
+    all.find(({ ID }) => reason.includes(ID)) ??
+    tasks.find(faultOf) ??
+    (isRolledBack(service) ? tasks[0] : undefined);
+  if (!task) return [];
+  const fault = faultOf(task) ?? `is in the state ${task.Status.State}; ${reason}`;
+  const headline = `Task ${serviceName(service)}.${placeOf(task)} ${fault}`;
+  if (!task.NodeID || task.Status.State === "rejected") return [headline];
+  return [headline, ...(await lastOutput(api, task)), `Full output: swarm task logs ${task.ID}`];
+}
+
+/** The causes of the failed migrations that a service waits for. */
+async function dependencyLines(api: Api, { Spec }: Service): Promise<readonly string[]> {
+  const lines: string[] = [];
+  for (const name of neededBy(Spec)) {
+    const needed = await ifFound(readService(api, name));
+    if (!needed || !(isJobSpec(needed.Spec) || needed.PreStart?.Error)) continue;
+    for (const now of (await readSnapshots(api, [needed.ID])).values())
+      lines.push(...(await causeLines(api, now, "")));
+  }
+  return lines;
+}
+
+async function servingLine(api: Api, now: Snapshot): Promise<string> {
+  const { service } = now;
+  const name = serviceName(service);
+  const serving = (await tasksOf(api, service.ID)).filter(
+    (task) => isRunningAsWanted(task) && isOnActiveNode(task, now),
+  );
+  if (serving.length === 0) return `${name} is down: no replica serves.`;
+  const ids = new Set(now.tasks.map(({ ID }) => ID));
+  const current = serving.filter(({ ID }) => ids.has(ID)).length;
+  const isBack = service.UpdateStatus?.State?.startsWith("rollback");
+  const previous = isBack ? current : serving.length - current;
+  const wanted = service.Spec.Mode?.Replicated?.Replicas;
+  const count = `${serving.length}${wanted === undefined ? "" : ` of ${wanted}`} replicas serve`;
+  if (previous === 0) return `${name} may go down: ${count}, none with the previous release.`;
+  if (previous === serving.length)
+    return `${name} still answers: ${count}, with the previous release.`;
+  return `${name} still answers: ${count}, ${previous} with the previous release and ${serving.length - previous} with the new one.`;
+}
+
+function nextLines(service: Service): readonly string[] {
+  const { Spec, PreviousSpec, UpdateStatus } = service;
+  const name = serviceName(service);
+  if (isJobSpec(Spec)) return [`Run it again: swarm service restart ${name}`];
+  if (isRolledBack(service)) return [`${name} was rolled back to the previous release.`];
+  if (UpdateStatus?.State === "rollback_paused")
+    return [`Continue the rollback: swarm service update --continue ${name}`];
+  return PreviousSpec && !isSameRelease(PreviousSpec, Spec)
+    ? [`Go back: swarm service rollback ${name}`]
+    : [];
+}
+
+/**
+ * Lines about service `id`, which has failed for `reason`. With `isAlone`, they also cover its dependencies, which
+ * nobody else reports on. A failed request becomes a line, so that it does not hide the failure.
+ */
+export async function failureAdvice(
+  api: Api,
+  id: string,
+  reason: string,
+  isAlone: boolean,
+): Promise<readonly string[]> {
+  try {
+    const now = (await readSnapshots(api, [id])).get(id);
+    if (!now) return [];
+    const { service } = now;
+    const own = await causeLines(api, now, reason);
+    const cause = own.length === 0 && isAlone ? await dependencyLines(api, service) : own;
+    const serving = isJobSpec(service.Spec) ? [] : [await servingLine(api, now)];
+    return [...cause, ...serving, ...nextLines(service)];
+  } catch (error) {
+    return [`The details of the failure are not available: ${messageOf(error)}`];
+  }
+}

@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { TaskState } from "../../proto/generated.ts";
+import { openReleaseRig, QUICK, type ReleaseRig } from "./release-rig.ts";
+
+const BACK = "update_config: { monitor: 50ms, failure_action: rollback }";
+const web = (tag: string, deploy = QUICK, more = "") =>
+  `  web: { image: "web:${tag}", ${more} deploy: { replicas: 2, ${deploy} } }\n`;
+const STEPS = "pre_start: [{ image: first }, { image: second }],";
+const JOB = `  migrate: { image: "migrate:1", deploy: { mode: replicated-job, restart_policy: { condition: none } } }\n`;
+const NEEDS = "depends_on: { migrate: { condition: service_completed_successfully } },";
+
+describe("a failed release", function () {
+  this.timeout(30_000);
+  let rig: ReleaseRig;
+
+  beforeEach(async () => (rig = await openReleaseRig()));
+  afterEach(() => rig.close());
+
+  it("names the task, what still serves, and the way back", async () => {
+    await rig.deploy(web("1"));
+    rig.failing.set("web:2", TaskState.REJECTED);
+    const text = await rig.swarm("service update --no-resolve-image --image web:2 app_web", 1);
+    assert.match(text, /^Task app_web\.\d was rejected: /m);
+    assert.match(
+      text,
+      /^app_web still answers: \d of 2 replicas serve, with the previous release/m,
+    );
+    assert.match(text, /^Go back: swarm service rollback app_web$/m);
+    assert.match(await rig.swarm("service wait -q app_web", 1), /^Task app_web\.\d was rejected/m);
+  });
+
+  it("says that the service is down", async () => {
+    rig.failing.set("web:1", TaskState.FAILED);
+    const text = await rig.deploy(web("1", "restart_policy: { condition: none }"), 1);
+    assert.match(text, /^Task app_web\.\d failed.*\nIts output is not available/m);
+    assert.match(text, /^app_web is down: no replica serves\.$/m);
+    assert.doesNotMatch(text, /rollback/);
+  });
+
+  it("is explained after an automatic rollback", async () => {
+    await rig.deploy(web("1", BACK));
+    rig.failing.set("web:2", TaskState.REJECTED);
+    const text = await rig.deploy(web("2", BACK), 1);
+    assert.match(text, /^Task app_web\.\d was rejected: /m);
+    assert.match(
+      text,
+      /2 of 2 replicas serve, with the previous release\.\napp_web was rolled back/,
+    );
+  });
+
+  it("retries a failed step when it is deployed again or continued, but not when it is scaled", async () => {
+    const file = web("1", QUICK, STEPS);
+    rig.failing.set("second:latest", TaskState.FAILED);
+    assert.match(await rig.deploy(file, 1), /Init step pre-start-2 of app_web failed/);
+    assert.deepEqual(rig.runs(), ["first:latest", "second:latest"]);
+    await rig.swarm("service scale app_web=3", 1);
+    await rig.swarm("service update --label-add a=b app_web", 1);
+    assert.deepEqual(rig.runs(), []);
+    await rig.swarm("service update --continue app_web", 1);
+    await rig.deploy(file, 1);
+    assert.deepEqual(rig.runs(), ["second:latest", "second:latest"]);
+    rig.failing.clear();
+    assert.match(await rig.deploy(file, 0, "--plan"), /retries after the failure of init step/);
+    await rig.swarm("apply -y -f file --resolve-image never app");
+    await rig.deploy(file);
+    assert.deepEqual(rig.runs(), ["second:latest"]);
+  });
+
+  it("retries a failed job that others depend on, until it has succeeded", async () => {
+    const file = JOB + web("1", QUICK, NEEDS);
+    rig.failing.set("migrate:1", TaskState.FAILED);
+    assert.match(await rig.deploy(file, 1), /^Task app_migrate\.\d failed/m);
+    rig.failing.clear();
+    assert.match(await rig.deploy(file, 0, "--plan"), /app_migrate\n +retries the job/);
+    await rig.swarm("apply -y -f file --resolve-image never app");
+    await rig.deploy(file);
+    assert.deepEqual(rig.runs(), ["migrate:1", "migrate:1"]);
+  });
+
+  it("resumes a release in steps that a dependency has paused", async () => {
+    const file = (tag: string) => web(tag, `${QUICK}, labels: { skep.update.steps: "50%, wait" }`);
+    await rig.deploy(file("1"));
+    await rig.deploy(file("2"));
+    const { store } = rig.cluster;
+    await store.update((tx) => {
+      const [service] = tx.view.service.named("app_web");
+      const status = service!.updateStatus!;
+      const message = "update paused because service app_migrate has failed";
+      const release = { ...status.release!, waits: false };
+      tx.update("service", { ...service!, updateStatus: { ...status, message, release } });
+    });
+    const text = await rig.swarm("apply -y -f file --resolve-image never app");
+    assert.match(text, /retries the update that a dependency has paused.*update waits at step 2/s);
+  });
+});
