@@ -197,6 +197,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm stack ls", "list the stacks"],
   ["swarm stack ps shop", "list the tasks of a stack"],
   ["swarm stack rm shop", "remove a stack and its networks, secrets and configs"],
+  ["swarm stack rollback shop", "undo its last deployment"],
   ["swarm stack services shop", "list the services of a stack"],
   ["swarm task exec -it web.2 sh", "a shell in the task in slot 2"],
   ["swarm task inspect web.2", "show everything about a task"],

@@ -6,7 +6,9 @@ export function importedNode({ imported }: Service, slot: number): string {
   return imported?.slotNodes[slot - 1] ?? "";
 }
 
-/** The completions of a job whose current run ended in the source swarm; undefined for any other service. */
-export function importedCompletions({ imported, jobStatus }: Service): number | undefined {
+/** The completions of a job whose current run ended in the source swarm, or was skipped by a rollback; otherwise undefined. */
+export function importedCompletions({ imported, jobStatus, spec }: Service): number | undefined {
+  if (jobStatus?.isSkipped)
+    return spec?.mode === "replicatedJob" ? spec.replicatedJob.totalCompletions : 1;
   return jobStatus?.jobIteration?.index === 0 ? imported?.completions?.value : undefined;
 }

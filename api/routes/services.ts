@@ -181,6 +181,8 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/
   const back = readRollback(query);
   const retry = strictFlag(query, "retry");
   if (retry && (back.rollback || back.rollbackTo)) throw badRequest("a rollback cannot have retry");
+  const skipsRun = strictFlag(query, "skipRun");
+  if (skipsRun && !back.rollbackTo) throw badRequest("skipRun needs rollback=REVISION");
   const authFrom = query.get("registryAuthFrom") ?? "";
   if (authFrom !== "" && authFrom !== "spec" && authFrom !== "previous-spec")
     throw badRequest("unsupported registryAuthFrom value");
@@ -197,8 +199,9 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/
   const result = revision ? codec("ServiceSpec").decode(revision.spec) : previous || spec;
   const taken = await checkHostPorts(request, result, stored?.spec ?? null);
   const registryAuthFromPrevious = authFrom === "previous-spec";
+  const target = skipsRun ? { rollbackWithoutRunTo: back.rollbackTo } : back;
   const { warnings } = await control.updateService(
-    { id, version, spec, ...back, registryAuthFromPrevious, retry },
+    make("UpdateServiceRequest", { id, version, spec, ...target, registryAuthFromPrevious, retry }),
     request.call,
   );
   const all = [...(given?.warnings ?? []), ...taken, ...warnings];
@@ -217,8 +220,13 @@ export const serviceRoutes = {
   "POST /services/:id/update": update,
   "DELETE /services/:id": remove,
 
-  "GET /skep/v1/services/:id/history": async (request, { id: ref }) =>
-    json({ Revisions: revisionsJson(await findService(request, ref)) }),
+  "GET /skep/v1/services/:id/history": async (request, { id: ref }) => {
+    const service = await findService(request, ref);
+    return json({
+      Revisions: revisionsJson(service),
+      ...(service.jobStatus && { CanSkipRun: true }),
+    });
+  },
 
   "GET /skep/v1/services/:id/autoscale": async (request, { id: ref }) => {
     const { id, spec } = await findService(request, ref);

@@ -1,11 +1,11 @@
 import { stepName } from "../../lib/docker-api/extra-containers.ts";
+import { importedCompletions } from "../../model/imported.ts";
 import { stepJobName } from "../../model/pre-start.ts";
 import { isWaiting, releaseOf } from "../../model/release.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import {
   UpdateStatusState,
   type Imported,
-  type JobStatus,
   type Service,
   type ServiceTaskCounts,
 } from "../../proto/generated.ts";
@@ -57,11 +57,13 @@ function updateStatusJson(service: Service): Docker.Service["UpdateStatus"] {
   };
 }
 
-function jobStatusJson(status: JobStatus | null): Docker.Service["JobStatus"] {
+function jobStatusJson(service: Service): Docker.Service["JobStatus"] {
+  const status = service.jobStatus;
   if (!status) return undefined;
   return {
     JobIteration: { Index: some(status.jobIteration?.index ?? 0) },
     LastExecution: timeText(status.lastExecutionMs),
+    Completions: importedCompletions(service),
   };
 }
 
@@ -116,7 +118,7 @@ export function serviceJson(service: Service, counts?: ServiceTaskCounts): Docke
     Endpoint: endpointJson(service.endpoint, Boolean(service.spec?.endpoint)),
     UpdateStatus: updateStatusJson(service),
     ServiceStatus: countsJson(counts),
-    JobStatus: jobStatusJson(service.jobStatus),
+    JobStatus: jobStatusJson(service),
     PreStart: preStartJson(service),
     StepOf: some(service.stepOf),
     BackupStatus: backupStatusJson(service),

@@ -48,7 +48,7 @@ async function causeLines(api: Api, now: Snapshot, reason: string): Promise<read
     tasks.find(faultOf) ??
     (isRolledBack(service) ? tasks[0] : undefined);
   if (!task) return [];
-  const fault = faultOf(task) ?? `is in the state ${task.Status.State}; ${reason}`;
+  const fault = faultOf(task) ?? `of the failed release is in the state ${task.Status.State}`;
   const headline = `Task ${serviceName(service)}.${placeOf(task)} ${fault}`;
   if (!task.NodeID || task.Status.State === "rejected") return [headline];
   return [headline, ...(await lastOutput(api, task)), `Full output: swarm task logs ${task.ID}`];

@@ -3,6 +3,7 @@ import { listServices } from "../../client/calls/services.ts";
 import { deployStack } from "../../client/stack/deploy.ts";
 import { planStack } from "../../client/stack/plan.ts";
 import type { DeployOptions, ResolveImage } from "../../client/stack/prepare.ts";
+import { recordsIn } from "../../client/stack/previous.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { STICKY, unpinnedVolumes, waitsForVolumes } from "../../client/views/volumes.ts";
 import type { Stack } from "../../client/compose/load.ts";
@@ -54,7 +55,7 @@ export async function applyStack(
     if (flags.plan) return context.out.write(shownText(plan));
     if (isEmpty(plan)) {
       context.out.write(`Nothing has to change in stack ${stack.name}.\n`);
-      if (!flags.detach) await watchStack(api, await unchanged(api, stack), context);
+      if (!flags.detach) await watch(api, stack, await unchanged(api, stack), context);
       return;
     }
     if (!(await confirm?.(plan))) return;
@@ -62,7 +63,20 @@ export async function applyStack(
   }
   const deployed = await deployStack(work, stack, { ...options, planned });
   await noteUnpinned(api, stack, context);
-  if (!flags.detach) await watchStack(api, deployed, context);
+  if (!flags.detach) await watch(api, stack, deployed, context);
+}
+
+async function watch(
+  api: Api,
+  { name }: Stack,
+  deployed: readonly Deployed[],
+  context: Context,
+): Promise<void> {
+  const configs = await send(api, "GET /configs", { query: { filters: stackFilters(name) } });
+  const hint = `Return the whole stack to its previous deployment: swarm stack rollback ${name}`;
+  await watchStack(api, deployed, context, {
+    wayBack: recordsIn(name, configs).length > 0 ? hint : undefined,
+  });
 }
 
 /** The services of the files, which an earlier deployment has written. */

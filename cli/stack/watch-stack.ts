@@ -19,6 +19,13 @@ import { workOf } from "../work.ts";
 /** Exit status when a service failed. */
 const EXIT_FAILED = 1;
 
+interface StackWatch {
+  /** Whether the user asked for a rollback. @default false */
+  readonly isRollback?: boolean;
+  /** A line that is printed unless all services run. */
+  readonly wayBack?: string | undefined;
+}
+
 /**
  * Shows services converging, all at once, and ends with the result for each. Throws {@link QuietExit} when one failed
  * or fits nowhere. Ctrl-C stops watching, not the deployment.
@@ -27,6 +34,7 @@ export async function watchStack(
   api: Api,
   deployed: readonly Deployed[],
   context: Context,
+  { isRollback = false, wayBack }: StackWatch = {},
 ): Promise<void> {
   const told = new Set<string>();
   const display = openDisplay(context);
@@ -39,10 +47,11 @@ export async function watchStack(
     display.show(viewOf(services));
   };
   try {
-    const services = await waitForStack(workOf(api, context), deployed, show);
+    const services = await waitForStack(workOf(api, context), deployed, show, isRollback);
     for (const { state, service, reason } of services)
       if (state === "failed" && service)
         display.print(await failureAdvice(api, service.ID, reason, false));
+    if (wayBack && services.some(({ state }) => state !== "running")) display.print([wayBack]);
     end(services, context);
   } catch (error) {
     if (!context.signal.aborted) throw error;

@@ -1,5 +1,6 @@
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Requests } from "../api.ts";
+import { serviceChanges } from "../views/service-changes.ts";
 import { specChanges } from "../views/spec-changes.ts";
 import { revisionsIfKept, type WriteOptions } from "./services.ts";
 
@@ -25,7 +26,7 @@ export function differs(before: ServiceSpec, after: ServiceSpec): boolean {
 
 /** Whether the specs differ at most in the counts of restarts and replicas. */
 export function isSameRelease(a: ServiceSpec, b: ServiceSpec): boolean {
-  return specChanges(a, b).every(
+  return serviceChanges(a, b, new Map()).every(
     ({ Field }) => Field === "ForceUpdate" || Field === "Replicated.Replicas",
   );
 }

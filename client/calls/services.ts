@@ -27,7 +27,9 @@ export function isJobSpec({ Mode }: ServiceSpec): boolean {
 /** Options for writing a service. */
 export interface WriteOptions {
   /** `previous` swaps the spec with the previous one; a number restores that revision. */
-  readonly rollback?: "previous" | number;
+  readonly rollback?: "previous" | number | undefined;
+  /** A job that gets a revision does not run, and counts as complete. */
+  readonly skipRun?: true | undefined;
   /** Also resumes a paused update, and runs a failed init step again. */
   readonly retry?: true | undefined;
   /** Source of the registry credentials when no header carries them. */
@@ -69,11 +71,11 @@ export async function writeService(
   api: Requests,
   service: Service,
   spec: ServiceSpec,
-  { rollback, retry, registryAuthFrom, headers }: WriteOptions = {},
+  { rollback, skipRun, retry, registryAuthFrom, headers }: WriteOptions = {},
 ): Promise<readonly string[]> {
   const reply = await send(api, "POST /services/:id/update", {
     id: service.ID,
-    query: { version: service.Version.Index, rollback, retry, registryAuthFrom },
+    query: { version: service.Version.Index, rollback, skipRun, retry, registryAuthFrom },
     body: withRemovals(spec, service),
     headers,
   });

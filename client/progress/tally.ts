@@ -100,8 +100,9 @@ function tallyJob(snapshot: Snapshot, failures: Failures, total: number | undefi
       isOfThisRun(task, snapshot) &&
       (task.Status.State === "complete" || isOnActiveNode(task, snapshot)),
   );
-  const done = tasks.filter((task) => task.Status.State === "complete").length;
-  const wanted = total ?? tasks.length;
+  const given = snapshot.service.JobStatus?.Completions;
+  const done = given ?? tasks.filter((task) => task.Status.State === "complete").length;
+  const wanted = total ?? given ?? tasks.length;
   const active = tasks
     .filter((task) => stateRank(task.Status.State) <= stateRank("running"))
     .toSorted((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0));

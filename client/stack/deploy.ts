@@ -20,6 +20,7 @@ import { inOrder, neededBy } from "./order.ts";
 import { planIdOf } from "./plan.ts";
 import { prepare, REQUESTS_MAX, type DeployOptions } from "./prepare.ts";
 import { holdersOf, removedBy, type Prepared, type PreparedService } from "./prepared.ts";
+import { recordPrevious } from "./record-previous.ts";
 import type { StackWork } from "./steps.ts";
 
 export interface PlannedOptions extends DeployOptions {
@@ -65,16 +66,17 @@ async function carryOut(work: StackWork, prepared: Prepared): Promise<readonly D
   const { stack } = prepared;
   await createNetworks(work, prepared);
   const versions = await writeVersions(work, stack, prepared.versions);
+  const previous = await recordPrevious(work, prepared);
   const pruned = removedBy(prepared);
   const holders = new Set(
     prepared.services.flatMap(({ spec }) => holdersOf(spec, prepared.present)),
   );
-  await remove(
+  await removeServices(
     work,
     pruned.filter((service) => holders.has(service)),
   );
   const deployed = await writeAll(work, prepared, versions);
-  await remove(
+  await removeServices(
     work,
     pruned.filter((service) => !holders.has(service)),
   );
@@ -83,6 +85,7 @@ async function carryOut(work: StackWork, prepared: Prepared): Promise<readonly D
     stack,
     versions,
     deployed.map(({ ID }) => ID),
+    previous?.Services.flatMap(({ Spec }) => Spec ?? []) ?? [],
   );
   return deployed;
 }
@@ -161,12 +164,16 @@ async function write(
 }
 
 /** The service with its present version, if only the swarm itself has changed it since it was read. */
-async function sameSpec(api: StackWork["api"], service: Service): Promise<Service> {
+export async function sameSpec(api: StackWork["api"], service: Service): Promise<Service> {
   const now = await readService(api, service.ID);
   return JSON.stringify(now.Spec) === JSON.stringify(service.Spec) ? now : service;
 }
 
-async function remove({ api, onStep }: StackWork, services: readonly Service[]): Promise<void> {
+/** Removes services, each before those that it depends on. */
+export async function removeServices(
+  { api, onStep }: StackWork,
+  services: readonly Service[],
+): Promise<void> {
   for (const service of inOrder(services, ({ Spec }) => Spec).toReversed()) {
     onStep({ Action: "remove", Kind: "service", Name: serviceName(service), ID: service.ID });
     await send(api, "DELETE /services/:id", { id: service.ID });

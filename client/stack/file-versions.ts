@@ -1,10 +1,11 @@
-import { containersIn, mapContainers } from "../../lib/docker-api/extra-containers.ts";
+import { mapContainers } from "../../lib/docker-api/extra-containers.ts";
 import type { Stack } from "../compose/load.ts";
 import { NAMESPACE_LABEL, type StackFile } from "../compose/objects.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { containerSpecs } from "../views/containers.ts";
 import type { StackWork } from "./steps.ts";
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 
@@ -174,13 +175,15 @@ function withOwnVersions(spec: ServiceSpec, versions: FileVersions): ServiceSpec
 }
 
 /**
- * Removes the stack's versions that none of its services uses, now or in a revision that it can be rolled back to.
+ * Removes the stack's versions that none of its services uses, now or in a revision that it can be rolled back to, and that
+ * is not in one of the `removed` specs, which a rollback of the stack restores.
  */
 export async function removeOldVersions(
   api: Api,
   stack: Stack,
   versions: FileVersions,
   serviceIds: readonly string[],
+  removed: readonly ServiceSpec[],
 ): Promise<void> {
   const kept = new Set([...versions.values()].map(({ ID }) => ID));
   const old: { readonly kind: Kind; readonly id: string }[] = [];
@@ -190,7 +193,10 @@ export async function removeOldVersions(
         if (!kept.has(ID) && Spec.Labels?.[NAMESPACE_LABEL] === stack.name)
           old.push({ kind, id: ID });
   if (old.length === 0) return;
-  const needed = await usedByRevisions(api, serviceIds);
+  const specs = [...removed];
+  for (const id of serviceIds)
+    specs.push(...(await revisionsIfKept(api, id)).map(({ Spec }) => Spec));
+  const needed = filesUsedBy(specs);
   for (const { kind, id } of old) {
     if (needed.has(id)) continue;
     try {
@@ -202,21 +208,12 @@ export async function removeOldVersions(
   }
 }
 
-/** Ids of the secrets and configs in all revisions of services. */
-async function usedByRevisions(
-  api: Api,
-  serviceIds: readonly string[],
-): Promise<ReadonlySet<string>> {
+/** Ids of the secrets and configs in the specs. */
+function filesUsedBy(specs: readonly ServiceSpec[]): ReadonlySet<string> {
   const used = new Set<string>();
-  for (const id of serviceIds) {
-    const revisions = await revisionsIfKept(api, id);
-    for (const { TaskTemplate } of revisions.flatMap(({ Spec }) => [
-      ...containersIn(Spec).values(),
-    ])) {
-      const { Secrets = [], Configs = [] } = TaskTemplate.ContainerSpec ?? {};
-      for (const { SecretID } of Secrets) used.add(SecretID);
-      for (const { ConfigID } of Configs) used.add(ConfigID);
-    }
+  for (const { Secrets = [], Configs = [] } of specs.flatMap(containerSpecs)) {
+    for (const { SecretID } of Secrets) used.add(SecretID);
+    for (const { ConfigID } of Configs) used.add(ConfigID);
   }
   return used;
 }

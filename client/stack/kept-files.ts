@@ -5,7 +5,7 @@ import type { StackInputs } from "../compose/inputs.ts";
 import { placeholdersIn } from "../compose/placeholder.ts";
 import type { Stack } from "../compose/load.ts";
 import { NAMESPACE_LABEL } from "../compose/objects.ts";
-import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
+import { STACK_FILES_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
@@ -36,14 +36,16 @@ const versionOf = ({ Spec }: SecretOrConfig): number =>
   Number(Spec.Labels?.[STACK_FILES_LABEL]) || 0;
 
 /** The configs with the stack's files, the newest first. There are several only after an interrupted deployment. */
-async function readConfigs(api: Api, stack: string): Promise<readonly SecretOrConfig[]> {
-  const query = { filters: stackFilters(stack) };
-  const all = await send(api, "GET /configs", { query });
+export function filesIn(all: readonly SecretOrConfig[]): readonly SecretOrConfig[] {
   return all.filter((one) => versionOf(one) > 0).toSorted((a, b) => versionOf(b) - versionOf(a));
 }
 
+async function readConfigs(api: Api, stack: string): Promise<readonly SecretOrConfig[]> {
+  return filesIn(await send(api, "GET /configs", { query: { filters: stackFilters(stack) } }));
+}
+
 /** The labels that all services have, so that a role that is limited to one of them can access the config too. */
-function commonLabels({ services }: Stack): Readonly<Record<string, string>> {
+export function commonLabels({ services }: Stack): Readonly<Record<string, string>> {
   const common = Object.entries(services[0]?.Labels ?? {}).filter(
     ([key, value]) =>
       !/^(?:skep|com\.docker)\./.test(key) &&
@@ -64,34 +66,42 @@ function keptOf({ files, inputs: Inputs }: Stack, Versions: VersionNames): Kept 
   };
 }
 
-/** The config that follows `newest`. */
+/** `spec` as the config that follows `newest`. */
+function following(
+  stack: string,
+  { Labels, Data }: Omit<SecretOrConfig["Spec"], "Name">,
+  newest: SecretOrConfig | undefined,
+): SecretOrConfig["Spec"] {
+  const version = String(newest ? versionOf(newest) + 1 : 1);
+  const own = { [NAMESPACE_LABEL]: stack, [STACK_FILES_LABEL]: version };
+  return { Name: `${stack}.compose.${version}`, Labels: { ...Labels, ...own }, Data };
+}
+
 function nextConfig(
   stack: Stack,
   versions: VersionNames,
   newest: SecretOrConfig | undefined,
 ): SecretOrConfig["Spec"] {
-  const version = String(newest ? versionOf(newest) + 1 : 1);
-  const Labels = {
-    ...commonLabels(stack),
-    [NAMESPACE_LABEL]: stack.name,
-    [STACK_FILES_LABEL]: version,
-  };
   const Data = Buffer.from(JSON.stringify(keptOf(stack, versions))).toString("base64");
-  return { Name: `${stack.name}.compose.${version}`, Labels, Data };
+  return following(stack.name, { Labels: commonLabels(stack), Data }, newest);
 }
 
-async function orWarn({ onWarning }: Work, request: Promise<unknown>): Promise<void> {
+/** Turns the refusal of a request into a warning that begins with `effect`. */
+export async function orWarn(
+  { onWarning }: Work,
+  request: Promise<unknown>,
+  effect = "The stack is deployed, but its Compose files could not be kept with it",
+): Promise<void> {
   try {
     await request;
   } catch (error) {
     if (!isSwarmError(error, "invalid", "exists", "not-found", "denied", "exhausted")) throw error;
-    onWarning(
-      `The stack is deployed, but its Compose files could not be kept with it: ${error.message}`,
-    );
+    onWarning(`${effect}: ${error.message}`);
   }
 }
 
-async function removeConfigs(work: Work, configs: readonly SecretOrConfig[]): Promise<void> {
+/** A refusal is only a warning. */
+export async function removeConfigs(work: Work, configs: readonly SecretOrConfig[]): Promise<void> {
   for (const { ID } of configs)
     await orWarn(work, send(work.api, "DELETE /configs/:id", { id: ID }));
 }
@@ -113,6 +123,23 @@ export async function keepFiles(
       "The Compose files are not kept with the stack, because they contain the content of a secret.",
     );
   else if (!isSame) await orWarn(work, send(work.api, "POST /configs/create", { body }));
+  await removeConfigs(work, earlier.slice(isSame ? 1 : 0));
+}
+
+/** Makes an earlier config's files the kept ones, as a new revision. Without `files`, the stack has none. */
+export async function restoreFiles(
+  work: Work,
+  stack: string,
+  files: SecretOrConfig["Spec"] | undefined,
+): Promise<void> {
+  const earlier = await readConfigs(work.api, stack);
+  const isSame = earlier[0]?.Spec.Data === files?.Data;
+  if (files && !isSame) {
+    // The stack may have another owner by now.
+    const { [TEAM_LABEL]: __, ...Labels } = files.Labels ?? {};
+    const body = following(stack, { Labels, Data: files.Data }, earlier[0]);
+    await send(work.api, "POST /configs/create", { body });
+  }
   await removeConfigs(work, earlier.slice(isSame ? 1 : 0));
 }
 
@@ -162,17 +189,21 @@ export async function keepEdit<T>(
   return result;
 }
 
-function parse({ Spec }: SecretOrConfig): Kept {
-  let kept: Kept | null = null;
+/** The JSON in a config; null if it has none. */
+export function readJson<T>({ Spec }: SecretOrConfig): T | null {
   try {
-    kept = JSON.parse(Buffer.from(Spec.Data ?? "", "base64").toString()) as Kept | null;
+    return JSON.parse(Buffer.from(Spec.Data ?? "", "base64").toString()) as T | null;
   } catch {
-    // Reported below.
+    return null;
   }
+}
+
+function parse(config: SecretOrConfig): Kept {
+  const kept = readJson<Kept>(config);
   if (kept && kept.Format === (kept.Inputs ? FORMAT : 1) && Array.isArray(kept.Files)) return kept;
   throw new SwarmError(
     "failed-precondition",
-    `config ${Spec.Name} is damaged, or was written by a newer version: deploy the stack again, or upgrade`,
+    `config ${config.Spec.Name} is damaged, or was written by a newer version: deploy the stack again, or upgrade`,
   );
 }
 

@@ -55,7 +55,7 @@ function* objectChanges({ stack, present, versions }: Prepared): Iterable<Object
 }
 
 /** Where the tasks of services are, by service id. */
-async function readPlaces(
+export async function readPlaces(
   api: Api,
   services: readonly Service[],
 ): Promise<ReadonlyMap<string, ServicePlan["Placements"]>> {

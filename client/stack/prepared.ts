@@ -84,24 +84,18 @@ function withoutNewFiles(spec: ServiceSpec): ServiceSpec {
  * service of the stack is about to give up.
  */
 export function judgeable(plain: ServiceSpec, { present, versions }: Prepared): ServiceSpec {
-  const {
-    EndpointSpec: endpoint,
-    TaskTemplate,
-    ...spec
-  } = mapContainers(withVersions(plain, versions), withoutNewFiles);
+  const { TaskTemplate, ...spec } = mapContainers(withVersions(plain, versions), withoutNewFiles);
   const { Networks = [], ...task } = TaskTemplate;
   const known = new Set([...NODE_NETWORKS, ...present.networkNames.values()]);
   const networks = Networks.filter(({ Target = "" }) => known.has(Target));
-  const isHandedOver = holdersOf(plain, present).length > 0;
-  const labels = Object.entries(spec.Labels ?? {}).filter(
-    ([key]) => !(isHandedOver && key.startsWith("skep.publish.")),
-  );
-  return {
-    ...spec,
-    Labels: Object.fromEntries(labels),
-    TaskTemplate: { ...task, Networks: networks },
-    EndpointSpec: isHandedOver
-      ? { ...endpoint, Ports: endpoint?.Ports?.map(({ PublishedPort: __, ...port }) => port) }
-      : endpoint,
-  };
+  return withoutHeldPorts({ ...spec, TaskTemplate: { ...task, Networks: networks } }, present);
+}
+
+/** The spec without its published ports, if another service of the stack has one of them now. */
+export function withoutHeldPorts(spec: ServiceSpec, present: StackObjects): ServiceSpec {
+  if (holdersOf(spec, present).length === 0) return spec;
+  const { Labels, EndpointSpec: endpoint } = spec;
+  const labels = Object.entries(Labels ?? {}).filter(([key]) => !key.startsWith("skep.publish."));
+  const Ports = endpoint?.Ports?.map(({ PublishedPort: __, ...port }) => port);
+  return { ...spec, Labels: Object.fromEntries(labels), EndpointSpec: { ...endpoint, Ports } };
 }

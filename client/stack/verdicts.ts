@@ -51,7 +51,7 @@ class Watched {
   progress: ServiceProgress;
   isStarting = false;
   isWarmingUp = false;
-  #state: ProgressState = PROGRESS_START;
+  #state: ProgressState;
   #unplacedSince: number | undefined;
   #progressedAt: number | undefined;
   #doneMax = 0;
@@ -59,7 +59,8 @@ class Watched {
   /** The deployment has not changed it, and no update was seen. */
   #isUntouched: boolean;
 
-  constructor({ Name, Changed }: Deployed) {
+  constructor({ Name, Changed }: Deployed, isRollbackWanted: boolean) {
+    this.#state = { ...PROGRESS_START, isRollbackWanted };
     this.#isUntouched = !Changed;
     this.progress = { name: Name, state: "converging", reason: "", done: 0, total: 0 };
   }
@@ -169,8 +170,8 @@ function isUnderWay(task: Task): boolean {
 export class Verdicts {
   readonly #watched: ReadonlyMap<string, Watched>;
 
-  constructor(deployed: readonly Deployed[]) {
-    this.#watched = new Map(deployed.map((one) => [one.ID, new Watched(one)]));
+  constructor(deployed: readonly Deployed[], isRollback = false) {
+    this.#watched = new Map(deployed.map((one) => [one.ID, new Watched(one, isRollback)]));
   }
 
   /** Evaluates a poll, whose snapshots are by service ID; `now` is monotonic milliseconds. */

@@ -8,13 +8,14 @@ import type { Work } from "../work.ts";
 import { UP_TO_DATE_FILTER } from "../../lib/docker-api/extensions.ts";
 import { Verdicts, type ServiceProgress } from "./verdicts.ts";
 
-/** Waits until each deployed service has a verdict, and returns those. `onProgress` is called after each poll. */
+/** Waits until each deployed service has a verdict, and returns those. `onProgress` is called after each poll. With `isRollback`, a service that is rolled back has not failed. */
 export async function waitForStack(
   work: Work,
   deployed: readonly Deployed[],
   onProgress: (services: readonly ServiceProgress[]) => void | Promise<void>,
+  isRollback = false,
 ): Promise<readonly ServiceProgress[]> {
-  const verdicts = new Verdicts(deployed);
+  const verdicts = new Verdicts(deployed, isRollback);
   const ids = deployed.map(({ ID }) => ID);
   let services: readonly ServiceProgress[] = [];
   for await (const snapshots of polls(() => readSnapshots(work.api, ids), work)) {

@@ -41,7 +41,12 @@ export interface Service extends Stored {
     /** Why a backup is only on the machine of its volume. */
     readonly NotCopied?: string;
   };
-  readonly JobStatus?: { readonly JobIteration: Partial<Version>; readonly LastExecution?: string };
+  readonly JobStatus?: {
+    readonly JobIteration: Partial<Version>;
+    readonly LastExecution?: string;
+    /** The completions of a run without tasks: it was imported, or skipped by a rollback. */
+    readonly Completions?: number;
+  };
 }
 
 /** `Addr` has the prefix length of the subnet. */

@@ -25,6 +25,8 @@ export interface Revision extends Origin {
 /** Response of `GET /skep/v1/services/ID/history`, the newest revision last. */
 export interface Revisions {
   readonly Revisions: readonly Revision[];
+  /** Set for a job: a rollback accepts `skipRun`, which older versions ignore. */
+  readonly CanSkipRun?: boolean;
 }
 
 export interface LoadScaling {

@@ -20,6 +20,7 @@ type ServiceUpdate = {
   registryAuthFrom?: string;
   restart?: Flag;
   retry?: Flag;
+  skipRun?: Flag;
 };
 type Rotation = `rotate${"WorkerToken" | "ManagerToken" | "ManagerUnlockKey"}`;
 type LogFlag = "stdout" | "stderr" | "follow" | "timestamps" | "details" | "warnings";

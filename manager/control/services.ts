@@ -137,10 +137,13 @@ function planned(
   view: StoreView,
   nowMs: number,
 ): Service {
-  const { rollback, rollbackTo, registryAuthFromPrevious, retry } = request;
+  const { rollback, rollbackWithoutRunTo, registryAuthFromPrevious, retry } = request;
+  const rollbackTo = request.rollbackTo || rollbackWithoutRunTo;
   if (rollbackTo !== 0) {
     checkVersion(stored, request.version);
-    return planRollbackTo(stored, specOfRevision(stored, rollbackTo, view), nowMs);
+    const back = planRollbackTo(stored, specOfRevision(stored, rollbackTo, view), nowMs);
+    if (!rollbackWithoutRunTo || !back.jobStatus || back.spec?.schedule) return back;
+    return { ...back, jobStatus: { ...back.jobStatus, isSkipped: true } };
   }
   const isUpdate = rollback !== UpdateServiceRequestRollback.PREVIOUS;
   const wanted = isUpdate ? withMode(checkService(request.spec, stored.spec)) : undefined;
@@ -171,10 +174,10 @@ async function updateService(
     const revisions = withRevision(stored, spec, { timeMs, askedBy: askerOf(call) }, tx.view);
     const next: Service = { ...wanted, spec, revisions, traceparent: traceparentOf(call) };
     const service = request.retry ? withStepRetried(tx, next) : next;
-    if (request.rollbackTo === 0 && request.rollback !== UpdateServiceRequestRollback.PREVIOUS)
-      chargeQuota(tx, spec, stored.spec);
     const isRollback =
-      request.rollbackTo !== 0 || request.rollback === UpdateServiceRequestRollback.PREVIOUS;
+      Boolean(request.rollbackTo || request.rollbackWithoutRunTo) ||
+      request.rollback === UpdateServiceRequestRollback.PREVIOUS;
+    if (!isRollback) chargeQuota(tx, spec, stored.spec);
     tx.update("service", withDataAccess(tx, service, call.caller, { stored, isRollback }));
     return service;
   };

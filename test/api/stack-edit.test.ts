@@ -393,7 +393,10 @@ secrets: { pw: { file: secrets/pw.txt } }`);
         call.path.endsWith("/update") ? Promise.reject(new Error("cut")) : rig.admin.request(call),
     };
     await assert.rejects(edit("note: one", "note: two"), /cut/);
-    assert.deepEqual(await state(), before);
+    // The record for a rollback stays, because the deployment may have changed some services.
+    const { configs, ...after } = await state();
+    const others = configs.filter(({ Spec }) => Spec.Name !== `${name}.previous.1`);
+    assert.deepEqual({ ...after, configs: others }, before);
   });
 
   it("has a plan that depends on the specs of services, but not on their progress", async () => {

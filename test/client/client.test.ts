@@ -142,17 +142,17 @@ secrets: { key: { environment: KEY } }`;
       Variables: ["KEY"],
       Paths: [],
     };
-    const Revision = (await configs())[0]?.ID;
+    const Revision = (await configs()).find(({ Spec }) => Spec.Name === "app.compose.2")?.ID;
     assert.deepEqual(await client.api.request({ method: "GET", path }), {
       Files,
       Revision,
       Inputs,
       Warnings: [],
     });
-    assert.deepEqual(
-      (await configs()).map(({ Spec }) => Spec.Name),
-      ["app.compose.2"],
-    );
+    assert.deepEqual((await configs()).map(({ Spec }) => Spec.Name).toSorted(), [
+      "app.compose.2",
+      "app.previous.1",
+    ]);
     await client.removeStack("app");
     assert.deepEqual(await configs(), []);
     await assert.rejects(client.stackFiles("app"), { code: "not-found" });

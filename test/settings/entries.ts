@@ -300,6 +300,8 @@ swarm service wait
   cli/wait: --quiet=-q --timeout
 swarm stack deploy
   cli/stack: --planned
+swarm stack rollback
+  cli/stack-rollback: --detach=-d --force --plan
 swarm logs
   docker/lab/sidecars: --container
 swarm service exec

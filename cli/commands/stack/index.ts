@@ -8,6 +8,7 @@ import { addStackLogs } from "./logs.ts";
 import { addStackLs } from "./ls.ts";
 import { addStackPs } from "./ps.ts";
 import { addStackRm } from "./rm.ts";
+import { addStackRollback } from "./rollback.ts";
 import { addStackServices } from "./services.ts";
 
 /** `swarm stack …`. */
@@ -20,5 +21,6 @@ export function addStackCommands(stack: SwarmCommand, context: Context): void {
   addStackLs(stack, context);
   addStackPs(stack, context);
   addStackRm(stack, context);
+  addStackRollback(stack, context);
   addStackServices(stack, context);
 }

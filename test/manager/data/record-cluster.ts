@@ -145,7 +145,8 @@ export class RecordCluster {
       job: { mode: "replicatedJob", replicatedJob: { maxConcurrent: 1, totalCompletions: 1 } },
     } as const;
     const service = aService(name, { replicas, spec: { task, ...(mode && modes[mode]) } });
-    const jobStatus = mode === "job" ? { jobIteration: { index: 0 }, lastExecutionMs: 1 } : null;
+    const jobStatus =
+      mode === "job" ? { jobIteration: { index: 0 }, lastExecutionMs: 1, isSkipped: false } : null;
     await this.harness.add({ ...service, id: `${name}-${++this.#services}`, jobStatus });
   }
 

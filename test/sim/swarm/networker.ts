@@ -82,7 +82,14 @@ export class Networker extends Person {
     const request = { id, version: meta?.version ?? null, spec: wanted };
     const rollback = UpdateServiceRequestRollback.NONE;
     await api.updateService(
-      { ...request, rollback, registryAuthFromPrevious: false, rollbackTo: 0 },
+      {
+        ...request,
+        rollback,
+        registryAuthFromPrevious: false,
+        rollbackTo: 0,
+        rollbackWithoutRunTo: 0,
+        retry: false,
+      },
       call,
     );
   }

@@ -107,7 +107,16 @@ export class Operator extends Person {
     const rollback = UpdateServiceRequestRollback.NONE;
     const version = meta?.version ?? null;
     const request = { id, version, spec: { ...spec, task }, rollback };
-    await api.updateService({ ...request, registryAuthFromPrevious: false, rollbackTo: 0 }, call);
+    await api.updateService(
+      {
+        ...request,
+        registryAuthFromPrevious: false,
+        rollbackTo: 0,
+        rollbackWithoutRunTo: 0,
+        retry: false,
+      },
+      call,
+    );
     for (const { secretId } of container.secrets) await api.removeSecret({ ref: secretId }, call);
     for (const { configId } of container.configs) await api.removeConfig({ ref: configId }, call);
   }

@@ -47,6 +47,8 @@ export class Releaser extends Person {
       rollback: UpdateServiceRequestRollback.NONE,
       registryAuthFromPrevious: false,
       rollbackTo: 0,
+      rollbackWithoutRunTo: 0,
+      retry: false,
     };
     await api.updateService(request, call);
   }

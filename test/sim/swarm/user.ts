@@ -109,6 +109,8 @@ export class User extends Person<UserModules> {
       rollback,
       registryAuthFromPrevious: false,
       rollbackTo: 0,
+      rollbackWithoutRunTo: 0,
+      retry: false,
     };
     await api.updateService(request, call);
   }

@@ -1,0 +1,52 @@
+import { prepareRollback, rollbackPlan, rollBackStack } from "../../../client/stack/rollback.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { Context } from "../../context.ts";
+import { boolFlag } from "../../flags/option.ts";
+import { printable } from "../../render/printable.ts";
+import { isEmpty, planText } from "../../stack/plan-text.ts";
+import { stackWorkOf } from "../../stack/stack-work.ts";
+import { watchStack } from "../../stack/watch-stack.ts";
+
+interface Flags {
+  readonly detach?: boolean;
+  readonly force?: boolean;
+  readonly plan?: boolean;
+}
+
+/** `swarm stack rollback`. */
+export function addStackRollback(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("rollback")
+    .description("Return a stack to its previous deployment")
+    .argument("STACK")
+    .addOption(boolFlag("d,detach", "Exit immediately instead of waiting for the services to run"))
+    .addOption(
+      boolFlag("force", "Also undo later changes, stop jobs, or return to a failed release"),
+    )
+    .addOption(boolFlag("plan", "Show what would change, and change nothing")) as SwarmCommand;
+  command.action(async (name: string, flags: Flags) => {
+    const { out, err } = context;
+    const api = await apiOf(command, context);
+    const rollback = await prepareRollback(api, name, flags.force === true);
+    const { previous, missing } = rollback;
+    const plan = await rollbackPlan(api, rollback);
+    if (previous.Skipped > 0)
+      out.write(
+        `This undoes the last ${previous.Skipped + 1} deployments, because those before the last had not succeeded.\n`,
+      );
+    out.write(
+      isEmpty(plan) ? `No service of stack ${name} has to change.\n` : `${planText(plan)}\n`,
+    );
+    for (const [service, why] of missing)
+      err.write(`${printable(`Service ${service} does not come back: ${why}`)}\n`);
+    if (flags.plan) return out.write("Nothing was changed.\n");
+    const deployed = await rollBackStack(stackWorkOf(api, context), rollback);
+    if (!flags.detach) await watchStack(api, deployed, context, { isRollback: true });
+    if (missing.size > 0)
+      throw new SwarmError(
+        "failed-precondition",
+        `stack ${name} was rolled back without ${[...missing.keys()].join(", ")}: deploy the earlier files with "swarm stack deploy" to create what is missing`,
+      );
+  });
+}

@@ -1,0 +1,137 @@
+/**
+ * The record of what a stack was before its last deployment. It is a config of the stack, so that it has the stack's
+ * owner and is removed with it. The specs stay in the revisions of their services, where no client can forge them.
+ */
+import { NAMESPACE_LABEL } from "../compose/objects.ts";
+import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
+import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { Revision } from "../../lib/docker-api/skep-types.ts";
+import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import { isSwarmError } from "../../lib/errors.ts";
+import { send, type Api } from "../api.ts";
+import { revisionsIfKept } from "../calls/services.ts";
+import type { Snapshot } from "../progress/snapshot.ts";
+import { serviceName } from "../views/swarm.ts";
+import { versionOf } from "./file-versions.ts";
+import { readJson } from "./kept-files.ts";
+import { readSnapshots } from "./watch.ts";
+
+const FORMAT = 1;
+
+/** A service before the deployment. One that the deployment created has no `ID`. This is a stored format. */
+export interface Earlier {
+  readonly Name: string;
+  readonly ID?: string | undefined;
+  /** The revision to go back to, if the deployment changed the service. */
+  readonly Revision?: number | undefined;
+  /** The spec to go back to, if the deployment removed the service, and its revisions with it. */
+  readonly Spec?: ServiceSpec | undefined;
+  /** The revision that the deployment left it with. Any other was made outside it. */
+  readonly Deployed: number;
+  /** The spec to go back to had failed, or had not run yet. */
+  readonly IsUnproven?: boolean | undefined;
+}
+
+/** This is a stored format. */
+export interface Previous {
+  readonly Services: readonly Earlier[];
+  /** The config with the kept files; absent if there was none. */
+  readonly Files?: SecretOrConfig["Spec"] | undefined;
+  /** How many failed deployments lie between it and the last one. */
+  readonly Skipped: number;
+  /** It has taken over specs from a record that somebody else wrote. */
+  readonly IsForeign?: boolean | undefined;
+}
+
+/** A deployed service. */
+export interface Live extends Snapshot {
+  readonly revisions: readonly Revision[];
+  /** The current spec, without what autoscaling has changed. */
+  readonly spec: ServiceSpec;
+}
+
+const baseName = (stack: string): string => `${stack}.previous`;
+
+/** The configs with records, the newest first. There are several only after an interrupted deployment. */
+export function recordsIn(
+  stack: string,
+  configs: readonly SecretOrConfig[],
+): readonly SecretOrConfig[] {
+  const number = ({ Spec }: SecretOrConfig): number => versionOf(Spec.Name, baseName(stack)) ?? 0;
+  return configs.filter((one) => number(one) > 0).toSorted((a, b) => number(b) - number(a));
+}
+
+/** The config that follows `newest`. Its label hides it from viewers, and no version takes it for kept files. */
+export function nextRecord(
+  stack: string,
+  previous: Previous,
+  labels: Readonly<Record<string, string>>,
+  newest: SecretOrConfig | undefined,
+): SecretOrConfig["Spec"] {
+  const version = (versionOf(newest?.Spec.Name ?? "", baseName(stack)) ?? 0) + 1;
+  return {
+    Name: `${baseName(stack)}.${version}`,
+    Labels: { ...labels, [NAMESPACE_LABEL]: stack, [STACK_FILES_LABEL]: "previous" },
+    Data: Buffer.from(JSON.stringify({ Format: FORMAT, ...previous })).toString("base64"),
+  };
+}
+
+/** The record in a config; undefined if it is damaged or has a newer format. */
+export function parseRecord(config: SecretOrConfig): Previous | undefined {
+  const record = readJson<Previous & { readonly Format: number }>(config);
+  return record?.Format === FORMAT && Array.isArray(record.Services) ? record : undefined;
+}
+
+/** The services by name, with their tasks and revisions. */
+export async function readLive(
+  api: Api,
+  services: readonly Service[],
+): Promise<ReadonlyMap<string, Live>> {
+  const live = new Map<string, Live>();
+  for (const [id, snapshot] of await readSnapshots(
+    api,
+    services.map(({ ID }) => ID),
+  )) {
+    const revisions = await revisionsIfKept(api, id);
+    const spec = revisions.find(({ Current }) => Current)?.Spec ?? snapshot.service.Spec;
+    live.set(serviceName(snapshot.service), { ...snapshot, revisions, spec });
+  }
+  return live;
+}
+
+/** The spec of a revision of the recorded service; undefined if that service or revision is gone. */
+export function specAt(
+  { ID }: Earlier,
+  live: Live | undefined,
+  number: number | undefined,
+): ServiceSpec | undefined {
+  if (ID !== undefined && ID !== live?.service.ID) return undefined;
+  return live?.revisions.find(({ Revision }) => Revision === number)?.Spec;
+}
+
+/** Whether the deployment changed, created or removed the service. */
+export function isTouched({ ID, Revision, Spec }: Earlier): boolean {
+  return ID === undefined || Revision !== undefined || Spec !== undefined;
+}
+
+/**
+ * Whether the caller may create services from the specs in a record without reviewing them. Every operator can write a
+ * config, and must not get a service with the rights of an admin that way. The members of a team have equal rights.
+ */
+export async function isTrusted(
+  api: Api,
+  config: SecretOrConfig,
+  { IsForeign }: Previous,
+): Promise<boolean> {
+  const caller = await send(api, "GET /skep/v1/whoami");
+  if (caller.Label !== "") return true;
+  try {
+    const query = { kind: "config", name: config.Spec.Name };
+    const { Changes } = await send(api, "GET /skep/v1/changes", { query });
+    const creation = Changes.find(({ ID, Action }) => ID === config.ID && Action === "create");
+    return !IsForeign && creation?.Person === caller.Name;
+  } catch (error) {
+    if (!isSwarmError(error, "unavailable")) throw error;
+    return false;
+  }
+}

@@ -1,0 +1,281 @@
+/** Returns a stack to what it was before its last deployment (docs/stacks.md, "Rolling back"). */
+import type { Service, ServiceRequest, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
+import type { Deployed, ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.ts";
+import { SCHEDULE_LABEL } from "../../lib/docker-api/labels.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { send, type Api } from "../api.ts";
+import { differs, isSameRelease } from "../calls/rollback-target.ts";
+import { createService, isJobSpec, planService, writeService } from "../calls/services.ts";
+import { isPaused } from "../progress/step.ts";
+import { jobTotal } from "../progress/tally.ts";
+import { extrasIn } from "../views/containers.ts";
+import { serviceChanges } from "../views/service-changes.ts";
+import { removeServices, sameSpec } from "./deploy.ts";
+import { hostAccessChange } from "./host-access.ts";
+import { restoreFiles } from "./kept-files.ts";
+import { inOrder, neededBy } from "./order.ts";
+import { readPlaces } from "./plan.ts";
+import { holdersOf, withoutHeldPorts } from "./prepared.ts";
+import {
+  isTouched,
+  isTrusted,
+  parseRecord,
+  readLive,
+  recordsIn,
+  specAt,
+  type Earlier,
+  type Live,
+  type Previous,
+} from "./previous.ts";
+import { readKnownStack, type StackObjects } from "./stack-objects.ts";
+import type { StackWork } from "./steps.ts";
+
+/** A service that goes back to a revision, or without `service` is created again. */
+interface Return {
+  readonly name: string;
+  readonly spec: ServiceRequest;
+  readonly service: Service | undefined;
+  readonly revision: number | undefined;
+  readonly tasks: ServicePlan;
+}
+
+/** A valid rollback of which nothing has been written yet. */
+export interface Rollback {
+  readonly stack: string;
+  readonly previous: Previous;
+  readonly present: StackObjects;
+  readonly returns: readonly Return[];
+  readonly removed: readonly Service[];
+  /** Why removed services do not come back, by their names. */
+  readonly missing: ReadonlyMap<string, string>;
+}
+
+function refusal(stack: string, reasons: readonly string[], isForceable = false): SwarmError {
+  const force = isForceable ? "to roll it back all the same, add --force; or " : "";
+  return new SwarmError(
+    "failed-precondition",
+    `stack ${stack} was not rolled back, because ${reasons.join("; ")}: ${force}deploy the earlier files with "swarm stack deploy", ` +
+      'or roll back single services with "swarm service history" and "swarm service rollback --to"',
+  );
+}
+
+/** The spec that a service returns to; undefined if it has none. */
+function targetOf(earlier: Earlier, live: Live | undefined): ServiceSpec | undefined {
+  return earlier.Spec ?? specAt(earlier, live, earlier.Revision);
+}
+
+/** What makes the rollback of a service doubtful, so that only the user can decide. */
+function doubtAbout(earlier: Earlier | undefined, live: Live | undefined): string | undefined {
+  if (!earlier) return "was created after the last recorded deployment";
+  const target = targetOf(earlier, live);
+  if (live && target && isSameRelease(target, live.spec)) return undefined;
+  if (earlier.IsUnproven) return "would return to a release that had failed or had not run";
+  if (!live) return undefined;
+  const deployed = specAt(earlier, live, earlier.Deployed);
+  if (!deployed || !isSameRelease(deployed, live.spec))
+    return "was changed after the last recorded deployment";
+  const runsStep =
+    earlier.ID === undefined && live.service.PreStart && !live.service.PreStart.Error;
+  const runsJob = live.tasks.some((task) => task.JobIteration && task.Status.State === "running");
+  return isTouched(earlier) && (runsJob || runsStep)
+    ? "has a job that is running, and would be stopped"
+    : undefined;
+}
+
+/** Whether a new service with this spec begins with init steps that run once for it. */
+function hasSteps(spec: ServiceSpec): boolean {
+  return [...extrasIn(spec).values()].some(
+    ({ Name, PerReplica }) => Name === undefined && !PerReplica,
+  );
+}
+
+/** The request that creates a removed service. A job counts as complete, so that it does not run. */
+function requestFor(spec: ServiceSpec): ServiceRequest {
+  if (!isJobSpec(spec) || spec.Labels?.[SCHEDULE_LABEL]) return spec;
+  return { ...spec, Imported: { Completions: jobTotal(spec.Mode?.ReplicatedJob ?? {}) } };
+}
+
+/**
+ * What a service needs to be as before: nothing, a write, or the reason why that is impossible.
+ * @param distrust why specs from the record must not be used
+ */
+async function planReturn(
+  api: Api,
+  earlier: Earlier,
+  live: Live | undefined,
+  present: StackObjects,
+  distrust: string | undefined,
+): Promise<Return | string | undefined> {
+  const { Name: name, Revision: revision } = earlier;
+  const target = targetOf(earlier, live);
+  if (!target) return live ? "its earlier revision is no longer kept" : "it has been removed since";
+  if (live && !differs(target, live.spec) && (earlier.Spec || !isPaused(live.service)))
+    return undefined;
+  if (live && earlier.Spec) return "it was removed and has been created again";
+  if (!live && hasSteps(target)) return "its init steps would run again";
+  if (!live && distrust) return distrust;
+  const spec = live ? target : requestFor(target);
+  try {
+    const tasks = await planService(api, live?.service, withoutHeldPorts(spec, present));
+    return { name, spec, service: live?.service, revision, tasks };
+  } catch (error) {
+    if (!isSwarmError(error, "invalid", "exists", "not-found", "failed-precondition", "denied"))
+      throw error;
+    return error.message;
+  }
+}
+
+/** An older manager would ignore the request not to run a job. */
+async function checkJobs(api: Api, stack: string, returns: readonly Return[]): Promise<void> {
+  const id = returns.find(({ spec, service }) => service && isJobSpec(spec))?.service?.ID;
+  if (id && !(await send(api, "GET /skep/v1/services/:id/history", { id })).CanSkipRun)
+    throw refusal(stack, ["this manager has an older version, which would run its jobs again"]);
+}
+
+/**
+ * Determines what a rollback changes, and has the managers validate it. Writes nothing. The result depends only on the
+ * record and the present state, so a rollback that was cut off can be repeated.
+ * @throws SwarmError `failed-precondition` if a service cannot go back, or unless `isForced`, if that is doubtful
+ */
+export async function prepareRollback(
+  api: Api,
+  stack: string,
+  isForced: boolean,
+): Promise<Rollback> {
+  const present = await readKnownStack(api, stack);
+  const [listed] = recordsIn(stack, present.configs);
+  if (!listed) throw refusal(stack, ["no earlier deployment of it is recorded"]);
+  const previous = parseRecord(listed);
+  if (!previous)
+    throw refusal(stack, [
+      `config ${listed.Spec.Name} is damaged, or was written by a newer version`,
+    ]);
+  const live = await readLive(api, present.services);
+  const entries = new Map(previous.Services.map((one) => [one.Name, one]));
+  const distrust =
+    isForced ||
+    !previous.Services.some(({ Spec }) => Spec) ||
+    (await isTrusted(api, listed, previous))
+      ? undefined
+      : `somebody else has recorded its spec. Review it with "swarm config inspect --pretty ${listed.Spec.Name}", and add --force`;
+  const returns: Return[] = [];
+  const missing = new Map<string, string>();
+  const obstacles: string[] = [];
+  for (const earlier of previous.Services.filter((one) => isTouched(one) && one.ID !== undefined)) {
+    const result = await planReturn(api, earlier, live.get(earlier.Name), present, distrust);
+    if (typeof result === "object") returns.push(result);
+    else if (result && live.has(earlier.Name))
+      obstacles.push(`${earlier.Name} cannot go back (${result})`);
+    else if (result) missing.set(earlier.Name, result);
+  }
+  for (const { name, spec } of returns)
+    for (const needed of neededBy(spec).filter((one) => missing.has(one)))
+      obstacles.push(
+        `${name} would wait for ${needed}, which cannot come back (${missing.get(needed)})`,
+      );
+  if (obstacles.length > 0) throw refusal(stack, obstacles);
+  const doubts = [...new Set([...entries.keys(), ...live.keys()])].flatMap((name) => {
+    const doubt = doubtAbout(entries.get(name), live.get(name));
+    return doubt ? `${name} ${doubt}` : [];
+  });
+  if (doubts.length > 0 && !isForced) throw refusal(stack, doubts, true);
+  await checkJobs(api, stack, returns);
+  const removed = previous.Services.flatMap(
+    ({ Name, ID }) => (ID === undefined && live.get(Name)?.service) || [],
+  );
+  const before = ({ spec }: Return): readonly string[] => [
+    ...holdersOf(spec, present).map(({ Spec }) => Spec.Name ?? ""),
+    ...neededBy(spec),
+  ];
+  return {
+    stack,
+    previous,
+    present,
+    returns: inOrder(returns, ({ spec }) => spec, before),
+    removed,
+    missing,
+  };
+}
+
+/** The tasks of a job that gets its earlier spec. */
+const NO_RUN: ServicePlan = {
+  Placements: [],
+  Kept: 0,
+  Replaced: 0,
+  Removed: 0,
+  Waiting: 0,
+  Explanation: "the job does not run again",
+};
+
+/** A rollback in the form of a deployment's plan. */
+export async function rollbackPlan(
+  api: Api,
+  { present, returns, removed }: Rollback,
+): Promise<StackPlan> {
+  const { networkNames } = present;
+  const places = await readPlaces(api, present.services);
+  const Services = returns.map(({ name, spec, service, tasks }): ServiceChange => {
+    const HostAccess = hostAccessChange(service?.Spec, spec, networkNames);
+    return {
+      Action: service ? "update" : "create",
+      Name: name,
+      Spec: spec,
+      Fields: service ? serviceChanges(service.Spec, spec, networkNames) : [],
+      ...(HostAccess && { HostAccess }),
+      Tasks: isJobSpec(spec) ? NO_RUN : tasks,
+      Running: places.get(service?.ID ?? "") ?? [],
+    };
+  });
+  return {
+    ID: "",
+    Objects: [],
+    Services,
+    Removed: removed.map(({ Spec }) => Spec.Name ?? ""),
+    LeftOver: [],
+  };
+}
+
+async function write(
+  { api, onStep, onWarning }: StackWork,
+  { name: Name, spec, service, revision }: Return,
+): Promise<Deployed> {
+  onStep({ Action: service ? "update" : "create", Kind: "service", Name, ID: service?.ID ?? "" });
+  const options = { rollback: revision, skipRun: isJobSpec(spec) || undefined };
+  const { ID, Warnings } = service
+    ? {
+        ID: service.ID,
+        Warnings: await writeService(api, await sameSpec(api, service), spec, options),
+      }
+    : await createService(api, spec);
+  for (const warning of Warnings) onWarning(warning);
+  return { ID, Name, Changed: true };
+}
+
+/** Carries out a rollback, and returns all services that the stack has afterwards. It does not wait for tasks. */
+export async function rollBackStack(
+  work: StackWork,
+  { stack, previous, present, returns, removed }: Rollback,
+): Promise<readonly Deployed[]> {
+  const holders = new Set(
+    returns.flatMap(({ spec }) => holdersOf(spec, present).map(({ ID }) => ID)),
+  );
+  await removeServices(
+    work,
+    removed.filter(({ ID }) => holders.has(ID)),
+  );
+  const deployed = new Map<string, Deployed>(
+    present.services.map(({ ID, Spec: { Name = "" } }) => [ID, { ID, Name, Changed: false }]),
+  );
+  for (const one of returns) {
+    const written = await write(work, one);
+    deployed.set(written.ID, written);
+  }
+  await removeServices(
+    work,
+    removed.filter(({ ID }) => !holders.has(ID)),
+  );
+  for (const { ID } of removed) deployed.delete(ID);
+  await restoreFiles(work, stack, previous.Files);
+  return [...deployed.values()];
+}

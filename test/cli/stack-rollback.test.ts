@@ -1,0 +1,172 @@
+import assert from "node:assert/strict";
+import { send, type Api, type Call } from "../../client/api.ts";
+import { listServices } from "../../client/calls/services.ts";
+import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
+import { systemClock } from "../../lib/clock.ts";
+import { TaskState } from "../../proto/generated.ts";
+import { eventually } from "../fakes/eventually.ts";
+import { openReleaseRig, QUICK, type ReleaseRig } from "./release-rig.ts";
+
+const AT_ONCE = "rollback_config: { monitor: 50ms }";
+const BACK = "update_config: { monitor: 50ms, failure_action: rollback }";
+const service = (name: string, tag: number, more = "", deploy = QUICK) =>
+  `  ${name}: { image: "${name}:${tag}", ${more} deploy: { ${deploy}, ${AT_ONCE} } }\n`;
+const job = (name: string, tag: number) =>
+  `  ${name}: { image: "${name}:${tag}", deploy: { mode: replicated-job } }\n`;
+const needs = (name: string) =>
+  `depends_on: { ${name}: { condition: service_completed_successfully } },`;
+
+describe("swarm stack rollback", function () {
+  this.timeout(30_000);
+  let rig: ReleaseRig;
+
+  beforeEach(async () => (rig = await openReleaseRig()));
+  afterEach(() => rig.close());
+
+  const specs = async () => (await listServices(rig.admin, {}, false)).map(({ Spec }) => Spec);
+  const images = async () =>
+    (await specs())
+      .map(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Image ?? "")
+      .toSorted()
+      .join(" ");
+  const kept = async () => (await rig.swarm("stack cat app")).replace("services:\n", "");
+
+  /** The API of a client that is killed before its write number `last`. */
+  function cutOff(last: number): Api {
+    let writes = 0;
+    const request = <T>(call: Call): Promise<T> =>
+      call.method !== "GET" && ++writes >= last
+        ? Promise.reject(new Error("killed"))
+        : rig.admin.request<T>(call);
+    return { ...rig.admin, request };
+  }
+
+  it("undoes what the last deployment changed, and nothing else", async () => {
+    const file = (web: number, db: number) =>
+      `${service("web", web, "secrets: [s],")}${service("db", db)}`;
+    const secrets = "secrets: { s: { file: s.txt } }\n";
+    rig.write("s.txt", "one");
+    await rig.deploy(file(1, 1) + secrets);
+    assert.match(await rig.swarm("stack rollback app", 1), /no earlier deployment/);
+    await rig.deploy(file(1, 2) + secrets);
+    rig.write("s.txt", "two");
+    await rig.deploy(file(2, 2) + service("cache", 1) + secrets);
+    await rig.deploy(file(2, 2) + service("cache", 1) + secrets);
+    await rig.swarm("service scale -d app_db=2");
+    const plan = await rig.swarm("stack rollback --plan app");
+    assert.match(plan, /Image web:2 → web:1\n +Secrets.s app_s.2 → app_s\n.*- service app_cache/s);
+    assert.equal(await images(), "cache:1 db:2 web:2");
+    assert.match(await rig.swarm("stack rollback app"), /All 2 services run/);
+    assert.match(await rig.swarm("stack rollback -d app"), /No service of stack app has to change/);
+    assert.equal(await images(), "db:2 web:1");
+    assert.equal(await kept(), file(1, 2) + secrets);
+  });
+
+  it("passes over failed deployments, and says so", async () => {
+    const file = (api: number, web: number) =>
+      service("api", api) + service("web", web, "", BACK) + service("worker", web);
+    await rig.deploy(file(1, 1));
+    for (const image of ["web:2", "worker:2", "web:3", "worker:3"])
+      rig.failing.set(image, TaskState.REJECTED);
+    assert.match(await rig.deploy(file(2, 2), 1), /swarm stack rollback app/);
+    await rig.deploy(file(2, 3), 1);
+    assert.match(await rig.swarm("stack rollback app"), /undoes the last 2 deployments/);
+    assert.equal(await images(), "api:1 web:1 worker:1");
+    assert.equal(await kept(), file(1, 1));
+    await rig.deploy(file(4, 4));
+    await rig.deploy(file(5, 4));
+    await rig.swarm("stack rollback app");
+    assert.equal(await images(), "api:4 web:4 worker:4");
+  });
+
+  it("refuses to return to a release that never ran", async () => {
+    rig.failing.set("web:1", TaskState.REJECTED);
+    await rig.deploy(service("web", 1), 0, "-d");
+    await rig.deploy(service("web", 2));
+    assert.match(await rig.swarm("stack rollback app", 1), /had failed or had not run.*--force/);
+    assert.equal(await images(), "web:2");
+  });
+
+  it("refuses after changes that it has not recorded, unless it is forced", async () => {
+    await rig.deploy(service("web", 1) + service("db", 1));
+    await rig.deploy(service("web", 2) + service("db", 1));
+    await rig.swarm("service update -d --no-resolve-image --image db:2 app_db");
+    assert.match(await rig.swarm("stack rollback app", 1), /app_db was changed after/);
+    await rig.swarm("stack rollback --force -d app");
+    assert.equal(await images(), "db:2 web:1");
+  });
+
+  it("runs no job and no init step, also when the earlier files are deployed afterwards", async () => {
+    const file = (tag: number) =>
+      job("migrate", tag) +
+      service("web", tag, `${needs("migrate")} pre_start: [{ image: "step:${tag}" }],`);
+    await rig.deploy(file(1));
+    await rig.deploy(file(2));
+    assert.deepEqual(rig.runs(), ["migrate:1", "step:1", "migrate:2", "step:2"]);
+    assert.match(await rig.swarm("stack rollback app"), /the job does not run again.*All 2 serv/s);
+    assert.equal(await images(), "migrate:1 web:1");
+    await rig.deploy(file(1));
+    assert.deepEqual(rig.runs(), []);
+    await rig.deploy(file(2));
+    assert.deepEqual(rig.runs(), ["migrate:2", "step:2"]);
+  });
+
+  it("does not stop a job that is running", async () => {
+    await rig.deploy(job("migrate", 1));
+    const { fate } = rig.cluster;
+    rig.cluster.fate = (task) => fate(task) ?? {};
+    await rig.deploy(job("migrate", 2), 0, "-d");
+    const runs: string[] = [];
+    await eventually("the job runs", async () => runs.push(...rig.runs()) === 2);
+    assert.match(await rig.swarm("stack rollback app", 1), /has a job that is running/);
+  });
+
+  it("brings a team's pruned services back, and fails for those that cannot come back", async () => {
+    const team = "--team red";
+    const port = 'ports: ["80:80"],';
+    const others = service("old", 1, port) + service("steps", 1, "pre_start: [{ image: step }],");
+    await rig.deploy(service("web", 1) + others, 0, team);
+    await rig.deploy(service("web", 1, port), 0, `${team} --prune`);
+    assert.match(await rig.swarm("stack rollback --team blue app", 1), /no such stack/);
+    await assert.rejects(prepareRollback(await rig.as("viewer", "red"), "app", false), {
+      code: "denied",
+    });
+    for (const _ of ["first", "repeated"]) {
+      const text = await rig.swarm(`stack rollback ${team} app`, 1);
+      assert.match(text, /All 2 services run.*app_steps does not come back: its init steps/s);
+      assert.equal(await images(), "old:1 web:1");
+    }
+  });
+
+  it("gives an admin's rights to a recorded spec only after a review", async () => {
+    await rig.deploy(job("seed", 1) + service("web", 1));
+    await rig.deploy(service("web", 1), 0, "--prune");
+    rig.runs();
+    assert.match(await rig.swarm("stack rollback app", 1), /somebody else has recorded its spec/);
+    assert.equal(await images(), "web:1");
+    await rig.swarm("stack rollback --force app");
+    assert.deepEqual([await images(), rig.runs()], ["seed:1 web:1", []]);
+  });
+
+  it("can be repeated after a kill before any of its writes", async () => {
+    const file = (tag: number) => service("a", tag) + service("b", tag);
+    await rig.deploy(file(1));
+    for (let last = 1; last <= 5; last++) {
+      await rig.deploy(file(2) + service("c", 1), 0, "-d");
+      const { signal } = new AbortController();
+      const work = { api: cutOff(last), clock: systemClock, signal, onStep() {}, onWarning() {} };
+      const rollback = await prepareRollback(rig.admin, "app", false);
+      await assert.rejects(rollBackStack(work, rollback), /killed/);
+      await rig.swarm("stack rollback -d app");
+      assert.deepEqual([await images(), await kept()], ["a:1 b:1", file(1)]);
+    }
+  });
+
+  it("refuses a record of a newer format", async () => {
+    await rig.deploy(service("web", 1), 0, "-d");
+    const Labels = { "com.docker.stack.namespace": "app" };
+    const body = { Name: "app.previous.1", Labels, Data: btoa('{"Format":2,"Services":[]}') };
+    await send(rig.admin, "POST /configs/create", { body });
+    assert.match(await rig.swarm("stack rollback app", 1), /written by a newer version/);
+  });
+});
