@@ -4,6 +4,7 @@ import type { Api } from "../client/api.ts";
 import { parseSshHost } from "../client/transport/endpoint.ts";
 import type { Logins } from "../client/hosts/destinations.ts";
 import { openHost, THIS_HOST, type Host } from "../client/hosts/host.ts";
+import type { NodeAccess } from "../client/hosts/node-hosts.ts";
 import { packageOfBundle, packagesAt, type Package } from "../client/hosts/package-choice.ts";
 import type { HostWork } from "../client/hosts/until.ts";
 import { packageRoot } from "../lib/package-root.ts";
@@ -72,6 +73,15 @@ export function loginsOf({ ssh = [], sshUser }: LoginFlags, user: string | undef
     named: Object.fromEntries(ssh),
     user: sshUser ?? user,
     ownAddresses: interfaces.map(({ address }) => address),
+  };
+}
+
+/** How the nodes of the swarm behind `api` are reached and unlocked. */
+export function nodeAccessOf(flags: LoginFlags, { endpoint }: Api, context: Context): NodeAccess {
+  return {
+    askUnlockKey: () => context.ask("Enter unlock key: ", context.signal, true),
+    logins: loginsOf(flags, endpoint.kind === "ssh" ? endpoint.machine.user : undefined),
+    openHost: (destination) => hostOf(destination, context),
   };
 }
 

@@ -5,9 +5,8 @@ import type { Context } from "../context.ts";
 import {
   addLoginFlags,
   addPackageFlag,
-  hostOf,
   hostWorkOf,
-  loginsOf,
+  nodeAccessOf,
   packagesOf,
   swarmdOf,
   type LoginFlags,
@@ -24,13 +23,10 @@ export function addUpgrade(command: SwarmCommand, context: Context): void {
         "this copy of Skep does not include Node.js: name a .deb or .tar.gz of Skep with --package",
       );
     const api = await swarmdOf(command, context);
-    const { endpoint } = api;
     context.out.write("Upgrading nodes\n");
     const upgraded = await upgradeNodes(hostWorkOf(context), api, {
       packages,
-      askUnlockKey: () => context.ask("Enter unlock key: ", context.signal, true),
-      logins: loginsOf(flags, endpoint.kind === "ssh" ? endpoint.machine.user : undefined),
-      openHost: (destination) => hostOf(destination, context),
+      ...nodeAccessOf(flags, api, context),
     });
     context.out.write(`Nodes upgraded: ${upgraded}\n`);
   });

@@ -1,31 +1,22 @@
 /** Upgrades the nodes of a swarm, one at a time. */
-import { send, type Api } from "../api.ts";
+import type { Api } from "../api.ts";
 import { readHealth } from "../calls/health.ts";
 import { readNode } from "../calls/nodes.ts";
 import { nodeVersion } from "../views/node-versions.ts";
 import { nodeName } from "../views/swarm.ts";
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
-import { destinationsOf, type Logins } from "./destinations.ts";
-import { readFacts } from "./facts.ts";
-import type { Host, OpenHost } from "./host.ts";
-import { listNodes, readiness, swarmInfo } from "./membership.ts";
+import { destinationsOf } from "./destinations.ts";
+import type { Host } from "./host.ts";
+import { listNodes, readiness } from "./membership.ts";
+import { confirmUnlockKey, examineNode, unlockNode, type NodeAccess } from "./node-hosts.ts";
 import { missingPackage, packageFor, type Package } from "./package-choice.ts";
 import { installPackage } from "./package.ts";
-import {
-  refuseObstacles,
-  unreachableHost,
-  type Installation,
-  type Obstacle,
-} from "./prerequisites.ts";
+import { refuseObstacles, type Installation, type Obstacle } from "./prerequisites.ts";
 import { about, until, type HostWork } from "./until.ts";
 
-export interface UpgradeOptions {
+export interface UpgradeOptions extends NodeAccess {
   readonly packages: readonly Package[];
-  /** Called once, if the swarm has autolock. */
-  readonly askUnlockKey: () => Promise<string>;
-  readonly logins: Logins;
-  readonly openHost: OpenHost;
 }
 
 interface Turn {
@@ -46,21 +37,13 @@ async function examine(
   node: Node,
   host: Host,
   packages: readonly Package[],
-): Promise<Turn | readonly Obstacle[]> {
-  const Subject = nodeName(node);
-  const state = readiness(node);
-  if (state !== true) return [{ Subject, Cause: state, Remedy: "swarm doctor" }];
-  const facts = await readFacts(host, () => work.clock.now());
-  if (typeof facts === "string") return [unreachableHost(Subject, facts)];
-  const own = facts.isMember ? await host.run("swarm info --format '{{.Swarm.NodeID}}'") : "";
-  if (own.trim() !== node.ID) {
-    const Remedy = `name its address with --ssh ${Subject}=user@host`;
-    return [{ Subject, Cause: `${host.destination} is another machine`, Remedy }];
-  }
+): Promise<Turn | Obstacle> {
+  const facts = await examineNode(work, node, host);
+  if ("Cause" in facts) return facts;
   const pack = packageFor(packages, facts);
   return pack
     ? { node, host, pack, installation: facts.installation }
-    : [missingPackage(Subject, facts)];
+    : missingPackage(nodeName(node), facts);
 }
 
 async function brokenNow(manager: Api): Promise<readonly Finding[]> {
@@ -72,7 +55,7 @@ async function upgradeNode(
   work: HostWork,
   manager: Api,
   { node, host, installation, pack }: Turn,
-  UnlockKey: string,
+  key: string,
 ): Promise<boolean> {
   const before = await brokenNow(manager);
   const isNew = ({ Code, Subject }: Finding): boolean =>
@@ -81,14 +64,7 @@ async function upgradeNode(
   const version = await installPackage(work, host, pack, installation, nodeVersion(node));
   const isChanged = version !== nodeVersion(node);
   await until(work, async () => {
-    if (
-      UnlockKey &&
-      node.ManagerStatus &&
-      (await swarmInfo(host.swarmd)).LocalNodeState === "locked"
-    ) {
-      work.onStep("unlocking", nodeName(node));
-      await send(host.swarmd, "POST /swarm/unlock", { body: { UnlockKey } });
-    }
+    await unlockNode(work, node, host, key);
     const now = await readNode(manager, node.ID);
     if (nodeVersion(now) !== version)
       return `it has not come back with ${version}. See there: journalctl -u swarmd`;
@@ -107,30 +83,20 @@ async function upgradeNode(
 export async function upgradeNodes(
   work: HostWork,
   manager: Api,
-  { packages, askUnlockKey, logins, openHost }: UpgradeOptions,
+  options: UpgradeOptions,
 ): Promise<number> {
   const nodes = (await listNodes(manager)).toSorted(
     (a, b) => rank(a) - rank(b) || nodeName(a).localeCompare(nodeName(b)),
   );
-  const destinations = destinationsOf(nodes, logins);
+  const destinations = destinationsOf(nodes, options.logins);
   const turns: Turn[] = [];
-  const obstacles: Obstacle[] = [];
-  const hasAutolock = (await swarmInfo(manager)).Cluster?.Spec.EncryptionConfig?.AutoLockManagers;
-  const key = hasAutolock ? (await send(manager, "GET /swarm/unlockkey")).UnlockKey : "";
-  // The user must have it too: if this command is interrupted, a manager stays locked.
-  if (hasAutolock && (await askUnlockKey()).trim() !== key)
-    obstacles.push({
-      Subject: "swarm",
-      Cause: "managers are locked when they restart, and the current unlock key was not given",
-      Remedy:
-        "store the key that swarm unlock-key prints, and enter it or pass it on standard input",
-    });
+  const { key, obstacles: ofKey } = await confirmUnlockKey(manager, options);
+  const obstacles = [...ofKey];
   for (const node of nodes) {
-    work.onStep("checking", nodeName(node));
-    const host = openHost(destinations.get(node.ID) ?? "");
-    const found = await about(nodeName(node), examine(work, node, host, packages));
+    const host = options.openHost(destinations.get(node.ID) ?? "");
+    const found = await about(nodeName(node), examine(work, node, host, options.packages));
     if ("host" in found) turns.push(found);
-    else obstacles.push(...found);
+    else obstacles.push(found);
   }
   refuseObstacles(obstacles);
   let upgraded = 0;
