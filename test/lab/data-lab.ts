@@ -88,16 +88,18 @@ interface Writer {
   stop(): Promise<void>;
 }
 
-/** The service `db`, and clients on the host outside the swarm. They try each worker's own port. */
+/** The service `db`, and clients on the host outside the swarm. They try the own port of each node with its role. */
 export class Postgres {
   readonly #lab: Lab;
+  readonly #role: "worker" | "manager";
   #writers = 0;
 
-  constructor(lab: Lab) {
+  constructor(lab: Lab, role: "worker" | "manager" = "worker") {
     this.#lab = lab;
+    this.#role = role;
   }
 
-  /** Starts it on a worker, with about that much data. */
+  /** Starts it on a node with its role, with about that much data. */
   async create(megabytes: number): Promise<void> {
     const start = [
       "echo nobody:x:65534:65534::/:/bin/sh >>/etc/passwd && chmod 1777 /tmp",
@@ -107,7 +109,7 @@ export class Postgres {
       `exec su nobody -s /bin/sh -c 'exec ${postgresProgram("postgres")} -D /data/pg -h "*" -k /tmp -c max_wal_size=128MB'`,
     ].join("\n");
     const flags = `--quiet --no-resolve-image --name db --stop-signal SIGINT --restart-delay 1s
-      --constraint node.role==worker --label skep.volume=sticky --mount source=pgdata,target=/data
+      --constraint node.role==${this.#role} --label skep.volume=sticky --mount source=pgdata,target=/data
       --publish mode=host,published=${PORT},target=${PORT} ${POSTGRES_IMAGE.name}`;
     await swarm(this.#lab, "service", "create", ...flags.split(/\s+/), "sh", "-ec", start);
     await this.ask("create table written (n int primary key)");
@@ -169,7 +171,8 @@ export class Postgres {
   }
 
   #psql(...args: readonly string[]): readonly string[] {
-    const hosts = ["w1", "w2"].map((name) => this.#lab.member(name).host.address).join();
+    const homes = this.#lab.members.filter(({ host }) => host.name[0] === this.#role[0]);
+    const hosts = homes.map(({ host }) => host.address).join();
     const server = `host=${hosts} user=postgres connect_timeout=2 sslmode=disable`;
     return this.#lab.outside(postgresProgram("psql"), "-qAtX", server, ...args);
   }

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import fs from "node:fs";
 import { isIPv6 } from "node:net";
 import path from "node:path";
+import { setTimeout } from "node:timers/promises";
 import Docker from "dockerode";
 import { eventually } from "../fakes/eventually.ts";
 import { run, type Run } from "../system/swarm-process.ts";
@@ -16,6 +17,9 @@ import type { Lan } from "./lan.ts";
 const ANSWER_MS = 120_000;
 /** More than swarmd may delay a shutdown. */
 const SHUTDOWN_MS = 150_000;
+/** How systemd-nspawn ends when its machine reboots. */
+const REBOOT_EXIT_CODE = 133;
+const REBOOT_POLL_MS = 200;
 /** Size of the disk, which is in memory and takes only what is used. */
 const DISK_MEGABYTES = 1_024;
 /** Number of lines of the journal that a failed test prints. */
@@ -185,6 +189,31 @@ export class Machine {
     await eventually(`${this.name} has shut down`, isOff, SHUTDOWN_MS);
     this.#journalReader?.kill("SIGCONT");
     await this.powerOff();
+  }
+
+  /**
+   * Boots it again whenever it has shut down for a reboot, until the result is disposed. systemd-nspawn leaves that to
+   * its caller.
+   */
+  allowReboots(): AsyncDisposable {
+    const end = new AbortController();
+    const watch = async (): Promise<void> => {
+      while (!end.signal.aborted) {
+        await setTimeout(REBOOT_POLL_MS);
+        // See `shutDown`.
+        this.#journalReader?.kill("SIGCONT");
+        if (this.#nspawn?.exitCode !== REBOOT_EXIT_CODE) continue;
+        await this.powerOff();
+        await this.boot();
+      }
+    };
+    const watching = watch();
+    return {
+      [Symbol.asyncDispose]: () => {
+        end.abort();
+        return watching;
+      },
+    };
   }
 
   /** Freezes or resumes all its processes. Its kernel keeps forwarding packets. */
