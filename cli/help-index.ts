@@ -16,6 +16,7 @@ const CONFUSABLE: readonly Readonly<Record<string, string>>[] = [
   {
     update: "change the settings of the swarm",
     upgrade: "install another version of Skep on the nodes",
+    "node reboot": "patch and reboot the nodes' machines",
     "service update": "change a service, such as its image",
   },
   {

@@ -6,7 +6,7 @@ import { apiOver } from "../transport/open-api.ts";
 import { scriptLine, sshCommand } from "../transport/ssh.ts";
 import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_SOCKET } from "../../lib/default-paths.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
-import { tryProgram } from "../../lib/run-program.ts";
+import { startProgram, tryProgram } from "../../lib/run-program.ts";
 import { shellWord } from "../../lib/words.ts";
 
 /** The destination that stands for this machine, which needs no ssh. */
@@ -14,6 +14,9 @@ export const THIS_HOST = "localhost";
 
 /** Limit for the output of a script. The largest is a batch of secrets. */
 const OUTPUT_CHARS_MAX = 64 * 1024 * 1024;
+
+/** Output without a line break is passed on when it has this length. */
+const LINE_CHARS_MAX = 64 * 1024;
 
 /** Markers around a script's output. A login shell may print before and after it. */
 const BEGIN = "skep-output-begins:";
@@ -44,6 +47,8 @@ export interface Host {
   readonly swarmd: Api;
   /** Runs a shell script and returns its output. Throws `failed-precondition` with its standard error. */
   run(script: string, input?: Readable): Promise<string>;
+  /** Like {@link run}, but passes on each line of the output as it comes, also those of the login shell. */
+  follow(script: string, onLine: (line: string) => void): Promise<void>;
 }
 
 /** Gives the host at a destination, without connecting to it. Throws `invalid`. */
@@ -69,7 +74,36 @@ export function openHost(destination: string, signal: AbortSignal): Host {
     swarmd: apiAt(SYSTEM_SOCKET, `exec swarm -H $SWARM_HOST dial-stdio`),
     run: (script, input) =>
       runCommand(commandFor(`printf ${BEGIN}; ${asRoot(script)} && printf ${END}`), input, signal),
+    follow: (script, onLine) => followCommand(commandFor(asRoot(script)), onLine, signal),
   };
+}
+
+async function followCommand(
+  command: readonly string[],
+  onLine: (line: string) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  let rest = "";
+  const { child, messages, exit } = startProgram(
+    command,
+    { signal, killSignal: "SIGTERM" },
+    (text) => {
+      // Progress bars end their lines with CR.
+      const lines = (rest + text).split(/[\r\n]/);
+      rest = lines.pop() ?? "";
+      if (rest.length > LINE_CHARS_MAX) {
+        lines.push(rest);
+        rest = "";
+      }
+      for (const line of lines) if (line !== "") onLine(line);
+    },
+  );
+  child.stdin?.end();
+  const code = await exit;
+  if (rest !== "") onLine(rest);
+  if (code === 0) return;
+  const ending = `${command[0]} ended with exit code ${code}`;
+  throw new SwarmError("failed-precondition", stderrText(messages()) || ending);
 }
 
 async function runCommand(

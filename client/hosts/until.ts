@@ -1,4 +1,6 @@
+import { abortable } from "../../lib/abort.ts";
 import { sleep, type Clock } from "../../lib/clock.ts";
+import { deadline } from "../../lib/deadline.ts";
 import { isRetryable, isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 
 /** The context of a long operation on hosts. It prints nothing: its caller decides what to show. */
@@ -23,6 +25,14 @@ function mayPass(error: unknown): boolean {
   );
 }
 
+/** How {@link until} waits. */
+interface Pace {
+  readonly pollMs?: number;
+  /** For how long every attempt must succeed. A success within the limit gets this time in full. @default 0 */
+  readonly steadyMs?: number;
+  readonly onMissing?: (text: string) => void;
+}
+
 /**
  * Repeats `attempt` until it returns true. It returns a text to say what is still missing. Transient errors are
  * retried, so it has to be idempotent. Throws `deadline` with the last text or error.
@@ -31,26 +41,48 @@ export async function until(
   { clock, signal }: Pick<HostWork, "clock" | "signal">,
   attempt: () => Promise<true | string>,
   limitMs = SETTLE_MS,
+  { pollMs = POLL_MS, steadyMs = 0, onMissing }: Pace = {},
 ): Promise<void> {
   const endMs = clock.monotonic() + limitMs;
+  let goodSinceMs: number | undefined;
   for (;;) {
     const missing = await attempt().catch((error: unknown) => {
       if (!mayPass(error)) throw error;
       return messageOf(error);
     });
-    if (missing === true) return;
-    if (clock.monotonic() > endMs)
-      throw new SwarmError("deadline", `after ${Math.round(limitMs / 1_000)} s: ${missing}`);
-    await sleep(clock, POLL_MS, signal);
+    if (missing === true) {
+      goodSinceMs ??= clock.monotonic();
+      if (clock.monotonic() - goodSinceMs >= steadyMs) return;
+    } else {
+      if (clock.monotonic() > endMs) throw lateError(limitMs, missing);
+      goodSinceMs = undefined;
+      onMissing?.(missing);
+    }
+    await sleep(clock, pollMs, signal);
   }
 }
 
-/** Adds `subject` to the message of a failure of `work`. */
-export async function about<T>(subject: string, work: Promise<T>): Promise<T> {
+function lateError(limitMs: number, missing: string): SwarmError {
+  return new SwarmError("deadline", `after ${Math.round(limitMs / 1_000)} s: ${missing}`);
+}
+
+/** The result of `work`. Throws `deadline` with `missing` after `limitMs`, without ending the work. */
+export async function within<T>(
+  { clock, signal }: HostWork,
+  limitMs: number,
+  work: Promise<T>,
+  missing = "there is no answer. Next: swarm doctor",
+): Promise<T> {
+  using limit = deadline(clock, limitMs, signal, lateError(limitMs, missing));
+  return await abortable(work, limit.signal);
+}
+
+/** Puts `subject` before the message of a failure of `work`, and `advice` after it. */
+export async function about<T>(subject: string, work: Promise<T>, advice = ""): Promise<T> {
   try {
     return await work;
   } catch (error) {
     if (!isSwarmError(error) || error.code === "cancelled") throw error;
-    throw new SwarmError(error.code, `${subject}: ${error.message}`, { cause: error });
+    throw new SwarmError(error.code, `${subject}: ${error.message}${advice}`, { cause: error });
   }
 }

@@ -16,6 +16,11 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
   { page: "docs/sidecars.md", test: "test/docker/lab/sidecars.test.ts" },
   { page: "docs/hosts.md", test: "test/docker/lab/add-nodes.test.ts" },
+  ...["node reboot --all", "etcd"].map((words) => ({
+    page: "docs/hosts.md",
+    words,
+    test: "test/docker/lab/reboot.test.ts",
+  })),
   { page: "docs/volume-backups.md", test: "test/docker/lab/volume-backups.test.ts" },
   { page: "docs/notifications.md", test: "test/system/notifications.long.test.ts" },
   { page: "docs/teams.md", test: "test/system/teams.long.test.ts" },

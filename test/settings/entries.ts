@@ -261,6 +261,8 @@ swarm node drain
   cli/move-data: --leave-data --with-data
   cli/wait: --wait
   system/everyday.long: --deadline
+swarm node reboot
+  client/hosts/reboot: --all --force --if-required --run --start-over --timeout
 swarm node update
   cli/cluster: --availability --label-add --label-rm
 swarm node what-if

@@ -281,6 +281,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   "node drain | --wait beta": { "--quiet": "!1 task left" },
   "node inspect | alpha": { ...inspect(), ...PRETTY },
   "node evict": { "--held": "POST /skep/v1/nodes/evict" },
+  "node reboot | beta": SSH,
   "node rm | beta": { "--force": "force:" },
   "node ls": { ...FILTER, ...list("Hostname", "alpha", "aa") },
   "node ps": TASKS,

@@ -159,7 +159,13 @@ class Stage {
       this.lines.push(`ssh ${destination}: ${isSurvey ? "facts" : script}`);
       return isSurvey ? facts : "";
     };
-    return { destination, engine: api, swarmd: api, run };
+    return {
+      destination,
+      engine: api,
+      swarmd: api,
+      run,
+      follow: async (script) => void (await run(script)),
+    };
   }
 }
 

@@ -32,6 +32,9 @@ export function addNodeCommands(node: SwarmCommand, context: Context): void {
   addNodeLs(node, context);
   addNodePromote(node, context);
   addNodePs(node, context);
+  node.later("reboot", "Patch and reboot machines over SSH, one at a time", async (command) => {
+    (await import("./reboot.ts")).addNodeReboot(command, context);
+  });
   addNodeRm(node, context);
   addNodeUpdate(node, context);
   addNodeWhatIf(node, context);

@@ -76,6 +76,14 @@ describe("commands over ssh", () => {
     assert.equal(await over(`bash -c "trap 'echo bye' EXIT; $line"`, ask), "dial-stdio");
   });
 
+  it("can be followed line by line, also when they fail", async () => {
+    const lines: string[] = [];
+    const script = String.raw`cat; printf 'a\n50%%\rb\r\nlast'; echo why >&2; false`;
+    const follow = () => openHost("far", signal).follow(script, (line) => lines.push(line));
+    await assert.rejects(over('sh -c "$line"', follow), { message: "why" });
+    assert.deepEqual(lines, ["a", "50%", "b", "last"]);
+  });
+
   it("reach the API through a restricted shell", async () => {
     const ask = async () => (await apiAt("ssh://far")).request({ method: "GET", path: "/" });
     assert.equal(await over('bash -rc "$line"', ask), "dial-stdio");

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { blockWith } from "../../docs/blocks.ts";
 import { PageRunner } from "../../docs/page-runner.ts";
 import { addImage, LAN } from "../../docs/setting.ts";
 import type { Machine } from "../../lab/machine.ts";
@@ -81,7 +82,11 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
 
   it("can be used from another machine", async () => {
     assert.match(await page.next(), /machine3[^]*web/);
-    assert.deepEqual(page.left, []);
+    // reboot.test.ts runs these.
+    const reboots = ["node reboot --all", "etcd"].map(
+      (words) => blockWith("docs/hosts.md", words).text,
+    );
+    assert.deepEqual(page.left, reboots);
     assert.equal(
       await machine(4).run("echo piped | swarm --context prod service exec -i web busybox cat"),
       "piped",

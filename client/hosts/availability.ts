@@ -1,0 +1,133 @@
+/** How available a swarm's services are, and what the reboot of a node would cost. Pure. */
+import { conditionLine, troublesOf } from "../views/conditions.ts";
+import { quorumNow } from "../views/quorum.ts";
+import {
+  countOf,
+  isJob,
+  isWanted,
+  nodeName,
+  reasonOf,
+  serviceName,
+  tasksByService,
+  type Swarm,
+} from "../views/swarm.ts";
+import { placeOf } from "../views/task-place.ts";
+import type { NodeLoss } from "../../lib/docker-api/skep-types.ts";
+import type { Node, Task } from "../../lib/docker-api/types.ts";
+import { readiness } from "./membership.ts";
+
+/** With fewer managers, none can be off without ending the quorum. */
+const MANAGERS_TO_SPARE_ONE = 3;
+
+/** The state that has to return after a node was disturbed. */
+export interface Baseline {
+  /** The number of ready tasks, by the id of the service. */
+  readonly ready: Readonly<Record<string, number>>;
+  /** The reasons of the node's conditions. */
+  readonly conditions: readonly string[];
+}
+
+/** How many of a service's slots have a ready task. */
+interface Availability {
+  readonly id: string;
+  readonly name: string;
+  readonly ready: number;
+  readonly goal: number;
+  /** Why one of its tasks is not ready; may be empty. */
+  readonly reason: string;
+}
+
+/**
+ * The availability of all services but jobs, whose tasks end by design. A task counts only on a node that is ready.
+ * @param ended tasks that are known to have ended, although their node may not have reported that yet
+ */
+export function availabilityOf(
+  swarm: Swarm,
+  ended: readonly string[] = [],
+): readonly Availability[] {
+  const up = new Set(swarm.nodes.flatMap(({ ID, Status }) => (Status.State === "ready" ? ID : [])));
+  const isReady = ({ ID, NodeID = "", DesiredState, Status, NotReady, Paused }: Task): boolean =>
+    DesiredState === "running" &&
+    Status.State === "running" &&
+    !NotReady &&
+    !Paused &&
+    up.has(NodeID) &&
+    !ended.includes(ID);
+  const wanted = tasksByService(swarm.tasks.filter(isWanted));
+  const services = swarm.services.filter((service) => !isJob(service));
+  return services.map((service) => {
+    const tasks = wanted.get(service.ID) ?? [];
+    const late = tasks.find((task) => !isReady(task));
+    return {
+      id: service.ID,
+      name: serviceName(service),
+      // A task and its successor may overlap.
+      ready: new Set(tasks.filter(isReady).map(placeOf)).size,
+      goal: countOf(service, tasks, swarm).goal,
+      reason: late ? reasonOf(late) : "",
+    };
+  });
+}
+
+/** The present state, as the baseline for disturbing `node`. */
+export function baselineOf(swarm: Swarm, node: Node): Baseline {
+  return {
+    ready: Object.fromEntries(availabilityOf(swarm).map(({ id, ready }) => [id, ready])),
+    conditions: troublesOf(node).map(({ Reason }) => Reason),
+  };
+}
+
+/** True if the node is ready and nothing is worse than `before`. Otherwise what is missing, with the next command. */
+export function recovery(
+  swarm: Swarm,
+  node: Node,
+  before: Baseline,
+  ended: readonly string[],
+): true | string {
+  const state = readiness(node);
+  if (state !== true) return `${state}. Next: journalctl -u swarmd, on ${nodeName(node)}`;
+  const trouble = troublesOf(node).find(({ Reason }) => !before.conditions.includes(Reason));
+  if (trouble) return `${conditionLine(trouble)}. Next: swarm doctor`;
+  // A service may have been scaled down meanwhile.
+  const short = availabilityOf(swarm, ended).find(
+    ({ id, ready, goal }) => ready < Math.min(goal, before.ready[id] ?? 0),
+  );
+  if (!short) return true;
+  const { id, name, ready, reason } = short;
+  const counts = `${ready} of its ${before.ready[id]} tasks ready again`;
+  return `service ${name} has ${counts}${reason && ` (${reason})`}. Next: swarm service ps ${name}`;
+}
+
+/** Why the node must not go down now, with the next command; undefined if it may. */
+export function refusalOf(
+  nodes: readonly Node[],
+  node: Node,
+  { Services }: NodeLoss,
+  isForced: boolean,
+): string | undefined {
+  const state = readiness(node);
+  if (state !== true) return `${state}. Next: swarm doctor`;
+  const { total, up, spare } = quorumNow(nodes);
+  if (node.ManagerStatus && spare < 1 && total >= MANAGERS_TO_SPARE_ONE)
+    return `the swarm would lose its quorum: only ${up} of ${total} managers are up. Next: swarm node ls`;
+  const broken = Services.flatMap(({ BelowMinimum }) => BelowMinimum || []);
+  if (broken.length === 0 || isForced) return undefined;
+  return `${broken.join("; ")}. Next: swarm service ls, or add --force to accept that`;
+}
+
+/** What will not work while the node is off. */
+export function outagesOf(
+  nodes: readonly Node[],
+  node: Node,
+  { Services }: NodeLoss,
+): readonly string[] {
+  const during = `while ${nodeName(node)} reboots`;
+  // The forecast is for a node that is lost. During a reboot, a task waits for its local volumes instead of moving.
+  const outages = Services.filter(
+    ({ Untouched, Lost, Moved, Volumes = [] }) =>
+      Untouched === 0 && (Moved === 0 ? Lost > 0 : Volumes.length > 0),
+  ).map(({ Name }) => `service ${Name} is unavailable ${during}`);
+  if (!node.ManagerStatus || quorumNow(nodes).total >= MANAGERS_TO_SPARE_ONE) return outages;
+  const pause = `the swarm has no quorum ${during}, because it has fewer than three managers: other nodes keep their tasks, but nothing can be changed or replaced`;
+  return [...outages, pause];
+}
