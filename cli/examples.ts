@@ -111,6 +111,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm node ls", "list the nodes, * marks the current one"],
   ["swarm node promote machine3", "make a worker a manager"],
   ["swarm node ps machine3", "list the tasks of a node"],
+  ["swarm node reboot --all --if-required --run 'apt-get --yes upgrade'", "patch every machine"],
   ["swarm node rm machine3", "remove a node that is down"],
   ["swarm node update --label-add disk=ssd machine3", "label a node for placement constraints"],
   ["swarm node what-if --down machine2 machine3", "see which services survive without two nodes"],
