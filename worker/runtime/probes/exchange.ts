@@ -16,7 +16,7 @@ const failed = (reason: string): ProbeResult => ({ kind: "failed", reason });
 
 /** The result if nothing listens. */
 export const REFUSED: ProbeResult = failed(
-  `connection refused (the task must listen on ${HOST} or on all addresses)`,
+  `connection refused (nothing listens on the port, or not on ${HOST})`,
 );
 
 /** Only the status is used: the rest of a response may be confidential. */

@@ -35,7 +35,8 @@ export interface ProbeModules {
 
 /**
  * Adds a task's probes to its controller. The start lasts until the task is first ready. Later failures of the readiness
- * probe only set `notReady`; those of the liveness probe stop the task.
+ * probe only set `notReady`; those of the liveness probe stop the task. That probe runs only in `wait`, so the task's
+ * stored state tells a new swarmd whether it has begun.
  */
 export class ProbedController implements TaskController {
   readonly #task: Task;
@@ -81,6 +82,7 @@ export class ProbedController implements TaskController {
     if (!plan) return;
     const exit = await this.#watch(
       (inner) => this.#untilReady(plan, onFacts, inner),
+      undefined,
       signal,
       undefined,
       onFacts,
@@ -94,6 +96,7 @@ export class ProbedController implements TaskController {
     const plan = this.#readiness;
     return this.#watch<never>(
       plan && ((inner) => this.#followReadiness(plan, onFacts, inner)),
+      this.#liveness,
       signal,
       beforeStop,
       onFacts,
@@ -136,6 +139,7 @@ export class ProbedController implements TaskController {
   /** Runs `work` and the liveness probe, until `work` returns or the task has ended. */
   async #watch<T extends undefined>(
     work: ((signal: AbortSignal) => Promise<T>) | undefined,
+    liveness: ProbePlan | undefined,
     signal: AbortSignal,
     beforeStop?: BeforeStop,
     onFacts?: OnFacts,
@@ -143,12 +147,11 @@ export class ProbedController implements TaskController {
     let isReady = false;
     try {
       if (this.#live.failure === "") {
-        const plan = this.#liveness;
         const end = await first<TaskExit | T | null>(signal, [
           (inner) =>
             this.#inner.wait(inner, beforeStop, async (facts) => onFacts?.(this.#merge(facts))),
           work,
-          plan && ((inner) => this.#untilDead(plan, inner)),
+          liveness && ((inner) => this.#untilDead(liveness, inner)),
         ]);
         isReady = end === undefined;
         if (end !== null) return end;
@@ -169,6 +172,7 @@ export class ProbedController implements TaskController {
   ): Promise<undefined> {
     const { clock } = this.#modules;
     const quietUntil = clock.monotonic() + (plan.startPeriodMs || plan.intervalMs);
+    const remark = this.#liveness ? "; the liveness probe waits until it is first ready" : "";
     // The managers must know that the program has run.
     await this.facts(signal);
     for (;;) {
@@ -176,8 +180,8 @@ export class ProbedController implements TaskController {
       const result = await this.#probe(plan, signal);
       if (result.kind === "passed") break;
       // A fault of the node is shown too, since it delays the start.
-      if (clock.monotonic() >= quietUntil)
-        this.#ready = nextVerdict(this.#ready, { ...result, kind: "failed" }, plan);
+      const failure: ProbeResult = { kind: "failed", reason: result.reason + remark };
+      if (clock.monotonic() >= quietUntil) this.#ready = nextVerdict(this.#ready, failure, plan);
       await sleep(clock, START_INTERVAL_MS, signal);
     }
     this.#ready = PASSING;

@@ -90,14 +90,26 @@ describe("a task with probes", () => {
     assert.deepEqual([seen.outcome, (await facts())?.notReady], [undefined, ""]);
   });
 
-  it("fails to start if it exits or is not live before it is ready", async () => {
+  it("fails to start if it exits before it is ready", async () => {
     const exits = open("start", { readiness: probe });
     exits.end({ code: 3, error: "" });
     await exits.play("-");
     assert.match(String(exits.seen.outcome), /exit \(3\): it ended before it was ready/);
-    const hangs = open("start", { readiness: probe, liveness: probe });
-    await hangs.play("--");
-    assert.match(String(hangs.seen.outcome), /liveness probe/);
+  });
+
+  it("is not stopped by its liveness probe before it is first ready, and says so", async () => {
+    const { seen, play } = open("start", { readiness: probe, liveness: probe });
+    await play("-".repeat(30));
+    assert.deepEqual([seen.outcome, seen.events], ["pending", []]);
+    assert.equal(seen.notReady, `${UNREADY}; the liveness probe waits until it is first ready`);
+    await play("+");
+    assert.equal(seen.outcome, undefined);
+  });
+
+  it("is stopped by its liveness probe once it has been ready, even if a new swarmd finds it unready", async () => {
+    const { seen, play } = open("wait", { readiness: probe, liveness: probe }, UNREADY);
+    await play("--");
+    assert.deepEqual(seen.events, ["leave", "stop"]);
   });
 
   it("turns unready without being stopped, and returns more slowly while it flaps", async () => {
