@@ -18,6 +18,7 @@ export const NODE_FEATURES = [
   "probes",
   "extra-containers",
   "direct-transfers",
+  "probe-headers",
 ] as const;
 
 export type NodeFeature = (typeof NODE_FEATURES)[number];
@@ -32,4 +33,9 @@ export function needsExtraContainers(spec: TaskSpec | null): boolean {
   if (spec?.runtime !== "container") return false;
   const { postStart, preStop, secretEnv } = spec.container;
   return taskExtrasOf(spec).length + postStart.length + preStop.length + secretEnv.length > 0;
+}
+
+/** Whether a task needs the feature "probe-headers". */
+export function needsProbeHeaders(spec: TaskSpec | null): boolean {
+  return Boolean(spec?.readiness?.headers.length || spec?.liveness?.headers.length);
 }

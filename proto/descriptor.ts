@@ -6415,6 +6415,11 @@ export const descriptor = JSON.parse(`{
         "startPeriodNs": {
          "type": "int64",
          "id": 5
+        },
+        "headers": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 6
         }
        }
       },

@@ -2945,6 +2945,8 @@ export interface Probe {
   readonly timeoutNs: number;
   readonly retries: number;
   readonly startPeriodNs: number;
+  /** `Name: value`, for an HTTP probe. One replaces the default header with its name. */
+  readonly headers: readonly string[];
 }
 
 export interface ReplicatedMode {

@@ -5,7 +5,7 @@ import { AUTOSCALE } from "./autoscale.ts";
 import { HOOKS } from "./hooks.ts";
 import { METRIC_GATE, STEPS } from "./release.ts";
 import * as values from "./values.ts";
-import { PROBE_TARGET } from "./probe.ts";
+import { PROBE_HEADERS, PROBE_TARGET } from "./probe.ts";
 
 /** One row. Flags, API translation, role checks, `migrate export` and the manual derive from it. */
 export interface SkepOption {
@@ -76,6 +76,13 @@ function probeOptions(flag: string, kind: string, help: string): OptionTable {
       DURATION,
       `Time for a task to start before failed ${kind} probes count`,
     ),
+    [`${label}.headers`]: {
+      field: `task.${kind}.headers`,
+      type: PROBE_HEADERS,
+      flag: `${flag}-header`,
+      help: `Headers of an HTTP ${kind} probe, such as "Host: example.com"`,
+      needs: label,
+    },
   };
 }
 

@@ -18,6 +18,8 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   grace: ["1m30s", "0s", "never"],
   "skep.autoscale": ["min=2,max=9,cpu=70%,cool-down=5m,dry-run,metric=http://m/a,b / 5"],
   "skep.ready": ["http:80/a?b=c", "http:80"],
+  "skep.ready.headers": ["Host: a.example:8,X-B: c d"],
+  "skep.live.headers": ["Host: a.example"],
   "skep.live": ["tcp:5432"],
   "skep.depends-on": ["a,b:healthy,c:completed"],
   "skep.post-start": ['[{"Command":["a","b"],"Env":["A=1"],"User":"u","Dir":"/d"}]'],
@@ -140,5 +142,13 @@ describe("the table of skep. options", () => {
     assert.throws(() => service({ "skep.xyz": "" }), /docs\/api.md lists its labels$/);
     const Labels = { "skep.reboot_grace": "1m" };
     assert.throws(() => readSwarmSpec(json({ Labels })), /did you mean skep.reboot-grace\?/);
+  });
+
+  it("refuses a line break anywhere in the headers of a probe", () => {
+    for (const text of ["A: b\r\nC: d", "A: b,\nC: d", "A: b\r"])
+      assert.throws(() => service({ "skep.ready": "http:80", "skep.ready.headers": text }), {
+        status: 400,
+        message: /^invalid skep.ready.headers: headers cannot have line breaks/,
+      });
   });
 });

@@ -1,4 +1,4 @@
-import { parseProbeTarget } from "../../../lib/options/probe.ts";
+import { parseProbeHeaders, parseProbeTarget } from "../../../lib/options/probe.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { isJob } from "../../../model/workload.ts";
 import type { ServiceSpec } from "../../../proto/generated.ts";
@@ -24,7 +24,9 @@ export function checkProbes(spec: ServiceSpec): void {
     if (!probe) continue;
     if (runtime !== "container" && runtime !== "process")
       throw invalid(`${label} is only for containers and processes`);
-    parseProbeTarget(probe.target);
+    const { path } = parseProbeTarget(probe.target);
+    if (parseProbeHeaders(probe.headers).length > 0 && path === undefined)
+      throw invalid(`a TCP probe sends no headers: remove ${label}.headers, or use http:PORT/PATH`);
     checkDuration(`${label}.interval`, probe.intervalNs, INTERVAL_MIN_MS);
     checkDuration(`${label}.timeout`, probe.timeoutNs, TIMEOUT_MIN_MS);
     checkDuration(`${label}.start-period`, probe.startPeriodNs, 0);

@@ -3,6 +3,7 @@ import {
   hasFeature,
   type NodeFeature,
   needsExtraContainers,
+  needsProbeHeaders,
 } from "../../../model/node-features.ts";
 import { hasNetworks } from "../../../model/overlay.ts";
 import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
@@ -19,6 +20,7 @@ const PURPOSES = {
   "port-addresses": "ports on certain addresses",
   "volume-access": "volumes that were not mounted by an admin",
   probes: "readiness and liveness probes",
+  "probe-headers": "headers of probes",
   "extra-containers": "sidecars, init steps, hooks and secret variables",
   data: "one-off tasks",
   "container-options": "host namespaces, device cgroup rules and tmpfs options",
@@ -48,6 +50,7 @@ function lackOf(task: Task, { node, facts }: NodeInfo): keyof typeof PURPOSES | 
     return "port-addresses";
   if (!hasFeature(node, "volume-access") && hasGuardedVolume(task)) return "volume-access";
   if (hasProbes(task) && !hasFeature(node, "probes")) return "probes";
+  if (!hasFeature(node, "probe-headers") && needsProbeHeaders(task.spec)) return "probe-headers";
   if (!hasFeature(node, "extra-containers") && needsExtraContainers(task.spec))
     return "extra-containers";
   if (awaitsAttach(task) && !hasFeature(node, "data")) return "data";

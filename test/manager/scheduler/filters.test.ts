@@ -196,6 +196,20 @@ describe("the version filter", () => {
     }
   });
 
+  it("keeps tasks whose probes have headers off nodes that would not send them", () => {
+    const plain = aContainerTask("t", {});
+    const previous = described("n", { features: ["probes"] });
+    for (const kind of ["readiness", "liveness"]) {
+      const task = (...headers: string[]) => ({
+        ...plain,
+        spec: { ...plain.spec!, [kind]: make("Probe", { target: "http:80", headers }) },
+      });
+      assert.equal(refusal(described("n", {}), task("Host: a"), facts), "");
+      assert.equal(refusal(previous, task("Host: a"), facts), refused);
+      assert.equal(refusal(previous, task(), facts), "");
+    }
+  });
+
   it("keeps tasks with ports bound to specific addresses off nodes that would bind all addresses", () => {
     const ports = [make("PortConfig", { targetPort: 80, hostAddresses: ["lo"] })];
     const task = aContainerTask("t", {}, { endpoint: make("Endpoint", { ports }) });

@@ -26,13 +26,25 @@ function resultOf(response: string): ProbeResult | undefined {
   return Number(status) < 400 ? { kind: "passed" } : failed(`HTTP status ${status}`);
 }
 
+function requestOf({ port, path, headers }: ProbePlan): string {
+  const given = new Set(headers.map(({ name }) => name.toLowerCase()));
+  const defaults = [
+    { name: "Host", value: `localhost:${port}` },
+    { name: "User-Agent", value: "skep-probe" },
+    { name: "Accept", value: "*/*" },
+  ].filter(({ name }) => !given.has(name.toLowerCase()));
+  const lines = [...defaults, ...headers].map(({ name, value }) => `${name}: ${value}\r\n`);
+  return `GET ${path} HTTP/1.1\r\n${lines.join("")}Connection: close\r\n\r\n`;
+}
+
 /** Probes once through an unconnected socket, on the loopback address of its network namespace, and closes it. */
 export function exchange(
   socket: Socket,
-  { port, path, timeoutMs }: ProbePlan,
+  plan: ProbePlan,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<ProbeResult> {
+  const { port, path, timeoutMs } = plan;
   return new Promise((resolve) => {
     let response = "";
     let otherwise: ProbeResult | undefined;
@@ -63,9 +75,7 @@ export function exchange(
         if (response.length >= RESPONSE_BYTES_MAX) socket.destroy();
       });
       socket.once("end", () => socket.destroy());
-      socket.write(
-        `GET ${path} HTTP/1.1\r\nHost: localhost:${port}\r\nUser-Agent: skep-probe\r\nAccept: */*\r\nConnection: close\r\n\r\n`,
-      );
+      socket.write(requestOf(plan));
     });
     const release = onAbort(signal, () => end({ kind: "unknown", reason: "cancelled" }));
     socket.once("close", () => {

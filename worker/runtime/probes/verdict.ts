@@ -1,6 +1,11 @@
 /** Turns the results of single probes into a verdict. */
 import { DEFAULTS } from "../../../lib/defaults.ts";
-import { parseProbeTarget, type ProbeTarget } from "../../../lib/options/probe.ts";
+import {
+  parseProbeHeaders,
+  parseProbeTarget,
+  type ProbeHeader,
+  type ProbeTarget,
+} from "../../../lib/options/probe.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import type { Probe } from "../../../proto/generated.ts";
 
@@ -15,6 +20,7 @@ const REASON_PROBES = 10;
 export interface ProbePlan extends ProbeTarget {
   /** `readiness probe tcp:80` */
   readonly name: string;
+  readonly headers: readonly ProbeHeader[];
   readonly intervalMs: number;
   readonly timeoutMs: number;
   readonly retries: number;
@@ -38,12 +44,13 @@ export interface Verdict {
 
 export const PASSING: Verdict = { failure: "", passes: 0, failures: 0, needed: 1 };
 
-/** Applies the defaults. Throws `invalid` for a malformed target. */
+/** Applies the defaults. Throws `invalid` for a malformed target or header. */
 export function planProbe(kind: "readiness" | "liveness", probe: Probe): ProbePlan {
   return {
     ...parseProbeTarget(probe.target),
     // The query may have a token, and the name appears in logs and notifications.
     name: `${kind} probe ${probe.target.split("?")[0]}`,
+    headers: parseProbeHeaders(probe.headers),
     intervalMs: probe.intervalNs / NS_PER_MS || DEFAULTS.probeIntervalMs,
     timeoutMs: probe.timeoutNs / NS_PER_MS || DEFAULTS.probeTimeoutMs,
     retries: probe.retries || DEFAULTS.probeRetries,

@@ -58,6 +58,21 @@ describe("the prober", () => {
     assert.equal(connections, 4);
   });
 
+  it("sends its headers instead of the defaults with the same names", async () => {
+    answer = "HTTP/1.0 200 OK\r\n\r\n";
+    const requests: string[] = [];
+    server.on("connection", (socket) => socket.on("data", (data) => requests.push(String(data))));
+    for (const headers of [[], ["host:shop.example", "X-Forwarded-Proto: https"]]) {
+      const plan = planProbe("liveness", make("Probe", { target: `http:${port}/up`, headers }));
+      assert.deepEqual(await prober.probe(plan, signal), PASSED);
+    }
+    const common = "User-Agent: skep-probe\r\nAccept: */*\r\n";
+    assert.deepEqual(requests, [
+      `GET /up HTTP/1.1\r\nHost: localhost:${port}\r\n${common}Connection: close\r\n\r\n`,
+      `GET /up HTTP/1.1\r\n${common}host: shop.example\r\nX-Forwarded-Proto: https\r\nConnection: close\r\n\r\n`,
+    ]);
+  });
+
   it("fails after the timeout", async () => {
     const result = probe(`http:${port}`);
     await once(server, "connection");
