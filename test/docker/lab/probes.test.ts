@@ -109,6 +109,17 @@ describe("readiness and liveness probes", function () {
     await lab.cluster.running("both", 1);
   });
 
+  it("find a container or process whose published port is only on localhost", async () => {
+    for (const [n, kind] of [IMAGE, "-l skep.runtime=process process"].entries()) {
+      const name = `hidden${n}`;
+      await create(
+        `--name ${name} -p ${8090 + n}:80 ${probe("ready", "tcp:80")} ${kind} busybox httpd -f -p 127.0.0.1:80`,
+      );
+      await shows(`/tasks?filters={"service":["${name}"]}`, /"NotReady":"[^"]*only on loopback/);
+      await docker(`service rm ${name}`);
+    }
+  });
+
   it("reach containers and processes that listen on localhost, on any network", async () => {
     const kinds = [
       IMAGE,

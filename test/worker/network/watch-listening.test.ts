@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { make } from "../../../proto/codec.ts";
 import { PortProtocol, PublishMode, TaskState } from "../../../proto/generated.ts";
 import { watchListening, type RunningTask } from "../../../worker/network/watch-listening.ts";
-import { listenedPorts } from "../../../worker/runtime/listened-ports.ts";
+import { listenedPorts, parseSockets } from "../../../worker/runtime/listened-ports.ts";
 import { PortTroubles } from "../../../worker/network/port-troubles.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 
@@ -12,11 +12,12 @@ const TABLE = `
    1: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 12
    2: 0200000A:01BB 0300000A:C350 01 00000000:00000000 00:00000000 00000000     0        0 13
    0: 00000000000000000000000000000000:0CEA 00000000000000000000000000000000:0000 0A 0:0 0:0 0 0 0 14
-   1: 00000000000000000000000001000000:0CEB 00000000000000000000000000000000:0000 0A 0:0 0:0 0 0 0 15`;
+   1: 00000000000000000000000001000000:0CEB 00000000000000000000000000000000:0000 0A 0:0 0:0 0 0 0 15
+   2: 0000000000000000FFFF00000100007F:0CEC 00000000000000000000000000000000:0000 0A 0:0 0:0 0 0 0 16`;
 
 describe("a published port that no program listens on", () => {
   it("is distinguished from a port with an externally reachable listener", () => {
-    assert.deepEqual(listenedPorts(TABLE), new Set([80, 3306]));
+    assert.deepEqual(listenedPorts(parseSockets(TABLE, "tcp")), new Set([80, 3306]));
   });
 
   it("is reported while the task runs, until its program listens", async () => {

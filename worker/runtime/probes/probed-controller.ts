@@ -14,6 +14,7 @@ import type {
 } from "../runtime.ts";
 import type { TaskAccess } from "../task-access.ts";
 import type { ProbeFaults } from "./faults.ts";
+import { LoopbackCheck } from "./loopback-check.ts";
 import type { Prober, TaskProber } from "./prober.ts";
 import {
   nextVerdict,
@@ -45,6 +46,7 @@ export class ProbedController implements TaskController {
   readonly #prober: TaskProber;
   readonly #readiness: ProbePlan | undefined;
   readonly #liveness: ProbePlan | undefined;
+  readonly #loopback: LoopbackCheck;
   #ready: Verdict;
   #live = PASSING;
   /** Monotonic time at which the liveness probe's start period ends. */
@@ -59,6 +61,7 @@ export class ProbedController implements TaskController {
     this.#modules = modules;
     this.#readiness = readiness ? planProbe("readiness", readiness) : undefined;
     this.#liveness = liveness ? planProbe("liveness", liveness) : undefined;
+    this.#loopback = new LoopbackCheck(task);
     // The verdict from before a restart of swarmd.
     this.#ready = { ...PASSING, failure: readiness ? notReadyReason(task) : "" };
     this.#prober = modules.prober.of(async (signal) => {
@@ -177,7 +180,7 @@ export class ProbedController implements TaskController {
     await this.facts(signal);
     for (;;) {
       await this.#report(onFacts, signal);
-      const result = await this.#probe(plan, signal);
+      const result = await this.#probeReadiness(plan, signal);
       if (result.kind === "passed") break;
       // A fault of the node is shown too, since it delays the start.
       const failure: ProbeResult = { kind: "failed", reason: result.reason + remark };
@@ -197,7 +200,7 @@ export class ProbedController implements TaskController {
       if (reported !== this.#ready.failure) await this.#report(onFacts, signal);
       reported = this.#ready.failure;
       await this.#pause(plan, signal);
-      this.#ready = nextVerdict(this.#ready, await this.#probe(plan, signal), plan);
+      this.#ready = nextVerdict(this.#ready, await this.#probeReadiness(plan, signal), plan);
     }
   }
 
@@ -222,6 +225,15 @@ export class ProbedController implements TaskController {
 
   #pause({ intervalMs }: ProbePlan, signal: AbortSignal): Promise<void> {
     return sleep(this.#modules.clock, intervalMs, signal);
+  }
+
+  async #probeReadiness(plan: ProbePlan, signal: AbortSignal): Promise<ProbeResult> {
+    const result = await this.#probe(plan, signal);
+    if (result.kind === "unknown") return result;
+    // After the probe, so that the socket that answered it is among them.
+    const failure = await this.#loopback.failure(() => this.#prober.sockets());
+    signal.throwIfAborted();
+    return failure ?? result;
   }
 
   async #probe(plan: ProbePlan, signal: AbortSignal): Promise<ProbeResult> {

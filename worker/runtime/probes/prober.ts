@@ -4,6 +4,7 @@ import { deadline } from "../../../lib/deadline.ts";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
 import { enterNetwork } from "../../network/fabric/run-script.ts";
+import { socketsOf, type TableSocket } from "../listened-ports.ts";
 import { namespaceOf, textOf } from "../proc.ts";
 import type { NetworkLocation } from "../task-access.ts";
 import { exchange, REFUSED } from "./exchange.ts";
@@ -23,6 +24,8 @@ export type Locate = (signal: AbortSignal) => Promise<NetworkLocation>;
 export interface TaskProber {
   /** Rejects only if `signal` aborts. */
   probe(plan: ProbePlan, signal: AbortSignal): Promise<ProbeResult>;
+  /** The TCP sockets of the namespace that was last probed. None if the task has ended, or shares the node's network. */
+  sockets(): Promise<readonly TableSocket[]>;
   /** Closes its sockets, which keep the task's network namespace alive. A later probe opens new ones. */
   release(): void;
 }
@@ -60,6 +63,10 @@ export class Prober {
     };
     return {
       probe: (plan, signal) => this.#probe(route, plan, signal),
+      sockets: async () => {
+        if (route.pid === 0 || namespaceOf(route.pid, "net") !== route.namespace) return [];
+        return socketsOf(route.pid, "tcp").catch(() => []);
+      },
       release: () => {
         this.#routes.delete(route);
         closeSpares(route.spares.splice(0));

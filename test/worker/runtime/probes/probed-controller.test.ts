@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { abortable } from "../../../../lib/abort.ts";
 import { make } from "../../../../proto/codec.ts";
-import { TaskState, type Probe } from "../../../../proto/generated.ts";
+import { PortProtocol, TaskState, type TaskSpec } from "../../../../proto/generated.ts";
+import type { TableSocket } from "../../../../worker/runtime/listened-ports.ts";
 import { ProbeFaults } from "../../../../worker/runtime/probes/faults.ts";
 import { ProbedController } from "../../../../worker/runtime/probes/probed-controller.ts";
 import type { ProbeResult } from "../../../../worker/runtime/probes/verdict.ts";
@@ -12,16 +13,13 @@ const probe = make("Probe", { target: "http:80/?token=x", intervalNs: 1e9, retri
 const UNREADY = "readiness probe http:80/: 503";
 const KINDS = { "+": "passed", "-": "failed", "?": "unknown" } as const;
 
-function open(
-  step: "start" | "wait",
-  probes: { readiness?: Probe; liveness?: Probe },
-  notReady = "",
-) {
+function open(step: "start" | "wait", spec: Partial<TaskSpec>, notReady = "") {
   const clock = new SimClock();
   const seen = {
     notReady,
     events: [] as string[],
     outcome: "pending" as unknown,
+    sockets: [] as TableSocket[],
     own: {} as Partial<TaskFacts>,
   };
   let kind: ProbeResult["kind"] = "failed";
@@ -37,11 +35,23 @@ function open(
     },
   };
   const status = make("TaskStatus", {
-    state: TaskState.RUNNING,
+    state: step === "start" ? TaskState.STARTING : TaskState.RUNNING,
     container: make("ContainerStatus", { notReady }),
   });
-  const task = make("Task", { spec: make("TaskSpec", probes), status });
-  const prober = { of: () => ({ probe: async () => ({ kind, reason: "503" }), release() {} }) };
+  const ports = [
+    make("PortConfig", { targetPort: 80 }),
+    make("PortConfig", { targetPort: 443 }),
+    make("PortConfig", { targetPort: 53, protocol: PortProtocol.UDP }),
+  ];
+  const endpoint = make("Endpoint", { ports });
+  const task = make("Task", { spec: make("TaskSpec", spec), status, endpoint });
+  const prober = {
+    of: () => ({
+      probe: async () => ({ kind, reason: "503" }),
+      sockets: async () => seen.sockets,
+      release() {},
+    }),
+  };
   const faults = new ProbeFaults();
   const controller = new ProbedController(task, inner as TaskController, {
     clock,
@@ -145,5 +155,48 @@ describe("a task with probes", () => {
     await play("--");
     assert.deepEqual(seen.events, ["leave", "stop"]);
     assert.deepEqual(seen.outcome, { code: 0, error: "liveness probe http:80/: 503" });
+  });
+});
+
+describe("a task that listens at a published port only on loopback", () => {
+  const local = (port: number) => ({ port, listens: true, isOnLoopback: true }) as TableSocket;
+  const open80 = { ...local(80), isOnLoopback: false };
+
+  it("does not become ready until some container of it listens on another address", async () => {
+    const { seen, play } = open("start", { readiness: probe, liveness: probe });
+    seen.sockets = [local(80)];
+    await play("++++");
+    assert.equal(seen.outcome, "pending");
+    assert.match(seen.notReady, /port 80 is published.* only on loopback.* listen on 0\.0\.0\.0/);
+    seen.sockets = [local(80), open80];
+    await play("+");
+    assert.equal(seen.outcome, undefined);
+  });
+
+  it("is not confused with a port that is unpublished, for UDP, or not listened on", async () => {
+    const { seen, play } = open("start", { readiness: probe });
+    seen.sockets = [local(9000), local(53), { ...local(443), listens: false }];
+    await play("+");
+    assert.equal(seen.outcome, undefined);
+  });
+
+  it("turns unready if it opens that port late, and stays live", async () => {
+    const { seen, play } = open("wait", { readiness: probe, liveness: probe }, UNREADY);
+    seen.sockets = [open80];
+    assert.equal(await play("++"), "rr");
+    seen.sockets = [open80, local(443)];
+    assert.equal(await play("+++++"), "r....");
+    assert.deepEqual(seen.events, []);
+  });
+
+  it("is ready if it may redirect its clients, or if an earlier swarmd has found it ready", async () => {
+    const container = make("ContainerSpec", { capabilityAdd: ["CAP_NET_ADMIN"] });
+    const meshed = open("start", { readiness: probe, runtime: "container", container });
+    const adopted = open("wait", { readiness: probe });
+    for (const { seen, play } of [meshed, adopted]) {
+      seen.sockets = [local(80)];
+      assert.equal(await play("++++"), "rrrr");
+    }
+    assert.equal(meshed.seen.outcome, undefined);
   });
 });

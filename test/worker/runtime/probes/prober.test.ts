@@ -86,6 +86,7 @@ describe("the prober", () => {
       ports: [make("PortConfig", { targetPort: 80, publishedPort: port })],
     });
     assert.deepEqual(await probe("tcp:80"), PASSED);
+    assert.deepEqual(await prober.sockets(), []);
   });
 
   it("does not connect to another program in the node's network", async () => {
@@ -113,6 +114,11 @@ describe("the prober", () => {
     locate = () => ({ pid });
     assert.deepEqual(await probe("tcp:80"), PASSED);
     assert.deepEqual(await probe("tcp:81"), REFUSED);
+    const listeners = (await prober.sockets()).filter(({ listens }) => listens);
+    assert.deepEqual(
+      listeners.map((one) => [one.port, one.isOnLoopback]),
+      [[80, true]],
+    );
     assert.equal(connections, 0);
   });
 });
