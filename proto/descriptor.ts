@@ -502,6 +502,10 @@ export const descriptor = JSON.parse(`{
         "restarts": {
          "type": "uint32",
          "id": 5
+        },
+        "err": {
+         "type": "string",
+         "id": 6
         }
        }
       },

@@ -638,6 +638,8 @@ export interface ExtraContainerStatus {
   /** Of its last run that has ended. */
   readonly exitCode: number;
   readonly restarts: number;
+  /** Why a sidecar that is not essential does not work; empty if it does. */
+  readonly err: string;
 }
 
 export interface TaskStatus {
