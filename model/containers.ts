@@ -28,6 +28,11 @@ export function taskExtrasOf(spec: MaybeSpec): readonly ExtraContainer[] {
     : extras.filter((one) => one.perReplica || spec?.sidecars.includes(one));
 }
 
+/** Whether a task needs the sidecar or init step to start and to be ready. */
+export function isEssential({ container }: ExtraContainer): boolean {
+  return container?.sidecarEssential?.value ?? true;
+}
+
 /** The names by which logs and commands select the containers of a task. The main one has an empty name. */
 export function containerNames(spec: MaybeSpec): readonly string[] {
   return ["", ...taskExtrasOf(spec).map(({ name }) => name)];

@@ -1,5 +1,5 @@
 import type { Node, TaskSpec } from "../proto/generated.ts";
-import { taskExtrasOf } from "./containers.ts";
+import { isEssential, taskExtrasOf } from "./containers.ts";
 
 /**
  * Settings that an older version of swarmd would ignore instead of refusing. A node lists those that it supports in its
@@ -19,6 +19,7 @@ export const NODE_FEATURES = [
   "extra-containers",
   "direct-transfers",
   "probe-headers",
+  "sidecar-options",
 ] as const;
 
 export type NodeFeature = (typeof NODE_FEATURES)[number];
@@ -38,4 +39,9 @@ export function needsExtraContainers(spec: TaskSpec | null): boolean {
 /** Whether a task needs the feature "probe-headers". */
 export function needsProbeHeaders(spec: TaskSpec | null): boolean {
   return Boolean(spec?.readiness?.headers.length || spec?.liveness?.headers.length);
+}
+
+/** Whether a task needs the feature "sidecar-options". */
+export function needsSidecarOptions(spec: TaskSpec | null): boolean {
+  return spec?.sidecars.some((one) => !isEssential(one) || one.container?.sidecarStop) ?? false;
 }

@@ -6010,6 +6010,23 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 580
+        },
+        "sidecarStop": {
+         "type": "SidecarStop",
+         "id": 502
+        },
+        "sidecarEssential": {
+         "type": "OptionalBool",
+         "id": 503
+        }
+       },
+       "nested": {
+        "SidecarStop": {
+         "values": {
+          "SIDECAR_STOP_AUTO": 0,
+          "SIDECAR_STOP_BEFORE": 1,
+          "SIDECAR_STOP_AFTER": 2
+         }
         }
        }
       },

@@ -218,6 +218,13 @@ export const MountType = {
 } as const;
 export type MountType = (typeof MountType)[keyof typeof MountType];
 
+export const ContainerSpecSidecarStop = {
+  AUTO: 0,
+  BEFORE: 1,
+  AFTER: 2,
+} as const;
+export type ContainerSpecSidecarStop = (typeof ContainerSpecSidecarStop)[keyof typeof ContainerSpecSidecarStop];
+
 export const RestartPolicyCondition = {
   NONE: 0,
   ON_FAILURE: 1,
@@ -2803,6 +2810,10 @@ export interface ContainerSpec {
   readonly preStop: readonly Hook[];
   /** VARIABLE=TARGET: the variable gets the content of the entry of `secrets` with that target. */
   readonly secretEnv: readonly string[];
+  /** For a sidecar: when it stops, relative to the main container. */
+  readonly sidecarStop: ContainerSpecSidecarStop;
+  /** For a sidecar: whether its task needs it to start and to be ready. Absent = true. */
+  readonly sidecarEssential: OptionalBool | null;
 }
 
 /** A command that runs inside a container. */

@@ -36,6 +36,7 @@ const PARSERS = {
   config: parseFile,
   "secret-env": String,
   "health-cmd": String,
+  stop: String,
   "limit-cpu": parseCpus,
   "limit-memory": parseBytes,
   "reserve-cpu": parseCpus,
@@ -47,7 +48,9 @@ type Parsed = keyof typeof PARSERS;
 /** The values of each field that was given. Where only one applies, it is the last. */
 export type ContainerFields = {
   readonly [K in Parsed]?: readonly ReturnType<(typeof PARSERS)[K]>[];
-} & { readonly [K in "privileged" | "per-replica" | "no-volumes"]?: readonly boolean[] };
+} & {
+  readonly [K in "privileged" | "essential" | "per-replica" | "no-volumes"]?: readonly boolean[];
+};
 
 type Keys = readonly (keyof ContainerFields)[];
 
@@ -66,6 +69,8 @@ const SIDECAR_FIELDS: Keys = [
   "name",
   ...SHARED,
   "health-cmd",
+  "stop",
+  "essential",
   "limit-cpu",
   "limit-memory",
   "reserve-cpu",

@@ -84,6 +84,8 @@ async function containerOf(
     Labels: {
       ...before?.Labels,
       ...last(PRIVILEGED_LABEL, fields.privileged?.map(String)),
+      ...last("skep.sidecar.stop", fields.stop),
+      ...last("skep.sidecar.essential", fields.essential?.map(String)),
       ...(variables.length > 0 && { "skep.secret-env": variables.join(",") }),
     },
     TaskTemplate: {

@@ -153,6 +153,16 @@ export const SERVICE_OPTIONS: OptionTable = {
     blocksExport: "run sidecars",
     explicitRemoval: true,
   },
+  "skep.sidecar.stop": {
+    field: "task.container.sidecarStop",
+    type: values.choice("auto", "before", "after"),
+    help: "For a sidecar: stop before or after the main container. By default before, if it serves that container's traffic",
+  },
+  "skep.sidecar.essential": {
+    field: "task.container.sidecarEssential",
+    type: values.OPTIONAL_BOOLEAN,
+    help: "For a sidecar: false lets its task start and stay ready without it",
+  },
   "skep.pre-start": {
     type: INIT_STEPS,
     help: "Init steps that run before the main container, as JSON",

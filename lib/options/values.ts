@@ -35,6 +35,13 @@ export const BOOLEAN: ValueType<boolean> = {
   format: String,
 };
 
+/** An `OptionalBool`, where false differs from unset. */
+export const OPTIONAL_BOOLEAN: ValueType<{ value: boolean }> = {
+  kind: "bool",
+  parse: (text) => ({ value: BOOLEAN.parse(text) }),
+  format: ({ value }) => String(value),
+};
+
 /** Nanoseconds; zero means unset. */
 export const DURATION: ValueType<number> = {
   kind: "duration",

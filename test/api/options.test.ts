@@ -20,6 +20,7 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   "skep.ready": ["http:80/a?b=c", "http:80"],
   "skep.ready.headers": ["Host: a.example:8,X-B: c d"],
   "skep.live.headers": ["Host: a.example"],
+  "skep.sidecar.essential": ["true", "false"],
   "skep.live": ["tcp:5432"],
   "skep.depends-on": ["a,b:healthy,c:completed"],
   "skep.post-start": ['[{"Command":["a","b"],"Env":["A=1"],"User":"u","Dir":"/d"}]'],

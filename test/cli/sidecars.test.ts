@@ -133,4 +133,34 @@ describe("sidecars, init steps and hooks in commands", () => {
     await update("--sidecar-rm log --pre-start '' --post-start '' --pre-stop ''");
     assert.deepEqual((await specOf("c")).Labels, {});
   });
+
+  it("take the options of a sidecar from its labels or fields, and refuse them elsewhere", async () => {
+    const labels = "{ skep.sidecar.essential: false, skep.sidecar.stop: before }";
+    const file = `services:
+  web: { image: web, deploy: { replicas: 0 } }
+  log: { image: log, network_mode: "service:web", deploy: { labels: ${labels} } }`;
+    const options = async () => containersIn(await specOf("d_web")).get("log")?.Labels;
+    await swarm(`${DEPLOY} d`, file);
+    assert.deepEqual(await options(), {
+      "skep.sidecar.essential": "false",
+      "skep.sidecar.stop": "before",
+    });
+    assert.doesNotMatch(await swarm(`${DEPLOY} --plan d`, file), /d_web/);
+    const update = (flags: string, isRefused = false) =>
+      swarm(`service update -d --no-resolve-image ${flags} d_web`, "", isRefused);
+    await update("--sidecar-add name=log,stop=auto,essential");
+    assert.deepEqual(await options(), { "skep.sidecar.essential": "true" });
+    assert.match(await update("--sidecar-add name=log,stop=last", true), /auto, before, after/);
+    assert.match(await update("--label-add skep.sidecar.stop=after", true), /of a sidecar/);
+    assert.match(await update("--label-add skep.sidecar.essential=false", true), /of a sidecar/);
+  });
+
+  it("are not planned again for the spaces between a probe's headers", async () => {
+    const file = `services:
+  web:
+    image: web
+    deploy: { replicas: 0, labels: { skep.ready: "http:80/", skep.ready.headers: "Host: a, B: c" } }`;
+    await swarm(`${DEPLOY} e`, file);
+    assert.doesNotMatch(await swarm(`${DEPLOY} --plan e`, file), /e_web/);
+  });
 });

@@ -12,18 +12,27 @@ export interface TableSocket {
   readonly port: number;
   readonly listens: boolean;
   readonly isOnLoopback: boolean;
+  /** The other end, if it is connected. A local one is in the same network namespace. */
+  readonly peer: { readonly port: number; readonly isLocal: boolean } | undefined;
+  /** Its name in `/proc/PID/fd`. */
+  readonly link: string;
 }
 
 /** Parses the text of `/proc/net/tcp` and `tcp6`, or of `udp` and `udp6`. */
 export function parseSockets(table: string, protocol: Protocol): readonly TableSocket[] {
   return table.split("\n").flatMap((line) => {
-    const [, local = "", , state] = line.trim().split(/\s+/);
+    const fields = line.trim().split(/\s+/);
+    const [, local = "", remote = "", state] = fields;
     const [address = "", port] = local.split(":");
     if (port === undefined) return [];
+    const [peerAddress = "", peerPort = ""] = remote.split(":");
+    const isLocal = peerAddress === address || LOOPBACK.test(peerAddress);
     return {
       port: Number.parseInt(port, 16),
       listens: state === LISTENS[protocol],
       isOnLoopback: LOOPBACK.test(address),
+      peer: peerPort === "0000" ? undefined : { port: Number.parseInt(peerPort, 16), isLocal },
+      link: `socket:[${fields[9]}]`,
     };
   });
 }

@@ -33,6 +33,8 @@ const ENVIRON_READS_MAX = 200;
 const ENVIRON_PAUSE_MS = 5;
 /** Maximum processes listed per task: a larger tree is a fork bomb. */
 const TREE_MAX = 10_000;
+/** Maximum open files examined per container, since that blocks the event loop. */
+const FILES_MAX = 20_000;
 
 /** Environment variables that tell which task, and which worker, a process belongs to. */
 export const TASK_MARK = "SKEP_TASK_ID";
@@ -149,8 +151,8 @@ async function environOf(pid: string): Promise<ReadonlyMap<string, string>> {
   return env;
 }
 
-function childrenOf(pid: number): readonly number[] {
-  const text = readText(`/proc/${pid}/task/${pid}/children`);
+function childrenOf(pid: number, thread: string = String(pid)): readonly number[] {
+  const text = readText(`/proc/${pid}/task/${thread}/children`);
   return text.split(" ").filter(Boolean).map(Number);
 }
 
@@ -166,6 +168,21 @@ export function processTree(pid: number): readonly ProcessStat[] {
     open.push(...childrenOf(next));
   }
   return found;
+}
+
+/** The open files of the process and its descendants, as /proc names them, up to {@link FILES_MAX}. */
+export function openFilesBelow(leader: number): ReadonlySet<string> {
+  const list = (dir: string): readonly string[] => unlessGone(() => readdirSync(dir), []);
+  const links: string[] = [];
+  const pids = [leader];
+  for (const pid of pids) {
+    for (const fd of list(`/proc/${pid}/fd`).slice(0, FILES_MAX - links.length))
+      links.push(linkOf(`/proc/${pid}/fd/${fd}`));
+    if (links.length === FILES_MAX || pids.length >= TREE_MAX) break;
+    // Programs in Go or Java start their children from any thread.
+    for (const thread of list(`/proc/${pid}/task`)) pids.push(...childrenOf(pid, thread));
+  }
+  return new Set(links);
 }
 
 /** Identifies a namespace of the process; empty if the process is gone or belongs to another user. */

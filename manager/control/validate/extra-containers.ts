@@ -89,6 +89,13 @@ function checkNames(sidecars: readonly ExtraContainer[]): void {
 /** Checks sidecars and init steps. Errors name the container. */
 export function checkExtraContainers(task: TaskSpec): void {
   checkNames(task.sidecars);
+  if (
+    task.runtime === "container" &&
+    (task.container.sidecarStop || task.container.sidecarEssential)
+  )
+    throw invalid(
+      "skep.sidecar.stop and skep.sidecar.essential are settings of a sidecar: move them to its labels",
+    );
   for (const extra of extrasOf(task)) {
     if (task.runtime !== "container")
       throw invalid(

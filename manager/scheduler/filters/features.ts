@@ -4,6 +4,7 @@ import {
   type NodeFeature,
   needsExtraContainers,
   needsProbeHeaders,
+  needsSidecarOptions,
 } from "../../../model/node-features.ts";
 import { hasNetworks } from "../../../model/overlay.ts";
 import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
@@ -22,6 +23,7 @@ const PURPOSES = {
   probes: "readiness and liveness probes",
   "probe-headers": "headers of probes",
   "extra-containers": "sidecars, init steps, hooks and secret variables",
+  "sidecar-options": "sidecars that are not essential or have a stop order",
   data: "one-off tasks",
   "container-options": "host namespaces, device cgroup rules and tmpfs options",
 } as const satisfies Partial<Record<NodeFeature, string>>;
@@ -53,6 +55,8 @@ function lackOf(task: Task, { node, facts }: NodeInfo): keyof typeof PURPOSES | 
   if (!hasFeature(node, "probe-headers") && needsProbeHeaders(task.spec)) return "probe-headers";
   if (!hasFeature(node, "extra-containers") && needsExtraContainers(task.spec))
     return "extra-containers";
+  if (!hasFeature(node, "sidecar-options") && needsSidecarOptions(task.spec))
+    return "sidecar-options";
   if (awaitsAttach(task) && !hasFeature(node, "data")) return "data";
   if (!hasFeature(node, "container-options") && hasContainerOptions(task))
     return "container-options";

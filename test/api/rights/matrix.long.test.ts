@@ -64,8 +64,19 @@ async function attempt(api: Api, key: RouteKey, ref: string, input?: object): Pr
 /** A valid service with the option. */
 function specWith(name: string, label: string, value: string, SecretID = "") {
   const { needs, field } = SERVICE_OPTIONS[label]!;
+  const option = { [label.replace("PORT/PROTOCOL", "8080/tcp")]: value };
+  const sidecar = {
+    Name: "log",
+    Labels: option,
+    TaskTemplate: {
+      ContainerSpec: { Image: "log" },
+      Resources: { Reservations: { NanoCPUs: 1e8 } },
+    },
+  };
   const labels = {
-    [label.replace("PORT/PROTOCOL", "8080/tcp")]: value,
+    ...(label.startsWith("skep.sidecar.")
+      ? { "skep.sidecars": JSON.stringify([sidecar]) }
+      : option),
     ...(needs && { [needs]: OPTION_TRIALS[needs]?.operator }),
     ...(field?.startsWith("task.process.") && { "skep.runtime": "process" }),
   };

@@ -197,6 +197,8 @@ export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, strin
   "skep.engine-socket": { operator: "own" },
   "skep.secret-env": { operator: "PASSWORD=password" },
   "skep.sidecars": extraTrials({ Name: "proxy" }),
+  "skep.sidecar.stop": { operator: "after" },
+  "skep.sidecar.essential": { operator: "false" },
   "skep.pre-start": extraTrials({ PerReplica: true }),
   "skep.post-start": HOOK_TRIALS,
   "skep.pre-stop": HOOK_TRIALS,

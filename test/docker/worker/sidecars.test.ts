@@ -1,9 +1,14 @@
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { make } from "../../../proto/codec.ts";
-import { MountType, TaskState, type Task } from "../../../proto/generated.ts";
+import {
+  ContainerSpecSidecarStop,
+  MountType,
+  TaskState,
+  type Task,
+} from "../../../proto/generated.ts";
 import { saysNeverRan } from "../../../worker/runtime/interruption.ts";
 import type { Runtime, TaskFacts } from "../../../worker/runtime/runtime.ts";
 import { noFiles, taskOf } from "../../worker/runtime/tasks.ts";
@@ -119,7 +124,7 @@ describe("a task with sidecars, init steps and hooks", function () {
     await last.shutdown(signal);
     assert.equal(
       notes().join(" "),
-      "first second done post page page pre proxy-hook proxy-stops main-stops",
+      "first second done post page page pre main-stops proxy-hook proxy-stops",
     );
     assert.equal(
       (await last.facts(signal))?.warning,
@@ -145,6 +150,91 @@ describe("a task with sidecars, init steps and hooks", function () {
     assert.equal(await running(), 0);
     await controller.remove(signal);
     assert.deepEqual(await followed, ["stdout hello", "stdout hello"]);
+  });
+
+  describe("stops", () => {
+    const endpoint = make("Endpoint", { ports: [make("PortConfig", { targetPort: 80 })] });
+    const server = (name: string, port: number) =>
+      `trap '${note(name)}; exit' TERM; busybox httpd -p ${port} -h /notes; touch /notes/${name}; sleep 1000 & wait`;
+
+    async function started(given: Task, ...servers: string[]) {
+      const controller = await prepared(given);
+      await controller.start(signal);
+      await eventually(() => servers.every((name) => existsSync(join(dir, name))));
+      return controller;
+    }
+
+    it("the proxy at its published port first and a database proxy last, also under a new swarmd", async () => {
+      const drain = `kill $!; ${note("draining")}; ${until("drained")}; ${note("proxy")}; exit`;
+      const proxy = `busybox httpd -f -p 80 & trap '${drain}' TERM; until busybox nc 127.0.0.1 80 </dev/null; do sleep 0.05; done; touch /notes/proxy; wait`;
+      const query = `busybox wget -qO/dev/null 127.0.0.1:5432/db && ${note("saved")}; exit`;
+      const main = `trap '${query}' TERM; touch /notes/main; sleep 1000 & wait`;
+      const sidecars = [sidecar("proxy", proxy), sidecar("db", server("db", 5432))];
+      const given = { ...task(main, { sidecars }), endpoint };
+      const swarmd = new AbortController();
+      const controller = await started(given, "main", "proxy", "db");
+      const cut = assert.rejects(controller.shutdown(swarmd.signal));
+      await eventually(() => notes().includes("draining"));
+      swarmd.abort();
+      await cut;
+      // The proxy no longer listens.
+      const hooked = sidecar("proxy", proxy, { preStop: [hook("touch /notes/drained")] });
+      const spec = { ...given.spec!, sidecars: [hooked, sidecars[1]!] };
+      await runtime.controller({ ...given, spec }, noFiles).shutdown(signal);
+      assert.deepEqual([...new Set(notes())], ["draining", "proxy", "saved", "db"]);
+      assert.equal(await running(), 0);
+    });
+
+    it("a sidecar first that has a connection to the main container", async () => {
+      const connect = `${until("main")}; sleep 1000 | busybox nc 127.0.0.1 8000 &`;
+      const connected = "until grep -q ':1F40 01' /proc/net/tcp; do sleep 0.05; done";
+      const sidecars = [sidecar("tunnel", `${connect} ${connected}; ${server("tunnel", 9000)}`)];
+      await (await started(task(server("main", 8000), { sidecars }), "tunnel")).shutdown(signal);
+      assert.deepEqual(notes(), ["tunnel", "main"]);
+    });
+
+    it("each sidecar when its setting says", async () => {
+      const { BEFORE, AFTER } = ContainerSpecSidecarStop;
+      const sidecars = [
+        sidecar("early", server("early", 81), { sidecarStop: BEFORE }),
+        sidecar("late", server("late", 80), { sidecarStop: AFTER }),
+      ];
+      const given = { ...task(server("main", 82), { sidecars }), endpoint };
+      await (await started(given, "main", "early", "late")).shutdown(signal);
+      assert.deepEqual(notes(), ["early", "main", "late"]);
+    });
+  });
+
+  it("starts and stays ready without sidecars that are not essential, restarts them, and says why", async () => {
+    const optional = { sidecarEssential: { value: false }, stopSignal: "SIGKILL" };
+    const healthcheck = make("HealthConfig", {
+      test: ["CMD-SHELL", "test -e /notes/well || { echo no server; exit 1; }"],
+      intervalNs: 1e8,
+      retries: 1,
+    });
+    const sidecars = [
+      sidecar("exits", "test -e /notes/well || exit 3; sleep 1000", optional),
+      sidecar("sick", "sleep 1000", { ...optional, healthcheck }),
+      sidecar("absent", "true", { ...optional, image: `sha256:${"0".repeat(64)}` }),
+    ];
+    const controller = await prepared(task(until("end"), { sidecars }));
+    await controller.start(signal);
+    const seen: TaskFacts[] = [(await controller.facts(signal))!];
+    const exit = controller.wait(signal, undefined, async (facts) => void seen.push(facts));
+    const errors = () => (seen.at(-1)!.extras ?? []).map(({ err }) => err).join("\n");
+    await eventually(() => /exit code 3\n.*no server\nsidecar absent failed/.test(errors()));
+    writeFileSync(join(dir, "well"), "");
+    await eventually(() => errors().startsWith("\n\n"));
+    assert.deepEqual(
+      seen.filter(({ notReady }) => notReady),
+      [],
+    );
+    writeFileSync(join(dir, "end"), "");
+    assert.deepEqual(await exit, { code: 0, error: "" });
+    const states = (await controller.facts(signal))?.extras?.map(({ state }) => state);
+    assert.deepEqual(states, Array(3).fill(TaskState.SHUTDOWN));
+    await controller.remove(signal);
+    await assertNothingLeft();
   });
 
   it("fails with its step, keeps the step's output, and counts as having used its volumes", async () => {

@@ -210,6 +210,20 @@ describe("the version filter", () => {
     }
   });
 
+  it("keeps tasks off nodes that would ignore the options of their sidecars", () => {
+    const plain = aContainerTask("t", {});
+    const previous = described("n", { features: ["extra-containers"] });
+    const task = (fields: object) => {
+      const sidecars = [make("ExtraContainer", { container: make("ContainerSpec", fields) })];
+      return { ...plain, spec: { ...plain.spec!, sidecars } };
+    };
+    for (const fields of [{ sidecarStop: 2 }, { sidecarEssential: { value: false } }]) {
+      assert.equal(refusal(described("n", {}), task(fields), facts), "");
+      assert.equal(refusal(previous, task(fields), facts), refused);
+    }
+    assert.equal(refusal(previous, task({}), facts), "");
+  });
+
   it("keeps tasks with ports bound to specific addresses off nodes that would bind all addresses", () => {
     const ports = [make("PortConfig", { targetPort: 80, hostAddresses: ["lo"] })];
     const task = aContainerTask("t", {}, { endpoint: make("Endpoint", { ports }) });

@@ -20,6 +20,7 @@ import { containerListensOn } from "./container-ports.ts";
 import { hasHealthCheck } from "./container-view.ts";
 import type { ControllerContext, DockerModules } from "./docker-modules.ts";
 import { ExtraRunner, type Report } from "./extra-runner.ts";
+import { sidecarsToStopFirst } from "./stop-order.ts";
 import { TaskContainer } from "./task-container.ts";
 
 /** Runs one task on the local engine: its init steps, then its main container, then its sidecars. */
@@ -34,6 +35,8 @@ export class DockerController implements TaskController {
   readonly #modules: DockerModules;
   /** Why the start has failed. Kept, because stopping the containers afterwards may take several attempts. */
   #failure: SwarmError | undefined;
+  /** The main container has exited, and the task waits for its sidecars. */
+  #isEnding = false;
   /** The task is fully cleaned up. */
   #removed = false;
 
@@ -58,7 +61,8 @@ export class DockerController implements TaskController {
   prepare(signal: AbortSignal): Promise<void> {
     return this.#guarded(async (inner) => {
       // They are created when it is their turn, because they refer to the main container.
-      for (const { container } of this.#extras) await container.setup.pull(inner);
+      for (const { container, isEssential } of this.#extras)
+        if (isEssential) await container.setup.pull(inner);
       await this.#main.setup.prepare(inner);
     }, signal);
   }
@@ -115,15 +119,19 @@ export class DockerController implements TaskController {
     const own = hasRun ? await this.#main.factsOf(found, signal) : null;
     const all = [this.#main, ...this.#sidecars.map(({ container }) => container)];
     const warning = all.find(({ stopFailure }) => stopFailure)?.stopFailure;
-    const extras = this.#extras.flatMap(({ status }) => status ?? []);
+    const extras = this.#extras.flatMap(
+      ({ status, isEssential, trouble }) =>
+        (status && { ...status, err: isEssential ? "" : trouble }) ?? [],
+    );
     if (extras.length === 0) return own && warning ? { ...own, warning } : own;
     const containerId =
       found?.Id ?? this.createdId ?? this.#task.status?.container?.containerId ?? "";
+    const troubled = this.#sidecars.find(({ isEssential, trouble }) => isEssential && trouble);
     const exitCode = extras.at(-1)?.exitCode ?? 0;
     return {
       ...(own ?? { containerId, pid: 0, exitCode, ports: [], networkNamespace: "" }),
       extras,
-      notReady: this.#sidecars.find(({ trouble }) => trouble)?.trouble ?? "",
+      notReady: this.#isEnding ? "its main container has exited" : (troubled?.trouble ?? ""),
       ...(warning && { warning }),
     };
   }
@@ -167,8 +175,9 @@ export class DockerController implements TaskController {
     const found = await this.#main.launch(signal, async () => {
       for (const step of this.#steps) await step.complete(report, signal);
     });
-    // Before the main container's health check, which may need them.
-    for (const sidecar of this.#sidecars) await sidecar.start(report, signal);
+    // Before the main container's health check, which may need them. The others are started by their supervision.
+    for (const sidecar of this.#sidecars)
+      if (sidecar.isEssential) await sidecar.start(report, signal);
     if (hasHealthCheck(found)) {
       await report();
       await this.#supervising((inner) => this.#main.untilHealthy(inner), report, signal);
@@ -194,8 +203,8 @@ export class DockerController implements TaskController {
 
   /** The task ends only when its sidecars have: they may write to volumes that its successor mounts. */
   async #endSidecars(report: Report, signal: AbortSignal): Promise<void> {
+    this.#isEnding = true;
     for (const sidecar of this.#sidecars.toReversed()) {
-      sidecar.trouble = "its main container has exited";
       await report();
       await sidecar.stop(signal);
     }
@@ -203,11 +212,21 @@ export class DockerController implements TaskController {
 
   /** Each container has its own grace period, so that a sidecar that ignores its signal gets no database killed. */
   async #stop(signal: AbortSignal, graceNs?: number): Promise<void> {
-    // The main container's hooks may need the sidecars.
+    const last = graceNs === 0 ? [] : await this.#sidecarsToStopLast(signal);
+    // The main container's hooks may need all sidecars.
     await this.#main.beforeStop(signal, graceNs);
-    for (const extra of this.#extras.toReversed())
+    for (const extra of this.#extras.filter((one) => !last.includes(one)).toReversed())
       await extra.stop(signal, graceNs === 0 ? 0 : undefined);
     for (const step of this.#steps) await step.releaseVolumes(signal);
     await this.#main.stop(signal, graceNs);
+    for (const sidecar of last.toReversed()) await sidecar.stop(signal);
+  }
+
+  async #sidecarsToStopLast(signal: AbortSignal): Promise<readonly ExtraRunner[]> {
+    const { view } = this.#main;
+    if (this.#sidecars.length === 0 || !(await view.find(signal))?.State.Running) return [];
+    const views = [view, ...this.#sidecars.map(({ container }) => container.view)];
+    const first = await sidecarsToStopFirst(this.#task, views, this.#modules.fileDir, signal);
+    return this.#sidecars.filter(({ name }) => !first.includes(name));
   }
 }

@@ -1,6 +1,7 @@
 import { InvariantError } from "../../../lib/assert.ts";
 import { sleep, type Clock } from "../../../lib/clock.ts";
 import { isRetryable, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { isEssential } from "../../../model/containers.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   TaskState,
@@ -38,11 +39,13 @@ export class ExtraRunner {
   readonly container: TaskContainer;
   /** Undefined until it is first started. */
   status: ExtraContainerStatus | undefined;
-  /** Why the sidecar keeps its task from being ready; empty if it does not. */
+  /** Why the sidecar does not work; empty if it does. */
   trouble = "";
+  /** Whether its task needs it to start and to be ready. */
+  readonly isEssential: boolean;
   readonly #isStep: boolean;
   /** The command of `swarm run` is under way when its sidecars start, and must not be cut off. */
-  readonly #isOptional: boolean;
+  readonly #isOneOff: boolean;
   readonly #main: ContainerView;
   readonly #clock: Clock;
   /** Consecutive failures of the sidecar. */
@@ -56,7 +59,8 @@ export class ExtraRunner {
   ) {
     this.name = extra.name;
     this.#isStep = extra.perReplica;
-    this.#isOptional = task.spec?.runtime === "container" && task.spec.container.awaitsAttach;
+    this.isEssential = isEssential(extra);
+    this.#isOneOff = task.spec?.runtime === "container" && task.spec.container.awaitsAttach;
     const own: ContainerContext = {
       ...context,
       network: this.#isStep ? network : undefined,
@@ -65,7 +69,7 @@ export class ExtraRunner {
     this.container = new TaskContainer(taskOfExtra(task, extra), own, modules);
     this.status = task.status?.container?.extras.find(({ name }) => name === extra.name);
     if (this.status && this.status.state !== TaskState.RUNNING)
-      this.trouble = `sidecar ${this.name} is restarting`;
+      this.trouble = this.status.err || `sidecar ${this.name} is restarting`;
     this.#main = main;
     this.#clock = modules.clock;
   }
@@ -93,7 +97,7 @@ export class ExtraRunner {
   /** Returns when the sidecar is ready, or the main container has exited. Throws if it keeps failing. */
   async start(report: Report, signal: AbortSignal): Promise<void> {
     while ((await this.#main.look(signal))?.State.Running) {
-      if (this.#failures > 0 && this.#isOptional) return;
+      if (this.#failures > 0 && this.#isOneOff) return;
       if (this.#failures >= START_ATTEMPTS_MAX)
         throw new SwarmError("failed-precondition", this.trouble);
       try {
@@ -120,7 +124,8 @@ export class ExtraRunner {
 
   async stop(signal: AbortSignal, graceNs?: number): Promise<void> {
     await this.container.stop(signal, graceNs);
-    if (this.status && this.status.state <= TaskState.RUNNING)
+    // A container that has failed counts as the cause of its task's end.
+    if (this.status && (this.status.state <= TaskState.RUNNING || !this.isEssential))
       await this.#set({ state: TaskState.SHUTDOWN }, undefined, signal);
   }
 
@@ -186,7 +191,10 @@ export class ExtraRunner {
   }
 
   async #fail(error: unknown, report: Report, signal: AbortSignal): Promise<void> {
-    if (signal.aborted || isRetryable(error) || error instanceof InvariantError) throw error;
+    // Nothing else would show why such a sidecar does not start, as when its registry is down.
+    const isUnwatched = !this.isEssential && this.status?.state !== TaskState.RUNNING;
+    const isPassing = isRetryable(error) && !isUnwatched;
+    if (signal.aborted || isPassing || error instanceof InvariantError) throw error;
     // It still runs if one of its hooks has failed.
     await this.container.stop(signal);
     this.#failures++;
