@@ -7,7 +7,12 @@ import {
   TaskState,
   type Node,
 } from "../../proto/generated.ts";
-import { hasFeature, needsExtraContainers } from "../../model/node-features.ts";
+import {
+  hasFeature,
+  needsExtraContainers,
+  needsProbeHeaders,
+  needsSidecarOptions,
+} from "../../model/node-features.ts";
 
 /** A task for such a node. The scheduler gives it none with these ports, but it may have been downgraded. */
 export function taskForOlderNode(task: Task): Task {
@@ -22,6 +27,8 @@ export function stoppedIfUnsupported(task: Task, node: Node | undefined): Task {
   const { spec } = task;
   const isUnsupported =
     (needsExtraContainers(spec) && !hasFeature(node, "extra-containers")) ||
+    (needsSidecarOptions(spec) && !hasFeature(node, "sidecar-options")) ||
+    (needsProbeHeaders(spec) && !hasFeature(node, "probe-headers")) ||
     ((spec?.readiness ?? spec?.liveness) && !hasFeature(node, "probes"));
   return isUnsupported && task.desiredState < TaskState.SHUTDOWN
     ? { ...task, desiredState: TaskState.SHUTDOWN }
