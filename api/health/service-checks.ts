@@ -153,6 +153,23 @@ function unready({ name, slots, down }: Examined): Found | undefined {
   };
 }
 
+/** A sidecar that is not essential leaves its task ready, so no other finding shows its failures. */
+function failingSidecar({ name, slots, down }: Examined): Found | undefined {
+  for (const task of slots.flatMap(({ tasks }) => tasks)) {
+    const sidecar = task.Containers?.find(({ Err, State }) => Err && State !== "shutdown");
+    if (!sidecar?.Err || !isWanted(task) || down.has(task.NodeID ?? "")) continue;
+    return {
+      Code: "sidecar-failing",
+      Level: "warning",
+      Cause: `${name}.${placeOf(task)} runs without its sidecar ${sidecar.Name}`,
+      Evidence: sidecar.Err,
+      Next: `swarm task logs --container ${shellWord(sidecar.Name)} ${task.ID}`,
+      TaskID: task.ID,
+    };
+  }
+  return undefined;
+}
+
 function short({ service, name, word }: Examined): Found | undefined {
   const { RunningTasks: running = 0, DesiredTasks: wanted = 0 } = service.ServiceStatus ?? {};
   // Jobs do not run all the time.
@@ -202,7 +219,7 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
   const { RunningTasks = 0, NotReadyTasks = 0, DesiredTasks = 0 } = service.ServiceStatus ?? {};
   const isDown = !isJob(service) && RunningTasks === NotReadyTasks && DesiredTasks > 0;
   const missing = waits ?? (failure ? undefined : short(examined));
-  return [...explained, missing, unready(examined)].flatMap((found) =>
+  return [...explained, missing, unready(examined), failingSidecar(examined)].flatMap((found) =>
     found
       ? [{ Level: isDown ? "broken" : "warning", Subject: aboutService(service), ...found }]
       : [],

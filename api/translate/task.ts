@@ -46,6 +46,7 @@ function extraJson(
     ContainerID: status?.containerId || undefined,
     ExitCode: status?.exitCode,
     Restarts: status?.restarts,
+    Err: status?.err || undefined,
   };
 }
 

@@ -69,7 +69,7 @@ export function taskRows(tasks: readonly Task[], view: TaskView): readonly Row[]
     Node: task.NodeID ? view.nodeName(task.NodeID) : "",
     DesiredState: capitalize(task.DesiredState),
     CurrentState: currentState(task, view),
-    Error: errorOf(task, view),
+    Error: errorText(task.Status.Err || task.NotReady || "", view.noTrunc),
     Ports: formatPorts(task.Status.PortStatus?.Ports ?? []),
   }));
 }
@@ -86,6 +86,7 @@ export function withContainerRows(row: Row, noTrunc: boolean): readonly Row[] {
       Name: `  + ${one.Name}`,
       Image: noTrunc ? one.Image : familiarImage(one.Image),
       CurrentState: `${capitalize(one.State)}${remarks && ` (${remarks})`}`,
+      Error: errorText(one.Err ?? "", noTrunc),
     };
   });
   return [row, ...rows];
@@ -108,8 +109,7 @@ function imageOf(task: Task, view: TaskView): string {
   return view.noTrunc ? image : familiarImage(image);
 }
 
-function errorOf(task: Task, view: TaskView): string {
-  const text = task.Status.Err || task.NotReady || "";
+function errorText(text: string, noTrunc: boolean): string {
   if (text === "") return "";
-  return `"${view.noTrunc ? text : ellipsis(text, ERROR_COLUMNS)}"`;
+  return `"${noTrunc ? text : ellipsis(text, ERROR_COLUMNS)}"`;
 }

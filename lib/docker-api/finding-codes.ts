@@ -57,6 +57,7 @@ export type FindingCode =
   | "receiver-failing"
   | "job-failed"
   | "task-not-ready"
+  | "sidecar-failing"
   | "task-paused"
   | "tasks-failing"
   | "tasks-unscheduled"

@@ -325,4 +325,6 @@ export interface TaskContainer {
   /** Of its last run that has ended. */
   readonly ExitCode?: number;
   readonly Restarts?: number;
+  /** Why a sidecar that is not essential does not work. */
+  readonly Err?: string;
 }

@@ -15,6 +15,7 @@ type Cause =
   | "unready"
   | "volumes"
   | "options"
+  | "sidecar"
   | "restarted";
 
 function hasFailed(task: Task): boolean {
@@ -33,6 +34,7 @@ function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
   if (open.some((task) => leftVolumesOf(task) || leftDirectoriesOf(task).length > 0))
     return "volumes";
   if (open.some(({ status }) => status?.container?.outdatedVolumes.length)) return "options";
+  if (open.some(({ status }) => status?.container?.extras.some(({ err }) => err))) return "sidecar";
   return tasks.some(hasFailed) ? "restarted" : undefined;
 }
 

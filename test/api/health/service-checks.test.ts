@@ -150,4 +150,15 @@ describe("the checks of services", () => {
       "to replace it now: swarm node evict n1",
     ]);
   });
+
+  it("report a sidecar that fails beside a ready task", () => {
+    const Err = "sidecar log failed: exit code 3";
+    const log = { Name: "log", Kind: "sidecar", Image: "log", State: "failed", Err } as const;
+    const running = task("running", MINUTE, { Containers: [log] });
+    assert.deepEqual(told({ tasks: [running] }), [
+      ["web.1 runs without its sidecar log", Err, `swarm task logs --container log ${running.ID}`],
+    ]);
+    const well = { ...log, State: "running", Err: undefined };
+    assert.deepEqual(told({ tasks: [{ ...running, Containers: [well] }] }), []);
+  });
 });
