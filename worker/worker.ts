@@ -308,7 +308,9 @@ export class Worker {
     if (departure !== Departure.SHUTDOWN) return;
     log.info({}, "the machine shuts down: waiting until its tasks have moved or stopped");
     const isEmpty = (): boolean => this.#tasks?.isVacated ?? true;
-    if (!(await this.#announcement.untilVacated(isEmpty, signal)))
+    if (await this.#announcement.untilVacated(isEmpty, signal)) return;
+    const isStopping = (): boolean => this.#tasks?.isStopping ?? false;
+    if (!(await this.#announcement.untilStopped(isStopping, isEmpty, signal)))
       log.warn({}, "some tasks have not stopped in time, and end with the machine");
   }
 

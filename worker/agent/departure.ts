@@ -4,8 +4,11 @@ import { Departure, type SessionMessage } from "../../proto/generated.ts";
 /** Timeout for the leader to confirm an announcement. A 0.2.0 leader never confirms. */
 const CONFIRMATION_MAX_MS = 4_000;
 
-/** Maximum time a shutdown waits for the node's tasks. swarmd.service allows for this plus the stop itself. */
+/** Maximum time a shutdown waits for the leader to move and stop the node's tasks. */
 const VACATING_MAX_MS = 90_000;
+
+/** Further time for tasks that are stopping by then. swarmd.service allows for both, plus the stop of swarmd. */
+const STOPPING_MAX_MS = 600_000;
 
 /** Maximum time it waits without a leader, since only the leader can move tasks. */
 const LEADERLESS_MAX_MS = 10_000;
@@ -60,15 +63,30 @@ export class Announcement {
     return this.#until(isEmpty, { maxMs: VACATING_MAX_MS, aloneMaxMs: LEADERLESS_MAX_MS }, signal);
   }
 
+  /**
+   * Waits for stops that are under way. The engine would otherwise signal their containers again, and stop sidecars
+   * together with the main container. Returns whether `isEmpty` became true in time.
+   */
+  async untilStopped(
+    isStopping: () => boolean,
+    isEmpty: () => boolean,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    await this.#until(() => !isStopping(), { maxMs: STOPPING_MAX_MS }, signal);
+    // The leader has yet to hear that they have ended.
+    return this.#until(isEmpty, { maxMs: CONFIRMATION_MAX_MS, aloneMaxMs: 0 }, signal);
+  }
+
   async #until(
     holds: () => boolean,
-    { maxMs, aloneMaxMs }: { readonly maxMs: number; readonly aloneMaxMs: number },
+    { maxMs, aloneMaxMs }: { readonly maxMs: number; readonly aloneMaxMs?: number },
     signal: AbortSignal,
   ): Promise<boolean> {
     const endMs = this.#clock.monotonic() + maxMs;
     while (!holds()) {
       const now = this.#clock.monotonic();
-      if (now >= Math.min(endMs, (this.#aloneSinceMs ?? Infinity) + aloneMaxMs)) return false;
+      const aloneMs = now - (this.#aloneSinceMs ?? Infinity);
+      if (now >= endMs || (aloneMaxMs !== undefined && aloneMs >= aloneMaxMs)) return false;
       await sleep(this.#clock, CHECK_MS, signal);
     }
     return true;

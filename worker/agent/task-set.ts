@@ -152,6 +152,14 @@ export class TaskSet {
     return this.runners().every(isOver) && this.#modules.reporter.isAcknowledged;
   }
 
+  /** Whether a task has been told to stop, and has not ended yet. */
+  get isStopping(): boolean {
+    return this.runners().some(
+      ({ task, status }) =>
+        task.desiredState >= TaskState.SHUTDOWN && status.state <= TaskState.RUNNING,
+    );
+  }
+
   /** Calls `listener` for every task that is new on this node from now on; returns the unsubscriber. */
   onTask(listener: (runner: TaskRunner) => void): () => void {
     this.#listeners.add(listener);
