@@ -2,6 +2,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { DispatcherModules } from "./options.ts";
+import { isOnlySidecarNews } from "../../model/sidecar-news.ts";
 import { isUnready, stateSince } from "../../model/task-state.ts";
 
 /** Maximum number of reports waiting to be written. Beyond that, agents are asked to retry. */
@@ -112,7 +113,8 @@ export class StatusWriter {
     if (!task || !isNews(task.status, status)) return;
     // Deadlines count from when the task turned unready. Each restart of a sidecar would otherwise extend them.
     const staysUnready = isUnready(task) && isUnready({ status });
-    const appliedAtMs = staysUnready ? stateSince(task) : this.#modules.clock.now();
+    const keepsTime = staysUnready || isOnlySidecarNews(task.status, status);
+    const appliedAtMs = keepsTime ? stateSince(task) : this.#modules.clock.now();
     const applied = { ...status, appliedBy: this.#managerId, appliedAtMs };
     tx.update("task", { ...task, status: applied });
   }

@@ -8,6 +8,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Tracer } from "../../lib/tracer.ts";
 import { stepSpan } from "../../model/service-trace.ts";
+import { isOnlySidecarNews } from "../../model/sidecar-news.ts";
 import { make } from "../../proto/codec.ts";
 import { Interruption, TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
 import { overlaysOf, type NodeNetwork } from "../network/node-network.ts";
@@ -394,6 +395,7 @@ export class TaskRunner {
       : containerAfter(before, to);
     const isSame = before.state === state && before.message === message && before.err === err;
     if (isSame && isDeepStrictEqual(container, before.container)) return;
+    const keepsTime = isOnlySidecarNews(before, { state, message, err, container });
     const isCreated = state === TaskState.STARTING && !container;
     this.#status = {
       ...before,
@@ -407,7 +409,7 @@ export class TaskRunner {
         ? (this.#controller?.createdId ?? before.createdContainerId)
         : "",
       ports: facts ? facts.ports : before.ports,
-      timestampMs: this.#modules.clock.now(),
+      timestampMs: keepsTime ? before.timestampMs : this.#modules.clock.now(),
     };
     this.#trace(before);
     await this.#modules.record(this.#task, this.#status);
