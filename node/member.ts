@@ -331,7 +331,7 @@ export class Member {
   async leave({ force }: { readonly force: boolean }, signal: AbortSignal): Promise<void> {
     // A clone would remove the original from the group.
     if (!this.#workerHalf.worker?.isClone) await this.#role?.leaveGroup(signal);
-    await this.depart(Departure.LEAVE, signal);
+    await this.#workerHalf.worker?.announceLeave(force, signal);
     const graceNs = force ? 0 : undefined;
     await this.#end(() => this.#workerHalf.worker?.clear(signal, graceNs) ?? Promise.resolve());
   }

@@ -306,12 +306,21 @@ export class Worker {
     if (!(await this.#announcement.announce(departure, signal)))
       return log.info({}, "no leader has confirmed that this node stops");
     if (departure !== Departure.SHUTDOWN) return;
-    log.info({}, "the machine shuts down: waiting until its tasks have moved or stopped");
+    log.info({}, "this node goes away: waiting until its tasks have moved or stopped");
     const isEmpty = (): boolean => this.#tasks?.isVacated ?? true;
     if (await this.#announcement.untilVacated(isEmpty, signal)) return;
     const isStopping = (): boolean => this.#tasks?.isStopping ?? false;
     if (!(await this.#announcement.untilStopped(isStopping, isEmpty, signal)))
       log.warn({}, "some tasks have not stopped in time, and end with the machine");
+  }
+
+  /**
+   * Tells the leader that this node leaves the swarm. The leader then replaces its tasks at once, so those with writable
+   * storage have to be stopped first, as in a shutdown. If one still runs, the leader is left to notice the silence.
+   */
+  async announceLeave(force: boolean, signal: AbortSignal): Promise<void> {
+    if (!force && this.#tasks?.hasWriters) await this.depart(Departure.SHUTDOWN, signal);
+    if (!this.#tasks?.hasWriters) await this.depart(Departure.LEAVE, signal);
   }
 
   /** Adds the managers at `addrs` (`host:port` each), and connects to the first one now. */

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
 import { until, useCluster } from "./cluster.ts";
 
 /** The followers learn of the new leader in either order, so one round would not cover both cases. */
@@ -21,5 +23,29 @@ describe("a leader that leaves its swarm by force", function () {
       await cluster.join(leader, "Manager");
       await cluster.allReady(3);
     }
+  });
+});
+
+describe("a worker that leaves its swarm", function () {
+  this.timeout(120_000);
+  const cluster = useCluster(1, 2);
+
+  it("stops a task with writable storage before its successor starts", async () => {
+    const file = path.join(cluster.root, "log");
+    await cluster.create("db", {
+      script: `echo start >> ${file}; trap 'sleep 2; echo stop >> ${file}; exit' TERM; while :; do sleep 0.1; done`,
+      container: {
+        Mounts: [{ Type: "volume", Source: "rows", Target: "/mnt" }],
+        StopGracePeriod: 30e9,
+      },
+      template: { Placement: { Constraints: ["node.role==worker"] } },
+    });
+    const log = () => fs.readFileSync(file, "utf8").trim().split("\n");
+    const [task] = await cluster.running("db", 1);
+    await until("it writes", async () => log().length === 1);
+    const { ID } = await cluster.object(cluster.node("w1"));
+    await cluster.node(task?.NodeID === ID ? "w1" : "w2").post("/swarm/leave", undefined, 60_000);
+    await until("its successor writes", async () => log().length === 3);
+    assert.deepEqual(log(), ["start", "stop", "start"]);
   });
 });

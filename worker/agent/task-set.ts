@@ -4,6 +4,7 @@ import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 import { retry, type RetryOptions } from "../../lib/retry.ts";
 import { Scope } from "../../lib/scope.ts";
+import { storageOf } from "../../model/task-storage.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import { Interruption, TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
@@ -150,6 +151,13 @@ export class TaskSet {
     const isOver = ({ task, status }: TaskRunner): boolean =>
       task.serviceId === "" || status.state > TaskState.RUNNING;
     return this.runners().every(isOver) && this.#modules.reporter.isAcknowledged;
+  }
+
+  /** Whether a task with writable storage is running. */
+  get hasWriters(): boolean {
+    return this.runners().some(
+      ({ task, status }) => status.state === TaskState.RUNNING && storageOf(task.spec).isWritable,
+    );
   }
 
   /** Whether a task has been told to stop, and has not ended yet. */
