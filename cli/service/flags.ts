@@ -171,7 +171,9 @@ function addRolloutFlags(
     .addOption(
       durationFlag(
         `${kind}-monitor`,
-        `Duration after each task ${kind} to monitor for failure (default 5s)`,
+        kind === "update"
+          ? "Duration after each task update to monitor for failure; the first task is watched alone (default: 5s plus the time for a probe or health check to fail)"
+          : "Duration after each task rollback to monitor for failure (default 5s)",
       ),
     )
     .addOption(

@@ -1,3 +1,4 @@
+import { WAITS_FOR_LABEL } from "../../lib/docker-api/labels.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import { placeOf } from "../views/task-place.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
@@ -79,7 +80,7 @@ export function taskLine(id: string, task: Task | undefined, failures: Failures)
   const failure = failures.get(placeOf(task));
   if (failure && failure.times > 0 && stateRank(task.Status.State) !== stateRank("running"))
     return { id, text: failureText(failure), step: 0 };
-  const reason = task.Status.Err || task.NotReady || "";
+  const reason = task.Status.Err || task.NotReady || task.Labels?.[WAITS_FOR_LABEL] || "";
   if (reason !== "") return { id, text: reason.replaceAll("\n", " "), step: 0 };
   const step = Math.min(stateRank(task.Status.State) + 1, STEPS_TOTAL);
   return { id, text: task.Status.State, step };

@@ -1,3 +1,4 @@
+import { WAITS_FOR_LABEL } from "../../lib/docker-api/labels.ts";
 import { placeOf } from "../views/task-place.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { failureText, type Failure, type Failures } from "./failures.ts";
@@ -39,7 +40,15 @@ function findUnready(snapshot: Snapshot): Trouble | undefined {
   );
 }
 
-/** Finds a task that fits on no node, the place with the most failures, or an unready task; undefined without problems. */
+function findHeld(snapshot: Snapshot): Trouble | undefined {
+  const task = snapshot.tasks.find(
+    (one) => one.DesiredState === "ready" && one.Labels?.[WAITS_FOR_LABEL],
+  );
+  const reason = task?.Labels?.[WAITS_FOR_LABEL];
+  return task && { kind: "waits", task, text: `${nameOf(task, snapshot)} waits: ${reason}` };
+}
+
+/** Finds a task that fits on no node, the place with the most failures, or an unready or held task; undefined without problems. */
 export function findTrouble(snapshot: Snapshot, failures: Failures): Trouble | undefined {
   const waits = snapshot.tasks.find(
     ({ DesiredState: desired, Status: { State, Err } }) =>
@@ -56,7 +65,7 @@ export function findTrouble(snapshot: Snapshot, failures: Failures): Trouble | u
   let worst: Failure | undefined;
   for (const failure of failures.values())
     if (failure.times >= Math.max(FAILURES_MIN, (worst?.times ?? 0) + 1)) worst = failure;
-  if (!worst) return findUnready(snapshot);
+  if (!worst) return findUnready(snapshot) ?? findHeld(snapshot);
   const { task } = worst;
   return { kind: "fails", task, text: `${nameOf(task, snapshot)} ${failureText(worst)}` };
 }

@@ -21,12 +21,13 @@ function isInPause({ UpdateStatus }: Service): boolean {
   return UpdateStatus?.State === "updating" && UpdateStatus.Release?.Phase === "pause";
 }
 
-/** What a release in steps or with gates is doing, or waits for; undefined if there is none. */
+/** What a release is doing or waits for, if it has steps, gates or unmet dependencies. */
 export function releaseText(service: Service): string | undefined {
   const { PreStart: step } = service;
   if (step && !step.Error) return `waiting for init step ${step.Step} (job ${step.Job})`;
   const { State, Message, Release } = service.UpdateStatus ?? {};
-  const hasNews = Release !== undefined && (Release.Steps > 0 || Release.Phase === "gates");
+  const isInSteps = Release !== undefined && (Release.Steps > 0 || Release.Phase === "gates");
+  const hasNews = isInSteps || Message?.includes(", but held until ");
   return hasNews && (State === "updating" || waitsForUser(service)) ? Message : undefined;
 }
 

@@ -55,6 +55,20 @@ describe("progress of a service", () => {
     assert.equal(done.view.verify, "verify: Service web converged");
   });
 
+  it("says what holds an update: a dependency, or the minimum of available tasks", () => {
+    const Message = "update in progress, but held until service migrate has completed";
+    const held = snapshot(1, [], { UpdateStatus: { State: "updating", Message } });
+    assert.equal(stepProgress(PROGRESS_START, held, 0).view.release, Message);
+
+    const reason = "service web would have 1 available task, and needs 2 (skep.min-available)";
+    const prepared = snapshot(1, ["ready"]);
+    const Labels = { "skep.waits-for": reason };
+    const tasks = prepared.tasks.map((one) => ({ ...one, DesiredState: "ready", Labels }) as Task);
+    const { view, trouble } = stepProgress(PROGRESS_START, { ...prepared, tasks }, 0);
+    assert.equal(view.lines[0]?.text, reason);
+    assert.equal(trouble?.text, `web.1 waits: ${reason}`);
+  });
+
   it("is scaled to 0 only when its last task has ended", () => {
     const after = (state: string) => {
       const first = stepProgress(PROGRESS_START, snapshot(0, [state]), 0);
