@@ -59,6 +59,23 @@ describe("the checks of services", () => {
     ]);
   });
 
+  it("report a replacement that the stop rule holds, with its reason", () => {
+    const Labels = { "skep.waits-for": "node n1 is silent" };
+    const tasks = [task("ready", MINUTE, { DesiredState: "ready", Labels })];
+    assert.deepEqual(told({ tasks }), [
+      ["the replacement of web.1 waits", "node n1 is silent", "swarm service ps web"],
+    ]);
+  });
+
+  it("report a task that has left its directory, with the command that goes back", () => {
+    const Labels = { "skep.directories-left-on": "old" };
+    const Mounts = [{ Type: "bind" as const, Source: "/srv/my data", Target: "/data" }];
+    const tasks = [task("running", MINUTE, { Labels, Spec: { ContainerSpec: { Mounts } } })];
+    const [[, evidence = "", next] = []] = told({ tasks });
+    assert.match(evidence, /^its earlier data is in the bind mount \/srv\/my data on node old\./);
+    assert.equal(next, "swarm volume choose '/srv/my data' --replica web.1 --node old");
+  });
+
   it("report a task whose volume has other options than its service specifies", () => {
     const Labels = { "skep.outdated-volumes": "share" };
     const [[cause = "", , next = ""] = []] = told({ tasks: [task("running", MINUTE, { Labels })] });

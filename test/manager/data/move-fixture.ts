@@ -95,21 +95,26 @@ export class MoveCluster {
   }
 
   /** Moves a replica while virtual time passes. */
-  async move(fields: Fields<MoveWork>): Promise<void> {
-    const client: Client = {
+  move(fields: Fields<MoveWork>, isForced = false): Promise<void> {
+    const images = { sendAhead: this.sendAhead } as ImageCopies;
+    const modules = { ...this.modules, images, isForced };
+    return this.run((client) => moveReplica(make("MoveWork", fields), modules, client));
+  }
+
+  /** Runs an operation while virtual time passes. */
+  async run(operation: (client: Client) => Promise<void>): Promise<void> {
+    const running = operation({
       signal: this.#life.signal,
       inputs: (async function* () {})(),
       send: () => Promise.resolve(),
       report: ({ step, subject, message }) => void this.told.push(message ?? `${step} ${subject}`),
-    };
-    const images = { sendAhead: this.sendAhead } as ImageCopies;
-    const moving = moveReplica(make("MoveWork", fields), { ...this.modules, images }, client);
+    });
     let hasEnded = false;
-    void Promise.allSettled([moving]).then(() => (hasEnded = true));
-    // Without a nearer timer, the clock would jump to the move's deadlines.
+    void Promise.allSettled([running]).then(() => (hasEnded = true));
+    // Without a nearer timer, the clock would jump to the operation's deadlines.
     const cancel = every(this.harness.clock, 100, () => {});
     await this.harness.clock.until(() => hasEnded, 600_000).finally(cancel);
-    await moving;
+    await running;
   }
 
   /** The rows of each volume. */

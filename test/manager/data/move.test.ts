@@ -97,6 +97,17 @@ describe("a move", () => {
     throw new SwarmError("unavailable", "the connection is lost");
   };
 
+  it("is refused below the service's minimum of available tasks, unless it is forced", async () => {
+    const db = serviceOf("db", "data");
+    await start({ ...db, spec: make("ServiceSpec", { ...db.spec, minAvailable: 1 }) });
+    const move = { service: "db", node: "node2" };
+    await assert.rejects(cluster.move(move), /db would have 0 available tasks.*--force/);
+    assert.deepEqual(cluster.rows(), { "node1/data": "db" });
+    await cluster.move(move, true);
+    assert.equal(homeOf("db"), "node2");
+    assert.match(cluster.told.join("\n"), /--force goes on although service db would have 0/);
+  });
+
   it("tries a direct connection only once, and says why the data goes through the leader", async () => {
     await start(serviceOf("db", "data"));
     await cluster.move({ service: "db" });

@@ -28,6 +28,7 @@ import {
 } from "../../../proto/generated.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
+import { NFS, taskWith } from "../stop-rule/cluster.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 
 const HOUR_MS = 3_600_000;
@@ -317,6 +318,21 @@ describe("node health across leaders", () => {
     await cluster.nextLeader();
     await cluster.clock.advance(0.4 * HOUR_MS);
     assert.equal(state(), TaskState.ORPHANED);
+  });
+
+  it("does not orphan a task whose successor waits for an eviction", async () => {
+    const replaceAfter = { durationNs: 0, forever: true };
+    const service = aService("db", { spec: { task: taskWith([NFS]), replaceAfter } });
+    const status = make("TaskStatus", { state: TaskState.RUNNING });
+    await cluster.store.update((tx) => {
+      tx.create("node", aNode("n1", { status: READY, description }));
+      tx.create("service", service);
+      tx.create("task", aTask("t1", service, { nodeId: "n1", status }));
+    });
+    await cluster.nextLeader();
+    await cluster.clock.until(() => cluster.status("n1")?.state === NodeState.DOWN, 60_000);
+    await cluster.clock.advance(25 * HOUR_MS);
+    assert.equal(cluster.store.view.task.get("t1")?.status?.state, TaskState.RUNNING);
   });
 
   for (const [leader, aheadHours, watchMs] of [

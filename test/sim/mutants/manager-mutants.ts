@@ -46,9 +46,10 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
     ["update-all-at-once", "parallelism is not kept to"],
     [
       "orchestrator/plan/update.ts",
-      "if (free-- <= 0 || draft.full) break;",
+      "if (!mayBegin || draft.full) break;",
       "if (draft.full) break;",
     ],
+    ["../model/stop-rule.ts", "down.size >= updateOptions(service).parallelism", "down.size < 0"],
   ),
   managerMutant(
     ["update-begins-anew", "a new leader begins the updates it finds a second time"],
@@ -70,14 +71,9 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
   managerMutant(
     ["started-beside-the-old", "a prepared task does not wait for the one before it to stop"],
     [
-      "orchestrator/plan/starts.ts",
-      "if (!isOccupied(ctx, slot)) return notBefore;",
-      "if (slot) return notBefore;",
-    ],
-    [
-      "orchestrator/plan/service-context.ts",
-      'standsInFor !== "" ||\n    isOccupied(ctx, slot);',
-      'standsInFor !== "";',
+      "../model/stop-rule.ts",
+      "mayStillRun(ctx, other) && !mayOverlap(other);",
+      "isWanted(other) && mayStillRun(ctx, other) && !mayOverlap(other);",
     ],
   ),
   managerMutant(
@@ -131,7 +127,7 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
   managerMutant(
     ["grace-ignored", "every task is replaced as soon as its node is down"],
     [
-      "orchestrator/plan/service-context.ts",
+      "../model/stop-rule.ts",
       "(isVacated(host) || ctx.isGivenUp(nodeId, spec))",
       "spec !== undefined",
     ],
@@ -163,17 +159,17 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
   managerMutant(
     ["dependencies-ignored", "tasks start before what their service waits for"],
     [
-      "orchestrator/plan/dependencies.ts",
-      "    if (!isMet(dependency, view))\n",
-      "    if (!isMet(dependency, view) && view.task.size < 0)\n",
+      "../model/dependencies.ts",
+      "if (isMet && !isUndone) return [];",
+      "if (isMet || !isUndone) return [];",
     ],
   ),
   managerMutant(
     ["drain-stops-first", "a task on a drained node is ended before its successor runs"],
     [
       "orchestrator/plan/drain.ts",
-      "if (startFirst) moveStartFirst(",
-      "if (startFirst && running < 0) moveStartFirst(",
+      'if (!startsFirst(ctx.service, "drain", one)) markStopsFirst(',
+      "markStopsFirst(",
     ],
   ),
   managerMutant(

@@ -14,8 +14,8 @@ export const RELEASE_MUTANTS: readonly Mutant[] = [
     ["restarted-as-new", "what is restarted during a release gets the new specification"],
     [
       "orchestrator/plan/service-context.ts",
-      "view) : lastGood(service);",
-      "view) : lastGood({ ...service, previousSpec: null });",
+      ": lastGood(service)) ?? stillServing(ctx, view);",
+      ": lastGood({ ...service, previousSpec: null }));",
     ],
   ),
 ];

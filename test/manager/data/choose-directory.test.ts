@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { chooseDirectory } from "../../../manager/data/choose-directory.ts";
+import { leftDirectoriesOf } from "../../../model/task-storage.ts";
+import { make, type Fields } from "../../../proto/codec.ts";
+import {
+  BindSourceState,
+  NodeAvailability,
+  type ChooseVolumeWork,
+} from "../../../proto/generated.ts";
+import { aService } from "../../fakes/objects.ts";
+import { bind, taskWith } from "../stop-rule/cluster.ts";
+import { MoveCluster } from "./move-fixture.ts";
+
+const PATH = "/srv/data";
+
+describe("the choice of a directory's node", () => {
+  let cluster: MoveCluster;
+  afterEach(() => cluster.stop());
+
+  const pass = async () => {
+    for (let step = 0; step < 50; step++) await cluster.harness.clock.advance(100);
+  };
+  const placeOf = (name: string) =>
+    cluster.harness
+      .running(name)
+      .map((task) => [task.nodeId, ...leftDirectoriesOf(task).map(({ nodeId }) => nodeId)]);
+  const report = (id: string, state: BindSourceState) =>
+    cluster.harness.changeNode(id, (node) => {
+      const binds = { sources: [{ path: PATH, state, isNetwork: false }] };
+      return { ...node, description: node.description && { ...node.description, binds } };
+    });
+  const choose = (node: string, more: Fields<ChooseVolumeWork> = {}) => {
+    const volume = { runtime: "", name: PATH };
+    const request = make("ChooseVolumeWork", { volume, node, ...more });
+    return cluster.run((client) => chooseDirectory(request, cluster.modules, client));
+  };
+
+  // Two services write to the directory on node1, and a drain takes them to node2.
+  beforeEach(async () => {
+    cluster = await MoveCluster.open();
+    await report("node1", BindSourceState.FILLED);
+    await report("node2", BindSourceState.EMPTY);
+    for (const name of ["db", "dump"])
+      await cluster.harness.add(aService(name, { spec: { task: taskWith([bind(PATH)]) } }));
+    await pass();
+    await cluster.harness.setAvailability("node1", NodeAvailability.DRAIN);
+    await pass();
+    await cluster.harness.setAvailability("node1", NodeAvailability.ACTIVE);
+    assert.deepEqual([placeOf("db"), placeOf("dump")], Array(2).fill([["node2", "node1"]]));
+  });
+
+  it("brings all its writers back, and ends the warning", async () => {
+    await choose("node1");
+    assert.deepEqual([placeOf("db"), placeOf("dump")], Array(2).fill([["node1"]]));
+  });
+
+  it("keeps the tasks that run there, but only with data or --empty", async () => {
+    const before = cluster.harness.running("db")[0]?.id;
+    await assert.rejects(choose("node2"), /no files in \/srv\/data.*--empty/);
+    await choose("node2", { empty: true });
+    assert.deepEqual(placeOf("db"), [["node2"]]);
+    assert.equal(cluster.harness.running("db")[0]?.id, before);
+  });
+
+  it("refuses a path that no replica writes to", async () => {
+    const volume = { runtime: "", name: "/srv/other" };
+    await assert.rejects(choose("node1", { volume }), /no such replica keeps data/);
+  });
+});
