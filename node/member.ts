@@ -11,7 +11,7 @@ import type { BootstrapObject } from "../manager/control/bootstrap.ts";
 import type { Manager } from "../manager/manager.ts";
 import type { Call } from "../proto/call.ts";
 import {
-  Departure,
+  type Departure,
   IssuanceState,
   ManagersService,
   NetworkMapsService,

@@ -4260,6 +4260,10 @@ export const descriptor = JSON.parse(`{
         "release": {
          "type": "ReleaseProgress",
          "id": 5
+        },
+        "obstacle": {
+         "type": "Obstacle",
+         "id": 6
         }
        },
        "nested": {
@@ -4272,6 +4276,13 @@ export const descriptor = JSON.parse(`{
           "STATE_ROLLBACK_STARTED": 4,
           "STATE_ROLLBACK_PAUSED": 5,
           "STATE_ROLLBACK_COMPLETED": 6
+         }
+        },
+        "Obstacle": {
+         "values": {
+          "OBSTACLE_NONE": 0,
+          "OBSTACLE_DEPENDENCY": 1,
+          "OBSTACLE_INIT_STEP": 2
          }
         }
        }

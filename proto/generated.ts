@@ -176,6 +176,13 @@ export const UpdateStatusState = {
 } as const;
 export type UpdateStatusState = (typeof UpdateStatusState)[keyof typeof UpdateStatusState];
 
+export const UpdateStatusObstacle = {
+  NONE: 0,
+  DEPENDENCY: 1,
+  INIT_STEP: 2,
+} as const;
+export type UpdateStatusObstacle = (typeof UpdateStatusObstacle)[keyof typeof UpdateStatusObstacle];
+
 export const VolumeUse = {
   NONE: 0,
   ASSIGNED: 1,
@@ -2136,6 +2143,8 @@ export interface UpdateStatus {
   readonly message: string;
   /** Null for a plain rolling update, and for rollbacks. */
   readonly release: ReleaseProgress | null;
+  /** What holds the update, or has paused it, before it has replaced a task. */
+  readonly obstacle: UpdateStatusObstacle;
 }
 
 export interface JobStatus {

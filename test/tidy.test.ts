@@ -60,9 +60,7 @@ const CORES = [
 const MESSAGE_READERS = [
   "ca/join.ts isNotYetValid",
   "client/hosts/package.ts dpkgLockHolder",
-  "client/stack/retries.ts isPausedByDependency",
   "client/transport/errors.ts detailsInText",
-  "manager/orchestrator/plan/pre-start.ts afterLateSuccess",
   "proto/rpc-error.ts bindErrno",
   "raft/shell/log/storage-error.ts storageError",
   "worker/agent/task-store.ts openTaskStore",

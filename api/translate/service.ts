@@ -8,6 +8,7 @@ import {
   type Imported,
   type Service,
   type ServiceTaskCounts,
+  UpdateStatusObstacle,
 } from "../../proto/generated.ts";
 import type { JsonObject } from "../json-object.ts";
 import { metaJson, optional, some, timeText, type Docker } from "./common.ts";
@@ -54,6 +55,7 @@ function updateStatusJson(service: Service): Docker.Service["UpdateStatus"] {
     CompletedAt: status.completedAtMs === 0 ? undefined : timeText(status.completedAtMs),
     Message: some(status.message),
     Release: releaseJson(service),
+    HeldByDependency: status.obstacle === UpdateStatusObstacle.DEPENDENCY || undefined,
   };
 }
 

@@ -10,10 +10,6 @@ import { neededBy } from "./order.ts";
 import type { PreparedService } from "./prepared.ts";
 import { readSnapshots } from "./watch.ts";
 
-function isPausedByDependency({ UpdateStatus }: Service): boolean {
-  return UpdateStatus?.Message?.includes(" paused because service ") ?? false;
-}
-
 /** A task on a node that is down may still be running. */
 function hasFailedForGood(job: Snapshot): boolean {
   const isOver = job.tasks.every((task) => hasEnded(task) || !isOfThisRun(task, job));
@@ -23,7 +19,9 @@ function hasFailedForGood(job: Snapshot): boolean {
 async function pausedRetry(api: Api, service: Service): Promise<string | undefined> {
   const { PreStart: step } = service;
   if (!step?.Error)
-    return isPausedByDependency(service) ? "the update that a dependency has paused" : undefined;
+    return service.UpdateStatus?.HeldByDependency
+      ? "the update that a dependency has paused"
+      : undefined;
   const tasks = (await ifFound(tasksOf(api, step.Job))) ?? [];
   return tasks.every(hasEnded) ? `after the failure of init step ${step.Step}` : undefined;
 }

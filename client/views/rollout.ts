@@ -25,9 +25,9 @@ function isInPause({ UpdateStatus }: Service): boolean {
 export function releaseText(service: Service): string | undefined {
   const { PreStart: step } = service;
   if (step && !step.Error) return `waiting for init step ${step.Step} (job ${step.Job})`;
-  const { State, Message, Release } = service.UpdateStatus ?? {};
+  const { State, Message, Release, HeldByDependency } = service.UpdateStatus ?? {};
   const isInSteps = Release !== undefined && (Release.Steps > 0 || Release.Phase === "gates");
-  const hasNews = isInSteps || Message?.includes(", but held until ");
+  const hasNews = isInSteps || HeldByDependency;
   return hasNews && (State === "updating" || waitsForUser(service)) ? Message : undefined;
 }
 

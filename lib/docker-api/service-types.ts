@@ -15,6 +15,8 @@ export interface Service extends Stored {
     readonly CompletedAt?: string;
     readonly Message?: string;
     readonly Release?: ReleaseStatus;
+    /** The update waits for a service that this one depends on, or was paused because of it. */
+    readonly HeldByDependency?: boolean;
   };
   readonly ServiceStatus?: {
     readonly RunningTasks: number;

@@ -4,6 +4,7 @@ import { isWaiting, progressText } from "../../model/release.ts";
 import { make } from "../../proto/codec.ts";
 import {
   SteerUpdateRequestAction,
+  UpdateStatusObstacle,
   UpdateStatusState,
   type ReleaseProgress,
   type Service,
@@ -29,7 +30,11 @@ export function steered(
   action: SteerUpdateRequestAction,
   nowMs: number,
 ): Service {
-  const status = service.updateStatus;
+  // From here on the state is the user's doing. The orchestrator notes an obstacle again if it still holds.
+  const status = service.updateStatus && {
+    ...service.updateStatus,
+    obstacle: UpdateStatusObstacle.NONE,
+  };
   const states: readonly UpdateStatusState[] = [
     UPDATING,
     PAUSED,

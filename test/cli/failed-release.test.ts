@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TaskState } from "../../proto/generated.ts";
+import { TaskState, UpdateStatusObstacle } from "../../proto/generated.ts";
 import { openReleaseRig, QUICK, type ReleaseRig } from "./release-rig.ts";
 
 const BACK = "update_config: { monitor: 50ms, failure_action: rollback }";
@@ -87,7 +87,10 @@ describe("a failed release", function () {
       const status = service!.updateStatus!;
       const message = "update paused because service app_migrate has failed";
       const release = { ...status.release!, waits: false };
-      tx.update("service", { ...service!, updateStatus: { ...status, message, release } });
+      tx.update("service", {
+        ...service!,
+        updateStatus: { ...status, message, release, obstacle: UpdateStatusObstacle.DEPENDENCY },
+      });
     });
     const text = await rig.swarm("apply -y -f file --resolve-image never app");
     assert.match(text, /retries the update that a dependency has paused.*update waits at step 2/s);

@@ -57,7 +57,9 @@ describe("progress of a service", () => {
 
   it("says what holds an update: a dependency, or the minimum of available tasks", () => {
     const Message = "update in progress, but held until service migrate has completed";
-    const held = snapshot(1, [], { UpdateStatus: { State: "updating", Message } });
+    const held = snapshot(1, [], {
+      UpdateStatus: { State: "updating", Message, HeldByDependency: true },
+    });
     assert.equal(stepProgress(PROGRESS_START, held, 0).view.release, Message);
 
     const reason = "service web would have 1 available task, and needs 2 (skep.min-available)";

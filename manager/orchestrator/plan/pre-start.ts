@@ -13,6 +13,7 @@ import { updateOptions } from "../../../model/update-options.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   TaskState,
+  UpdateStatusObstacle,
   UpdateStatusState,
   type PreStartStatus,
   type Service,
@@ -59,7 +60,7 @@ export function planPreStart(ctx: ServiceContext, view: StoreView, draft: Draft)
   const change = record(service, status) ?? (isOpen ? follow : proceed)(ctx, step, draft);
   if (!change) return false;
   const isLate = status.error !== "" && (change.done ?? 0) > status.done;
-  const updateStatus = isLate ? afterLateSuccess(service, status) : service.updateStatus;
+  const updateStatus = isLate ? afterLateSuccess(service) : service.updateStatus;
   draft.updateService({ ...service, preStart: { ...status, ...change }, updateStatus });
   return true;
 }
@@ -69,12 +70,17 @@ function hasSucceeded(task: Task | undefined): boolean {
 }
 
 /** Resumes an update or a rollback if the step has paused it, rather than a user. */
-function afterLateSuccess({ updateStatus }: Service, step: PreStartStatus): UpdateStatus | null {
-  if (!updateStatus?.message.includes(step.error)) return updateStatus;
+function afterLateSuccess({ updateStatus }: Service): UpdateStatus | null {
+  if (updateStatus?.obstacle !== UpdateStatusObstacle.INIT_STEP) return updateStatus;
   if (updateStatus.state === UpdateStatusState.PAUSED) return null;
   if (updateStatus.state !== UpdateStatusState.ROLLBACK_PAUSED) return updateStatus;
   const message = "rollback continued after its init step has succeeded";
-  return { ...updateStatus, state: UpdateStatusState.ROLLBACK_STARTED, message };
+  return {
+    ...updateStatus,
+    state: UpdateStatusState.ROLLBACK_STARTED,
+    message,
+    obstacle: UpdateStatusObstacle.NONE,
+  };
 }
 
 /** Notes that the current spec needs no more steps. */

@@ -15,6 +15,7 @@ import { make } from "../../../proto/codec.ts";
 import {
   TaskState,
   UpdateConfigFailureAction,
+  UpdateStatusObstacle as Obstacle,
   UpdateStatusState,
   type ReleaseProgress,
   type Service,
@@ -68,12 +69,12 @@ export function planUpdate(ctx: ServiceContext, slots: SortedSlots, draft: Draft
   const missing = goal - reached - (progress.slots - progress.waiting.size);
   const due = Math.min(Math.max(0, missing), progress.waiting.size);
   const text = decisiveFailure(progress, goal, options)?.text ?? missedDeadline(begun, draft);
-  if (text !== undefined) giveUp(begun, text, options, draft);
+  if (text !== undefined) giveUp(begun, text, draft);
   else if (due > 0 || progress.busy > 0) {
     if (progress.begun === 0) clearHold(begun, draft);
     stopPredecessors(begun, progress, draft);
     beginSlots(begun, progress, due, draft);
-  } else if (isWatched(begun, progress, options, draft)) goOn(begun, progress, options, draft);
+  } else if (isWatched(begun, progress, options, draft)) goOn(begun, progress, draft);
 }
 
 /** An update begins when the service's init steps have succeeded, and fails with them. */
@@ -81,10 +82,10 @@ function awaitSteps(ctx: ServiceContext, draft: Draft): void {
   const { preStart: status, spec, previousSpec } = ctx.service;
   // The steps wait for the service's dependencies too.
   const failure = previousSpec ? dependencyFailure(ctx) : undefined;
-  if (failure) return giveUp(ctx, failure, updateOptions(ctx.service), draft);
+  if (failure) return giveUp(ctx, failure, draft, Obstacle.DEPENDENCY);
   if (!status?.error || status.digest !== digestOf(spec?.task)) return;
   const text = `because init step ${stepName(status.done)} failed: ${status.error}`;
-  giveUp(ctx, text, updateOptions(ctx.service), draft);
+  giveUp(ctx, text, draft, Obstacle.INIT_STEP);
 }
 
 function dependencyFailure({ unmet }: ServiceContext): string | undefined {
@@ -111,9 +112,10 @@ function awaitDependencies(ctx: ServiceContext, options: UpdateOptions, draft: D
     dependencyFailure(ctx) ??
     (isLate ? `because after ${limit} it is still ${ctx.held}` : missedDeadline(ctx, draft));
   const message = `update in progress, but ${ctx.held}`;
-  if (text !== undefined) giveUp(ctx, text, options, draft);
+  const obstacle = Obstacle.DEPENDENCY;
+  if (text !== undefined) giveUp(ctx, text, draft, obstacle);
   else if (status.message !== message)
-    draft.updateService({ ...service, updateStatus: { ...status, message } });
+    draft.updateService({ ...service, updateStatus: { ...status, message, obstacle } });
   draft.wake(ctx.now + DEPENDENCY_CHECK_MS);
   return true;
 }
@@ -123,8 +125,8 @@ function clearHold({ service }: ServiceContext, draft: Draft): void {
   const status = service.updateStatus;
   if (status?.state !== UpdateStatusState.UPDATING || !service.spec?.dependsOn.length) return;
   const message = progressText(releaseOf(service)?.release.steps ?? [], status.release?.step ?? 0);
-  if (status.message !== message)
-    draft.updateService({ ...service, updateStatus: { ...status, message } });
+  const updateStatus = { ...status, message, obstacle: Obstacle.NONE };
+  if (status.message !== message) draft.updateService({ ...service, updateStatus });
 }
 
 /** The context, with a running update in the service's status; undefined if there is nothing to update. */
@@ -171,19 +173,22 @@ function decisiveFailure(
  * update whose previous specification is no longer valid, for example because its secret was removed or its port
  * taken.
  */
-function giveUp(ctx: ServiceContext, text: string, options: UpdateOptions, draft: Draft): void {
+function giveUp(
+  ctx: ServiceContext,
+  text: string,
+  draft: Draft,
+  obstacle: Obstacle = Obstacle.NONE,
+): void {
   const { service } = ctx;
   const release = releaseOf(service)?.progress;
   const halted = release ? { ...release, waits: false } : null;
-  if (isRollback(service)) {
-    const message = `rollback paused ${text}`;
-    draft.updateService(withStatus(ctx, UpdateStatusState.ROLLBACK_PAUSED, message));
-    return;
-  }
-  if (options.failureAction !== UpdateConfigFailureAction.ROLLBACK || !service.previousSpec) {
-    draft.updateService(withStatus(ctx, UpdateStatusState.PAUSED, `update paused ${text}`, halted));
-    return;
-  }
+  const pause = (state: UpdateStatusState, message: string): void =>
+    draft.updateService(withStatus(ctx, state, message, halted, obstacle));
+  if (isRollback(service))
+    return pause(UpdateStatusState.ROLLBACK_PAUSED, `rollback paused ${text}`);
+  const { failureAction } = updateOptions(service);
+  if (failureAction !== UpdateConfigFailureAction.ROLLBACK || !service.previousSpec)
+    return pause(UpdateStatusState.PAUSED, `update paused ${text}`);
   const message = `update rolled back ${text}`;
   const before: Service = {
     ...withStatus(ctx, UpdateStatusState.ROLLBACK_STARTED, message),
@@ -194,10 +199,8 @@ function giveUp(ctx: ServiceContext, text: string, options: UpdateOptions, draft
   };
   const refusal = ctx.refusal(before);
   if (refusal === "") draft.updateService(before);
-  else {
-    const reason = `update paused ${text}; it cannot be rolled back: ${refusal}`;
-    draft.updateService(withStatus(ctx, UpdateStatusState.PAUSED, reason, halted));
-  }
+  else
+    pause(UpdateStatusState.PAUSED, `update paused ${text}; it cannot be rolled back: ${refusal}`);
 }
 
 /** The failure message if the release has missed its deadline; otherwise undefined. */
@@ -226,17 +229,12 @@ function isWatched(
 }
 
 /** Takes the release to its next step. A plain update is complete, as is one of a service without tasks. */
-function goOn(
-  ctx: ServiceContext,
-  progress: UpdateProgress,
-  options: UpdateOptions,
-  draft: Draft,
-): void {
+function goOn(ctx: ServiceContext, progress: UpdateProgress, draft: Draft): void {
   const running = releaseOf(ctx.service);
   if (!running || progress.slots === 0) return complete(ctx, progress, draft);
   const turn = nextTurn(running, ctx.now, ctx.timeline);
   if (turn.kind === "is complete") complete(ctx, progress, draft);
-  else if (turn.kind === "fails") giveUp(ctx, turn.text, options, draft);
+  else if (turn.kind === "fails") giveUp(ctx, turn.text, draft);
   else if (turn.kind === "stays") draft.wake(turn.until);
   else {
     const { state, message, release } = turn;
@@ -333,6 +331,7 @@ function withStatus(
   state: UpdateStatusState,
   message: string,
   release: ReleaseProgress | null = null,
+  obstacle: Obstacle = Obstacle.NONE,
 ): Service {
   const { service, now } = ctx;
   const before = service.updateStatus?.startedAtMs ?? 0;
@@ -347,6 +346,7 @@ function withStatus(
     startedAtMs: starts ? timeAsId(before, now) : before,
     completedAtMs: ends ? now : 0,
     release,
+    obstacle,
   };
   return { ...service, updateStatus: make("UpdateStatus", fields) };
 }
