@@ -48,6 +48,7 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
     "images",
     "production",
     "probes",
+    "planned-stops",
     "quotas",
     "api",
   ].map((name) => ({

@@ -47,6 +47,7 @@ nav:
           - docs/tunnels.md
           - docs/addresses.md
       - Updates and placement:
+          - docs/planned-stops.md
           - docs/releases.md
           - docs/scaling.md
           - docs/scheduler.md

@@ -28,6 +28,7 @@ const PAGES = [
   "moving-data.md",
   "images.md",
   "probes.md",
+  "planned-stops.md",
   "processes.md",
   "networks.md",
   "scheduler.md",
