@@ -75,6 +75,8 @@ export class NodeInfo {
   /** An array, because a growing map rehashes all of its keys, which are scattered over the memory. */
   readonly #tasks: Task[] = [];
   readonly #services = new Map<string, ServiceLoad>();
+  /** Active tasks that are left out of `#services` because they stop first, by service. */
+  readonly #stoppingFirst = new Map<string, number>();
   readonly #ports = new Map<string, number>();
   readonly #generic = new Map<string, number>();
 
@@ -104,6 +106,11 @@ export class NodeInfo {
   /** Active tasks of a service. */
   countOf(serviceId: string): number {
     return this.#services.get(serviceId)?.tasks ?? 0;
+  }
+
+  /** Like {@link countOf}, with the tasks that stop first. They stay if their replacement is withdrawn. */
+  presentOf(serviceId: string): number {
+    return this.countOf(serviceId) + (this.#stoppingFirst.get(serviceId) ?? 0);
   }
 
   /** The services with active tasks on the node. */
@@ -204,8 +211,9 @@ export class NodeInfo {
       add(this.#generic, genericKind(claim), sign * amount);
     }
     if (task.volumes.length > 0) this.#useVolumes(task, sign);
+    if (!isActive(task)) return;
     // The successor of a task that stops first is placed as if that were gone, so an update keeps the spread.
-    if (!isActive(task) || task.stopsFirst) return;
+    if (task.stopsFirst) return add(this.#stoppingFirst, task.serviceId, sign);
     this.total += sign;
     this.#count(task, sign);
   }

@@ -7,11 +7,11 @@ export const maxReplicasFilter: Filter = {
   prepare(task) {
     const limit = task.spec?.placement?.maxReplicas ?? 0;
     if (limit === 0) return undefined;
-    return (info) => info.countOf(task.serviceId) < limit;
+    return (info) => info.presentOf(task.serviceId) < limit;
   },
   shortages(task, info) {
     const limit = task.spec?.placement?.maxReplicas ?? 0;
-    const present = info.countOf(task.serviceId);
+    const present = info.presentOf(task.serviceId);
     if (limit === 0 || present < limit) return [];
     const change = `raise the service's replicas per node over ${limit}, for node ${nameOf(info)}`;
     const needed = `fewer than ${limit} tasks of the service`;
