@@ -1,6 +1,7 @@
 import type { NodesWith } from "../../model/bind-sources.ts";
 import { linkedServices } from "../../model/linked-services.ts";
 import { decide } from "../../model/stop-rule.ts";
+import { hasEnded, isCompleted, isWanted } from "../../model/task-state.ts";
 import {
   VolumePolicy,
   type Network,
@@ -34,6 +35,8 @@ export interface ClusterFacts {
   readonly volumeCopy: (id: string) => VolumeCopy | undefined;
   /** The tasks in the same slot of the same service, including the given one. */
   readonly slotOf: (task: Task) => Iterable<Task>;
+  /** The slots of a service whose next task will want to run on the node: see {@link awaitedOn}, and holds. */
+  readonly slotsAwaitedOn: (serviceId: string, nodeId: string) => Set<number>;
   /** The nodes that have a path. */
   readonly nodesWith: NodesWith;
   readonly nodes: () => Iterable<Node>;
@@ -54,6 +57,7 @@ export const NO_FACTS: ClusterFacts = {
   waitsForVolumes: () => false,
   volumeCopy: () => undefined,
   slotOf: (task) => [task],
+  slotsAwaitedOn: () => new Set(),
   nodesWith: () => [],
   nodes: () => [],
   linkedSpecs: () => [],
@@ -78,6 +82,7 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
       [...store.view.cluster.all()].some(({ spec }) => spec?.volumePolicy === VolumePolicy.WAIT),
     volumeCopy: (id) => store.view.volumeCopy.get(id),
     slotOf: (task) => store.view.task.by("slot", slotKey(task)),
+    slotsAwaitedOn: (serviceId, nodeId) => slotsAwaitedOn(store.view, serviceId, nodeId),
     nodesWith: (path) => store.view.node.by("bindSource", path),
     nodes: () => store.view.node.all(),
     linkedSpecs: (serviceId) => {
@@ -87,6 +92,22 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
     },
     mayPreempt: (task, going) => mayPreempt(store.view, task, going),
   };
+}
+
+/** The node that the task waits for, or on which it has ended without being replaced yet; otherwise empty. */
+export function awaitedOn(task: Task): string {
+  if (!isWanted(task) || isCompleted(task)) return "";
+  if (task.nodeId === "") return task.volumeNodeId;
+  return hasEnded(task) ? task.nodeId : "";
+}
+
+function slotsAwaitedOn(view: StoreView, serviceId: string, nodeId: string): Set<number> {
+  const slots = new Set<number>();
+  for (const task of view.task.by("service", serviceId))
+    if (awaitedOn(task) === nodeId) slots.add(task.slot);
+  for (const hold of view.service.get(serviceId)?.holds ?? [])
+    if (hold.nodeId === nodeId) slots.add(hold.slot);
+  return slots;
 }
 
 function mayPreempt(view: StoreView, task: Task, going: readonly Task[]): boolean {

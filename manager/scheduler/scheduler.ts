@@ -7,7 +7,7 @@ import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
 import { runController, type Controller } from "../store/controller.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
-import { factsOf } from "./cluster-facts.ts";
+import { awaitedOn, factsOf } from "./cluster-facts.ts";
 import { DecisionBatch, writeDecisions, type Decision } from "./decision.ts";
 import type { PlacementQueue } from "./external/placement-queue.ts";
 import type { PlaceOptions } from "./group-pass.ts";
@@ -59,10 +59,13 @@ class Scheduler implements Controller {
     } else if (kind === "task") {
       if (change === ChangeKind.REMOVE) this.#placer.remove(object);
       else this.#markTask(object, old);
+      this.#openIfAwaited(change === ChangeKind.REMOVE ? object : old);
     } else if (kind === "service" && old) {
       const [now, before] = [object.spec, old.spec];
       if (now?.priority !== before?.priority || now?.preemptible !== before?.preemptible)
         this.#placer.nodes.openAll();
+      // The node has kept a place for the replica that was held.
+      for (const { nodeId } of old.holds) this.#placer.nodes.open(nodeId);
     } else if (kind === "volume") {
       this.#placer.nodes.openAll();
     } else if (kind === "volumeCopy") {
@@ -129,6 +132,12 @@ class Scheduler implements Controller {
 
   #tasksOf(nodeId: string): Iterable<Task> {
     return this.#modules.store.view.task.by("node", nodeId);
+  }
+
+  /** A change of a task may free the place that a node has kept for its replica. */
+  #openIfAwaited(before: Task | undefined): void {
+    const nodeId = before?.spec?.placement?.maxReplicas ? awaitedOn(before) : "";
+    if (nodeId !== "") this.#placer.nodes.open(nodeId);
   }
 
   #markTask(task: Task, old: Task | undefined): void {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { make } from "../../../proto/codec.ts";
+import { RestartPolicyCondition } from "../../../proto/generated.ts";
 import { RuleCluster, taskWith, volume } from "./cluster.ts";
 
 const ONE_PER_NODE = taskWith([volume("etcd-{{.Task.Slot}}")], {
@@ -20,5 +21,25 @@ describe("a replica that waits for a place, with one replica per node", () => {
     await cluster.harness.newImage("db", "v2");
     await cluster.pass(20);
     assert.deepEqual([slots(), cluster.images("db")], [before, ["v2", "v2", "v2"]]);
+  });
+
+  it("does not take that of a replica which is between two tasks", async () => {
+    const before = slots();
+    await cluster.crash(cluster.running("db")[0]!);
+    await cluster.pass(20);
+    assert.deepEqual(slots(), before);
+  });
+
+  it("takes it when that replica gives it up", async () => {
+    const [first] = cluster.running("db");
+    const restart = make("RestartPolicy", { condition: RestartPolicyCondition.NONE });
+    await cluster.harness.change("db", (service) => ({
+      ...service,
+      spec: make("ServiceSpec", { ...service.spec, task: { ...ONE_PER_NODE, restart } }),
+    }));
+    await cluster.crash(first!);
+    await cluster.pass(20);
+    assert.deepEqual(cluster.nodes("db").toSorted(), ["node1", "node2", "node3"]);
+    assert.notEqual(cluster.running("db")[0]?.slot, first?.slot);
   });
 });
