@@ -5,6 +5,7 @@ import { leftDataText } from "../../lib/left-data.ts";
 import { isAnonymousName } from "../../lib/local-volume.ts";
 import { hasFeature } from "../../model/node-features.ts";
 import { hasEnded } from "../../model/task-state.ts";
+import { mustWait } from "../../model/volume-binding.ts";
 import { volumeKey } from "../../model/volume-copies.ts";
 import type { LeftData, MoveWork } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
@@ -190,8 +191,9 @@ function isLasting({ kind }: LeftData): boolean {
   return kind !== "anonymous";
 }
 
-/** Refuses a move that leaves data behind without consent, and names that data. Bind mounts only cause a warning. */
+/** Refuses a move that leaves data behind without consent, and names that data. Bind mounts only cause a warning, except under the policy `wait`. */
 function announce(
+  view: StoreView,
   { group, source, target, overwrite }: MovePlan,
   { listed }: NodeContents,
   { leaveData }: MoveWork,
@@ -201,7 +203,9 @@ function announce(
   const texts = group.left.map(({ kind, name, serviceName, slot, reason }) =>
     leftDataText({ Kind: kind, Name: name, Service: serviceName, Slot: slot, Reason: reason }),
   );
-  if (!leaveData && group.left.some(({ kind }) => kind !== "bind"))
+  const [cluster] = view.cluster.all();
+  const waits = group.members.some(({ service }) => mustWait({ service, cluster }));
+  if (!leaveData && group.left.some(({ kind }) => kind !== "bind" || waits))
     throw refusal(`${texts.join("; ")}. To move without this data, add --leave-data`);
   texts.forEach(warn);
   const mayHaveAnonymous = [...listed.values()].some(
@@ -245,7 +249,7 @@ export async function moveReplica(
     sources.add(leaseVolume(modules, from));
     targets.add(leaseVolume(modules, to));
   }
-  announce(first, contents, request, client);
+  announce(modules.store.view, first, contents, request, client);
   try {
     await move.prepare(images);
     const { group } = await move.switch();

@@ -11,6 +11,7 @@ import {
   NodeAvailability,
   TaskState,
   VolumeCopyState as State,
+  VolumePolicy,
   VolumeWorkStep as Step,
   type Mount,
   type PlanMovesWork,
@@ -270,6 +271,21 @@ describe("a move", () => {
       cluster.told.join("\n"),
       /bind mount \/srv of db\.1 is not copied[^]*not sent ahead/,
     );
+  });
+
+  it("leaves a bind mount only on request under the policy wait", async () => {
+    const spec = make("ClusterSpec", {
+      annotations: make("Annotations", { name: "default" }),
+      volumePolicy: VolumePolicy.WAIT,
+    });
+    await cluster.harness.store.update((tx) =>
+      tx.create("cluster", make("Cluster", { id: "c1", spec })),
+    );
+    await start(serviceOf("db", "data", { type: MountType.BIND, source: "/srv" }));
+    await assert.rejects(cluster.move({ service: "db" }), /bind mount \/srv .* add --leave-data/);
+    assert.equal(homeOf("db"), "node1");
+    await cluster.move({ service: "db", leaveData: true });
+    assert.equal(homeOf("db"), "node2");
   });
 
   it("lists non-empty anonymous volumes and device volumes, and leaves them only on request", async () => {
