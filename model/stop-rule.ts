@@ -3,6 +3,7 @@
  * Planners decide what they would like to happen. Whether it may happen now is decided only here.
  */
 import {
+  NodeState,
   TaskState,
   UpdateConfigOrder,
   VolumePolicy,
@@ -24,6 +25,7 @@ import {
   isWanted,
   serves,
   stateOf,
+  stateSince,
   type NodeLookup,
 } from "./task-state.ts";
 import { storageOf } from "./task-storage.ts";
@@ -84,7 +86,12 @@ export interface RuleContext extends DataContext {
   readonly isDelayed: (task: Task) => boolean;
   /** See {@link availableSlots}. Called only for services with a limit. */
   readonly available: () => ReadonlySet<SlotId>;
+  /** Whether some running task {@link isUnconfirmed}. Called only for stops that have to wait, or have had to. */
+  readonly hasUnconfirmed: () => boolean;
 }
+
+/** How long a node that is back may take to report the tasks that have ended in its absence. */
+export const CONFIRMATION_MS = 3_000;
 
 const GRANTED = Symbol("granted");
 
@@ -135,6 +142,14 @@ export function availableSlots(
   for (const task of tasks) if (serves(task, node)) slots.add(slotIdOf(task));
   for (const { slot, isReleased } of holds) if (!isReleased) slots.delete(slot);
   return slots;
+}
+
+/** Whether the task's status is from before an absence of its node, which has only just returned. It may have lost power. */
+export function isUnconfirmed(task: Task, node: NodeLookup, nowMs: number): boolean {
+  const { state, sinceMs = 0 } = node(task.nodeId)?.status ?? {};
+  // The previous leader's clock may have been ahead.
+  const isRecent = Math.abs(nowMs - sinceMs) < CONFIRMATION_MS;
+  return state === NodeState.READY && isRecent && stateSince(task) < sinceMs;
 }
 
 /** The slot of a task. */
@@ -263,6 +278,9 @@ function availabilityObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
   // Slots that the update itself has taken down come back in a moment, so that wait needs no explanation.
   const absent = isFull ? [...down.values()].find(Boolean) : undefined;
   if (isFull) return absent ? wait("stay-available", absent) : wait("turn", "it is not its turn");
+  // An update that has waited for a replica's node goes on only when that node has had time to report on it.
+  const waitedFor = down && stop.successor?.origin?.waitsFor;
+  if (waitedFor && ctx.hasUnconfirmed()) return wait("stay-available", waitedFor);
   if (minimum > 0) {
     const available = ctx.available();
     const others = available.size - Number(available.has(slotIdOf(task)));

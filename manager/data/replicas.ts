@@ -65,11 +65,12 @@ function refusal(task: Task, why: string): SwarmError {
 }
 
 /** Why the stop rule keeps some of `tasks` from stopping together; empty if it lets them. */
-function limitOn(view: StoreView, tasks: readonly Task[]): string {
+function limitOn({ store, clock }: DataModules, tasks: readonly Task[]): string {
+  const { view } = store;
   const contexts = new Map<string, StoredRuleContext>();
   for (const task of tasks) {
     const service = view.service.resolve(task.serviceId);
-    const ctx = contexts.get(service.id) ?? ruleContextOf(service, view);
+    const ctx = contexts.get(service.id) ?? ruleContextOf(service, view, clock.now());
     contexts.set(service.id, ctx);
     const verdict = decide(ctx, { kind: "stop", cause: "copy", task });
     if (!verdict.isAllowed) return verdict.reason;
@@ -79,16 +80,16 @@ function limitOn(view: StoreView, tasks: readonly Task[]): string {
 }
 
 /** Throws if stopping `tasks` would break the `skep.min-available` of a service, unless the operation is forced. */
-export function mustStayAvailable({ store, isForced }: DataModules, tasks: readonly Task[]): void {
+export function mustStayAvailable(modules: DataModules, tasks: readonly Task[]): void {
   const [first] = tasks;
-  const limit = isForced ? "" : limitOn(store.view, tasks);
+  const limit = modules.isForced ? "" : limitOn(modules, tasks);
   if (first && limit !== "")
     throw refusal(first, `${limit}. Bring its missing replicas back first, or use --force`);
 }
 
 /** Says so if a forced operation breaks a limit: `--force` may have been given for another reason. */
-function warnIfBelowMinimum(view: StoreView, tasks: readonly Task[], client: Client): void {
-  const limit = limitOn(view, tasks);
+function warnIfBelowMinimum(modules: DataModules, tasks: readonly Task[], client: Client): void {
+  const limit = limitOn(modules, tasks);
   if (limit !== "")
     client.report({ step: "warning", message: `--force goes on although ${limit}` });
 }
@@ -119,7 +120,7 @@ export function mustBeHoldable(modules: DataModules, task: Task): void {
 export async function hold(modules: DataModules, task: Task, client: Client): Promise<void> {
   const { store, nodes } = modules;
   const { serviceId, slot, nodeId } = task;
-  if (modules.isForced) warnIfBelowMinimum(store.view, [task], client);
+  if (modules.isForced) warnIfBelowMinimum(modules, [task], client);
   client.report({ step: "stop", subject: replicaName(task), node: nodes.nameOf(nodeId) });
   await store.update(
     (tx) => {

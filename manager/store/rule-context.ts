@@ -1,6 +1,11 @@
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
-import { availableSlots, type RuleContext, type SlotId } from "../../model/stop-rule.ts";
-import type { Node, Service } from "../../proto/generated.ts";
+import {
+  availableSlots,
+  isUnconfirmed,
+  type RuleContext,
+  type SlotId,
+} from "../../model/stop-rule.ts";
+import type { Node, Service, Task } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import { volumeLookupOf } from "./volume-lookup.ts";
 
@@ -9,14 +14,24 @@ export interface StoredRuleContext extends RuleContext {
   readonly noteDown: (slot: SlotId) => void;
 }
 
-/** What the stop rule knows about `service` in `view`. Only the orchestrator starts tasks, and adds what delays them. */
-export function ruleContextOf(service: Service, view: StoreView): StoredRuleContext {
+/**
+ * What the stop rule knows about `service` in `view`. Only the orchestrator starts tasks, and adds what delays them.
+ * @param nowMs given by those who stop tasks. Forecasts leave it out, and trust a node as soon as it is back.
+ */
+export function ruleContextOf(
+  service: Service,
+  view: StoreView,
+  nowMs = Infinity,
+): StoredRuleContext {
   const node = (id: string): Node | undefined => view.node.get(id);
   const [cluster] = view.cluster.all();
   const graces = gracesOf(cluster);
   // Most callers never ask, and a large service is not read for them.
   let available: Set<SlotId> | undefined;
   const down: SlotId[] = [];
+  let hasUnconfirmed: boolean | undefined;
+  const running = (): readonly Task[] => [...view.task.by("running", service.id)];
+  const isConfirmed = (task: Task): boolean => !isUnconfirmed(task, node, nowMs);
   return {
     service,
     cluster,
@@ -26,10 +41,11 @@ export function ruleContextOf(service: Service, view: StoreView): StoredRuleCont
     held: "",
     isDelayed: () => false,
     available: () => {
-      available ??= availableSlots(service, view.task.by("running", service.id), node);
+      available ??= availableSlots(service, running().filter(isConfirmed), node);
       for (const slot of down.splice(0)) available.delete(slot);
       return available;
     },
+    hasUnconfirmed: () => (hasUnconfirmed ??= !running().every(isConfirmed)),
     noteDown: (slot) => void down.push(slot),
   };
 }

@@ -63,7 +63,7 @@ export function contextOf(
   timeline: Timeline,
 ): ServiceContext {
   // Both contexts count the available slots together.
-  const { available, noteDown } = ruleContextOf(service, view);
+  const { available, hasUnconfirmed, noteDown } = ruleContextOf(service, view, now);
   let holds: ReadonlyMap<string, number> | undefined;
   const about = (one: Service): ServiceContext => {
     const rule = ruleContextOf(one, view);
@@ -71,6 +71,7 @@ export function contextOf(
     return {
       ...rule,
       available,
+      hasUnconfirmed,
       noteDown,
       now,
       timeline,

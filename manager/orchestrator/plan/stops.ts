@@ -1,5 +1,11 @@
 /** How plans stop tasks: they ask the stop rule, and record its answer where users see it. */
-import { decide, slotIdOf, type Stop, type Verdict } from "../../../model/stop-rule.ts";
+import {
+  CONFIRMATION_MS,
+  decide,
+  slotIdOf,
+  type Stop,
+  type Verdict,
+} from "../../../model/stop-rule.ts";
 import { hasEnded, isStandIn, serves, stateOf } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
@@ -28,7 +34,12 @@ export function stop(
     if (successor?.desiredState === TaskState.READY) draft.wake(ctx.now + OLD_TASK_WAIT_MS);
     // Later stops in this plan must know of this one.
     if (!slot.wanted.some((other) => serves(other, ctx.node))) ctx.noteDown(slotIdOf(slot));
-  } else draft.awaitRunning();
+  } else {
+    draft.awaitRunning();
+    // No event says that a node which is back has nothing to report.
+    if (verdict.rule === "stay-available" && ctx.hasUnconfirmed())
+      draft.wake(ctx.now + CONFIRMATION_MS);
+  }
   return verdict.isAllowed;
 }
 

@@ -158,8 +158,9 @@ export class RuleCluster {
     await this.harness.changeNode(id, (node) => ({ ...node, status }));
   }
 
-  async up(id: string): Promise<void> {
-    const status = make("NodeStatus", { state: NodeState.READY });
+  /** @param sinceMs when it has returned. By default, that was long ago. */
+  async up(id: string, sinceMs = 0): Promise<void> {
+    const status = make("NodeStatus", { state: NodeState.READY, sinceMs });
     await this.harness.changeNode(id, (node) => ({ ...node, status }));
   }
 

@@ -56,6 +56,23 @@ describe("the stop rule: stay available", () => {
     );
   });
 
+  for (const minAvailable of [0, 2])
+    for (const hasLostPower of [true, false])
+      it(`gives a node that is back time to report on its task (limit ${minAvailable}, power lost: ${hasLostPower})`, async () => {
+        await open({ task: STICKY, minAvailable });
+        const [first, , absent] = cluster.running("db");
+        await cluster.down(nodes[2]!);
+        await cluster.harness.newImage("db", "v2");
+        await cluster.pass(30);
+        await cluster.up(nodes[2]!, cluster.harness.clock.now());
+        await cluster.pass(2);
+        assert.equal(cluster.running("db")[0]?.id, first?.id);
+        const seen = cluster.watch("db");
+        if (hasLostPower) await cluster.crash(absent!);
+        await cluster.pass(30);
+        assert.deepEqual([seen.fewest, cluster.images("db")], [2, ["v2", "v2", "v2"]]);
+      });
+
   it("lets the limit overrule the parallelism", async () => {
     await open({ minAvailable: 2, update: make("UpdateConfig", { parallelism: 0 }) });
     const seen = cluster.watch("db");
