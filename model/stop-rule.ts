@@ -324,5 +324,15 @@ function startObstacle(ctx: RuleContext, { task, others, isOutOfTime }: Start): 
   const predecessor = first
     ? wait("one-writer", `waits until task ${first} has stopped`)
     : undefined;
-  return startPrecondition(ctx, task) ?? predecessor;
+  return startPrecondition(ctx, task) ?? predecessor ?? placementObstacle(task, others);
+}
+
+/**
+ * A predecessor that was given up may still run when its node returns, and the scheduler may put the task right there.
+ * A start cannot be taken back, so it is decided only when the task's node is known.
+ */
+function placementObstacle(task: Task, others: readonly Task[]): Wait | undefined {
+  const isOpen = task.nodeId === "" && storageOf(task.spec).isWritable;
+  const mayMeet = isOpen && others.some((other) => isOnNode(other) && !isWanted(other));
+  return mayMeet ? wait("turn", "it has no node yet") : undefined;
 }

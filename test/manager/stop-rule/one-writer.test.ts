@@ -3,13 +3,25 @@ import { countTasks } from "../../../manager/control/service-counts.ts";
 import { isMovable } from "../../../manager/scheduler/rebalance/candidates.ts";
 import { make } from "../../../proto/codec.ts";
 import { Departure, NodeState, UpdateConfigOrder } from "../../../proto/generated.ts";
-import { bind, NFS, RuleCluster, taskWith } from "./cluster.ts";
+import { bind, NFS, RuleCluster, taskWith, volume } from "./cluster.ts";
 
 const START_FIRST = make("UpdateConfig", { parallelism: 1, order: UpdateConfigOrder.START_FIRST });
 
 describe("the stop rule: one writer", () => {
   let cluster: RuleCluster;
   afterEach(() => cluster.harness.stop());
+
+  it("lets a replica that was given up stop before its successor starts on the same node", async () => {
+    cluster = await RuleCluster.open(1, "wait");
+    cluster.fates["v1"] = { prepareMs: 0, stopMs: 20_000 };
+    await cluster.add("db", 1, { task: taskWith([volume("data")]) });
+    const seen = cluster.watch("db");
+    await cluster.down("node1", "evicted");
+    await cluster.pass(2);
+    await cluster.up("node1");
+    await cluster.pass(30);
+    assert.deepEqual([seen.doubled, cluster.nodes("db")], [1, ["node1"]]);
+  });
 
   const leaves = {
     "a drain": (node: string) => cluster.drain(node),
