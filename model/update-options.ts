@@ -18,7 +18,9 @@ export interface UpdateOptions {
   readonly delayMs: number;
   readonly failureAction: UpdateConfigFailureAction;
   readonly monitorMs: number;
-  /** How long the first new task is watched before other slots follow; 0 = they do not wait. */
+  /** Whether other slots follow only when a first new task serves, and has done so for `firstWatchMs`. */
+  readonly triesFirst: boolean;
+  /** How long the first new task is watched before other slots follow; 0 = not at all. */
   readonly firstWatchMs: number;
   /** How long after its start the end of a new task counts as a failure of the update. */
   readonly failureWindowMs: number;
@@ -92,6 +94,7 @@ export function updateOptions(service: Service): UpdateOptions {
     delayMs: (config?.delayNs ?? 0) / NS_PER_MS,
     failureAction: config?.failureAction ?? UpdateConfigFailureAction.PAUSE,
     monitorMs,
+    triesFirst: watchesFirst && Boolean(setMs || service.spec?.minAvailable),
     firstWatchMs: watchesFirst ? (setMs ?? 0) : 0,
     failureWindowMs: isInSteps ? Infinity : monitorMs,
     maxFailureRatio: config?.maxFailureRatio ?? 0,

@@ -103,7 +103,7 @@ function isInDoubt({ service, unmet }: ServiceContext): boolean {
   const state = service.updateStatus?.state;
   if (state === UpdateStatusState.PAUSED) return isHalted(service);
   const isAhead = state === undefined || state === UpdateStatusState.UPDATING;
-  return isAhead && updateOptions(service).firstWatchMs > 0;
+  return isAhead && updateOptions(service).triesFirst;
 }
 
 /**

@@ -15,6 +15,7 @@ import type { Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
 import { predecessorIn } from "./stops.ts";
 import type { UpdateOptions } from "../../../model/update-options.ts";
+import { trialOf, type Trial } from "./trial.ts";
 import { runningUpdate } from "./update-origin.ts";
 import {
   handoverOf,
@@ -43,8 +44,8 @@ export interface UpdateProgress {
   /** See `Stop.down`. */
   readonly down: ReadonlyMap<Slot, string>;
   readonly failures: readonly UpdateFailure[];
-  /** When the first slot was finished; Infinity if none is. */
-  readonly firstDoneAt: number;
+  /** See {@link Trial}. */
+  readonly trial: Trial["state"];
   /** When the last slot was finished; −Infinity if none is. */
   readonly lastDoneAt: number;
 }
@@ -112,6 +113,11 @@ export function readProgress(
   // A prepared successor is not late while it waits for its turn, so these are judged last.
   const turnAt = tally.busy > 0 ? ctx.now : tally.lastDoneAt;
   for (const slot of prepared) tally.addSlot(slot, turnAt);
+  if (options.triesFirst && tally.begun <= 1 && tally.waiting.size > 0) {
+    const { state, failure } = trialOf(ctx, slots.all, tally.failures[0], { options, draft });
+    tally.trial = state;
+    if (failure && tally.failures.length === 0) tally.failures.push(failure);
+  }
   return tally;
 }
 
@@ -148,7 +154,7 @@ class Tally implements UpdateProgress {
   busy = 0;
   begun = 0;
   slots = 0;
-  firstDoneAt = Infinity;
+  trial: Trial["state"] = "over";
   lastDoneAt = -Infinity;
   readonly #ctx: ServiceContext;
   readonly #plan: PlanOfUpdate;
@@ -224,9 +230,7 @@ class Tally implements UpdateProgress {
       this.busy += slots;
       if (doneAt !== undefined) draft.wake(doneAt + options.delayMs);
     }
-    if (doneAt === undefined) return;
-    this.firstDoneAt = Math.min(this.firstDoneAt, doneAt);
-    this.lastDoneAt = Math.max(this.lastDoneAt, doneAt);
+    if (doneAt !== undefined) this.lastDoneAt = Math.max(this.lastDoneAt, doneAt);
   }
 }
 

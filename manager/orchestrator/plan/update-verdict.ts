@@ -164,7 +164,7 @@ function turnedUnready(task: Task, at: number): SlotVerdict {
 }
 
 /** Waits for `task` to run, up to the deadline of the update. */
-function awaitDeadline(
+export function awaitDeadline(
   ctx: ServiceContext,
   task: Task,
   since: number,
@@ -193,7 +193,8 @@ function noteRunning({ now }: ServiceContext, slot: Slot, task: Task, draft: Dra
   return now;
 }
 
-function earlyEnd(taskId: string, at: number): SlotVerdict {
+/** The verdict on a task that has ended too soon. */
+export function earlyEnd(taskId: string, at: number): SlotVerdict {
   const text = `due to failure or early termination of task ${taskId}`;
   return { doneAt: at, failure: { at, overdue: false, text } };
 }

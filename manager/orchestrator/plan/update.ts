@@ -283,13 +283,12 @@ function beginSlots(
   due: number,
   draft: Draft,
 ): void {
-  const { parallelism, delayMs, startFirst, firstWatchMs } = updateOptions(ctx.service);
+  const { parallelism, delayMs, startFirst } = updateOptions(ctx.service);
   draft.awaitRunning();
   // Until the first new task has passed its watch, it is the only one.
-  const watchedAt = progress.firstDoneAt + firstWatchMs;
-  const isWatching = firstWatchMs > 0 && ctx.now < watchedAt;
-  if (isWatching) draft.wake(watchedAt);
-  let free = isWatching ? 1 - Math.max(progress.begun, progress.busy) : parallelism - progress.busy;
+  if (progress.trial === "under way") return;
+  const isWatching = progress.trial === "due";
+  let free = (isWatching ? 1 : parallelism) - progress.busy;
   // The next successors are prepared while the present ones stop and start. Otherwise each pull would lengthen the update.
   const isPreparing = (slot: Slot): boolean => slot.wanted.some(({ stopsFirst }) => stopsFirst);
   const preparing = [...progress.preparing].filter(([slot, isBusy]) => isBusy && isPreparing(slot));
