@@ -179,11 +179,20 @@ export async function prepareRollback(
     const doubt = doubtAbout(entries.get(name), live.get(name));
     return doubt ? `${name} ${doubt}` : [];
   });
-  if (doubts.length > 0 && !isForced) throw refusal(stack, doubts, true);
-  await checkJobs(api, stack, returns);
   const removed = previous.Services.flatMap(
     ({ Name, ID }) => (ID === undefined && live.get(Name)?.service) || [],
   );
+  // Any operator can write a record, and claim in it that the deployment has added a service that was there before.
+  const older = removed.filter(
+    ({ CreatedAt }) => Date.parse(CreatedAt) < Date.parse(listed.CreatedAt),
+  );
+  if (older.length > 0 && !isForced && !(await isTrusted(api, listed, previous)))
+    for (const { Spec } of older)
+      doubts.push(
+        `${Spec.Name} would be removed, but is older than the record that somebody else has made`,
+      );
+  if (doubts.length > 0 && !isForced) throw refusal(stack, doubts, true);
+  await checkJobs(api, stack, returns);
   const before = ({ spec }: Return): readonly string[] => [
     ...holdersOf(spec, present).map(({ Spec }) => Spec.Name ?? ""),
     ...neededBy(spec),

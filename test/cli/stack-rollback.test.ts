@@ -148,6 +148,20 @@ describe("swarm stack rollback", function () {
     assert.deepEqual([await images(), rig.runs()], ["seed:1 web:1", []]);
   });
 
+  it("does not let another operator's record choose what it removes", async () => {
+    await rig.deploy(service("db", 1));
+    const body = { Name: "other", Role: "operator" } as const;
+    const { Token } = await send(rig.admin, "POST /skep/v1/tokens", { body });
+    const record = { Format: 1, Skipped: 0, Services: [{ Name: "app_db", Deployed: 1 }] };
+    const Data = Buffer.from(JSON.stringify(record)).toString("base64");
+    const Labels = { "com.docker.stack.namespace": "app" };
+    await send(rig.clientWith(Token), "POST /configs/create", {
+      body: { Name: "app.previous.9", Labels, Data },
+    });
+    assert.match(await rig.swarm("stack rollback app", 1), /app_db would be removed, but is older/);
+    assert.equal(await images(), "db:1");
+  });
+
   it("can be repeated after a kill before any of its writes", async () => {
     const file = (tag: number) => service("a", tag) + service("b", tag);
     await rig.deploy(file(1));
