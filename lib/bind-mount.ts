@@ -5,13 +5,20 @@ const NOT_FILES = /^\/(?:dev|proc|sys|(?:var\/)?run(?!\/media))(?:\/|$)/;
 
 const LOGS = /^\/var\/log(?:\/|$)|\/logs?\/?$|\.log$/;
 
-/** Sockets, and settings that people often mount without `:ro`. */
+const SOCKETS = /\.sock(?:et)?$/;
+
+/** Settings that people often mount without `:ro`. */
 const SETTINGS =
-  /^\/etc\/(?:localtime|timezone|hosts|machine-id)$|(?:\.(?:sock|socket|conf|cnf|cfg|ini|toml|ya?ml|pem|crt|key|d)|\/Caddyfile)\/?$/;
+  /^\/etc\/(?:localtime|timezone|hosts|machine-id)$|(?:\.(?:conf|cnf|cfg|ini|toml|ya?ml|pem|crt|key|d)|\/Caddyfile)\/?$/;
+
+/** Whether the path is a socket, a device or part of the system, and cannot have data whatever a user declares. */
+export function isSystemPath(source: string): boolean {
+  return NOT_FILES.test(source) || SOCKETS.test(source);
+}
 
 /** Whether a task that may write to this bind mount is expected to need the content later. */
 export function mayHoldData(source: string, target: string): boolean {
-  if (NOT_FILES.test(source) || SETTINGS.test(source)) return false;
+  if (isSystemPath(source) || SETTINGS.test(source)) return false;
   // The target says what the program writes there, wherever the node keeps it.
   return !LOGS.test(target) && !/^\/var\/log(?:\/|$)/.test(source);
 }

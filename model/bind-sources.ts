@@ -70,13 +70,20 @@ function onNetwork(path: string, nodesWith: NodesWith): BindSource | undefined {
   return undefined;
 }
 
+/** Whether the node has no files at the path, as far as it has said. */
+function isBare(report: BindSource | undefined): boolean {
+  return !report || (!report.isNetwork && report.state <= BindSourceState.EMPTY);
+}
+
 /** The storage that a task with `spec` has, or would have, in the slot and on the node of `task`. */
 export function storageAt(task: Task, lookup: VolumeLookup, spec = task.spec): Storage {
   const node = lookup.node(task.nodeId);
   const site: Site = {
-    // A node that was removed, or has just restarted, has no report. The others then tell whether the path is shared.
-    bindSource: (source) =>
-      reportOn(node, askedPath(source)) ?? onNetwork(askedPath(source), lookup.nodesWith),
+    // A node may have been removed or restarted, or have lost its mount. The others then tell whether the path is shared.
+    bindSource: (source) => {
+      const own = reportOn(node, askedPath(source));
+      return (isBare(own) && onNetwork(askedPath(source), lookup.nodesWith)) || own;
+    },
     copy: (source) =>
       [...lookup.copies(volumeKey(volumeAt(source, task, nodeScopeOf(node))))].find(
         ({ nodeId }) => nodeId === task.nodeId,
@@ -106,13 +113,13 @@ export function missingSources(
   const mounts = taskMounts(spec);
   const needed = pathsOf(mounts.filter(({ bind }) => !bind?.createMountpoint));
   return pathsOf(mounts).flatMap((path) => {
-    const { state = BindSourceState.MISSING, isNetwork = false } = reportOn(node, path) ?? {};
+    const report = reportOn(node, path);
+    const { state = BindSourceState.MISSING } = report ?? {};
     if (state === BindSourceState.MISSING && needed.includes(path)) {
       const [other] = nodesWith(path);
       return other ? { path, isUnmounted: false } : [];
     }
     // An empty directory in place of a share is a mount point whose mount has failed. A database would start empty there.
-    const isBare = !isNetwork && state <= BindSourceState.EMPTY;
-    return isBare && onNetwork(path, nodesWith) ? { path, isUnmounted: true } : [];
+    return isBare(report) && onNetwork(path, nodesWith) ? { path, isUnmounted: true } : [];
   });
 }

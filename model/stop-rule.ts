@@ -56,6 +56,8 @@ export interface Stop {
   readonly task: Task;
   /** @default none is created before the task has stopped */
   readonly successor?: Task | undefined;
+  /** The earlier tasks of its slot. @default none */
+  readonly earlier?: readonly Task[];
   /** The successor has had its time, and the task waits for it no longer. @default false */
   readonly isOutOfTime?: boolean;
   /** How many other tasks must be available, instead of the service's own limit. */
@@ -84,7 +86,7 @@ export interface RuleContext extends DataContext {
   readonly held: string;
   /** Whether the task has yet to wait for the delay of its restart policy. */
   readonly isDelayed: (task: Task) => boolean;
-  /** See {@link availableSlots}. Called only for services with a limit. */
+  /** See {@link availableSlots}. It reads all running tasks, so it is called only when it matters. */
   readonly available: () => ReadonlySet<SlotId>;
   /** Whether some running task {@link isUnconfirmed}. Called only for stops that have to wait, or have had to. */
   readonly hasUnconfirmed: () => boolean;
@@ -212,7 +214,8 @@ export function isSilentWriter(
   const host = ctx.volumes.node(task.nodeId);
   // An evicted node has no absence. A removed one, and one that has announced its shutdown, count as off too.
   const isOnlySilent = isLost(host) && Boolean(host?.status?.absence) && !isShuttingDown(host);
-  const wasStarted = isOnNode(task) && task.desiredState !== TaskState.READY;
+  const wasOnlyPrepared = task.desiredState === TaskState.READY || task.origin?.wasOnlyPrepared;
+  const wasStarted = isOnNode(task) && !wasOnlyPrepared;
   return isOnlySilent && wasStarted && waitsForEviction(ctx, task);
 }
 
@@ -222,11 +225,15 @@ function wait(rule: Wait["rule"], reason: string): Wait {
 
 function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
   const { cause, task, successor } = stop;
-  if (cause === "loss" || stateOf(task) !== TaskState.RUNNING) return undefined;
   if (cause === "rejection") {
+    // A task that is not healthy or ready yet is writing already.
+    const hasProgram = stateOf(task) >= TaskState.STARTING && isOnNode(task);
     const isGuarded = storageOf(task.spec).isWritable || Boolean(ctx.service.spec?.minAvailable);
-    return isGuarded ? wait("one-writer", "the task has to be replaced in order") : undefined;
+    return hasProgram && isGuarded
+      ? wait("one-writer", "the task has to be replaced in order")
+      : undefined;
   }
+  if (cause === "loss" || stateOf(task) !== TaskState.RUNNING) return undefined;
   // A successor that serves has taken over, so nothing is lost.
   if (successor && serves(successor, ctx.node)) return undefined;
   // Rebalancing is never worth a gap, so it moves only tasks that may overlap.
@@ -247,7 +254,7 @@ function successorObstacle(ctx: RuleContext, stop: Stop, successor: Task): Wait 
     return wait("prepare-first", "the successor is not ready");
   const isPrepared = stateOf(successor) === TaskState.READY || needsStopToPrepare(stop, successor);
   return isPrepared
-    ? startPrecondition(ctx, successor)
+    ? (silentWriterAmong(ctx, stop.earlier ?? []) ?? startPrecondition(ctx, successor))
     : wait("prepare-first", "the successor is not prepared");
 }
 
@@ -301,13 +308,17 @@ function startPrecondition(ctx: RuleContext, task: Task): Wait | undefined {
   return ctx.isDelayed(task) ? wait("prepare-first", "its restart is delayed") : undefined;
 }
 
+function silentWriterAmong(ctx: RuleContext, tasks: readonly Task[]): Wait | undefined {
+  const writer = tasks.find((task) => isSilentWriter(ctx, task));
+  if (!writer) return undefined;
+  const name = hostnameOf(writer.nodeId, ctx.node);
+  const risk = `node ${name} is silent, and may still write to ${exclusiveShares(ctx, writer).join(", ")}`;
+  return wait("silent-writer", `${risk}. If that machine is off, run: swarm node evict ${name}`);
+}
+
 function startObstacle(ctx: RuleContext, { task, others, isOutOfTime }: Start): Wait | undefined {
-  const writer = others.find((other) => isSilentWriter(ctx, other));
-  if (writer) {
-    const name = hostnameOf(writer.nodeId, ctx.node);
-    const risk = `node ${name} is silent, and may still write to ${exclusiveShares(ctx, writer).join(", ")}`;
-    return wait("silent-writer", `${risk}. If that machine is off, run: swarm node evict ${name}`);
-  }
+  const silent = silentWriterAmong(ctx, others);
+  if (silent) return silent;
   // A predecessor that was told to stop may hang, and only a service that says start-first goes on without it. One that
   // is still wanted stays until this task runs, if the two may overlap.
   const goesOn = isOutOfTime === true && updateOptions(ctx.service).startFirst;

@@ -96,6 +96,11 @@ export function isOnNode(task: Task): boolean {
   return stateOf(task) >= TaskState.ASSIGNED && !hasEnded(task);
 }
 
+/** Whether its node last reported the task as running, ready or not. */
+export function isRunning(task: Task): boolean {
+  return stateOf(task) === TaskState.RUNNING;
+}
+
 /** The name of a node in messages; `id` if it is not known. */
 export function hostnameOf(id: string, node: NodeLookup): string {
   return node(id)?.description?.hostname || id;

@@ -1,5 +1,5 @@
 /** The one description of what a task stores, and where (docs/volumes.md). */
-import { mayHoldData } from "../lib/bind-mount.ts";
+import { isSystemPath, mayHoldData } from "../lib/bind-mount.ts";
 import { boundDirectory, isLocalVolume, isOnDisk } from "../lib/local-volume.ts";
 import {
   BindSourceState,
@@ -85,10 +85,13 @@ function placeOf(mount: Mount, spec: TaskSpec, site: Site): Place {
   const { type, source, target, readOnly } = mount;
   if (type === MountType.CLUSTER) return "shared";
   if (type === MountType.VOLUME) return placeOfVolume(mount, spec, site);
-  if (type !== MountType.BIND || readOnly || !mayHoldData(source, target)) return "nowhere";
+  if (type !== MountType.BIND || readOnly || isSystemPath(source)) return "nowhere";
   const reported = site.bindSource(source);
   if (reported?.state === BindSourceState.SPECIAL) return "nowhere";
-  return spec.placement?.sharedDirectories || reported?.isNetwork ? "shared" : "directory";
+  // The label overrules what the paths suggest.
+  if (spec.placement?.sharedDirectories) return "shared";
+  if (!mayHoldData(source, target)) return "nowhere";
+  return reported?.isNetwork ? "shared" : "directory";
 }
 
 function describe(spec: TaskSpec, site: Site): Storage {

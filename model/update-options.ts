@@ -18,6 +18,8 @@ export interface UpdateOptions {
   readonly delayMs: number;
   readonly failureAction: UpdateConfigFailureAction;
   readonly monitorMs: number;
+  /** The part of the default monitor period that is for probes and health checks. */
+  readonly checksMs: number;
   /** Whether other slots follow only when a first new task serves, and has done so for `firstWatchMs`. */
   readonly triesFirst: boolean;
   /** How long the first new task is watched before other slots follow; 0 = not at all. */
@@ -83,8 +85,8 @@ export function updateOptions(service: Service): UpdateOptions {
   const setMs = config?.monitorNs ? config.monitorNs.value / NS_PER_MS : undefined;
   // Docker's client sends the default whenever a user sets any other option of updates.
   const isDefault = setMs === undefined || setMs === DEFAULTS.updateMonitorMs;
-  const checksMs = isRollback(service) ? 0 : checksFailWithinMs(service.spec?.task);
-  const monitorMs = isDefault ? DEFAULTS.updateMonitorMs + checksMs : setMs;
+  const checksMs = isDefault && !isRollback(service) ? checksFailWithinMs(service.spec?.task) : 0;
+  const monitorMs = (setMs ?? DEFAULTS.updateMonitorMs) + checksMs;
   // A rollback returns to what has worked, and "all at once" is for releases that cannot run side by side.
   const watchesFirst = !isRollback(service) && parallelism !== 0;
   // The first tasks of a stepwise release are monitored until it ends, which is the purpose of the steps.
@@ -94,6 +96,7 @@ export function updateOptions(service: Service): UpdateOptions {
     delayMs: (config?.delayNs ?? 0) / NS_PER_MS,
     failureAction: config?.failureAction ?? UpdateConfigFailureAction.PAUSE,
     monitorMs,
+    checksMs,
     triesFirst: watchesFirst && Boolean(setMs || service.spec?.minAvailable),
     firstWatchMs: watchesFirst ? (setMs ?? 0) : 0,
     failureWindowMs: isInSteps ? Infinity : monitorMs,

@@ -4264,6 +4264,10 @@ export const descriptor = JSON.parse(`{
         "obstacle": {
          "type": "Obstacle",
          "id": 6
+        },
+        "hasConverged": {
+         "type": "bool",
+         "id": 7
         }
        },
        "nested": {
@@ -4603,6 +4607,10 @@ export const descriptor = JSON.parse(`{
         "isTrial": {
          "type": "bool",
          "id": 652
+        },
+        "wasOnlyPrepared": {
+         "type": "bool",
+         "id": 653
         }
        }
       },

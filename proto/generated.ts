@@ -2145,6 +2145,8 @@ export interface UpdateStatus {
   readonly release: ReleaseProgress | null;
   /** What holds the update, or has paused it, before it has replaced a task. */
   readonly obstacle: UpdateStatusObstacle;
+  /** All tasks are replaced and have run for five seconds. Only the default period for their checks is still running. */
+  readonly hasConverged: boolean;
 }
 
 export interface JobStatus {
@@ -2298,6 +2300,8 @@ export interface TaskOrigin {
   readonly waitsFor: string;
   /** It has a priority, and must show that it can be prepared before it displaces other tasks. */
   readonly isTrial: boolean;
+  /** It has writable storage, and was ended before it was told to start. So it has not written, whatever its node reports. */
+  readonly wasOnlyPrepared: boolean;
 }
 
 /** The node on which a slot has left its local volumes. */

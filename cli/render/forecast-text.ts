@@ -124,7 +124,7 @@ export function whatIfText({ Services, KeepsQuorum }: NodeLoss): string {
       : [`${printable(`${Name} ${effect} its data in ${Volumes.join(", ")}`)}.\n`];
   });
   const limits = Services.flatMap(({ BelowMinimum }) =>
-    BelowMinimum ? `A drain or reboot needs --force: ${printable(BelowMinimum)}.\n` : [],
+    BelowMinimum ? `A planned stop needs --force: ${printable(BelowMinimum)}.\n` : [],
   );
   const notes = [...data, ...limits].join("");
   return `${quorum}${renderTable([head, ...rows])}${notes && `\n${notes}`}`;

@@ -164,6 +164,7 @@ export async function whatIf(
     );
     const gone = lostOf.get(serviceId) ?? [];
     const moved = movedBy(forecast);
+    const hasData = gone.some((task) => storageAt(task, volumeLookupOf(view)).kind === "node");
     return make("ServiceFate", {
       serviceId,
       name: (gone[0]?.serviceAnnotations ?? service?.spec?.annotations)?.name ?? "",
@@ -173,7 +174,8 @@ export async function whatIf(
       lost: forecast?.waiting ?? 0,
       preempted: gone.filter(({ nodeId }) => !down.has(nodeId)).length,
       explanation: forecast?.explanation || evictionNote(view, service, gone),
-      belowMinimum: belowMinimum(view, service, down, moved),
+      // In a reboot, tasks with data on these nodes wait for them instead of moving.
+      belowMinimum: belowMinimum(view, service, down, hasData ? 0 : moved),
     });
   };
   const services = [...new Set([...lostOf.keys(), ...data.keys()])].map(fateOf);

@@ -101,7 +101,8 @@ const UNPROVEN: ReadonlySet<UpdateStatusState> = new Set([
 export function isProven(service: Service, view: StoreView): boolean {
   if (!service.spec || !service.previousSpec || isJob(service.spec)) return true;
   if (awaitsSteps(service)) return false;
-  if (service.updateStatus) return !UNPROVEN.has(service.updateStatus.state);
+  const { updateStatus: status } = service;
+  if (status) return !UNPROVEN.has(status.state) || status.hasConverged;
   // While tasks of an earlier spec remain, the update planner has not processed the last update yet.
   const isCurrent = upToDate(() => view);
   for (const task of view.task.by("service", service.id))

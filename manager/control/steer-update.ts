@@ -34,6 +34,7 @@ export function steered(
   const status = service.updateStatus && {
     ...service.updateStatus,
     obstacle: UpdateStatusObstacle.NONE,
+    hasConverged: false,
   };
   const states: readonly UpdateStatusState[] = [
     UPDATING,

@@ -38,7 +38,12 @@ function replicasOn(
   );
   if (writers.length === 0 || (named && !writers.includes(named)))
     throw new SwarmError("not-found", `no such replica keeps data in a bind mount of ${path}`);
-  if (named && slotCount(named) > 1) return [{ service: named, slot: request.slot || 1 }];
+  if (named && slotCount(named) > 1) {
+    if (request.slot > 0 && request.slot <= slotCount(named))
+      return [{ service: named, slot: request.slot }];
+    const text = `name one of the ${slotCount(named)} replicas of ${request.service} with --replica SERVICE.SLOT`;
+    throw new SwarmError("invalid", text);
+  }
   const single = writers.filter((one) => slotCount(one) === 1);
   if (!named && single.length < writers.length)
     throw refusal(`several replicas have their own ${path}: name one with --replica SERVICE.SLOT`);

@@ -1,4 +1,4 @@
-import { ChangeKind, type Node, type Task } from "../../proto/generated.ts";
+import { ChangeKind, type Task } from "../../proto/generated.ts";
 import { runController, type Controller } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -12,10 +12,6 @@ import { WorkQueue } from "./work-queue.ts";
 const ENFORCE_SLICE_NODES_MAX = 50;
 
 /** Rejects tasks that no longer fit their node or volume after it has changed. */
-function withoutBinds(node: Node): Node {
-  return { ...node, description: node.description && { ...node.description, binds: null } };
-}
-
 class ConstraintEnforcer implements Controller {
   readonly name = "constraint-enforcer";
   readonly kinds = ["node", "volume"] as const;
@@ -34,11 +30,7 @@ class ConstraintEnforcer implements Controller {
   mark(event: StoreEvent): void {
     if (event.change === ChangeKind.REMOVE) return;
     if (event.kind === "volume") this.#dirty.add(event.object.id, "volume");
-    // An update with a new bind mount makes all nodes report. That must not enforce its constraints ahead of it.
-    if (
-      event.kind === "node" &&
-      isNodeChange(event.old && withoutBinds(event.old), withoutBinds(event.object), event.change)
-    )
+    if (event.kind === "node" && isNodeChange(event.old, event.object, event.change))
       this.#dirty.add(event.object.id, "node");
   }
 

@@ -32,6 +32,9 @@ const TASKS_PER_REST_MS = 100;
 /** Smaller services do not rest. */
 const REST_TASKS_MIN = 2_000;
 
+/** `Task.stops_first`; see `Store.heldBack`. */
+const STOPS_FIRST_FIELD = "Task.650";
+
 /** Plans one service from its slots and records the changes in `draft`. */
 type ServicePlan = (
   ctx: ServiceContext,
@@ -179,7 +182,8 @@ export class ServiceController implements Controller {
       planRemoval(tasks, draft);
       if (service && tasks.size === 0) draft.removeService(service);
     } else {
-      const ctx = contextOf(service, view, time.nowMs, this.#timeline);
+      const canPrepare = !this.#modules.store.heldBack.has(STOPS_FIRST_FIELD);
+      const ctx = contextOf(service, view, time.nowMs, this.#timeline, canPrepare);
       if (awaitsPlacementFacts(ctx, view)) draft.wake(ctx.now + PLACEMENT_CHECK_MS);
       else if (!planPreStart(ctx, view, draft))
         this.#mode.plan(ctx, this.#table(id, tasks), draft, view);

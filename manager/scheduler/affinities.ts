@@ -1,4 +1,4 @@
-import type { Affinity } from "../../proto/generated.ts";
+import type { Affinity, Service } from "../../proto/generated.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { Group, OpenPicker, Picker } from "./strategies/strategy.ts";
 
@@ -41,6 +41,14 @@ export function scorer(affinities: readonly Affinity[]): (info: NodeInfo) => num
 export function withAffinities(affinities: readonly Affinity[], open: OpenPicker): OpenPicker {
   if (affinities.length === 0) return open;
   const scoreOf = scorer(affinities);
+  return (nodes, group) => layered(nodes, group, open, scoreOf);
+}
+
+/** `open` picks first among the nodes with one of the services. Unlike the store, these also show the placements of this round. */
+export function nearServices(services: readonly Service[], open: OpenPicker): OpenPicker {
+  if (services.length === 0) return open;
+  const scoreOf = (info: NodeInfo): number =>
+    services.filter(({ id }) => info.countOf(id) > 0).length;
   return (nodes, group) => layered(nodes, group, open, scoreOf);
 }
 

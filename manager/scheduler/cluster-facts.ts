@@ -1,12 +1,12 @@
 import type { NodesWith } from "../../model/bind-sources.ts";
 import { linkedServices } from "../../model/linked-services.ts";
-import { decide } from "../../model/stop-rule.ts";
+import type { RuleContext } from "../../model/stop-rule.ts";
 import { hasEnded, isCompleted, isWanted } from "../../model/task-state.ts";
 import {
   VolumePolicy,
   type Network,
   type Node,
-  type TaskSpec,
+  type Service,
   type ServiceSpec,
   type Task,
   type Volume,
@@ -40,10 +40,10 @@ export interface ClusterFacts {
   /** The nodes that have a path. */
   readonly nodesWith: NodesWith;
   readonly nodes: () => Iterable<Node>;
-  /** The task specs of the services that have to run on the same node as this one. */
-  readonly linkedSpecs: (serviceId: string) => readonly TaskSpec[];
-  /** Whether the stop rule lets the task be preempted, after the tasks that are `going`. */
-  readonly mayPreempt: (task: Task, going: readonly Task[]) => boolean;
+  /** The services that have to run on the same node as this one. */
+  readonly linkedTo: (serviceId: string) => readonly Service[];
+  /** What the stop rule knows about a service with `min_available`. Without that limit, nothing keeps its tasks from a preemption. */
+  readonly limitOf: (serviceId: string) => RuleContext | undefined;
 }
 
 /** The facts of a cluster without networks and volumes, in which every node is a member. */
@@ -60,8 +60,8 @@ export const NO_FACTS: ClusterFacts = {
   slotsAwaitedOn: () => new Set(),
   nodesWith: () => [],
   nodes: () => [],
-  linkedSpecs: () => [],
-  mayPreempt: () => true,
+  linkedTo: () => [],
+  limitOf: () => undefined,
 };
 
 const GROUP = "group:";
@@ -85,12 +85,14 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
     slotsAwaitedOn: (serviceId, nodeId) => slotsAwaitedOn(store.view, serviceId, nodeId),
     nodesWith: (path) => store.view.node.by("bindSource", path),
     nodes: () => store.view.node.all(),
-    linkedSpecs: (serviceId) => {
+    linkedTo: (serviceId) => {
       const service = store.view.service.get(serviceId);
-      const linked = service ? linkedServices(service, volumeLookupOf(store.view)) : [];
-      return linked.flatMap(({ spec }) => spec?.task ?? []);
+      return service ? linkedServices(service, volumeLookupOf(store.view)) : [];
     },
-    mayPreempt: (task, going) => mayPreempt(store.view, task, going),
+    limitOf: (serviceId) => {
+      const service = store.view.service.get(serviceId);
+      return service?.spec?.minAvailable ? ruleContextOf(service, store.view) : undefined;
+    },
   };
 }
 
@@ -108,15 +110,6 @@ function slotsAwaitedOn(view: StoreView, serviceId: string, nodeId: string): Set
   for (const hold of view.service.get(serviceId)?.holds ?? [])
     if (hold.nodeId === nodeId) slots.add(hold.slot);
   return slots;
-}
-
-function mayPreempt(view: StoreView, task: Task, going: readonly Task[]): boolean {
-  const service = view.service.get(task.serviceId);
-  // Only a limit can keep a task that yields to a priority, and most services have none.
-  if (!service?.spec?.minAvailable) return true;
-  const ctx = ruleContextOf(service, view);
-  for (const other of going) if (other.serviceId === service.id) ctx.noteDown(other.slot);
-  return decide(ctx, { kind: "stop", cause: "preemption", task }).isAllowed;
 }
 
 /** One task's use of a volume. */

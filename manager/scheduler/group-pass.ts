@@ -2,8 +2,9 @@ import type { Random } from "../../lib/random.ts";
 import { isLastChoice } from "../../model/conditions.ts";
 import { unreachableNodes } from "../../model/unreachable-nodes.ts";
 import { reservationOf } from "../../model/reservation.ts";
+import { taskMounts } from "../../model/workload.ts";
 import { PlacementStrategy, type Task } from "../../proto/generated.ts";
-import { withAffinities } from "./affinities.ts";
+import { nearServices, withAffinities } from "./affinities.ts";
 import { chooseVolumes } from "./cluster-mounts.ts";
 import { claimGeneric } from "./generic-resources.ts";
 import { groupKey, type NodeInfo } from "./node-info.ts";
@@ -121,7 +122,11 @@ export class GroupPass {
     const reserved = reservationOf(sample);
     const { preferences = [], affinities = [], strategy } = sample.spec?.placement ?? {};
     const { open } = strategyOf(strategy ?? PlacementStrategy.DEFAULT, defaultStrategy);
-    return withPreferences(preferences, withAffinities(affinities, open), fitting, {
+    // Services that share data and leave a node together go to the same one.
+    const hasMounts = taskMounts(sample.spec).length > 0;
+    const linked = hasMounts ? (fitting[0]?.facts.linkedTo(sample.serviceId) ?? []) : [];
+    const pick = nearServices(linked, withAffinities(affinities, open));
+    return withPreferences(preferences, pick, fitting, {
       serviceId: sample.serviceId,
       failures: (node) => node.failures.of(key, nowMs),
       roomOn: (node) => node.roomFor(reserved),

@@ -1,4 +1,5 @@
 import { yieldsTo } from "../../model/priority.ts";
+import { decide, type RuleContext } from "../../model/stop-rule.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { resourceFilter } from "./filters/resources.ts";
@@ -25,6 +26,8 @@ export class Preemptor {
   readonly #holds: Placement[] = [];
   /** The victims of this round, which the store does not show yet. */
   readonly #chosen = new Map<string, Task>();
+  /** See `ClusterFacts.limitOf`. Kept for a round, because each reads all tasks of its service. */
+  readonly #limits = new Map<string, RuleContext | undefined>();
 
   constructor(nodes: NodeSet) {
     this.#nodes = nodes;
@@ -34,6 +37,7 @@ export class Preemptor {
   release(): void {
     for (const { counted, nodeId } of this.#holds.splice(0)) this.#nodes.forget(counted, nodeId);
     this.#chosen.clear();
+    this.#limits.clear();
   }
 
   /** Holds room for a task that fits nowhere now. Undefined if no preemption would let it fit. */
@@ -93,11 +97,24 @@ export class Preemptor {
     const going = [...this.#chosen.values()];
     const allowed: Task[] = [];
     for (const task of candidates.toReversed()) {
-      if (!this.#nodes.facts.mayPreempt(task, going)) continue;
+      if (!this.#mayStop(task, going)) continue;
       going.push(task);
       allowed.push(task);
     }
     return allowed.reverse();
+  }
+
+  #mayStop(task: Task, going: readonly Task[]): boolean {
+    const { serviceId } = task;
+    if (!this.#limits.has(serviceId))
+      this.#limits.set(serviceId, this.#nodes.facts.limitOf(serviceId));
+    const ctx = this.#limits.get(serviceId);
+    if (!ctx) return true;
+    const lost = going.filter(
+      (one) => one.serviceId === serviceId && ctx.available().has(one.slot),
+    );
+    const minimum = (ctx.service.spec?.minAvailable ?? 0) + lost.length;
+    return decide(ctx, { kind: "stop", cause: "preemption", task, minimum }).isAllowed;
   }
 }
 

@@ -10,10 +10,14 @@ export function checkMinAvailable(spec: ServiceSpec): void {
     throw invalid("skep.min-available is not for jobs, whose tasks are meant to end");
   if (spec.mode !== "replicated") return;
   const replicas = spec.autoscale?.replicasMin ?? spec.replicated.replicas;
-  const startsFirst = spec.update?.order === UpdateConfigOrder.START_FIRST;
+  const startsFirst = [spec.update, spec.rollback].every(
+    (config) => config?.order === UpdateConfigOrder.START_FIRST,
+  );
   if (replicas > minAvailable || (replicas === minAvailable && startsFirst)) return;
   const lack =
-    replicas < minAvailable ? "fewer than that" : "so none could ever be stopped for an update";
+    replicas < minAvailable
+      ? "fewer than that"
+      : "so none could be stopped unless both --update-order and --rollback-order are start-first";
   throw invalid(
     `service ${spec.annotations?.name} needs ${minAvailable} available (skep.min-available) and would have ${replicas} replicas, ${lack}. ` +
       "Keep more replicas, or lower the limit with --min-available (0 removes it)",

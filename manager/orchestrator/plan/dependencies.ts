@@ -5,6 +5,7 @@ import { ServiceDependencyCondition, type Service } from "../../../proto/generat
 export function heldText([first]: readonly Unmet[]): string {
   if (!first) return "";
   const { serviceName, condition } = first.dependency;
+  if (first.failure !== "") return `held because service ${serviceName} ${first.failure}`;
   return `held until service ${serviceName} ${WORDS[condition]}`;
 }
 

@@ -1,7 +1,9 @@
 import { assert } from "../../../lib/assert.ts";
 import { permits, type Permit } from "../../../model/stop-rule.ts";
 import { isWanted, stateOf } from "../../../model/task-state.ts";
+import { storageOf } from "../../../model/task-storage.ts";
 import { codec } from "../../../proto/codec.ts";
+import { make } from "../../../proto/codec.ts";
 import { TaskState, type Service, type Task, type TaskSpec } from "../../../proto/generated.ts";
 import type { Slot } from "./slot.ts";
 
@@ -145,7 +147,12 @@ export class Draft {
     if (task.desiredState >= desired) return;
     const runs = isWanted(task) && stateOf(task) === TaskState.RUNNING;
     assert(!runs || permits(permit, task), "the stop rule has allowed the task to stop");
-    const ended = { ...task, desiredState: desired };
+    const wasOnlyPrepared =
+      task.desiredState === TaskState.READY && storageOf(task.spec).isWritable;
+    const origin = wasOnlyPrepared
+      ? make("TaskOrigin", { ...task.origin, wasOnlyPrepared })
+      : task.origin;
+    const ended = { ...task, desiredState: desired, origin };
     this.#touch(slot);
     slot.wanted = slot.wanted.filter((other) => other !== task);
     if (this.#creates.delete(task)) return;

@@ -13,13 +13,14 @@ import {
   stateOf,
   stateSince,
 } from "../../../model/task-state.ts";
+import { isUpdating } from "../../../model/update-options.ts";
 import { TaskState, VolumeWait, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { mayRestart, originAfterMove } from "./restart-policy.ts";
 import { isLeaving, placeTask, type ServiceContext } from "./service-context.ts";
 import { type Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
-import { markStopsFirst, stop } from "./stops.ts";
+import { beginStopFirst, stop } from "./stops.ts";
 
 /** How long a drained task waits for a successor that has no node yet. */
 export const DRAIN_PLACE_WAIT_MS = 60_000;
@@ -52,29 +53,45 @@ export function planDrain(
   const slots = sorted.all;
   for (const slot of leaving.sort((a, b) => rank(a) - rank(b))) {
     if (draft.full) return;
-    beginMove(ctx, slot, draft);
+    const minimumOf = (task: Task): number => minimumFor(ctx, task, slots, slot, draft);
+    beginMove(ctx, slot, minimumOf, draft);
     const task = slot.wanted.find((other) => isLeaving(ctx, other));
     if (!task) continue;
     const successor = slot.wanted.find((other) => other !== task && !isLeaving(ctx, other));
     const isOutOfTime = successor !== undefined && hasHadItsTime(ctx, task, successor, draft);
-    const minimum = minimumFor(ctx, task, slots, slot, draft);
-    stop(ctx, slot, { cause: "drain", task, successor, isOutOfTime, minimum }, draft);
+    stop(
+      ctx,
+      slot,
+      { cause: "drain", task, successor, isOutOfTime, minimum: minimumOf(task) },
+      draft,
+    );
   }
 }
 
 /** Creates the successor of the slot's task, unless it has one or the restart policy allows none. */
-function beginMove(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+function beginMove(
+  ctx: ServiceContext,
+  slot: Slot,
+  minimumOf: (task: Task) => number,
+  draft: Draft,
+): void {
   const [task] = slot.wanted;
   if (!task || !slot.wanted.every((one) => isLeaving(ctx, one))) return;
   const isLater = (other: Task): boolean => orderOf(other) > orderOf(task);
   const tried = newestOf(slot.past, (other) => endedByItself(other) && isLater(other));
   if (!mayRestart(tried ?? task, ctx.service)) return;
-  for (const one of slot.wanted)
-    if (!startsFirst(ctx.service, "drain", one)) markStopsFirst(slot, one, draft);
+  for (const one of slot.wanted) {
+    if (startsFirst(ctx.service, "drain", one)) continue;
+    const request = { cause: "drain", task: one, minimum: minimumOf(one) } as const;
+    if (!beginStopFirst(ctx, slot, request, draft)) return;
+  }
   placeTask(ctx, slot, draft, originAfterMove(task, ctx.service, reasonOf(ctx, task)));
 }
 
 function hasHadItsTime(ctx: ServiceContext, task: Task, successor: Task, draft: Draft): boolean {
+  // The successor is that of an update, which has its own deadline. If it fails, the task gets one of its own release.
+  const isForUpdate = isUpdating(ctx.service) && ctx.isDirty(task);
+  if (isForUpdate && !isShuttingDown(ctx.node(task.nodeId))) return false;
   const attempts = restartsOf(ctx, successor) - restartsOf(ctx, task);
   return attempts >= DRAIN_ATTEMPTS_MAX || isWaitOver(ctx, task, successor, draft);
 }

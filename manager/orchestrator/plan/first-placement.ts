@@ -6,10 +6,11 @@ import { hasOneTask, linkedServices } from "../../../model/linked-services.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { isOnNode, isSchedulable, isSilent, isWanted } from "../../../model/task-state.ts";
 import { storageOf } from "../../../model/task-storage.ts";
-import type { DataContext } from "../../../model/volume-binding.ts";
+import { waitsFor, type DataContext } from "../../../model/volume-binding.ts";
 import type { VolumeLookup } from "../../../model/volume-copies.ts";
 import { replicaOf } from "../../../model/volume-mounts.ts";
 import { hasStarted } from "../../../model/volume-use.ts";
+import { taskMounts } from "../../../model/workload.ts";
 import type { Timeline } from "../../../lib/timeline.ts";
 import { BindSourceState, type Node, type Service, type Task } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -45,10 +46,12 @@ function suits({ service }: PlacementContext, node: Node): boolean {
   return nodeFits(node, service.spec?.task?.placement?.constraints ?? []);
 }
 
-/** The node for the first task of a service; undefined if any will do. */
+/** The node for a task whose service has no data of its own yet; undefined if any will do. */
 export function firstNodeOf(ctx: PlacementContext): Node | undefined {
   const { service, volumes } = ctx;
-  if (!hasOneTask(service) || service.spec?.task?.placement?.scheduler) return undefined;
+  const { task = null } = service.spec ?? {};
+  if (!hasOneTask(service) || task?.placement?.scheduler || taskMounts(task).length === 0)
+    return undefined;
   const linked = linkedServices(service, volumes);
   for (const other of linked) {
     const node = nodeOf(ctx, other);
@@ -60,7 +63,7 @@ export function firstNodeOf(ctx: PlacementContext): Node | undefined {
       const [only, other] = [...volumes.nodesWith(path)].filter(
         (node) => reportOn(node, path)?.state === BindSourceState.FILLED && suits(ctx, node),
       );
-      if (only && !other && isSchedulable(only)) return only;
+      if (only && !other && waitsFor(ctx, only)) return only;
     }
   return undefined;
 }

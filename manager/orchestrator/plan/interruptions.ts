@@ -2,9 +2,10 @@
 import { BRAKE_STEP_MS } from "../../../lib/brake.ts";
 import { hasEngineFailed } from "../../../model/conditions.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
+import { isAbandoned } from "../../../model/stop-rule.ts";
 import { isVacated, stateSince } from "../../../model/task-state.ts";
 import { Interruption, type Task } from "../../../proto/generated.ts";
-import { isAbandoned, type ServiceContext } from "./service-context.ts";
+import type { ServiceContext } from "./service-context.ts";
 
 /** The minimum wait. It lets the node's conditions arrive, which are sent separately. */
 export const INTERRUPTION_WAIT_MS = 2_000;

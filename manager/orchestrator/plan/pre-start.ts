@@ -10,6 +10,7 @@ import {
 } from "../../../model/pre-start.ts";
 import { createdAt, hasEnded, stateOf, stateSince } from "../../../model/task-state.ts";
 import { updateOptions } from "../../../model/update-options.ts";
+import { isAbandoned, mayStillRun } from "../../../model/stop-rule.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   TaskState,
@@ -22,7 +23,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
-import { contextOf, isAbandoned, mayStillRun, type ServiceContext } from "./service-context.ts";
+import { contextOf, type ServiceContext } from "./service-context.ts";
 
 /** How often a step's job is checked. Its events do not mark the service. */
 const CHECK_MS = 500;

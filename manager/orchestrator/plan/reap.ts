@@ -1,8 +1,8 @@
-import { orderOf } from "../../../model/newest-task.ts";
+import { newestOf, orderOf } from "../../../model/newest-task.ts";
 import { DEFAULTS } from "../../../lib/defaults.ts";
 import { hasEnded, isWanted, stateOf } from "../../../model/task-state.ts";
 import { isSticky } from "../../../model/volume-binding.ts";
-import { isRecorded } from "../../../model/volume-use.ts";
+import { hasStarted, isRecorded } from "../../../model/volume-use.ts";
 import { TaskState, type Cluster, type Service, type Task } from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -38,9 +38,11 @@ export function planReap(view: StoreView, tasks: Iterable<Task>, draft: Draft): 
   const last = old.at(-1);
   const isFollowed = (task: Task): boolean => orderOf(task) >= (last ? orderOf(last) : 0);
   if (!rest.some((task) => isWanted(task) && !hasEnded(task) && isFollowed(task))) old.pop();
+  // Until its successor has started, the last task that did shows that this is no new release (model/dependencies.ts).
+  const lastStarted = service?.spec?.dependsOn.length ? newestOf(rest, hasStarted) : undefined;
   for (const task of old.slice(0, rest.length - limit)) {
     if (draft.full) return;
-    draft.remove(task);
+    if (task !== lastStarted) draft.remove(task);
   }
 }
 

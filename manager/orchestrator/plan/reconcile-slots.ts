@@ -1,9 +1,14 @@
+import { newestOf } from "../../../model/newest-task.ts";
+import { hasEnded, stateOf } from "../../../model/task-state.ts";
 import { isHalted } from "../../../model/update-options.ts";
+import { hasStarted } from "../../../model/volume-use.ts";
+import { make } from "../../../proto/codec.ts";
+import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { planDrain } from "./drain.ts";
 import { planMoves } from "./moves.ts";
 import { planRestarts } from "./restarts.ts";
-import { contextAt, isLeaving, type ServiceContext } from "./service-context.ts";
+import { contextAt, isLeaving, placeTask, type ServiceContext } from "./service-context.ts";
 import type { Slot } from "./slot.ts";
 import { planStarts } from "./starts.ts";
 import { steadyOf, type SortedSlots } from "./steady.ts";
@@ -16,7 +21,12 @@ export function reconcileSlots(ctx: ServiceContext, slots: SortedSlots, draft: D
   const unsettled: Slot[] = [];
   for (const slot of slots.others)
     if (!slot.steady && !steadyOf(slot, ctx.node)) unsettled.push(slot);
-  if (isHalted(ctx.service)) for (const slot of unsettled) withdrawUpdate(ctx, slot, draft);
+  if (isHalted(ctx.service)) {
+    const starting = [...slots.groups].flatMap((group) =>
+      group.isRunning ? [] : [...group.slots],
+    );
+    for (const slot of [...slots.others, ...starting]) withdrawUpdate(ctx, slot, draft);
+  }
   const reached: Slot[] = [];
   const heldBack: Slot[] = [];
   for (const slot of unsettled) (contextAt(ctx, slot) === ctx ? reached : heldBack).push(slot);
@@ -27,9 +37,26 @@ export function reconcileSlots(ctx: ServiceContext, slots: SortedSlots, draft: D
 
 /** A paused update stops no more tasks. A task that has to leave its node gets a successor of its own spec instead. */
 function withdrawUpdate(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+  if (draft.full || slot.wanted.every((one) => ctx.isDirty(one))) return;
   const task = predecessorIn(slot);
-  if (!task || draft.full || slot.wanted.every((one) => ctx.isDirty(one))) return;
+  if (!task) return restoreRelease(ctx, slot, draft);
   if (ctx.isDirty(task) && (ctx.heldBack || !isLeaving(ctx, task))) withdraw(slot, draft);
+}
+
+/** Brings the old release back if its task has ended during the update, and the new one could not even be prepared. */
+function restoreRelease(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+  const last = newestOf([...slot.past, ...slot.wanted], hasStarted);
+  const isUnprepared = (task: Task): boolean =>
+    !ctx.isDirty(task) && (stateOf(task) < TaskState.READY || hasEnded(task));
+  if (!ctx.heldBack || !last || !ctx.isDirty(last) || !slot.wanted.every(isUnprepared)) return;
+  for (const task of slot.wanted)
+    draft.end(slot, task, hasEnded(task) ? TaskState.SHUTDOWN : TaskState.REMOVE);
+  placeTask(
+    ctx.heldBack,
+    slot,
+    draft,
+    make("TaskOrigin", { reason: "restored: its update has failed" }),
+  );
 }
 
 function settle(

@@ -55,6 +55,7 @@ export function isNodeChange(old: Node | undefined, node: Node, change: ChangeKi
     old.isDrainForced !== node.isDrainForced ||
     old.role !== node.role ||
     !same(old.spec, node.spec) ||
-    !same(old.description, node.description)
+    // A new bind mount makes all nodes report. Plans that need the reports look again by themselves.
+    !same({ ...old.description, binds: null }, { ...node.description, binds: null })
   );
 }

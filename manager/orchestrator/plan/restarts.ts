@@ -1,4 +1,5 @@
 import { preemptionText } from "../../../model/priority.ts";
+import { isAbandoned } from "../../../model/stop-rule.ts";
 import {
   endedByItself,
   hasEnded,
@@ -15,8 +16,8 @@ import type { Draft } from "./draft.ts";
 import { replaceableAt } from "./interruptions.ts";
 import { mayRestart, mayStartAt, originAfterFailure, originAfterMove } from "./restart-policy.ts";
 import {
-  isAbandoned,
   isLeaving,
+  isMisplaced,
   originalIn,
   placeTask,
   type ServiceContext,
@@ -82,7 +83,7 @@ function mustBeReplaced(ctx: ServiceContext, slot: Slot, task: Task): boolean {
   if (hasEnded(task)) return !isCompleted(task);
   if (task.preemption) return true;
   if (task.nodeId === "" || isLeaving(ctx, task)) return false;
-  if (isVacated(ctx.node(task.nodeId))) return true;
+  if (isVacated(ctx.node(task.nodeId)) || isMisplaced(ctx, task)) return true;
   return isAbandoned(ctx, task) && task !== originalIn(ctx, slot);
 }
 

@@ -14,6 +14,7 @@ import {
 } from "../../../model/task-state.ts";
 import { dirtyTest, type IsDirty, asksTheSame } from "../../../model/up-to-date.ts";
 import { isHalted, updateOptions } from "../../../model/update-options.ts";
+import { hasStarted } from "../../../model/volume-use.ts";
 import { Locator } from "../../../model/volume-location.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -38,8 +39,6 @@ import { bindingOf, DATA_NODE_WAIT_MS, type VolumeContext } from "./slot-data.ts
 import { writtenNodesOf } from "./slot-directories.ts";
 import { isForSpec } from "./update-origin.ts";
 
-export { isAbandoned, mayStillRun };
-
 /** The inputs of a plan for one service, apart from its tasks. */
 export interface ServiceContext extends TaskSource, VolumeContext, StoredRuleContext {
   /** The stored tasks of a slot by its number, from all runs of a job. */
@@ -47,6 +46,8 @@ export interface ServiceContext extends TaskSource, VolumeContext, StoredRuleCon
   readonly isDirty: IsDirty;
   /** See {@link engineHolds}. */
   readonly engineHolds: () => ReadonlyMap<string, number>;
+  /** Whether all managers know `Task.stops_first`. */
+  readonly canPrepareFirst: boolean;
   /** The dependencies that `held` is about. */
   readonly unmet: readonly Unmet[];
   /** Why the store would refuse the given state of the service; empty if it would not. */
@@ -61,6 +62,7 @@ export function contextOf(
   view: StoreView,
   now: number,
   timeline: Timeline,
+  canPrepareFirst = true,
 ): ServiceContext {
   // Both contexts count the available slots together.
   const { available, hasUnconfirmed, noteDown } = ruleContextOf(service, view, now);
@@ -81,6 +83,7 @@ export function contextOf(
       isDirty: dirtyTest(one, rule.node),
       isDelayed: (task) => mayStartAt(task, { service: one, now, timeline }) > now,
       engineHolds: () => (holds ??= engineHolds(view.node.all())),
+      canPrepareFirst,
       unmet,
       held: heldText(unmet),
       refusal: (wanted) => view.refusal("service", wanted)?.message ?? "",
@@ -115,8 +118,10 @@ function stillServing(ctx: ServiceContext, view: StoreView): Service | undefined
   const { spec, previousSpec } = service;
   if (!spec || !previousSpec || isJob(spec) || !isInDoubt(ctx)) return undefined;
   if (asksTheSame(previousSpec, spec)) return undefined;
+  // After a failure, a slot whose new task was never prepared goes back too: see `withdrawUpdate`.
+  const mayGoBack = (task: Task): boolean => isHalted(service) && !hasStarted(task);
   for (const task of view.task.by("service", service.id))
-    if (isWanted(task) && ctx.isDirty(task)) return withPreviousSpec(service);
+    if (isWanted(task) && (ctx.isDirty(task) || mayGoBack(task))) return withPreviousSpec(service);
   return undefined;
 }
 
@@ -148,9 +153,13 @@ export function goalOf({ service }: ServiceContext): TaskState {
  * stay: their work would be done twice.
  */
 export function isLeaving(ctx: ServiceContext, task: Task): boolean {
+  return stateOf(task) === TaskState.RUNNING && isMisplaced(ctx, task);
+}
+
+/** Whether the plans have to take the task off its node, which is up. */
+export function isMisplaced(ctx: ServiceContext, task: Task): boolean {
   const { service, node } = ctx;
-  if (task.nodeId === "" || isJob(service.spec) || stateOf(task) !== TaskState.RUNNING)
-    return false;
+  if (task.nodeId === "" || isJob(service.spec)) return false;
   const host = node(task.nodeId);
   if (isLost(host) || !mustLeaveNode(ctx, task)) return false;
   if (isVacated(host)) return true;

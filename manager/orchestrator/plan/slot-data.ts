@@ -57,7 +57,7 @@ export function bindingOf(
   const byTasks = unrecordedBinding(ctx, tasks, successor, locations !== undefined);
   if (byTasks.volumeNodeId !== "" || byTasks.leftVolumes) return byTasks;
   if (home !== undefined) return directoryBinding(ctx, home, mayLeave);
-  return { ...UNBOUND, volumeNodeId: (isFirst && firstNodeOf(ctx)?.id) || "" };
+  return { ...UNBOUND, volumeNodeId: (!mayLeave && firstNodeOf(ctx)?.id) || "" };
 }
 
 /** The binding by the slot's tasks. Once the records cover the slot, that matters only for a sticky or waiting task. */

@@ -1,9 +1,10 @@
+import { isAbandoned } from "../../../model/stop-rule.ts";
 import { endedByItself, isAvailable, isCompleted, isStandIn } from "../../../model/task-state.ts";
 import { isJob } from "../../../model/workload.ts";
 import { TaskState, type Task, type TaskOrigin } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { mayRestart } from "./restart-policy.ts";
-import { isAbandoned, originalIn, placeTask, type ServiceContext } from "./service-context.ts";
+import { originalIn, placeTask, type ServiceContext } from "./service-context.ts";
 import { newestOf, orderOf } from "../../../model/newest-task.ts";
 import { type Slot } from "./slot.ts";
 import { giveUp } from "./stops.ts";

@@ -1,10 +1,10 @@
 import {
   isAvailable,
   isMoving,
+  isRunning,
   isStandIn,
   isStranded,
   isVacated,
-  stateOf,
 } from "../../../model/task-state.ts";
 import type { StopCause } from "../../../model/stop-rule.ts";
 import { make } from "../../../proto/codec.ts";
@@ -87,8 +87,4 @@ export function successorOf(ctx: ServiceContext, slot: Slot): Task | undefined {
   );
   const candidates = [stays, current, slot.wanted].find((tasks) => tasks.length > 0) ?? [];
   return candidates.find(isAvailable) ?? candidates.find(isRunning) ?? newestOf(candidates);
-}
-
-function isRunning(task: Task): boolean {
-  return stateOf(task) === TaskState.RUNNING;
 }

@@ -27,6 +27,8 @@ export interface UpdateFailure {
   readonly text: string;
   /** Whether the task did not run within the deadline. */
   readonly overdue: boolean;
+  /** Whether that is because the stop rule does not let its predecessor go. @default false */
+  readonly isHeld?: boolean;
 }
 
 /** The options of an update, and the draft for its next step. */
@@ -213,5 +215,5 @@ function overdue(task: Task, options: UpdateOptions, at: number): UpdateFailure 
   const text = notReadyReason(task)
     ? `because task ${task.id} was not ready within ${limit}: ${notReadyReason(task)}`
     : `because task ${task.id} did not run within ${limit}: ${why}`;
-  return { at, overdue: true, text };
+  return { at, overdue: true, text, isHeld: Boolean(task.origin?.waitsFor) };
 }

@@ -10,16 +10,14 @@ import {
   slotsOf,
 } from "../../../model/release.ts";
 import { startsFirst } from "../../../model/stop-rule.ts";
-import { isAvailable, stateOf } from "../../../model/task-state.ts";
+import { isAvailable, isRunning } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import {
-  TaskState,
   UpdateConfigFailureAction,
   UpdateStatusObstacle as Obstacle,
   UpdateStatusState,
   type ReleaseProgress,
   type Service,
-  type Task,
   type UpdateStatus,
 } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
@@ -28,7 +26,7 @@ import { STEP_MS_MAX } from "./pre-start.ts";
 import { nextTurn, overdueText, releaseDeadline } from "./release.ts";
 import type { Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
-import { markStopsFirst, predecessorIn, stop } from "./stops.ts";
+import { beginStopFirst, predecessorIn, stop } from "./stops.ts";
 import {
   isHalted,
   isRollback,
@@ -46,6 +44,8 @@ import { isOutOfDate, type UpdateFailure } from "./update-verdict.ts";
 
 /** Added to a delay that is longer than the monitor period, so that the last task is monitored too. */
 const MONITOR_MARGIN_MS = 1_000;
+
+const CONVERGED = "all tasks are updated, and are watched until their checks can have failed";
 
 /** How often an update looks at a dependency that it waits for. No event says that a job is not restarted. */
 const DEPENDENCY_CHECK_MS = 1_000;
@@ -158,7 +158,9 @@ function decisiveFailure(
   goal: number,
   options: UpdateOptions,
 ): UpdateFailure | undefined {
-  if (options.failureAction === UpdateConfigFailureAction.CONTINUE) return undefined;
+  // An update cannot go on past a slot that the stop rule holds, whatever it tolerates.
+  const held = failures.find(({ isHeld }) => isHeld);
+  if (held || options.failureAction === UpdateConfigFailureAction.CONTINUE) return held;
   // A stepwise release counts only the tasks that had to be replaced so far.
   const tried = Math.min(total, Math.max(1, goal));
   if (failures.length === 0 || failures.length / tried <= options.maxFailureRatio) return undefined;
@@ -216,15 +218,23 @@ function missedDeadline(
 
 /** Whether the last task has passed the monitor period. */
 function isWatched(
-  { now }: ServiceContext,
+  { now, service }: ServiceContext,
   { total, lastDoneAt }: UpdateProgress,
-  { delayMs, monitorMs }: UpdateOptions,
+  { delayMs, monitorMs, checksMs }: UpdateOptions,
   draft: Draft,
 ): boolean {
-  const watchMs = delayMs >= monitorMs ? delayMs + MONITOR_MARGIN_MS : monitorMs;
-  const watchedAt = lastDoneAt + watchMs;
-  if (total === 0 || watchedAt <= now) return true;
-  draft.wake(watchedAt);
+  const endOf = (periodMs: number): number =>
+    lastDoneAt + (delayMs >= periodMs ? delayMs + MONITOR_MARGIN_MS : periodMs);
+  if (total === 0 || endOf(monitorMs) <= now) return true;
+  // Clients report success before the checks can have failed, and users go on from there.
+  const convergedAt = endOf(monitorMs - checksMs);
+  draft.wake(convergedAt > now ? convergedAt : endOf(monitorMs));
+  const status = service.updateStatus;
+  if (convergedAt <= now && status && !status.release && status.message !== CONVERGED)
+    draft.updateService({
+      ...service,
+      updateStatus: { ...status, message: CONVERGED, hasConverged: true },
+    });
   return false;
 }
 
@@ -292,7 +302,7 @@ function beginSlots(
   // The next successors are prepared while the present ones stop and start. Otherwise each pull would lengthen the update.
   const isPreparing = (slot: Slot): boolean => slot.wanted.some(({ stopsFirst }) => stopsFirst);
   const preparing = [...progress.preparing].filter(([slot, isBusy]) => isBusy && isPreparing(slot));
-  const looksAhead = !isWatching && !startFirst && delayMs === 0;
+  const looksAhead = ctx.canPrepareFirst && !isWatching && !startFirst && delayMs === 0;
   let ahead = looksAhead ? parallelism - preparing.length : 0;
   // In most steps no slot can begin. Sorting thousands of slots is worthwhile only if one can.
   const mayLookAhead = (): boolean => ahead > 0 && free > -parallelism;
@@ -314,14 +324,10 @@ function beginSlot(ctx: ServiceContext, slot: Slot, draft: Draft): void {
     if (task !== kept) stop(ctx, slot, { cause: "update", task, minimum: 0 }, draft);
   // On a node that was given up, the task stays as the original of a stand-in.
   if (kept && !startsFirst(ctx.service, "update", kept) && kept !== originalIn(ctx, slot))
-    markStopsFirst(slot, kept, draft);
+    if (!beginStopFirst(ctx, slot, { cause: "update", task: kept }, draft)) return;
   placeTask(ctx, slot, draft, updateOrigin(runningUpdate(ctx.service)));
   // If the task never changes, no event triggers another plan.
   draft.wake(ctx.now + updateOptions(ctx.service).deadlineMs);
-}
-
-function isRunning(task: Task): boolean {
-  return stateOf(task) === TaskState.RUNNING;
 }
 
 /** The service with a new state of its update. An update that begins gets its own start time. */
@@ -346,6 +352,7 @@ function withStatus(
     completedAtMs: ends ? now : 0,
     release,
     obstacle,
+    hasConverged: false,
   };
   return { ...service, updateStatus: make("UpdateStatus", fields) };
 }

@@ -54,7 +54,9 @@ function linkedCheck(task: Task, facts: ClusterFacts): (node: Node) => boolean {
   // Moves and choices ask the filters too, about tasks that are not pending. They check each of the services themselves.
   const isFree = isPending(task) && task.nodeId === "" && task.volumeNodeId === "";
   const isFirst = isFree && schedulerOf(task) === "";
-  const linked = isFirst ? facts.linkedSpecs(task.serviceId) : [];
+  const linked = isFirst
+    ? facts.linkedTo(task.serviceId).map(({ spec }) => spec?.task ?? null)
+    : [];
   if (linked.length === 0) return () => true;
   const suits = (node: Node): boolean =>
     [task.spec, ...linked].every(

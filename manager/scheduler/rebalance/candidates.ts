@@ -1,7 +1,9 @@
+import { linkedServices } from "../../../model/linked-services.ts";
 import { isBoundToData } from "../../../model/priority.ts";
 import { startsFirst } from "../../../model/stop-rule.ts";
 import { TaskState, UpdateStatusState, type Service, type Task } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
+import { volumeLookupOf } from "../../store/volume-lookup.ts";
 
 /** Whether the service is stable: nothing else is about to move or replace its tasks. */
 export function isAtRest({ spec, updateStatus, pendingDelete }: Service): boolean {
@@ -43,7 +45,7 @@ export function movableTasks(
   service: Service,
   isCurrent: (task: Task) => boolean,
 ): readonly Task[] {
-  if (!isAtRest(service)) return [];
+  if (!isAtRest(service) || linkedServices(service, volumeLookupOf(view)).length > 0) return [];
   const movable: Task[] = [];
   for (const task of view.task.by("service", service.id)) {
     if (task.desiredState > TaskState.RUNNING) continue;

@@ -62,6 +62,14 @@ describe("the choice of a directory's node", () => {
     assert.equal(cluster.harness.running("db")[0]?.id, before);
   });
 
+  it("needs an existing slot of a service with several replicas", async () => {
+    await cluster.harness.add(
+      aService("many", { replicas: 2, spec: { task: taskWith([bind(PATH)]) } }),
+    );
+    for (const slot of [0, 9])
+      await assert.rejects(choose("node1", { service: "many", slot }), /one of the 2 replicas/);
+  });
+
   it("refuses a path that no replica writes to", async () => {
     const volume = { runtime: "", name: "/srv/other" };
     await assert.rejects(choose("node1", { volume }), /no such replica keeps data/);

@@ -270,7 +270,9 @@ describe("the records of local volumes", () => {
     beforeEach(async () => {
       await cluster.harness.stop();
       const fate = ({ nodeId, status }: Task) =>
-        nodeId === "node2" && status!.state >= TaskState.ASSIGNED ? { stuckAt: status!.state } : {};
+        nodeId === "node2"
+          ? { stuckAt: Math.max(status!.state, TaskState.READY) as TaskState }
+          : {};
       cluster = await RecordCluster.open({ fate });
       await failOver();
       cluster.disk("node2").add("data");

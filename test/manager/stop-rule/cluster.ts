@@ -1,4 +1,10 @@
+import assert from "node:assert/strict";
 import { openControl } from "../../../manager/control/control.ts";
+import {
+  isProven,
+  rolledBackService,
+  updatedService,
+} from "../../../manager/control/service-update.ts";
 import { ORCHESTRATORS } from "../../../manager/orchestrator/orchestrators.ts";
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";
 import { isOnNode, isWanted, stateOf } from "../../../model/task-state.ts";
@@ -200,6 +206,26 @@ export class RuleCluster {
         return { ...node, description: node.description && { ...node.description, binds } };
       });
     }
+  }
+
+  /** Updates the service's image as the control API does, which decides what a rollback returns to. */
+  deploy(id: string, image: string): Promise<void> {
+    const { store, clock } = this.harness;
+    return this.harness.change(id, (service) => {
+      const { spec } = service;
+      assert(spec?.task?.runtime === "container");
+      const task = { ...spec.task, container: { ...spec.task.container, image } };
+      const options = { nowMs: clock.now(), registryAuthFromPrevious: false };
+      return updatedService(
+        service,
+        { ...spec, task },
+        { ...options, isProven: isProven(service, store.view) },
+      );
+    });
+  }
+
+  rollBack(id: string): Promise<void> {
+    return this.harness.change(id, (one) => rolledBackService(one, this.harness.clock.now()));
   }
 
   async why({ id }: Task): Promise<string> {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { STACK_LABEL } from "../../../lib/docker-api/labels.ts";
 import { leftDirectoriesOf, storageOf } from "../../../model/task-storage.ts";
 import { make } from "../../../proto/codec.ts";
-import { NodeAvailability, type Mount } from "../../../proto/generated.ts";
+import { NodeAvailability, NodeState, type Mount } from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";
 import { bind, NFS, RuleCluster, taskWith, volume } from "./cluster.ts";
 
@@ -30,6 +30,7 @@ describe("the storage of a task", () => {
       [kindOf(NFS), kindOf(DATA, SHARED), kindOf(BOUND, SHARED)],
       Array(3).fill("shared"),
     );
+    assert.equal(kindOf(bind("/mnt/kafka", { target: "/kafka/logs" }), SHARED), "shared");
     assert.equal(kindOf(volume("data"), SHARED), "node", "the label does not cover a plain volume");
   });
 
@@ -218,5 +219,58 @@ describe("tasks with bind mounts", () => {
       });
       assert.deepEqual(nodes, Array(3).fill(nodes[0]));
     });
+  });
+});
+
+describe("a directory that a service has not written to", () => {
+  let cluster: RuleCluster;
+  afterEach(() => cluster.harness.stop());
+  beforeEach(async () => {
+    cluster = await RuleCluster.open(3);
+    await cluster.report(DATA.source, "empty", "filled", "empty");
+  });
+
+  it("is awaited if the only node with files is away for a moment", async () => {
+    await cluster.harness.setNodeState("node2", NodeState.DISCONNECTED);
+    await cluster.add("db", 1, { task: taskWith([DATA]) });
+    await cluster.up("node2");
+    await cluster.pass(5);
+    assert.deepEqual(cluster.nodes("db"), ["node2"]);
+  });
+
+  it("is looked for when an update adds it", async () => {
+    const placement = make("Placement", { constraints: ["node.id==node2"] });
+    await cluster.add("load", 2, { task: taskWith([], { placement }) });
+    await cluster.add("db", 1);
+    await cluster.harness.respec("db", (spec) => ({ ...spec, task: taskWith([DATA]) }));
+    await cluster.pass(10);
+    assert.deepEqual(cluster.nodes("db"), ["node2"]);
+  });
+
+  it("keeps a reader with its writers, in an update and in a drain", async () => {
+    const places = () => ["app", "worker", "nginx"].flatMap((name) => cluster.nodes(name));
+    for (const name of ["app", "worker"]) await cluster.add(name, 1, { task: taskWith([DATA]) });
+    await cluster.add("nginx", 1, { task: taskWith([{ ...DATA, readOnly: true }]) });
+    await cluster.deploy("nginx", "v2");
+    await cluster.pass(10);
+    assert.deepEqual(places(), Array(3).fill("node2"));
+    await cluster.drain("node2");
+    await cluster.pass(10);
+    assert.deepEqual(places(), Array(3).fill(cluster.nodes("app")[0]));
+    assert.notEqual(places()[0], "node2");
+  });
+
+  it("does not bind a replica whose share is no longer mounted there", async () => {
+    await cluster.report(DATA.source, "network", "network", "network");
+    await cluster.add("db", 1, { task: taskWith([DATA]) });
+    const task = cluster.running("db")[0]!;
+    const states = [1, 2, 3].map((n) => (`node${n}` === task.nodeId ? "empty" : "network"));
+    await cluster.report(DATA.source, ...states);
+    await cluster.crash(task);
+    await cluster.pass(10);
+    assert.deepEqual(
+      cluster.nodes("db").map((node) => node === task.nodeId),
+      [false],
+    );
   });
 });

@@ -61,7 +61,7 @@ describe("a planner that stops a running task", () => {
       filesWith(/import \{[^}]*\bgiveUp\b[^}]*\} from "\.\/stops\.ts"/),
       plans("global", "job-runs", "replicated", "restarts", "stand-ins"),
     );
-    // Each of these asks the rule first.
+    // Rejections and holds are not checked by a permit, so each new place needs a review.
     assert.deepEqual(
       filesWith(/TaskState\.REJECTED;\n/).filter((file) => file.includes("/plan/")),
       plans("enforce"),

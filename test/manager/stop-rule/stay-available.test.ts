@@ -128,6 +128,14 @@ describe("the stop rule: stay available", () => {
     );
   });
 
+  it("forecasts a reboot, in which replicas wait for their volumes instead of moving", async () => {
+    cluster = await RuleCluster.open(2);
+    await cluster.add("db", 3, { minAvailable: 2, task: taskWith([volume("db-{{.Task.Slot}}")]) });
+    const crowded = cluster.nodes("db").toSorted()[1]!;
+    const { services } = await cluster.api.whatIf({ down: [crowded] }, cluster.call);
+    assert.match(services[0]?.belowMinimum ?? "", /db would have 1 available task/);
+  });
+
   it("limits preemption", async () => {
     const resources = make("ResourceRequirements", {
       reservations: make("Resources", { memoryBytes: 5 * 2 ** 30 }),
@@ -166,8 +174,9 @@ describe("the stop rule: stay available", () => {
     const check = (replicas: number, spec: Fields<ServiceSpec> = {}) =>
       checkMinAvailable(aService("db", { replicas, spec: { minAvailable: 2, ...spec } }).spec!);
     check(3);
-    check(2, { update: make("UpdateConfig", { order: UpdateConfigOrder.START_FIRST }) });
-    assert.throws(() => check(2), /none could ever be stopped/);
+    const update = make("UpdateConfig", { order: UpdateConfigOrder.START_FIRST });
+    check(2, { update, rollback: update });
+    assert.throws(() => check(2, { update }), /none could be stopped/);
     assert.throws(() => check(0), /needs 2 available .* would have 0 replicas/);
     assert.throws(() => check(3, { mode: "globalJob", globalJob: {} }), /not for jobs/);
   });

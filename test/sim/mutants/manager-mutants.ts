@@ -38,8 +38,8 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
     ["update-not-watched", "an update is completed before its last task was watched"],
     [
       "orchestrator/plan/update.ts",
-      "if (total === 0 || watchedAt <= now) return true;",
-      "if (total >= 0 || watchedAt <= now) return true;",
+      "if (total === 0 || endOf(monitorMs) <= now) return true;",
+      "if (total >= 0) return true;",
     ],
   ),
   managerMutant(
@@ -60,12 +60,12 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
     ],
     [
       "orchestrator/service-controller.ts",
-      "      const ctx = contextOf(service, view, time.nowMs, this.#timeline);\n",
+      "      const ctx = contextOf(service, view, time.nowMs, this.#timeline, canPrepare);\n",
       "      const known = this.#begun.has(id) || !service.updateStatus;\n" +
         "      this.#begun.add(id);\n" +
         "      const startedAtMs = known ? service.updateStatus?.startedAtMs ?? 0 : 0;\n" +
         "      const updateStatus = service.updateStatus && { ...service.updateStatus, startedAtMs };\n" +
-        "      const ctx = contextOf({ ...service, updateStatus }, view, time.nowMs, this.#timeline);\n",
+        "      const ctx = contextOf({ ...service, updateStatus }, view, time.nowMs, this.#timeline, canPrepare);\n",
     ],
   ),
   managerMutant(
@@ -166,11 +166,7 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
   ),
   managerMutant(
     ["drain-stops-first", "a task on a drained node is ended before its successor runs"],
-    [
-      "orchestrator/plan/drain.ts",
-      'if (!startsFirst(ctx.service, "drain", one)) markStopsFirst(',
-      "markStopsFirst(",
-    ],
+    ["orchestrator/plan/drain.ts", 'if (startsFirst(ctx.service, "drain", one)) continue;', ""],
   ),
   managerMutant(
     ["orphans-at-once", "the tasks of a lost node are given up before it had its day"],

@@ -21,4 +21,6 @@ export const noVolumes = (service: Service) => ({
   isDelayed: () => false,
   available: () => new Set<number>(),
   noteDown: () => {},
+  hasUnconfirmed: () => false,
+  canPrepareFirst: true,
 });
