@@ -68,14 +68,13 @@ export function unmetDependencies(dependent: Service, view: DependencyView): rea
   });
 }
 
-/** Whether the service has yet to start a task of its current spec. What a rollback returns to has run before. */
+/** Whether the service has yet to start a task of its current spec. What a rollback returns to has run before, if anything has. */
 function isNewRelease(service: Service, view: DependencyView): boolean {
-  if (isRolledBack(service)) return false;
   const isDirty = dirtyTest(service, (id) => view.node.get(id));
   const started: Task[] = [];
   for (const task of view.task.by("service", service.id)) {
     if (!hasStarted(task)) continue;
-    if (isWanted(task) && !isDirty(task)) return false;
+    if (isRolledBack(service) || (isWanted(task) && !isDirty(task))) return false;
     started.push(task);
   }
   // Older history does not count: a release that is deployed a second time waits for its migration again.

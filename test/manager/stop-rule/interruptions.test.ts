@@ -125,6 +125,17 @@ describe("the stop rule, when something else happens during a replacement", () =
     assert.deepEqual(cluster.images("web"), ["v1"]);
   });
 
+  it("does not let a rollback start a service whose first migration has not completed", async () => {
+    cluster = await RuleCluster.open(3);
+    await cluster.add("migrate", 1);
+    const dependsOn = [{ serviceName: "migrate", condition: Condition.COMPLETED }];
+    await cluster.add("web", 1, { dependsOn });
+    await cluster.deploy("web", "v2");
+    await cluster.rollBack("web");
+    await cluster.pass(10);
+    assert.deepEqual(cluster.images("web"), []);
+  });
+
   for (const operation of ["an update", "a drain"])
     it(`leaves no prepared successor beside its predecessor for a leader of 0.4.0, in ${operation}`, async () => {
       cluster = await RuleCluster.open(3);
