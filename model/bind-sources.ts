@@ -17,7 +17,7 @@ import { taskMounts } from "./workload.ts";
 const BIND_SOURCES_MAX = 1_000;
 
 /** The path that nodes are asked about. For a template, that is the directory before its first action. */
-function askedPath(source: string): string {
+export function askedPath(source: string): string {
   const action = source.indexOf("{{");
   return action < 0 ? source : source.slice(0, source.lastIndexOf("/", action) + 1);
 }
@@ -31,6 +31,12 @@ function pathsOf(mounts: readonly Mount[]): readonly string[] {
 export function bindSourcesOf({ spec }: Service): readonly string[] {
   const isPlaced = spec?.mode === "replicated" || spec?.mode === "replicatedJob";
   return isPlaced ? pathsOf(taskMounts(spec.task)) : [];
+}
+
+/** The directories above a path, without the root. */
+export function parentsOf(path: string): readonly string[] {
+  const names = path.split("/").filter(Boolean);
+  return names.slice(1).map((_, at) => `/${names.slice(0, at + 1).join("/")}`);
 }
 
 /** The paths that nodes report on. */
@@ -58,15 +64,14 @@ export function presentPaths({ description }: Node): readonly string[] {
   return sources.filter(({ state }) => state !== BindSourceState.MISSING).map(({ path }) => path);
 }
 
-/** The nodes that have a path. */
-export type NodesWith = (path: string) => Iterable<Node>;
+/** What is known about a path on all nodes. */
+export type PathLookup = Pick<VolumeLookup, "nodesWith" | "directory">;
 
-/** Whether some node has the path on a network file system. */
-function onNetwork(path: string, nodesWith: NodesWith): BindSource | undefined {
-  for (const node of nodesWith(path)) {
-    const source = reportOn(node, path);
-    if (source?.isNetwork) return source;
-  }
+/** The path as a share, if some node has it on a network file system. After a power cut, only its record may say so. */
+function onNetwork(path: string, { nodesWith, directory }: PathLookup): BindSource | undefined {
+  const share = { path, state: BindSourceState.FILLED, isNetwork: true };
+  if (directory(path)?.isShared) return share;
+  for (const node of nodesWith(path)) if (reportOn(node, path)?.isNetwork) return share;
   return undefined;
 }
 
@@ -82,7 +87,7 @@ export function storageAt(task: Task, lookup: VolumeLookup, spec = task.spec): S
     // A node may have been removed or restarted, or have lost its mount. The others then tell whether the path is shared.
     bindSource: (source) => {
       const own = reportOn(node, askedPath(source));
-      return (isBare(own) && onNetwork(askedPath(source), lookup.nodesWith)) || own;
+      return (isBare(own) && onNetwork(askedPath(source), lookup)) || own;
     },
     copy: (source) =>
       [...lookup.copies(volumeKey(volumeAt(source, task, nodeScopeOf(node))))].find(
@@ -102,24 +107,22 @@ export interface MissingSource {
 /**
  * The bind sources that `node` lacks for a task, although another node has them. A path that no node has is left to the
  * runtime, which creates it or rejects the task as Docker does. So is a node that is too old to report.
- * @param nodesWith the candidates for the task that have a path
+ * @param paths its `nodesWith` gives only candidates for the task
  */
 export function missingSources(
   spec: TaskSpec | null | undefined,
   node: Node,
-  nodesWith: NodesWith,
+  paths: PathLookup,
 ): readonly MissingSource[] {
   if (!node.description?.binds) return [];
   const mounts = taskMounts(spec);
   const needed = pathsOf(mounts.filter(({ bind }) => !bind?.createMountpoint));
   return pathsOf(mounts).flatMap((path) => {
     const report = reportOn(node, path);
-    const { state = BindSourceState.MISSING } = report ?? {};
-    if (state === BindSourceState.MISSING && needed.includes(path)) {
-      const [other] = nodesWith(path);
-      return other ? { path, isUnmounted: false } : [];
-    }
     // An empty directory in place of a share is a mount point whose mount has failed. A database would start empty there.
-    return isBare(report) && onNetwork(path, nodesWith) ? { path, isUnmounted: true } : [];
+    if (isBare(report) && onNetwork(path, paths)) return { path, isUnmounted: true };
+    const isMissing = (report?.state ?? BindSourceState.MISSING) === BindSourceState.MISSING;
+    const [other] = isMissing && needed.includes(path) ? paths.nodesWith(path) : [];
+    return other ? { path, isUnmounted: false } : [];
   });
 }

@@ -1,11 +1,9 @@
 /** Services that have to run on one node, because they mount the same data, directly or through others. */
 import type { Service } from "../proto/generated.ts";
-import { storageAt } from "./bind-sources.ts";
-import { hostPathOf } from "./task-storage.ts";
+import { bindSourcesOf, parentsOf, storageAt } from "./bind-sources.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
 import { slotCount } from "./volume-location.ts";
 import { replicaOf, volumeRuntime } from "./volume-mounts.ts";
-import { taskMounts } from "./workload.ts";
 
 /** Larger groups are cut off. Their other members still follow the volumes that they mount themselves. */
 const LINKED_MAX = 100;
@@ -16,19 +14,20 @@ export function hasOneTask(service: Service): boolean {
   return (mode === "replicated" || mode === "replicatedJob") && slotCount(service) === 1;
 }
 
-/** The services that mount a local volume of `service`, or a directory on which one of the two keeps data. */
+/** The services that mount a local volume of `service`, or a directory in which one of the two keeps data, or a part of that. */
 function* neighboursOf(service: Service, lookup: VolumeLookup): Iterable<Service> {
   const task = replicaOf(service, 1);
   const { volumes, directories } = storageAt(task, lookup);
   for (const name of volumes)
     if (!name.includes("{{")) yield* lookup.mounting({ runtime: volumeRuntime(task.spec), name });
-  for (const path of taskMounts(task.spec).map(hostPathOf))
-    for (const other of lookup.binding(path)) {
-      const isData =
-        directories.includes(path) ||
-        storageAt(replicaOf(other, 1), lookup).directories.includes(path);
-      if (isData) yield other;
-    }
+  const keepsDataIn = (other: Service, path: string): boolean =>
+    storageAt(replicaOf(other, 1), lookup).directories.includes(path);
+  for (const path of directories) {
+    yield* lookup.binding(path);
+    yield* lookup.bindingBelow(path);
+  }
+  for (const path of bindSourcesOf(service).flatMap((one) => [one, ...parentsOf(one)]))
+    for (const other of lookup.binding(path)) if (keepsDataIn(other, path)) yield other;
 }
 
 /** The other services with one task that are linked to `service`, the nearest first. */

@@ -88,6 +88,8 @@ export interface RuleContext extends DataContext {
   readonly isDelayed: (task: Task) => boolean;
   /** See {@link availableSlots}. It reads all running tasks, so it is called only when it matters. */
   readonly available: () => ReadonlySet<SlotId>;
+  /** The tasks of removed services that may still write to the storage of `task`. */
+  readonly formerWriters: (task: Task) => readonly Task[];
   /** Whether some running task {@link isUnconfirmed}. Called only for stops that have to wait, or have had to. */
   readonly hasUnconfirmed: () => boolean;
 }
@@ -316,7 +318,12 @@ function silentWriterAmong(ctx: RuleContext, tasks: readonly Task[]): Wait | und
   return wait("silent-writer", `${risk}. If that machine is off, run: swarm node evict ${name}`);
 }
 
-function startObstacle(ctx: RuleContext, { task, others, isOutOfTime }: Start): Wait | undefined {
+function startObstacle(ctx: RuleContext, start: Start): Wait | undefined {
+  const { task, isOutOfTime } = start;
+  // A service that was renamed, or removed and deployed again, has its predecessors in another one.
+  // Those may not have been told to stop yet.
+  const former = ctx.formerWriters(task).map((one) => ({ ...one, desiredState: TaskState.REMOVE }));
+  const others = [...start.others, ...former];
   const silent = silentWriterAmong(ctx, others);
   if (silent) return silent;
   // A predecessor that was told to stop may hang, and only a service that says start-first goes on without it. One that

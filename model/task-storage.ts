@@ -24,6 +24,8 @@ export interface Storage {
   readonly directories: readonly string[];
   /** The sources of the writable mounts that tasks on other nodes would see too. */
   readonly shared: readonly string[];
+  /** The sources of all writable mounts with data. */
+  readonly written: readonly string[];
   /** Whether a second task with this storage could damage the data. */
   readonly isWritable: boolean;
   /** Whether it has storage, or an anonymous volume, which ends with the task. */
@@ -46,6 +48,7 @@ const NO_STORAGE: Storage = {
   volumes: [],
   directories: [],
   shared: [],
+  written: [],
   isWritable: false,
   isStateful: false,
 };
@@ -102,13 +105,21 @@ function describe(spec: TaskSpec, site: Site): Storage {
   const writable = mounts.filter(({ readOnly }) => !readOnly);
   const volumes = sourcesIn("volume");
   const directories = sourcesIn("directory");
+  const written = [
+    ...new Set([
+      ...sourcesIn("volume", writable),
+      ...directories,
+      ...sourcesIn("shared", writable),
+    ]),
+  ];
   const elsewhere = sourcesIn("shared").length > 0 ? "shared" : "none";
   return {
     kind: volumes.length + directories.length > 0 ? "node" : elsewhere,
     volumes,
     directories,
     shared: sourcesIn("shared", writable),
-    isWritable: writable.some(({ place }) => place !== "nowhere" && place !== "task"),
+    written,
+    isWritable: written.length > 0,
     isStateful: mounts.some(({ place }) => place !== "nowhere"),
   };
 }

@@ -1,6 +1,7 @@
 /** The records of local volumes, one for each copy (docs/decisions/0026-volume-records.md). */
 import {
   VolumeCopyState as State,
+  type Directory,
   type Node,
   type Service,
   type Task,
@@ -23,6 +24,10 @@ export interface VolumeLookup {
   readonly mounting: (volume: VolumeName) => readonly Service[];
   /** The services that nodes report on this path for. */
   readonly binding: (path: string) => Iterable<Service>;
+  /** The same for the paths below this one. */
+  readonly bindingBelow: (path: string) => Iterable<Service>;
+  /** The record of the directory at that path. */
+  readonly directory: (path: string) => Directory | undefined;
   /** The nodes that have the path. */
   readonly nodesWith: (path: string) => Iterable<Node>;
   readonly service: (name: string) => Service | undefined;

@@ -4860,6 +4860,26 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "Directory": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "meta": {
+         "type": "Meta",
+         "id": 2
+        },
+        "isShared": {
+         "type": "bool",
+         "id": 3
+        },
+        "node": {
+         "type": "LeftVolumes",
+         "id": 4
+        }
+       }
+      },
       "VolumeCopy": {
        "fields": {
         "id": {
@@ -7358,7 +7378,8 @@ export const descriptor = JSON.parse(`{
           "team",
           "roleBinding",
           "accessToken",
-          "identityProvider"
+          "identityProvider",
+          "directory"
          ]
         }
        },
@@ -7434,6 +7455,10 @@ export const descriptor = JSON.parse(`{
         "identityProvider": {
          "type": "IdentityProvider",
          "id": 460
+        },
+        "directory": {
+         "type": "Directory",
+         "id": 650
         }
        }
       },

@@ -2407,6 +2407,17 @@ export interface KeptImage {
   readonly taggedAtMs: number;
 }
 
+/** What is known about a directory that tasks have written to through a bind mount. It outlives tasks and services. */
+export interface Directory {
+  /** The path on the nodes. */
+  readonly id: string;
+  readonly meta: Meta | null;
+  /** Whether it was on a network file system. An empty directory in its place is then a mount point whose mount is missing. */
+  readonly isShared: boolean;
+  /** Otherwise: the node on which a service with one task has last written to it. */
+  readonly node: LeftVolumes | null;
+}
+
 /** The record of a local volume on one node. It outlives tasks, services and the node. Written only by manager/data. */
 export interface VolumeCopy {
   /** `NODE/RUNTIME/NAME` */
@@ -3288,7 +3299,7 @@ export interface JoinTokenSpec {
 /** One object of any kind. */
 export type StoreObject = {
 
-} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object: "team"; readonly team: Team } | { readonly object: "roleBinding"; readonly roleBinding: RoleBinding } | { readonly object: "accessToken"; readonly accessToken: AccessToken } | { readonly object: "identityProvider"; readonly identityProvider: IdentityProvider } | { readonly object?: undefined });
+} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object: "team"; readonly team: Team } | { readonly object: "roleBinding"; readonly roleBinding: RoleBinding } | { readonly object: "accessToken"; readonly accessToken: AccessToken } | { readonly object: "identityProvider"; readonly identityProvider: IdentityProvider } | { readonly object: "directory"; readonly directory: Directory } | { readonly object?: undefined });
 
 /** One change. CREATE contains the whole new object (its meta is filled when it is applied); UPDATE contains the whole object, or only the fields that differ from the stored one; REMOVE contains only the kind and the id. */
 export interface StoreChange {
@@ -5058,6 +5069,7 @@ export interface Messages {
   Preemption: Preemption;
   VolumeClaim: VolumeClaim;
   KeptImage: KeptImage;
+  Directory: Directory;
   VolumeCopy: VolumeCopy;
   MountGuard: MountGuard;
   VolumeAccess: VolumeAccess;

@@ -19,7 +19,13 @@ import { newKeyWarnings } from "./keys.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { planIdOf } from "./plan.ts";
 import { prepare, REQUESTS_MAX, type DeployOptions } from "./prepare.ts";
-import { holdersOf, removedBy, type Prepared, type PreparedService } from "./prepared.ts";
+import {
+  holdersOf,
+  inTheWayOf,
+  removedBy,
+  type Prepared,
+  type PreparedService,
+} from "./prepared.ts";
 import { recordPrevious } from "./record-previous.ts";
 import type { StackWork } from "./steps.ts";
 
@@ -68,17 +74,13 @@ async function carryOut(work: StackWork, prepared: Prepared): Promise<readonly D
   const versions = await writeVersions(work, stack, prepared.versions);
   const previous = await recordPrevious(work, prepared);
   const pruned = removedBy(prepared);
-  const holders = new Set(
-    prepared.services.flatMap(({ spec }) => holdersOf(spec, prepared.present)),
-  );
-  await removeServices(
-    work,
-    pruned.filter((service) => holders.has(service)),
-  );
+  const specs = prepared.services.map(({ spec }) => spec);
+  const first = inTheWayOf(specs, pruned, prepared.present);
+  await removeServices(work, first);
   const deployed = await writeAll(work, prepared, versions);
   await removeServices(
     work,
-    pruned.filter((service) => !holders.has(service)),
+    pruned.filter((service) => !first.includes(service)),
   );
   await removeOldVersions(
     work.api,

@@ -1,9 +1,11 @@
+import { mayHoldData } from "../../lib/bind-mount.ts";
 import { mapContainers } from "../../lib/docker-api/extra-containers.ts";
 import type { FieldChange, HostAccessChange } from "../../lib/docker-api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
 import { entriesOf, NODE_NETWORKS } from "../../lib/docker-api/host-access.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { withContainer } from "../calls/edit-service.ts";
+import { containerSpecs } from "../views/containers.ts";
 import type { Absorbed } from "./absorbed.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
 import type { StackObjects } from "./stack-objects.ts";
@@ -57,6 +59,33 @@ export function holdersOf(spec: ServiceSpec, { services }: StackObjects): readon
   if (ports.size === 0) return [];
   return services.filter(
     ({ Spec }) => Spec.Name !== spec.Name && ingressPorts(Spec).some((port) => ports.has(port)),
+  );
+}
+
+function writtenSources(spec: ServiceSpec): readonly string[] {
+  return containerSpecs(spec)
+    .flatMap(({ Mounts = [] }) => Mounts)
+    .filter(
+      ({ Type = "bind", Source = "", Target = "", ReadOnly }) =>
+        !ReadOnly && (Type !== "bind" || mayHoldData(Source, Target)),
+    )
+    .flatMap(({ Source }) => Source || []);
+}
+
+/**
+ * Those of the services to be `removed` that have to go before `specs` are written. They have a port of one, or write to
+ * the same storage as a new one, whose task the managers then hold until theirs have stopped.
+ */
+export function inTheWayOf(
+  specs: readonly ServiceSpec[],
+  removed: readonly Service[],
+  present: StackObjects,
+): readonly Service[] {
+  const holders = new Set(specs.flatMap((spec) => holdersOf(spec, present)).map(({ ID }) => ID));
+  const names = new Set(present.services.map(({ Spec }) => Spec.Name));
+  const sources = new Set(specs.filter(({ Name }) => !names.has(Name)).flatMap(writtenSources));
+  return removed.filter(
+    ({ ID, Spec }) => holders.has(ID) || writtenSources(Spec).some((source) => sources.has(source)),
   );
 }
 

@@ -16,7 +16,7 @@ import { hostAccessChange } from "./host-access.ts";
 import { restoreFiles } from "./kept-files.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { readPlaces } from "./plan.ts";
-import { holdersOf, withoutHeldPorts } from "./prepared.ts";
+import { holdersOf, inTheWayOf, withoutHeldPorts } from "./prepared.ts";
 import {
   isTouched,
   isTrusted,
@@ -266,13 +266,12 @@ export async function rollBackStack(
   work: StackWork,
   { stack, previous, present, returns, removed }: Rollback,
 ): Promise<readonly Deployed[]> {
-  const holders = new Set(
-    returns.flatMap(({ spec }) => holdersOf(spec, present).map(({ ID }) => ID)),
+  const first = inTheWayOf(
+    returns.map(({ spec }) => spec),
+    removed,
+    present,
   );
-  await removeServices(
-    work,
-    removed.filter(({ ID }) => holders.has(ID)),
-  );
+  await removeServices(work, first);
   const deployed = new Map<string, Deployed>(
     present.services.map(({ ID, Spec: { Name = "" } }) => [ID, { ID, Name, Changed: false }]),
   );
@@ -282,7 +281,7 @@ export async function rollBackStack(
   }
   await removeServices(
     work,
-    removed.filter(({ ID }) => !holders.has(ID)),
+    removed.filter((service) => !first.includes(service)),
   );
   for (const { ID } of removed) deployed.delete(ID);
   await restoreFiles(work, stack, previous.Files);

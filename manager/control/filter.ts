@@ -40,6 +40,7 @@ const KNOWN: { readonly [K in Kind]: readonly FilterKey[] } = {
   volumeCopy: COMMON,
   receiver: COMMON,
   keptImage: COMMON,
+  directory: COMMON,
   identityProvider: COMMON,
   team: COMMON,
   roleBinding: COMMON,

@@ -33,6 +33,9 @@ export function dataRulesOf(
     get node() {
       return store.view.node;
     },
+    get directory() {
+      return store.view.directory;
+    },
   };
   const [cluster] = store.view.cluster.all();
   const graces = gracesOf(cluster);

@@ -1,14 +1,20 @@
 /** `swarm volume choose PATH`: says which node has the current data of a bind mount. It copies and deletes nothing. */
 import { SwarmError } from "../../lib/errors.ts";
-import { reportOn } from "../../model/bind-sources.ts";
+import { askedPath, reportOn } from "../../model/bind-sources.ts";
 import { replicasOf } from "../../model/scale.ts";
-import { hostnameOf, isWanted } from "../../model/task-state.ts";
+import { hasEnded, hostnameOf, isWanted } from "../../model/task-state.ts";
 import { storageOf } from "../../model/task-storage.ts";
 import { slotCount } from "../../model/volume-location.ts";
 import { replicaOf } from "../../model/volume-mounts.ts";
 import { make } from "../../proto/codec.ts";
-import { BindSourceState, type ChooseVolumeWork, type Node } from "../../proto/generated.ts";
+import {
+  BindSourceState,
+  type ChooseVolumeWork,
+  type Node,
+  type Service,
+} from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
+import { recordDirectory } from "../store/directory-record.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { isElsewhere, mustFit, setHolds, tasksOf } from "./choose.ts";
@@ -25,6 +31,14 @@ function nameOf({ service, slot }: ChosenReplica): string {
   return replicaName(replicaOf(service, slot));
 }
 
+/** How many replicas the service has, or had before it was scaled to 0. */
+function slotsOf(view: StoreView, service: Service): number {
+  let slots = slotCount(service);
+  if (slots > 0) return slots;
+  for (const { slot } of view.task.by("service", service.id)) slots = Math.max(slots, slot);
+  return slots;
+}
+
 /** The named replica, or otherwise all services that write to the directory. They have to stay together. */
 function replicasOn(
   view: StoreView,
@@ -32,19 +46,18 @@ function replicasOn(
   request: ChooseVolumeWork,
 ): readonly ChosenReplica[] {
   const named = request.service === "" ? undefined : view.service.resolve(request.service);
-  const writers = [...view.service.all()].filter(
-    (one) =>
-      !one.isOneOff && storageOf(one.spec?.task).directories.includes(path) && slotCount(one) > 0,
+  const writers = [...view.service.by("bindSource", askedPath(path))].filter(
+    (one) => !one.isOneOff && storageOf(one.spec?.task).directories.includes(path),
   );
-  if (writers.length === 0 || (named && !writers.includes(named)))
+  if (named ? !writers.includes(named) : writers.length === 0 && !view.directory.get(path))
     throw new SwarmError("not-found", `no such replica keeps data in a bind mount of ${path}`);
-  if (named && slotCount(named) > 1) {
+  if (named && slotsOf(view, named) > 1) {
     if (request.slot > 0 && request.slot <= slotCount(named))
       return [{ service: named, slot: request.slot }];
-    const text = `name one of the ${slotCount(named)} replicas of ${request.service} with --replica SERVICE.SLOT`;
+    const text = `name one of the ${slotCount(named)} replicas of ${request.service} with --replica SERVICE.SLOT. It must not be scaled away`;
     throw new SwarmError("invalid", text);
   }
-  const single = writers.filter((one) => slotCount(one) === 1);
+  const single = writers.filter((one) => slotsOf(view, one) <= 1);
   if (!named && single.length < writers.length)
     throw refusal(`several replicas have their own ${path}: name one with --replica SERVICE.SLOT`);
   return single.map((service) => ({ service, slot: 1 }));
@@ -59,12 +72,30 @@ function mustHaveData(node: Node, path: string, { empty }: ChooseVolumeWork): vo
   );
 }
 
-/** Makes the node the only one that the replicas' tasks remember. Those that have ended elsewhere are history. */
-function forgetOthers(tx: Transaction, replicas: readonly ChosenReplica[], nodeId: string): void {
-  const writtenNodes = [{ nodeId, hostname: hostnameOf(nodeId, (id) => tx.view.node.get(id)) }];
-  for (const task of replicas.flatMap((one) => tasksOf(tx.view, one)))
-    if (isWanted(task) && (task.nodeId === nodeId || task.nodeId === ""))
-      tx.update("task", { ...task, origin: make("TaskOrigin", { ...task.origin, writtenNodes }) });
+/** Makes the node the only one that the replicas' tasks and the directory's record name. */
+function forgetOthers(
+  tx: Transaction,
+  path: string,
+  replicas: readonly ChosenReplica[],
+  { id: nodeId }: Node,
+): void {
+  const node = tx.view.node.get(nodeId);
+  const chosen = { nodeId, hostname: hostnameOf(nodeId, () => node) };
+  if (replicas.every(({ service }) => slotsOf(tx.view, service) <= 1))
+    recordDirectory(tx, path, reportOn(node, path)?.isNetwork ? null : chosen);
+  for (const replica of replicas) {
+    const tasks = tasksOf(tx.view, replica);
+    // The next task of a stopped replica would follow the last one. Without that, it goes by the record.
+    if (slotCount(replica.service) === 0)
+      for (const task of tasks.filter(hasEnded)) tx.remove("task", task);
+    else
+      for (const task of tasks.filter(isWanted))
+        if (task.nodeId === nodeId || task.nodeId === "")
+          tx.update("task", {
+            ...task,
+            origin: make("TaskOrigin", { ...task.origin, writtenNodes: [chosen] }),
+          });
+  }
 }
 
 /** See `ChooseVolumeWork`. Resolves when the replicas that should run do so on the chosen node. */
@@ -85,12 +116,22 @@ export async function chooseDirectory(
       replicasOf(one.service) > 0 &&
       !tasksOf(store.view, one).some((task) => isWanted(task) && task.nodeId === node.id),
   );
+  const stopping = replicas.find(
+    (one) => slotCount(one.service) === 0 && !tasksOf(store.view, one).every(hasEnded),
+  );
+  if (stopping)
+    throw refusal(
+      `${nameOf(stopping)} has not stopped yet, and its files may still change. If its node is gone: swarm node rm`,
+    );
+  const signal = decidedBy(OCCASION, client.signal);
+  // The scheduler would refuse the empty directory as a missing mount.
+  if (request.empty && store.view.directory.get(path)?.isShared)
+    await store.update((tx) => forgetOthers(tx, path, replicas, node), signal);
   for (const replica of moving) mustFit(modules, replica, node.id);
   mustStayAvailable(
     modules,
     moving.flatMap((one) => tasksOf(store.view, one).filter(isWanted)),
   );
-  const signal = decidedBy(OCCASION, client.signal);
   {
     // If the command ends early, its leases end too, and the replicas start again where they were.
     using taken = new LeaseSet();
@@ -115,6 +156,6 @@ export async function chooseDirectory(
       )
     )
       client.report({ step: "moved", subject: nameOf(one), node: nodes.nameOf(node.id) });
-  await store.update((tx) => forgetOthers(tx, replicas, node.id), signal);
+  await store.update((tx) => forgetOthers(tx, path, replicas, node), signal);
   client.report({ step: "chosen-directory", subject: path, node: nodes.nameOf(node.id) });
 }

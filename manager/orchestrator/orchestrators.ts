@@ -1,4 +1,5 @@
 import { runConstraintEnforcer } from "./constraint-enforcer.ts";
+import { runDirectoryRecords } from "./directory-records.ts";
 import type { Modules } from "./modules.ts";
 import { runSchedules } from "./schedules.ts";
 import { runGlobal, runGlobalJobs, runReplicatedJobs, runReplicated } from "./service-modes.ts";
@@ -16,4 +17,5 @@ export const ORCHESTRATORS: Readonly<Record<string, OrchestratorLoop>> = {
   schedules: runSchedules,
   "task-reaper": runTaskReaper,
   "constraint-enforcer": runConstraintEnforcer,
+  "directory-records": runDirectoryRecords,
 };

@@ -1,4 +1,4 @@
-import type { NodesWith } from "../../model/bind-sources.ts";
+import type { PathLookup } from "../../model/bind-sources.ts";
 import { linkedServices } from "../../model/linked-services.ts";
 import type { RuleContext } from "../../model/stop-rule.ts";
 import { hasEnded, isCompleted, isWanted } from "../../model/task-state.ts";
@@ -19,7 +19,7 @@ import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
 
 /** What filters look up about the cluster, apart from the nodes. */
-export interface ClusterFacts {
+export interface ClusterFacts extends PathLookup {
   /** Whether there is a node with this id. */
   readonly isMember: (nodeId: string) => boolean;
   readonly serviceSpec: (id: string) => ServiceSpec | null | undefined;
@@ -37,8 +37,6 @@ export interface ClusterFacts {
   readonly slotOf: (task: Task) => Iterable<Task>;
   /** The slots of a service whose next task will want to run on the node: see {@link awaitedOn}, and holds. */
   readonly slotsAwaitedOn: (serviceId: string, nodeId: string) => Set<number>;
-  /** The nodes that have a path. */
-  readonly nodesWith: NodesWith;
   readonly nodes: () => Iterable<Node>;
   /** The services that have to run on the same node as this one. */
   readonly linkedTo: (serviceId: string) => readonly Service[];
@@ -59,6 +57,7 @@ export const NO_FACTS: ClusterFacts = {
   slotOf: (task) => [task],
   slotsAwaitedOn: () => new Set(),
   nodesWith: () => [],
+  directory: () => undefined,
   nodes: () => [],
   linkedTo: () => [],
   limitOf: () => undefined,
@@ -84,6 +83,7 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
     slotOf: (task) => store.view.task.by("slot", slotKey(task)),
     slotsAwaitedOn: (serviceId, nodeId) => slotsAwaitedOn(store.view, serviceId, nodeId),
     nodesWith: (path) => store.view.node.by("bindSource", path),
+    directory: (path) => store.view.directory.get(path),
     nodes: () => store.view.node.all(),
     linkedTo: (serviceId) => {
       const service = store.view.service.get(serviceId);

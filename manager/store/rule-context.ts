@@ -5,6 +5,7 @@ import {
   type RuleContext,
   type SlotId,
 } from "../../model/stop-rule.ts";
+import { storageOf } from "../../model/task-storage.ts";
 import type { Node, Service, Task } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import { volumeLookupOf } from "./volume-lookup.ts";
@@ -32,6 +33,14 @@ export function ruleContextOf(
   let hasUnconfirmed: boolean | undefined;
   const running = (): readonly Task[] => [...view.task.by("running", service.id)];
   const isConfirmed = (task: Task): boolean => !isUnconfirmed(task, node, nowMs);
+  const former = new Map<string, readonly Task[]>();
+  const formerWritersOf = (source: string): readonly Task[] => {
+    const tasks =
+      former.get(source) ??
+      [...view.task.by("written", source)].filter(({ serviceId }) => !view.service.get(serviceId));
+    former.set(source, tasks);
+    return tasks;
+  };
   return {
     service,
     cluster,
@@ -45,6 +54,7 @@ export function ruleContextOf(
       for (const slot of down.splice(0)) available.delete(slot);
       return available;
     },
+    formerWriters: ({ spec }) => storageOf(spec).written.flatMap(formerWritersOf),
     hasUnconfirmed: () => (hasUnconfirmed ??= !running().every(isConfirmed)),
     noteDown: (slot) => void down.push(slot),
   };

@@ -1,6 +1,7 @@
 import { blocksAround } from "../../lib/subnet.ts";
 import { replicaKey, volumeKey } from "../../model/volume-copies.ts";
-import { bindSourcesOf, presentPaths } from "../../model/bind-sources.ts";
+import { bindSourcesOf, parentsOf, presentPaths } from "../../model/bind-sources.ts";
+import { storageOf } from "../../model/task-storage.ts";
 import { volumeSources } from "../../model/volume-mounts.ts";
 import { configIds, networkIds, secretIds } from "../../model/workload.ts";
 import {
@@ -14,6 +15,7 @@ import {
   type NetworkAttachment,
   type Node,
   type KeptImage,
+  type Directory,
   type Receiver,
   type Resource,
   type Secret,
@@ -26,7 +28,7 @@ import {
   type RoleBinding,
   type Team,
 } from "../../proto/generated.ts";
-import { isUnready } from "../../model/task-state.ts";
+import { isOnNode, isUnready } from "../../model/task-state.ts";
 
 /** Every kind of object, by the name of its table. */
 export interface Objects {
@@ -44,6 +46,7 @@ export interface Objects {
   volumeCopy: VolumeCopy;
   receiver: Receiver;
   keptImage: KeptImage;
+  directory: Directory;
   identityProvider: IdentityProvider;
   team: Team;
   roleBinding: RoleBinding;
@@ -239,6 +242,7 @@ export const SCHEMAS = {
   },
   receiver: { ...named, nameOf: (receiver: Receiver) => nameOf(receiver) || receiver.id },
   keptImage: { nameOf: ({ id }: KeptImage) => id, uniqueName: false, indexes: {} },
+  directory: { nameOf: ({ id }: Directory) => id, uniqueName: false, indexes: {} },
   team: named,
   roleBinding: {
     nameOf: ({ spec }: RoleBinding) => `${spec?.grant?.team || "*"}/${spec?.subject}`,
@@ -276,6 +280,11 @@ export const SCHEMAS = {
     indexes: {
       volume: { keysOf: volumeNames, isSame: isSameSpec },
       bindSource: { keysOf: bindSourcesOf, isSame: isSameSpec },
+      /** By each directory above its bind sources. */
+      bindParent: {
+        keysOf: (service: Service) => [...new Set(bindSourcesOf(service).flatMap(parentsOf))],
+        isSame: isSameSpec,
+      },
       secret: {
         keysOf: (service: Service) => secretIds(service.spec?.task ?? null),
         isSame: isSameSpec,
@@ -316,6 +325,11 @@ export const SCHEMAS = {
       running: {
         keysOf: (task: Task) => (task.serviceId && isRunning(task) ? [task.serviceId] : NONE),
         isSame: (a: Task, b: Task) => isRunning(a) === isRunning(b) && isSameService(a, b),
+      },
+      /** By the source of each writable mount: the tasks that are on a node. */
+      written: {
+        keysOf: (task: Task) => (isOnNode(task) ? storageOf(task.spec).written : NONE),
+        isSame: (a: Task, b: Task) => isOnNode(a) === isOnNode(b) && isSameSpec(a, b),
       },
       /** By service: the running tasks that are not ready. */
       unready: {

@@ -4,7 +4,7 @@ import type { Service, VolumeName } from "../../proto/generated.ts";
 import { TEMPLATED_VOLUME } from "./schema.ts";
 import type { StoreView } from "./tables.ts";
 
-type Tables = Pick<StoreView, "service" | "volumeCopy" | "node">;
+type Tables = Pick<StoreView, "service" | "volumeCopy" | "node" | "directory">;
 
 function mounting(view: Tables, { runtime, name }: VolumeName): readonly Service[] {
   const templated = [...view.service.by("volume", TEMPLATED_VOLUME)].filter(({ spec }) =>
@@ -22,6 +22,8 @@ export function volumeLookupOf(view: Tables): VolumeLookup {
     claimedBy: (replica) => view.volumeCopy.by("replica", replicaKey(replica)),
     mounting: (volume) => mounting(view, volume),
     binding: (path) => view.service.by("bindSource", path),
+    bindingBelow: (path) => view.service.by("bindParent", path),
+    directory: (path) => view.directory.get(path),
     nodesWith: (path) => view.node.by("bindSource", path),
     service: (name) => {
       const [service] = view.service.named(name);

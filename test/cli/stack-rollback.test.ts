@@ -162,6 +162,19 @@ describe("swarm stack rollback", function () {
     assert.equal(await images(), "db:1");
   });
 
+  it("removes a renamed service before its successor gets its data, as the deployment does", async () => {
+    const data = 'volumes: ["/srv/db:/data"],';
+    await rig.deploy(service("old", 1, data));
+    assert.match(
+      await rig.deploy(service("new", 1, data), 0, "--prune"),
+      /Removing service app_old[^]*Creating service app_new/,
+    );
+    assert.match(
+      await rig.swarm("stack rollback --force app"),
+      /Removing service app_new[^]*Creating service app_old/,
+    );
+  });
+
   it("can be repeated after a kill before any of its writes", async () => {
     const file = (tag: number) => service("a", tag) + service("b", tag);
     await rig.deploy(file(1));

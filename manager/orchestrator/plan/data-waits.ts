@@ -94,7 +94,7 @@ function refusedUntil(ctx: ServiceContext, slot: Slot, task: Task, host: Node): 
   // A directory is left only if its node fails. No data is left for a file that a user has forgotten to copy.
   const isKept =
     (task.origin?.writtenNodes.length ?? 0) > 0 ||
-    missingSources(task.spec, host, ctx.volumes.nodesWith).some(({ isUnmounted }) => !isUnmounted);
+    missingSources(task.spec, host, ctx.volumes).some(({ isUnmounted }) => !isUnmounted);
   if (isKept && !isUnhealthy) return ctx.now + DATA_NODE_WAIT_MS;
   const changes = [createdAt(task, ctx.now), status.sinceMs, ...slot.past.map(stateSince)];
   const graceMs = isUnhealthy ? graceOf({ ...ctx, spec: task.spec }, gracesOf(ctx.cluster)) : 0;

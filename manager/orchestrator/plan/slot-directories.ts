@@ -1,14 +1,22 @@
 /**
- * Where a slot has written to its bind mounts. Directories have no records, so each task hands that list on to its
- * successor (`origin.writtenNodes`).
+ * Where a slot has written to its bind mounts. Each task hands that list on to its successor (`origin.writtenNodes`). The
+ * first task of a service begins it with the node in the directory's record.
  */
-import { storageAt } from "../../../model/bind-sources.ts";
+import { reportOn, storageAt } from "../../../model/bind-sources.ts";
+import { nodeFits } from "../../../model/constraint.ts";
+import { hasOneTask } from "../../../model/linked-services.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { hostnameOf, isStandIn, isWanted } from "../../../model/task-state.ts";
 import { storageOf } from "../../../model/task-storage.ts";
 import type { VolumeLookup } from "../../../model/volume-copies.ts";
+import { replicaOf } from "../../../model/volume-mounts.ts";
 import { hasStarted } from "../../../model/volume-use.ts";
-import type { LeftVolumes, Service, Task } from "../../../proto/generated.ts";
+import {
+  BindSourceState,
+  type LeftVolumes,
+  type Service,
+  type Task,
+} from "../../../proto/generated.ts";
 
 /** The list keeps this many nodes: the first, which has the original data, and the latest ones. */
 const WRITTEN_NODES_MAX = 8;
@@ -45,12 +53,28 @@ export function writtenNodesOf(
   tasks: readonly Task[],
 ): readonly LeftVolumes[] {
   const last = lastWithDirectories(service, tasks);
-  if (!last) return [];
+  if (!last) return recordedNodeOf({ service, volumes });
   const before = last.origin?.writtenNodes ?? [];
   const nodes = hasStarted(last) ? withNode(before, last.nodeId, volumes) : before;
   const isOnNode = ({ nodeId }: LeftVolumes): boolean =>
     storageAt({ ...last, nodeId }, volumes, service.spec?.task).directories.length > 0;
   return nodes.filter(isOnNode);
+}
+
+/** The node on which an earlier service has left the data of a service with one task; empty if there is none. */
+function recordedNodeOf({ service, volumes }: Subject): readonly LeftVolumes[] {
+  const { task = null } = service.spec ?? {};
+  if (!hasOneTask(service) || storageOf(task).directories.length === 0) return [];
+  for (const path of storageAt(replicaOf(service, 1), volumes).directories) {
+    const recorded = volumes.directory(path)?.node;
+    const host = volumes.node(recorded?.nodeId ?? "");
+    // A user may have deleted the files, or means another node's directory of that name.
+    const isEmpty =
+      (reportOn(host, path)?.state ?? BindSourceState.FILLED) !== BindSourceState.FILLED;
+    const isExcluded = host !== undefined && !nodeFits(host, task?.placement?.constraints ?? []);
+    if (recorded && !isEmpty && !isExcluded) return [recorded];
+  }
+  return [];
 }
 
 /** The list with that node as the latest. */

@@ -9,6 +9,9 @@ import { goalOf, heldOrigin, isOccupied, type ServiceContext } from "./service-c
 import type { Slot } from "./slot.ts";
 import { noteWait, OLD_TASK_WAIT_MS, predecessorIn } from "./stops.ts";
 
+/** How often a task looks at those of a removed service that it waits for. Their events do not mark its own service. */
+const FORMER_WRITERS_CHECK_MS = 250;
+
 /** Starts prepared tasks (desired state READY) when the stop rule allows it. A waiting task says what it waits for. */
 export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
   for (const slot of slots) {
@@ -29,6 +32,7 @@ function planStart(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): v
   const verdict = decide(ctx, { kind: "start", task, others, isOutOfTime });
   if (verdict.isAllowed) return start(ctx, slot, task, draft);
   if (ctx.isDelayed(task)) draft.wake(mayStartAt(task, ctx));
+  if (ctx.formerWriters(task).length > 0) draft.wake(ctx.now + FORMER_WRITERS_CHECK_MS);
   if (isOccupied(ctx, slot) && !isOutOfTime) draft.wake(outOfTimeAt);
   // While its predecessor is wanted, the task waits for the permit to stop that one, and says why.
   if (predecessorIn(slot)) return;

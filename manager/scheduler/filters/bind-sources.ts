@@ -22,7 +22,7 @@ function missingOn(
   function* candidatesWith(path: string): Iterable<Node> {
     for (const other of facts.nodesWith(path)) if (meetsConstraints(other, spec)) yield other;
   }
-  return missingSources(spec, node, candidatesWith);
+  return missingSources(spec, node, { nodesWith: candidatesWith, directory: facts.directory });
 }
 
 /** A task of a global service has its node, which rejects it as in Docker. */

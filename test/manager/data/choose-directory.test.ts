@@ -62,6 +62,23 @@ describe("the choice of a directory's node", () => {
     assert.equal(cluster.harness.running("db")[0]?.id, before);
   });
 
+  it("works while the services are scaled to 0, when their files can be copied", async () => {
+    const scale = async (replicas: number) => {
+      for (const name of ["db", "dump"])
+        await cluster.harness.respec(name, (spec) => ({
+          ...spec,
+          mode: "replicated",
+          replicated: { replicas },
+        }));
+      await pass();
+    };
+    await scale(0);
+    await report("node2", BindSourceState.FILLED);
+    await choose("node1");
+    await scale(1);
+    assert.deepEqual([placeOf("db"), placeOf("dump")], Array(2).fill([["node1"]]));
+  });
+
   it("needs an existing slot of a service with several replicas", async () => {
     await cluster.harness.add(
       aService("many", { replicas: 2, spec: { task: taskWith([bind(PATH)]) } }),

@@ -9,6 +9,7 @@ import type { Client, DataModules } from "../../../manager/data/modules.ts";
 import { moveReplica } from "../../../manager/data/move.ts";
 import { NodeCalls } from "../../../manager/data/node-calls.ts";
 import { VolumeRecords } from "../../../manager/data/records/volume-records.ts";
+import { runDirectoryRecords } from "../../../manager/orchestrator/directory-records.ts";
 import { runReplicatedJobs, runReplicated } from "../../../manager/orchestrator/service-modes.ts";
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";
 import { runController } from "../../../manager/store/controller.ts";
@@ -76,7 +77,7 @@ export class MoveCluster {
 
   static async open(): Promise<MoveCluster> {
     const harness = await Harness.open({
-      loops: [runReplicated, runReplicatedJobs],
+      loops: [runReplicated, runReplicatedJobs, runDirectoryRecords],
       nodes: 2,
       fate: fateOf,
     });

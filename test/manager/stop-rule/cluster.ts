@@ -224,6 +224,10 @@ export class RuleCluster {
     });
   }
 
+  remove(id: string): Promise<unknown> {
+    return this.harness.store.update((tx) => tx.remove("service", this.harness.service(id)));
+  }
+
   rollBack(id: string): Promise<void> {
     return this.harness.change(id, (one) => rolledBackService(one, this.harness.clock.now()));
   }

@@ -274,3 +274,67 @@ describe("a directory that a service has not written to", () => {
     );
   });
 });
+
+describe("the record of a directory", () => {
+  let cluster: RuleCluster;
+  beforeEach(async () => (cluster = await RuleCluster.open(3, "wait")));
+  afterEach(() => cluster.harness.stop());
+
+  const report = (...states: Parameters<RuleCluster["report"]>[1][]) =>
+    cluster.report(DATA.source, ...states);
+
+  async function writeOnNode3AndRemove(): Promise<void> {
+    await report("empty", "empty", "filled");
+    await cluster.add("old", 1, { task: taskWith([DATA]) });
+    await cluster.remove("old");
+    await cluster.pass(3);
+  }
+
+  it("leads a new service to the data of a removed one, and not to an older copy", async () => {
+    await writeOnNode3AndRemove();
+    await report("filled", "filled", "filled");
+    await cluster.down("node3");
+    await cluster.add("db", 1, { task: taskWith([DATA]) });
+    await cluster.pass(60);
+    assert.deepEqual(cluster.nodes("db"), []);
+    await cluster.up("node3");
+    await cluster.pass(3);
+    assert.deepEqual(cluster.nodes("db"), ["node3"]);
+  });
+
+  it("does not count once the files have been moved away", async () => {
+    await writeOnNode3AndRemove();
+    await report("empty", "filled", "empty");
+    await cluster.add("db", 1, { task: taskWith([DATA]) });
+    assert.deepEqual(cluster.nodes("db"), ["node2"]);
+  });
+
+  it("keeps a replica off the mount points of a share that no node has mounted, until one has", async () => {
+    await report("network", "network", "network");
+    await cluster.add("db", 1, { task: taskWith([DATA]) });
+    const task = cluster.running("db")[0]!;
+    await report("empty", "missing", "empty");
+    await cluster.crash(task);
+    await cluster.pass(60);
+    assert.deepEqual(cluster.nodes("db"), []);
+    const other = task.nodeId === "node3" ? "node1" : "node3";
+    await report(
+      other === "node1" ? "network" : "empty",
+      "missing",
+      other === "node3" ? "network" : "empty",
+    );
+    await cluster.pass(3);
+    assert.deepEqual(cluster.nodes("db"), [other]);
+  });
+
+  it("places a service that mounts a part of another's directory with that one", async () => {
+    const part = bind(`${DATA.source}/uploads`);
+    await report("empty", "empty", "empty");
+    await cluster.report(part.source, "empty", "empty", "empty");
+    await cluster.add("thumbs", 1, { task: taskWith([part]) });
+    await cluster.add("db", 1, { task: taskWith([DATA]) });
+    await cluster.add("viewer", 1, { task: taskWith([{ ...part, readOnly: true }]) });
+    const places = ["thumbs", "db", "viewer"].flatMap((name) => cluster.nodes(name));
+    assert.deepEqual(places, Array(3).fill(places[0]));
+  });
+});

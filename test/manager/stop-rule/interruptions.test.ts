@@ -45,6 +45,31 @@ describe("the stop rule, when something else happens during a replacement", () =
     assert.equal(cluster.waiting("db")?.desiredState, TaskState.READY);
   });
 
+  it("holds a new service until the task of a removed one has stopped writing to its storage", async () => {
+    cluster = await RuleCluster.open(3);
+    cluster.fates["old:v1"] = { stopMs: 8_000 };
+    await cluster.add("old", 1, { task: taskWith([NFS]) });
+    await cluster.remove("old");
+    await cluster.add("db", 1, { task: taskWith([NFS]) });
+    assert.deepEqual([cluster.harness.tasks("old").length, cluster.nodes("db")], [1, []]);
+    await cluster.pass(6);
+    assert.equal(cluster.running("db").length, 1);
+  });
+
+  it("holds it until an eviction if that task's node is silent, under the policy wait", async () => {
+    cluster = await RuleCluster.open(3, "wait");
+    await cluster.add("old", 1, { task: taskWith([NFS]) });
+    const node = cluster.nodes("old")[0]!;
+    await cluster.down(node);
+    await cluster.remove("old");
+    await cluster.add("db", 1, { task: taskWith([NFS]) });
+    await cluster.pass(10);
+    assert.match(await cluster.why(cluster.waiting("db")!), /may still write to share/);
+    await cluster.down(node, "evicted");
+    await cluster.pass(3);
+    assert.equal(cluster.running("db").length, 1);
+  });
+
   const HOPELESS = {
     "its pull hangs": () => {
       cluster.fates["v2"] = { prepareMs: 1e9 };

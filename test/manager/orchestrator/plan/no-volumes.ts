@@ -8,6 +8,8 @@ const volumes: VolumeLookup = {
   mounting: () => [],
   binding: () => [],
   nodesWith: () => [],
+  bindingBelow: () => [],
+  directory: () => undefined,
   service: () => undefined,
   node: () => undefined,
 };
@@ -21,6 +23,7 @@ export const noVolumes = (service: Service) => ({
   isDelayed: () => false,
   available: () => new Set<number>(),
   noteDown: () => {},
+  formerWriters: () => [],
   hasUnconfirmed: () => false,
   canPrepareFirst: true,
 });

@@ -1,0 +1,79 @@
+import { askedPath, reportOn, storageAt } from "../../model/bind-sources.ts";
+import { hasOneTask } from "../../model/linked-services.ts";
+import { hostnameOf, isRunning, isWanted, stateOf } from "../../model/task-state.ts";
+import { storageOf } from "../../model/task-storage.ts";
+import { TaskState, type Task } from "../../proto/generated.ts";
+import { runController, type Controller } from "../store/controller.ts";
+import { recordDirectory } from "../store/directory-record.ts";
+import type { StoreEvent, StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
+import type { Modules } from "./modules.ts";
+import { TRANSACTION_CHANGES_MAX } from "./plan/draft.ts";
+import { WorkQueue } from "./work-queue.ts";
+
+/** The tasks of a global service each have their own directory, and never move. */
+function writesToDirectory(task: Task): boolean {
+  const hasRun = isRunning(task) || stateOf(task) === TaskState.COMPLETE;
+  return hasRun && isWanted(task) && task.slot !== 0 && storageOf(task.spec).directories.length > 0;
+}
+
+function record(tx: Transaction, task: Task): void {
+  const lookup = volumeLookupOf(tx.view);
+  const service = tx.view.service.get(task.serviceId);
+  const { nodeId } = task;
+  for (const source of storageOf(task.spec).directories)
+    if (reportOn(lookup.node(nodeId), askedPath(source))?.isNetwork)
+      recordDirectory(tx, askedPath(source), null);
+  if (!service || !hasOneTask(service)) return;
+  for (const path of storageAt(task, lookup).directories)
+    if (path === askedPath(path))
+      recordDirectory(tx, path, { nodeId, hostname: hostnameOf(nodeId, lookup.node) });
+}
+
+/** Notes where tasks write to directories, for the time when the tasks are gone, or a share is mounted nowhere. */
+class DirectoryRecords implements Controller {
+  readonly name = "directory-records";
+  readonly kinds = ["task", "node"] as const;
+  readonly #modules: Modules;
+  readonly #dirty = new WorkQueue<true>();
+
+  constructor(modules: Modules) {
+    this.#modules = modules;
+  }
+
+  init(view: StoreView): void {
+    for (const { id, spec } of view.service.all())
+      if (storageOf(spec?.task).directories.length > 0) this.#add(view.task.by("running", id));
+  }
+
+  mark(event: StoreEvent): void {
+    if (event.kind === "task" && !(event.old && writesToDirectory(event.old)))
+      this.#add([event.object]);
+    // A node may report on a path after its task has started, as in an upgrade.
+    else if (event.kind === "node" && event.object.description?.binds?.sources.length)
+      this.#add(this.#modules.store.view.task.by("node", event.object.id));
+  }
+
+  act(signal: AbortSignal): Promise<number | undefined> {
+    return this.#dirty.process(this.#modules, (tx) => this.#plan(tx), signal);
+  }
+
+  #add(tasks: Iterable<Task>): void {
+    for (const task of tasks) if (writesToDirectory(task)) this.#dirty.add(task.id, true);
+  }
+
+  #plan(tx: Transaction): void {
+    for (const [id] of this.#dirty) {
+      if (tx.size >= TRANSACTION_CHANGES_MAX) return;
+      const task = tx.view.task.get(id);
+      if (task && writesToDirectory(task)) record(tx, task);
+      this.#dirty.take(id);
+    }
+  }
+}
+
+/** Runs {@link DirectoryRecords} until `signal` aborts. */
+export function runDirectoryRecords(modules: Modules, signal: AbortSignal): Promise<void> {
+  return runController(new DirectoryRecords(modules), modules, signal);
+}
