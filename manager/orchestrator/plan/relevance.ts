@@ -8,6 +8,7 @@ import {
   stateOf,
   type NodeLookup,
 } from "../../../model/task-state.ts";
+import { storageOf } from "../../../model/task-storage.ts";
 import { ChangeKind, TaskState, type Node, type Task } from "../../../proto/generated.ts";
 import type { StoreEvent } from "../../store/tables.ts";
 
@@ -42,7 +43,9 @@ export function isTaskChange(
 function isPreparationStep(old: Task, task: Task): boolean {
   const state = stateOf(task);
   if (state === TaskState.NEW) return old.status?.err !== task.status?.err;
-  if (task.origin?.isTrial && old.nodeId !== task.nodeId) return true;
+  // Trials, and writers whose predecessor was given up, start when they have a node.
+  const awaitsNode = task.origin?.isTrial || storageOf(task.spec).isWritable;
+  if (awaitsNode && old.nodeId !== task.nodeId) return true;
   return state === TaskState.READY && stateOf(old) !== state;
 }
 
