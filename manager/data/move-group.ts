@@ -1,7 +1,8 @@
 /** Which replicas have data on a node, which of them must move together, and what of their data cannot be copied. */
 import { isOnDisk } from "../../lib/local-volume.ts";
+import { storageAt } from "../../model/bind-sources.ts";
 import { newestOf } from "../../model/newest-task.ts";
-import { isLocalMount, storageOf } from "../../model/task-storage.ts";
+import { isLocalMount } from "../../model/task-storage.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import { isOutdated, replicaKey, volumeKey } from "../../model/volume-copies.ts";
 import { replicaOf, volumesOf } from "../../model/volume-mounts.ts";
@@ -19,6 +20,7 @@ import {
 } from "../../proto/generated.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { placeOf } from "./records/copy-draft.ts";
 import { neededBy } from "./records/needs.ts";
 
@@ -32,6 +34,8 @@ export interface Resident {
   readonly tasks: readonly Task[];
   /** Its volumes on the node that the spec declares as local, by their `volumeKey`. */
   readonly volumes: ReadonlyMap<string, VolumeName>;
+  /** Its bind mounts with data that other nodes do not see. */
+  readonly directories: readonly string[];
 }
 
 /** What is on one node. */
@@ -65,7 +69,7 @@ function isLatest(view: StoreView, task: Task): boolean {
 
 /** The replicas on `node`. Without records, a replica that does not run is known only from its last task. */
 export function residentsOf(view: StoreView, node: Node, hasRecords: boolean): readonly Resident[] {
-  const all = new Map<string, Resident>();
+  const all = new Map<string, Omit<Resident, "directories">>();
   const add = (
     service: Service,
     slot: number,
@@ -95,7 +99,16 @@ export function residentsOf(view: StoreView, node: Node, hasRecords: boolean): r
       const [service] = view.service.named(claim.service);
       if (service && !claim.hasLeft) add(service, claim.slot, [placeOf(copy).volume]);
     }
-  return [...all.values()];
+  const lookup = volumeLookupOf(view);
+  return [...all.values()].map((one) => {
+    const task = one.tasks[0] ?? { ...replicaOf(one.service, one.slot), nodeId: node.id };
+    // The label skep.volume=shared does not replace tasks, so it is read from the service.
+    const spec = task.spec && {
+      ...task.spec,
+      placement: one.service.spec?.task?.placement ?? null,
+    };
+    return { ...one, directories: storageAt(task, lookup, spec).directories };
+  });
 }
 
 /** An entry of the list of what stays on a node. */
@@ -124,15 +137,13 @@ function isDevice(found: NodeVolume | undefined): boolean {
 }
 
 function leftBy(member: Resident, contents: NodeContents): readonly LeftData[] {
-  const { service, slot, tasks, volumes } = member;
-  const { spec } = tasks[0] ?? replicaOf(service, slot);
-  const binds = storageOf(spec).directories;
+  const { tasks, volumes, directories } = member;
   const devices = [...volumes].filter(([key]) => isDevice(contents.listed.get(key)));
   const anonymous = new Set(tasks.flatMap((task) => anonymousTargets(task, contents)));
   return [
     ...devices.map(([, { name }]) => leftOf(member, "device", name)),
     ...[...anonymous].map((target) => leftOf(member, "anonymous", target)),
-    ...binds.map((source) => leftOf(member, "bind", source)),
+    ...directories.map((source) => leftOf(member, "bind", source)),
   ];
 }
 

@@ -7,6 +7,7 @@ import { CopyDraft, type PlacedVolume } from "../../../manager/data/records/copy
 import { handOver } from "../../../manager/data/records/handover.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
+  BindSourceState,
   MountType,
   NodeAvailability,
   TaskState,
@@ -286,6 +287,19 @@ describe("a move", () => {
     assert.equal(homeOf("db"), "node1");
     await cluster.move({ service: "db", leaveData: true });
     assert.equal(homeOf("db"), "node2");
+  });
+
+  it("does not count a directory on a network file system as left behind", async () => {
+    const binds = { sources: [{ path: "/srv", state: BindSourceState.FILLED, isNetwork: true }] };
+    for (const id of ["node1", "node2"])
+      await cluster.harness.changeNode(id, (node) => ({
+        ...node,
+        description: make("NodeDescription", { ...node.description, binds }),
+      }));
+    await start(serviceOf("db", "data", { type: MountType.BIND, source: "/srv" }));
+    await cluster.move({ service: "db" });
+    assert.equal(homeOf("db"), "node2");
+    assert.doesNotMatch(cluster.told.join("\n"), /bind mount/);
   });
 
   it("lists non-empty anonymous volumes and device volumes, and leaves them only on request", async () => {
