@@ -2,10 +2,12 @@
 import { nodeVolumeJson, progressJson } from "../../../api/translate/data.ts";
 import { nodeJson } from "../../../api/translate/node.ts";
 import { serviceJson } from "../../../api/translate/service.ts";
+import type { Api } from "../../../client/api.ts";
 import { isUnused } from "../../../client/views/inventory.ts";
 import { stepText } from "../../../client/views/work-progress.ts";
 import type { Facts } from "../../../api/health/facts.ts";
 import { volumes as volumeCheck } from "../../../api/health/volume-checks.ts";
+import type { Clock } from "../../../lib/clock.ts";
 import type { Finding } from "../../../lib/docker-api/skep-types.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { Call } from "../../../proto/call.ts";
@@ -26,6 +28,7 @@ import {
 } from "../../../proto/generated.ts";
 import { CLUSTER_ID } from "../../sim/swarm/cluster.ts";
 import { SERVICES, type Request, type ServiceName, type Setup } from "../world.ts";
+import { apiOf } from "./api.ts";
 import type { SimManager } from "./manager.ts";
 import { MANAGER } from "./node.ts";
 
@@ -72,7 +75,12 @@ function specOf({ service, version, avoid }: Deploy, { policy, schedule }: Setup
   });
 }
 
-function userWork(name: string, node: string, fields: Fields<UserVolumeWork> = {}): UserVolumeWork {
+/** The request for work on a node's volume. */
+export function userWork(
+  name: string,
+  node: string,
+  fields: Fields<UserVolumeWork> = {},
+): UserVolumeWork {
   return make("UserVolumeWork", { volume: { runtime: "", name }, node, ...fields });
 }
 
@@ -93,6 +101,19 @@ export class SimClient {
       signal,
     };
     this.#onStep = onStep;
+  }
+
+  get clock(): Clock {
+    return this.#manager.clock;
+  }
+
+  get signal(): AbortSignal {
+    return this.#call.signal;
+  }
+
+  /** The HTTP API, for the client library. */
+  get api(): Api {
+    return apiOf(this.#manager, this.#call.signal);
   }
 
   async run(request: Request, setup: Setup): Promise<unknown> {
@@ -117,7 +138,7 @@ export class SimClient {
       case "stack rm":
         return await control.removeService({ ref: request.service }, this.#call);
       case "move":
-        return await this.#work({ kind: "move", move: make("MoveWork", request) });
+        return await this.work({ kind: "move", move: make("MoveWork", request) });
       case "drain":
         if (request.withData) await this.#moveAll(request.node);
         return await this.#setAvailability(request.node, NodeAvailability.DRAIN);
@@ -126,18 +147,18 @@ export class SimClient {
       case "node rm":
         return await control.removeNode({ ref: request.node, force: true }, this.#call);
       case "recover":
-        return await this.#work({
+        return await this.work({
           kind: "recover",
           recover: make("RecoverWork", { node: request.node }),
         });
       case "backup":
-        return await this.#work({
+        return await this.work({
           kind: "backup",
           backup: userWork(request.volume, request.node, { stop: request.stop }),
         });
       case "restore": {
         const restore = userWork(request.volume, request.node, { stop: true, overwrite: true });
-        return await this.#work({ kind: "restore", restore }, request.archive);
+        return await this.work({ kind: "restore", restore }, request.archive);
       }
       case "choose": {
         const { volume: name, node, replica, empty } = request;
@@ -147,10 +168,10 @@ export class SimClient {
           empty,
           ...replica,
         });
-        return await this.#work({ kind: "chooseVolume", chooseVolume });
+        return await this.work({ kind: "chooseVolume", chooseVolume });
       }
       case "volume rm":
-        return await this.#work({
+        return await this.work({
           kind: "removeVolume",
           removeVolume: userWork(request.volume, request.node),
         });
@@ -164,17 +185,17 @@ export class SimClient {
     return listed.filter(isUnused).map(({ Name, NodeID }) => ({ volume: Name, node: NodeID }));
   }
 
-  async findings(nowMs: number): Promise<readonly Finding[]> {
+  async findings(nowMs: number, tasks: Facts["tasks"] = []): Promise<readonly Finding[]> {
     const volumes = (await this.#volumes({ troubled: true })).map(nodeVolumeJson);
     const { view } = this.#manager.store;
     const nodes = [...view.node.all()].map(nodeJson);
     const services = [...view.service.all()].map((service) => serviceJson(service));
-    const facts = { nowMs, swarm: {}, nodes, services, volumes, failures: {} };
+    const facts = { nowMs, swarm: {}, nodes, services, tasks, volumes, failures: {} };
     return volumeCheck(facts as unknown as Facts)?.findings ?? [];
   }
 
   async #volumes(fields: Fields<ListVolumesWork>): Promise<readonly NodeVolume[]> {
-    const parts = await this.#work({
+    const parts = await this.work({
       kind: "listVolumes",
       listVolumes: make("ListVolumesWork", fields),
     });
@@ -185,7 +206,7 @@ export class SimClient {
     const listed = await this.#volumes({ withSizes: true });
     for (const pruneClass of all ? [PruneClass.OUTDATED, PruneClass.UNUSED] : [PruneClass.OUTDATED])
       for (const { volume, nodeId } of listed.filter((one) => one.pruneClass === pruneClass))
-        await this.#work({
+        await this.work({
           kind: "removeVolume",
           removeVolume: userWork(volume?.name ?? "", nodeId, { pruneClass }),
         }).catch((error: unknown) => {
@@ -196,7 +217,7 @@ export class SimClient {
 
   /** `node drain --with-data --leave-data`. */
   async #moveAll(node: string): Promise<void> {
-    const [answer] = await this.#work({
+    const [answer] = await this.work({
       kind: "planMoves",
       planMoves: make("PlanMovesWork", { node }),
     });
@@ -204,7 +225,7 @@ export class SimClient {
     for (const { serviceName: service, slot } of answer.plan.moves.flatMap(({ replicas }) =>
       replicas.slice(0, 1),
     ))
-      await this.#work({
+      await this.work({
         kind: "move",
         move: make("MoveWork", { service, slot, leaveData: true }),
       });
@@ -246,7 +267,8 @@ export class SimClient {
     });
   }
 
-  async #work(work: SwarmWork, archive?: Buffer): Promise<readonly Inventory[]> {
+  /** A request for work on the data of nodes. */
+  async work(work: SwarmWork, archive?: Buffer): Promise<readonly Inventory[]> {
     async function* inputs(): AsyncIterable<AccessInput> {
       yield { kind: "ask", ask: make("AccessRequest", { kind: "work", work }) };
       if (archive) yield { kind: "data", data: archive };

@@ -2,6 +2,7 @@
 import { removedNodeError } from "../../../ca/removed-node.ts";
 import { onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
+import type { Clock } from "../../../lib/clock.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
@@ -47,6 +48,7 @@ export class SimManager implements Process, Server {
   readonly name = MANAGER;
   readonly scheduler: Scheduler;
   readonly lane: Lane;
+  readonly clock: Clock;
   readonly store: Store;
   readonly control: ControlApi;
   readonly leader: Leader;
@@ -65,6 +67,7 @@ export class SimManager implements Process, Server {
     this.#random = random.split("raft");
     const clock = new SimClock(world.scheduler, 0, world.epochMs).on(this.lane);
     const store = new Store({ clock, random });
+    this.clock = clock;
     this.store = store;
     store.apply(world.raft.log);
     const raft = {
@@ -76,7 +79,10 @@ export class SimManager implements Process, Server {
     };
     store.attach(raft);
     const modules = { clock, random, log: silentLog, store, raft };
-    this.control = openControl(modules);
+    this.control = openControl({
+      ...modules,
+      evict: (nodeIds, call) => this.leader.dispatcher?.evict(nodeIds, call),
+    });
     const audit = { record: () => Promise.resolve() };
     this.leader = new Leader(
       { nodeId: MANAGER, bootstrap: world.bootstrap },

@@ -3,22 +3,26 @@ import { linked } from "../../../lib/abort.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
 import { NODE_FEATURES } from "../../../model/node-features.ts";
+import { isLocalMount } from "../../../model/task-storage.ts";
+import { taskMounts } from "../../../model/workload.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make } from "../../../proto/codec.ts";
 import type {
   AccessNotice,
   AccessOutput,
   AccessRequest,
+  Mount,
   ReachBrokerApi,
   ServeAccessRequest,
   Task,
 } from "../../../proto/generated.ts";
 import { STORABLE } from "../../../proto/storable.ts";
 import { Feed } from "../../../manager/data/node-calls.ts";
+import type { HostPaths } from "../../../worker/data/host-paths.ts";
 import { SimWorker, type WorkerWorld } from "../../sim/swarm/agent.ts";
 import { resourcesOf } from "../../sim/swarm/machine.ts";
 import { Violation } from "../../sim/violation.ts";
-import { volumeOf, type ClusterNode, type ServiceName, type Write } from "../world.ts";
+import { type ClusterNode, type ServiceName, type Write } from "../world.ts";
 import { SimDisk, type Work } from "./disk.ts";
 
 /** The longest pause within a request, µs. */
@@ -31,6 +35,8 @@ export const MANAGER = "m1";
 export interface NodeWorld extends WorkerWorld {
   /** Called when a node begins to serve a request. */
   readonly onRequest: () => void;
+  /** @default nodes do not report on bind sources */
+  readonly hostPathsOf?: (nodeId: string) => HostPaths;
 }
 
 function replicaOf({
@@ -41,9 +47,15 @@ function replicaOf({
   return { service: serviceAnnotations?.name as ServiceName, slot: jobIteration ? 1 : slot };
 }
 
-function mountOf(task: Task): string {
-  const { service, slot } = replicaOf(task);
-  return volumeOf(service, slot);
+/** The name or path that a task's mount stands for. */
+export function sourceIn(task: Task, { source }: Mount): string {
+  return source.replace("{{.Task.Slot}}", String(task.slot));
+}
+
+function volumesOf(task: Task): readonly string[] {
+  return taskMounts(task.spec)
+    .filter(isLocalMount)
+    .map((mount) => sourceIn(task, mount));
 }
 
 export class SimNode implements ClusterNode {
@@ -63,7 +75,8 @@ export class SimNode implements ClusterNode {
     const options = {
       name: id,
       resources: resourcesOf(4, 8),
-      networking: make("NodeNetworking"),
+      networking: make("NodeNetworking", { overlays: true }),
+      ...(world.hostPathsOf && { hostPaths: world.hostPathsOf(id) }),
       managers: [MANAGER],
       description: {
         hostname,
@@ -71,7 +84,8 @@ export class SimNode implements ClusterNode {
         storable: STORABLE,
       },
     };
-    const onCreate = (task: Task): void => this.disk.create(mountOf(task));
+    const onCreate = (task: Task): void =>
+      volumesOf(task).forEach((name) => this.disk.create(name));
     this.worker = new SimWorker(options, random, { ...world, onCreate });
   }
 
@@ -85,8 +99,9 @@ export class SimNode implements ClusterNode {
   write(nextRow: () => number): readonly Write[] {
     return this.worker.programs.running().map((task) => {
       const row = nextRow();
-      const seen = [...(this.disk.volumes.get(mountOf(task)) ?? []), row];
-      this.disk.volumes.set(mountOf(task), seen);
+      const [volume = ""] = volumesOf(task);
+      const seen = [...(this.disk.volumes.get(volume) ?? []), row];
+      this.disk.volumes.set(volume, seen);
       return { ...replicaOf(task), row, nodeId: this.id, seen };
     });
   }
@@ -106,8 +121,11 @@ export class SimNode implements ClusterNode {
       input: input(),
       signal,
       // A request that is cancelled may have had its effect already.
-      pause: () =>
-        lane.sleep(this.#random.int(PAUSE_MAX_US), "request").then(() => signal.throwIfAborted()),
+      pause: async () => {
+        do await lane.sleep(this.#random.int(PAUSE_MAX_US), "request");
+        while (!signal.aborted && this.#world.wire.network.isCut(this.id, MANAGER));
+        signal.throwIfAborted();
+      },
       nowMs: () => this.worker.clock.on(lane).now(),
       isMounted: (name) => this.#isMounted(name),
     });
@@ -138,7 +156,7 @@ export class SimNode implements ClusterNode {
   /** As in an engine, a container that was created and has not started counts. */
   #isMounted(name: string): boolean {
     const bodies = [...this.worker.programs.bodies.values()];
-    return bodies.some(({ task, exit }) => exit === null && mountOf(task) === name);
+    return bodies.some(({ task, exit }) => exit === null && volumesOf(task).includes(name));
   }
 
   async *#outputs(ask: AccessRequest, work: Work): AsyncIterable<AccessOutput> {

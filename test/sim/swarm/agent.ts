@@ -17,6 +17,8 @@ import { Assignments } from "../../../worker/agent/assignments.ts";
 import { Announcement } from "../../../worker/agent/departure.ts";
 import { ManagerList } from "../../../worker/agent/managers.ts";
 import { Reporter } from "../../../worker/agent/reporter.ts";
+import { BindReports } from "../../../worker/data/bind-reports.ts";
+import type { HostPaths } from "../../../worker/data/host-paths.ts";
 import { NodeNetwork } from "../../../worker/network/node-network.ts";
 import { NodeVolumes } from "../../../worker/volumes/node-volumes.ts";
 import { TaskSet } from "../../../worker/agent/task-set.ts";
@@ -47,6 +49,8 @@ export class SimWorker {
   readonly networking: NodeNetworking;
   /** Replaces fields of what its agent reports. */
   readonly description: Partial<NodeDescription>;
+  /** Undefined if it does not report on bind sources. */
+  readonly hostPaths: HostPaths | undefined;
   readonly programs: Programs;
   readonly clock: SimClock;
   readonly disk = new TaskDisk();
@@ -68,12 +72,14 @@ export class SimWorker {
       networking,
       managers,
       description = {},
+      hostPaths,
     }: {
       readonly name: string;
       readonly resources: Resources;
       readonly networking: NodeNetworking;
       readonly managers: readonly string[];
       readonly description?: Partial<NodeDescription>;
+      readonly hostPaths?: HostPaths;
     },
     random: SeededRandom,
     world: WorkerWorld,
@@ -81,6 +87,7 @@ export class SimWorker {
     this.name = name;
     this.networking = networking;
     this.description = description;
+    this.hostPaths = hostPaths;
     this.#random = random;
     this.#world = world;
     this.#managers = managers;
@@ -216,15 +223,28 @@ class AgentLife implements Process {
     this.#tasks = tasks;
     await tasks.open();
     scope.run(() => tasks.run());
+    const { hostPaths } = this.#worker;
+    const binds = hostPaths && new BindReports(hostPaths, clock);
     const modules = {
       ...parts,
       tasks,
       managers: new ManagerList(this.#managers),
-      describe: () => this.#describe(),
+      describe: async (inner: AbortSignal) =>
+        binds
+          ? { ...(await this.#describe()), binds: await binds.report(inner) }
+          : this.#describe(),
       onTlsUpdate: () => () => {},
-      onNews: (listener: () => void) => announcement.onNews(listener),
+      onNews: (listener: () => void) => {
+        const releases = [announcement.onNews(listener), binds?.onNews(listener)];
+        return () => releases.forEach((release) => release?.());
+      },
+      hasNews: (sent: NodeDescription) =>
+        sent.departure !== announcement.departure || binds?.isAnswered(sent.binds) === false,
       onManagers,
-      onSession: (message: SessionMessage) => announcement.observe(message),
+      onSession: (message: SessionMessage) => {
+        announcement.observe(message);
+        binds?.ask(message.bindSources);
+      },
       onSessionEnd: () => announcement.sessionEnded(),
       isDeparting: () => announcement.departure !== Departure.NONE,
       connect: (addr: string) => wire.connect(this, () => manager(addr)),

@@ -6,6 +6,8 @@ import type { TaskExit } from "../../../worker/runtime/runtime.ts";
 export interface Fate {
   readonly prepareMs: number;
   readonly startMs: number;
+  /** How long the program runs before its health check passes. */
+  readonly healthyMs: number;
   readonly stopMs: number;
   /** The image cannot be pulled. */
   readonly unpullable: boolean;
@@ -49,6 +51,7 @@ export function fateOf(task: Task, random: SeededRandom): Fate {
   return {
     prepareMs: (20 + random.int(400)) * slow,
     startMs: (10 + random.int(300)) * slow,
+    healthyMs: 0,
     stopMs: random.int(10) === 0 ? random.int(9_000) : random.int(300),
     unpullable: image === "unpullable",
     hangs: image === "hangs",

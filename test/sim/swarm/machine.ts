@@ -21,10 +21,14 @@ import { fateOf, type Fate } from "./fate.ts";
 import { containersOf } from "../../../model/containers.ts";
 
 /** A machine's state for one task. */
-interface Body {
+export interface Body {
   readonly task: Task;
   readonly fate: Fate;
+  /** Whether the machine has its image. */
+  prepared: boolean;
   running: boolean;
+  /** What its program does while it runs. */
+  phase: "starts" | "serves" | "stops";
   notReady: string;
   starts: number;
   exit: TaskExit | null;
@@ -36,10 +40,12 @@ export interface MachineWorld {
   readonly scheduler: Scheduler;
   /** Whether the faults are over: from then on every started program runs well. */
   readonly isCalm: () => boolean;
-  /** Called at every start and end of a task's program. */
+  /** Called when a task's program starts, ends or changes its phase. */
   readonly onChange: () => void;
   /** Called when a machine creates the container of a task. */
   readonly onCreate?: (task: Task) => void;
+  /** @default that of fate.ts */
+  readonly fateOf?: typeof fateOf;
 }
 
 /** The programs that run on a machine. Like real ones, they outlive the agent that started them. */
@@ -71,11 +77,13 @@ export class Programs {
   body(task: Task): Body {
     let body = this.bodies.get(task.id);
     if (!body) {
-      const fate = fateOf(task, this.#random.split(task.id));
+      const fate = (this.#world.fateOf ?? fateOf)(task, this.#random.split(task.id));
       body = {
         task,
         fate,
+        prepared: false,
         running: false,
+        phase: fate.healthyMs > 0 ? "starts" : "serves",
         notReady: "",
         starts: 0,
         exit: null,
@@ -95,7 +103,11 @@ export class Programs {
     body.running = true;
     this.#world.onChange();
     this.#flap(body);
-    const { ends } = body.fate;
+    const { ends, healthyMs } = body.fate;
+    if (healthyMs > 0)
+      this.#world.scheduler.after(healthyMs * 1000, [this.#name, "healthy", task.id], () => {
+        if (body.phase === "starts") this.enter(body, "serves");
+      });
     if (!ends || (this.isCalm && !isWork(task))) return;
     const label = [this.#name, "program ends", task.id] as const;
     const exit = this.isCalm ? { code: 0, error: "" } : ends.exit;
@@ -110,6 +122,14 @@ export class Programs {
       body.changed.set();
       this.#flap(body);
     });
+  }
+
+  /** Only programs with a health check have phases. */
+  enter(body: Body, phase: Body["phase"]): void {
+    if (!body.running || body.fate.healthyMs === 0) return;
+    body.phase = phase;
+    this.#world.onChange();
+    body.changed.set();
   }
 
   end(body: Body, exit: TaskExit): void {
@@ -192,17 +212,34 @@ class SimController implements TaskController {
   async prepare(signal: AbortSignal): Promise<void> {
     const { prepareMs, unpullable } = this.#body.fate;
     await sleep(this.#clock, prepareMs, signal);
-    if (unpullable && !this.#programs.isCalm) throw new SwarmError("invalid", "no such image");
+    if (unpullable && !this.#programs.isCalm) {
+      this.#programs.forget(this.#task.id);
+      throw new SwarmError("invalid", "no such image");
+    }
     for (const { secrets, configs } of containersOf(this.#task.spec)) {
       for (const { secretId } of secrets) this.#files.secret(secretId);
       for (const { configId } of configs) this.#files.config(configId);
     }
+    this.#body.prepared = true;
   }
 
   async start(signal: AbortSignal): Promise<void> {
     const body = this.#body;
-    if (body.starts > 0) return;
-    const { startMs, hangs, unhealthy } = body.fate;
+    if (body.starts === 0) await this.#launch(signal);
+    const release = onAbort(signal, () => body.changed.set());
+    try {
+      while (body.phase === "starts") {
+        if (!body.running) throw new SwarmError("failed-precondition", "it was never healthy");
+        await body.changed.wait();
+        signal.throwIfAborted();
+      }
+    } finally {
+      release();
+    }
+  }
+
+  async #launch(signal: AbortSignal): Promise<void> {
+    const { startMs, hangs, unhealthy } = this.#body.fate;
     await sleep(this.#clock, startMs, signal);
     for (let waits = hangs; waits && !this.#programs.isCalm;)
       await sleep(this.#clock, HANG_LOOK_MS, signal);
@@ -231,7 +268,10 @@ class SimController implements TaskController {
 
   async shutdown(signal: AbortSignal): Promise<void> {
     const body = this.#programs.bodies.get(this.#task.id);
+    // The Docker runtime deletes a container that has never run.
+    if (body?.starts === 0) this.#programs.forget(this.#task.id);
     if (!body?.running) return;
+    this.#programs.enter(body, "stops");
     await sleep(this.#clock, body.fate.stopMs, signal);
     this.#programs.end(body, { code: 143, error: "" });
   }

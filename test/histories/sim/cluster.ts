@@ -1,0 +1,193 @@
+/** A manager and three workers in one thread and in virtual time. A run depends only on its seed and on what is done to it. */
+import { abortable, linked, onAbort } from "../../../lib/abort.ts";
+import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { silentLog } from "../../../lib/log.ts";
+import { SeededRandom } from "../../../lib/random.ts";
+import type { BootstrapObject } from "../../../manager/control/bootstrap.ts";
+import { make } from "../../../proto/codec.ts";
+import { NodeAvailability, VolumePolicy, type Node } from "../../../proto/generated.ts";
+import { Network } from "../../sim/raft/network.ts";
+import { drained, Scheduler } from "../../sim/scheduler.ts";
+import { CLUSTER_ID, firstObjects } from "../../sim/swarm/cluster.ts";
+import { Wire } from "../../sim/swarm/wire.ts";
+import { demand } from "../../sim/violation.ts";
+import type { ClusterNode, Outcome, Setup, Watcher } from "../world.ts";
+import { SimClient } from "./client.ts";
+import { SimManager, type ManagerWorld } from "./manager.ts";
+import { MANAGER, SimNode, type NodeWorld } from "./node.ts";
+
+/** The id of a worker is its name and a number, which differs for the machine that replaces it. */
+const WORKERS = ["w1-0", "w2-0", "w3-0"];
+const EPOCH_MS = 1_800_000_000_000;
+/** A user gives up on a command after this time. */
+const PATIENCE_MS = 120_000;
+/** No history takes that long, unless something hangs. */
+const HISTORY_MAX_US = 4 * 3_600e6;
+
+/** How a test watches the machines, and what it puts on them. */
+export type Machines = Pick<NodeWorld, "onChange" | "onRequest" | "fateOf" | "hostPathsOf">;
+
+function bootstrapOf(policy: Setup["policy"], random: SeededRandom): readonly BootstrapObject[] {
+  const names = { managers: [MANAGER], workers: WORKERS, recruits: [], older: undefined };
+  const volumePolicy = policy === "wait" ? VolumePolicy.WAIT : VolumePolicy.START_EMPTY;
+  return firstObjects(names, { defaultAddressPool: [], subnetSize: 0 }, random).map((one) => {
+    if (one.kind === "cluster")
+      return {
+        ...one,
+        object: { ...one.object, spec: make("ClusterSpec", { ...one.object.spec, volumePolicy }) },
+      };
+    if (one.kind !== "node") return one;
+    const spec = make("NodeSpec", { ...one.object.spec, availability: NodeAvailability.ACTIVE });
+    return { ...one, object: { ...one.object, spec } };
+  });
+}
+
+export class SimCluster {
+  readonly nodes: SimNode[];
+  readonly #random: SeededRandom;
+  readonly #scheduler = new Scheduler();
+  readonly #shared: NodeWorld & ManagerWorld;
+  #manager: SimManager;
+  /** Aborts when the manager's process ends. */
+  #connection = new AbortController();
+  #failure: { readonly error: unknown } | undefined;
+
+  constructor({ seed, policy }: Pick<Setup, "seed" | "policy">, machines: Machines) {
+    const random = new SeededRandom(seed);
+    const onViolation = (error: unknown): void => this.fail(error);
+    this.#random = random;
+    this.#shared = {
+      ...machines,
+      scheduler: this.#scheduler,
+      wire: new Wire(new Network(this.#scheduler, random.split("network")), onViolation),
+      log: silentLog,
+      epochMs: EPOCH_MS + random.int(60_000),
+      clusterId: CLUSTER_ID,
+      bootstrap: bootstrapOf(policy, random),
+      raft: { term: 0, log: [] },
+      manager: () => this.#manager,
+      node: (id) => this.node(id),
+      isCalm: () => false,
+      onViolation,
+    };
+    this.#manager = this.#newManager();
+    this.nodes = [MANAGER, ...WORKERS].map((id) =>
+      this.#newNode({ id, hostname: id.replace(/-\d+$/, "") }),
+    );
+  }
+
+  /** The time on the machines' clocks. */
+  get nowMs(): number {
+    return this.#shared.epochMs + this.#scheduler.now / 1000;
+  }
+
+  /** Lets time pass until `use` has ended. */
+  async drive(use: () => Promise<void>): Promise<void> {
+    // Each call that ends creates an error, and their stacks would take a tenth of the time.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 1;
+    let isOver = false;
+    this.#manager.lead();
+    this.sleep(3_000)
+      .then(use)
+      .catch(this.#shared.onViolation)
+      .finally(() => (isOver = true));
+    try {
+      for (await drained(); !isOver && !this.#failure; await drained()) {
+        this.#scheduler.next()?.run();
+        demand(this.#scheduler.now < HISTORY_MAX_US, "hangs", () => "the history does not end");
+      }
+    } finally {
+      Error.stackTraceLimit = stackTraceLimit;
+    }
+    if (this.#failure) throw this.#failure.error;
+  }
+
+  /** Ends {@link drive} with `error`. */
+  fail(error: unknown): void {
+    this.#failure ??= { error };
+  }
+
+  /** A client for reading. */
+  client(): SimClient {
+    return new SimClient(this.#manager, this.#connection.signal);
+  }
+
+  /** Runs a user's command. It ends with the manager's process, or when the user has lost patience. */
+  async command(
+    use: (client: SimClient) => Promise<unknown>,
+    { signal, onStep }: Partial<Watcher> = {},
+  ): Promise<Outcome> {
+    using link = linked(this.#connection.signal);
+    const kill = (): void => link.abort(new SwarmError("cancelled", "the client has ended"));
+    const release = signal && onAbort(signal, kill);
+    void this.sleep(PATIENCE_MS).then(kill);
+    const client = new SimClient(this.#manager, link.signal, onStep);
+    try {
+      await abortable(use(client), link.signal);
+      return {
+        isDone: true,
+        text: client.lines.join("\n"),
+        archive: Buffer.concat(client.received),
+      };
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      return { isDone: false, text: [...client.lines, messageOf(error)].join("\n") };
+    } finally {
+      release?.();
+    }
+  }
+
+  /** Cuts a worker off from the manager, or connects it again. Its agent and its programs keep running. */
+  setCut(nodeId: string, isCut: boolean): void {
+    const { wire } = this.#shared;
+    const change = isCut ? "cut" : "mend";
+    wire.network[change](nodeId, MANAGER);
+    wire.network[change](MANAGER, nodeId);
+    wire.noticeCuts();
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#scheduler.after(ms * 1000, ["user", "waits"], resolve));
+  }
+
+  async changeLeader(isKilled: boolean): Promise<void> {
+    const { worker } = this.node(MANAGER);
+    if (isKilled) {
+      this.#manager.kill();
+      this.#shared.wire.ended(this.#manager.lane);
+      this.#connection.abort(new SwarmError("unavailable", "the manager has ended"));
+      this.#connection = new AbortController();
+      worker.crash(false);
+    } else this.#manager.stepDown();
+    await this.sleep(100 + this.#random.int(3_000));
+    if (isKilled) this.#manager = this.#newManager();
+    this.#manager.lead();
+    worker.start();
+    await this.sleep(10);
+  }
+
+  async replace(nodeId: string): Promise<ClusterNode> {
+    const { hostname } = this.node(nodeId);
+    const id = `${hostname}-${this.nodes.length}`;
+    const like = this.#shared.bootstrap.find(({ object }) => object.id === `${hostname}-0`)
+      ?.object as Node;
+    await this.#manager.store.update((tx) => tx.create("node", { ...like, id }));
+    this.nodes.push(this.#newNode({ id, hostname }));
+    return { id, hostname };
+  }
+
+  node(nodeId: string): SimNode {
+    return this.nodes.find(({ id }) => id === nodeId)!;
+  }
+
+  #newManager(): SimManager {
+    return new SimManager(this.#random.split(`manager ${this.#shared.raft.term}`), this.#shared);
+  }
+
+  #newNode(name: ClusterNode): SimNode {
+    const node = new SimNode(name, this.#random.split(name.id), this.#shared);
+    node.worker.start();
+    return node;
+  }
+}
