@@ -23,6 +23,7 @@ const COPIED = [
   "test/fakes",
   "test/histories",
   "test/seed.ts",
+  "test/shapes",
   "test/sim",
 ];
 const CODE = ["lib", "proto", "ca", "worker", "api", "client", "health"];

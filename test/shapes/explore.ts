@@ -1,0 +1,76 @@
+/** Generates histories with fast-check, and runs them. */
+import fc from "fast-check";
+import type { Tally } from "../histories/history.ts";
+import { Violation } from "../sim/violation.ts";
+import { History, type Setup, type Step } from "./history.ts";
+import { FAULTS, OPERATIONS } from "./operations.ts";
+import { SHAPES, type ShapeName } from "./shapes.ts";
+
+const STEPS_MAX = 10;
+
+/** The names in a table. */
+export function namesIn<T extends object>(table: T): (keyof T)[] {
+  return Object.keys(table) as (keyof T)[];
+}
+
+const steps: fc.Arbitrary<Step> = fc.record({
+  name: fc.oneof(
+    { arbitrary: fc.constantFrom(...namesIn(OPERATIONS)), weight: 2 },
+    { arbitrary: fc.constantFrom(...namesIn(FAULTS)), weight: 1 },
+  ),
+  pick: fc.nat(59),
+  // On either side of the grace periods of 3 s and 20 s.
+  lastsMs: fc.constantFrom(40_000, 25_000, 10_000, 2_000, 70_000),
+  pauseMs: fc.constantFrom(30_000, 12_000, 6_000, 3_000, 1_500, 500, 20),
+});
+
+/** Runs one history. @throws Violation with its log */
+export async function play(setup: Setup, list: readonly Step[], tally: Tally): Promise<void> {
+  const history = new History(setup, tally);
+  try {
+    await history.run(list);
+  } catch (error) {
+    if (error instanceof Error)
+      error.message += `\n${JSON.stringify([setup, list])}\n${history.lines.join("\n")}`;
+    throw error;
+  }
+  tally.add("history");
+}
+
+export interface Exploration {
+  readonly histories: number;
+  readonly seed: number;
+  /** @default all */
+  readonly shapes?: readonly ShapeName[];
+  /** @default true */
+  readonly shrinks?: boolean;
+}
+
+/** Runs random histories. @throws Violation with the log of the one that has failed */
+export async function explore(
+  { histories, seed, shapes = namesIn(SHAPES), shrinks = true }: Exploration,
+  tally: Tally,
+): Promise<void> {
+  const setups: fc.Arbitrary<Setup> = fc.record({
+    shape: fc.constantFrom(...shapes),
+    policy: fc.constantFrom("wait", "start-empty"),
+    seed: fc.nat(),
+  });
+  const lists = fc.array(steps, { minLength: 1, maxLength: STEPS_MAX, size: "max" });
+  const property = fc.asyncProperty(fc.noShrink(setups), lists, (setup, list) =>
+    play(setup, list, tally),
+  );
+  const result = await fc.check(property, {
+    seed,
+    numRuns: histories,
+    unbiased: true,
+    endOnFailure: !shrinks,
+  });
+  if (!result.failed) return;
+  const cause = result.errorInstance;
+  if (!(cause instanceof Violation)) throw cause;
+  throw new Violation(
+    cause.invariant,
+    `history ${result.numRuns} of seed ${seed}: ${cause.message}`,
+  );
+}

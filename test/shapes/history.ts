@@ -1,0 +1,301 @@
+/** One history: a shape is deployed, goes through operations and faults, and has to converge when they are over. */
+import { send } from "../../client/api.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Tally } from "../histories/history.ts";
+import { SimCluster } from "../histories/sim/cluster.ts";
+import type { SimNode } from "../histories/sim/node.ts";
+import { demand } from "../sim/violation.ts";
+import {
+  fateOf,
+  Machines,
+  qualityOf,
+  serves,
+  serviceOf,
+  type Program,
+  type Quality,
+} from "./machines.ts";
+import {
+  deployment,
+  FAULTS,
+  OPERATIONS,
+  type Choices,
+  type Command,
+  type FaultName,
+  type OperationName,
+} from "./operations.ts";
+import { nameOf, Oracle } from "./oracle.ts";
+import { SHAPES, STACK, type Shape, type ShapeName } from "./shapes.ts";
+
+/** How long the swarm may take to converge. It is less than an update's deadline, which would end a hanging one. */
+const CONVERGENCE_MAX_MS = 300_000;
+/** A node lists its volumes for the findings every few heartbeats. */
+const FINDING_MAX_MS = 30_000;
+const DRAIN_MS = 10_000;
+const LOOK_MS = 1_000;
+/** The swarm has converged when this many looks in a row find nothing missing. */
+const CALM_LOOKS = 3;
+
+export interface Setup {
+  readonly shape: ShapeName;
+  readonly policy: "wait" | "start-empty";
+  /** Makes the simulation's delays and ids differ. */
+  readonly seed: number;
+}
+
+export interface Step extends Choices {
+  readonly name: OperationName | FaultName;
+  /** The time until the next step. An operation also waits until the previous one's command has returned. */
+  readonly pauseMs: number | "until calm";
+}
+
+/** What a service should run. */
+interface Goal {
+  readonly service: string;
+  readonly release: string;
+  readonly replicas: number;
+  readonly status: string;
+  /** Whether its release is good, and its update is not paused. */
+  readonly isSound: boolean;
+}
+
+function goalOf({ Spec, UpdateStatus }: Service): Goal {
+  const release = Spec.TaskTemplate.ContainerSpec?.Image?.split(":")[1] ?? "";
+  return {
+    service: Spec.Name?.replace(`${STACK}_`, "") ?? "",
+    release,
+    replicas: Spec.Mode?.Replicated?.Replicas ?? 0,
+    status: UpdateStatus ? `${UpdateStatus.State}: ${UpdateStatus.Message}` : "",
+    isSound: qualityOf(release) === "good" && !UpdateStatus?.State?.endsWith("paused"),
+  };
+}
+
+export class History {
+  readonly shape: Shape;
+  readonly cluster: SimCluster;
+  readonly oracle: Oracle;
+  /** What has happened, for the report of a failure. */
+  readonly lines: string[] = [];
+  /** The service that operations on one service take. */
+  readonly main: string;
+  /** The size of that service that the user has last asked for. */
+  replicas: number;
+  wasScaled = false;
+  /** The releases that the user has deployed. A bad one is listed again for each forced restart. */
+  readonly releases: string[] = [];
+  /** The nodes that may be drained, with the ends of their events in the oracle. */
+  drained: { readonly id: string; readonly end: () => void }[] = [];
+  /** The workers that are off or silent. */
+  readonly away = new Set<SimNode>();
+  readonly #setup: Setup;
+  readonly #tally: Tally;
+  readonly #machines = new Machines(() => this.cluster.nodes);
+  readonly #background: Promise<void>[] = [];
+  readonly #startMs: number;
+  /** Whether a fault or a bad release may have paused an update. */
+  #hadTrouble = false;
+
+  constructor(setup: Setup, tally: Tally) {
+    const shape: Shape = SHAPES[setup.shape];
+    this.shape = shape;
+    this.main = Object.keys(shape.services)[0]!;
+    this.replicas = shape.services[this.main]!.replicas[0];
+    this.#setup = setup;
+    this.#tally = tally;
+    this.cluster = new SimCluster(setup, {
+      onChange: () => this.#look(),
+      onRequest: () => this.#look(),
+      fateOf: (task, random) =>
+        fateOf(task, random, !shape.services[serviceOf(task)]?.awaitsMigration),
+      hostPathsOf: (nodeId) => this.#machines.hostPathsOf(nodeId),
+    });
+    this.#startMs = this.cluster.nowMs;
+    this.oracle = new Oracle({
+      shape,
+      waits: setup.policy === "wait",
+      machines: this.#machines,
+      nowMs: () => this.cluster.nowMs,
+      log: (line) => this.log(line),
+    });
+  }
+
+  log(line: string): void {
+    this.lines.push(`${((this.cluster.nowMs - this.#startMs) / 1000).toFixed(2)} ${line}`);
+  }
+
+  /** @throws Violation */
+  run(steps: readonly Step[]): Promise<void> {
+    return this.cluster.drive(async () => {
+      await this.#release();
+      let command: Promise<unknown> = Promise.resolve();
+      for (const step of steps) {
+        if (step.name in FAULTS) await this.#take(step);
+        else {
+          await command;
+          command = this.#take(step).catch((error: unknown) => this.cluster.fail(error));
+        }
+        if (step.pauseMs === "until calm") await command.then(() => this.#untilCalm());
+        else await this.cluster.sleep(step.pauseMs);
+      }
+      await command;
+      await this.#heal();
+    });
+  }
+
+  /** One of the programs that `fits`. */
+  program(pick: number, fits: (program: Program) => boolean): Program | undefined {
+    const all = this.#machines.programs().filter(fits);
+    return all[pick % all.length];
+  }
+
+  /** One of `nodes`, and mostly one on which something runs. */
+  node(pick: number, nodes: readonly SimNode[]): SimNode {
+    const busy = this.program(pick, ({ body, node }) => body.running && nodes.includes(node));
+    return busy && pick % 5 !== 4 ? busy.node : nodes[pick % nodes.length]!;
+  }
+
+  /** The history does not end before `work` has. */
+  inBackground(work: () => Promise<void>): void {
+    this.#background.push(work().catch((error: unknown) => this.cluster.fail(error)));
+  }
+
+  /** Runs a user's command through the client library. Resolves with whether it has succeeded. */
+  async command(about: string, use: Command): Promise<boolean> {
+    const { isDone, text } = await this.cluster.command((client) =>
+      use({
+        client,
+        api: client.api,
+        clock: client.clock,
+        signal: client.signal,
+        random: async () => ({ float: () => 0 }),
+        onStep: () => {},
+        onWarning: () => {},
+      }),
+    );
+    this.log(`  ${about} ${isDone ? "done" : `failed: ${text.replaceAll("\n", " | ")}`}`);
+    return isDone;
+  }
+
+  /** A command that asks for replicas of `service` to stop. */
+  stopping(service: string, about: string, use: Command): Promise<boolean> {
+    const end = this.oracle.begin(service, "stopped");
+    return this.command(about, use).finally(end);
+  }
+
+  /** A command that writes the main service. Once that has had two sizes, the command may remove replicas. */
+  rewriting(about: string, use: Command): Promise<boolean> {
+    return this.wasScaled ? this.stopping(this.main, about, use) : this.command(about, use);
+  }
+
+  /** Repeats a command until there is a leader that takes it. */
+  async insist(about: string, use: Command): Promise<void> {
+    while (!(await this.command(about, use))) await this.cluster.sleep(LOOK_MS);
+  }
+
+  /** Deploys the shape with a new release. */
+  deploy(quality: Quality): Promise<boolean> {
+    const release = `${this.releases.length + 1}-${quality}`;
+    this.releases.push(release);
+    this.#hadTrouble ||= quality !== "good";
+    const variables = { TAG: release, REPLICAS: String(this.replicas) };
+    return this.rewriting(release, deployment(STACK, this.shape.compose, variables));
+  }
+
+  async #take(step: Step): Promise<void> {
+    this.log(step.name);
+    this.#hadTrouble ||= step.name in FAULTS || step.name === "reboot";
+    const isDone = await { ...OPERATIONS, ...FAULTS }[step.name](this, step);
+    this.#tally.add(`${this.#setup.shape}: ${step.name}${isDone ? "" : " refused"}`);
+  }
+
+  /** It is called from within agents, which would take a violation for the failure of a task. */
+  #look(): void {
+    try {
+      this.oracle.look();
+    } catch (error) {
+      this.cluster.fail(error);
+    }
+  }
+
+  /** Waits until the swarm has converged. Replicas may wait for a drained node, so that gets a fixed time. */
+  async #untilCalm(): Promise<void> {
+    await Promise.all(this.#background);
+    await (this.drained.length > 0 ? this.cluster.sleep(DRAIN_MS) : this.#converge());
+  }
+
+  /** Deploys a good release while nothing is wrong. */
+  async #release(): Promise<void> {
+    // A deployment fails if the swarm changes a service at that very moment, and tells the user to try again.
+    const isTaken = (await this.deploy("good")) || (await this.deploy("good"));
+    const isDone = isTaken && (await this.#converge());
+    demand(isDone, "not-converged", () => "a good release was refused or paused");
+  }
+
+  /** Ends the faults and the drains. Then the swarm must converge, and a good release must end any paused update. */
+  async #heal(): Promise<void> {
+    await Promise.all(this.#background);
+    while (this.drained.length > 0) await OPERATIONS.activate(this);
+    const isWhole = await this.#converge();
+    if (!isWhole) {
+      demand(this.#hadTrouble, "paused-without-cause", () => "nothing has gone wrong");
+      this.log("the user repairs the stack");
+      await this.#release();
+    }
+    this.oracle.audit();
+    await this.#demandFindings();
+  }
+
+  /**
+   * Waits until every update has ended, and the machines run what that promises. Skep is asked only what it has accepted
+   * from the user, and whether it is still at work. Returns false if an update is paused, or a bad release is left.
+   */
+  async #converge(): Promise<boolean> {
+    const untilMs = this.cluster.nowMs + CONVERGENCE_MAX_MS;
+    for (let calmLooks = 0; ;) {
+      await this.cluster.sleep(LOOK_MS);
+      const all = await send(this.cluster.client().api, "GET /services");
+      const goals = all.map(goalOf).filter(({ service }) => service in this.shape.services);
+      const problem = goals.map((goal) => this.#shortfall(goal)).find(Boolean);
+      calmLooks = problem ? 0 : calmLooks + 1;
+      if (calmLooks === CALM_LOOKS) return goals.every(({ isSound }) => isSound);
+      demand(!problem || this.cluster.nowMs < untilMs, "not-converged", () => problem!);
+    }
+  }
+
+  #shortfall({ service, release, replicas, status, isSound }: Goal): string | undefined {
+    if (/^(?:updating|rollback_started)/.test(status)) return `${service} is still ${status}`;
+    const running = this.#machines
+      .programs()
+      .filter((one) => one.service === service && one.body.running);
+    const good = running.filter((one) => serves(one) && qualityOf(one.release) === "good");
+    const isMet = isSound
+      ? running.length === replicas &&
+        good.filter((one) => one.release === release).length === replicas
+      : good.length >= replicas - this.oracle.costOf(this.releases, this.shape.services[service]!);
+    return isMet
+      ? undefined
+      : `${service} has [${good.map(nameOf).join()}] for ${replicas} of ${release} ${status}`;
+  }
+
+  /** The doctor has to name each replica that runs without some of its rows. */
+  async #demandFindings(): Promise<void> {
+    const bereft = this.#machines
+      .programs()
+      .filter((one) => serves(one) && this.oracle.lacksRows(one));
+    for (let waitedMs = 0; bereft.length > 0; waitedMs += LOOK_MS) {
+      const client = this.cluster.client();
+      const findings = await client.findings(
+        this.cluster.nowMs,
+        await send(client.api, "GET /tasks"),
+      );
+      const text = JSON.stringify(findings.filter(({ Level }) => Level !== "note"));
+      const unnamed = bereft.find(({ replica }) => !text.includes(replica));
+      if (!unnamed) return this.#tally.add("finding names missing rows");
+      demand(
+        waitedMs < FINDING_MAX_MS,
+        "no-finding",
+        () => `${nameOf(unnamed)} lacks rows: ${text}`,
+      );
+      await this.cluster.sleep(LOOK_MS);
+    }
+  }
+}

@@ -1,0 +1,145 @@
+/** What is on the simulated machines: programs that behave as their release says, and the storage that they write to. */
+import type { SeededRandom } from "../../lib/random.ts";
+import { taskMounts } from "../../model/workload.ts";
+import { BindSourceState, MountType, type Task } from "../../proto/generated.ts";
+import type { HostPaths } from "../../worker/data/host-paths.ts";
+import { sourceIn, type SimNode } from "../histories/sim/node.ts";
+import type { Fate } from "../sim/swarm/fate.ts";
+import type { Body } from "../sim/swarm/machine.ts";
+import { SHARE, STACK } from "./shapes.ts";
+
+/** A release is an image tag such as `2-good`. */
+export type Quality = "good" | "missing" | "crashes" | "unmigratable";
+
+/** How long a release that crashes serves first. */
+const CRASH_AFTER_MS = 3_000;
+
+/** The quality of a release. Tags of other images, such as `17`, are good. */
+export function qualityOf(release: string): Quality {
+  return (release.split("-")[1] ?? "good") as Quality;
+}
+
+function releaseOf({ spec }: Task): string {
+  return spec?.runtime === "container" ? spec.container.image.split(":")[1]! : "";
+}
+
+/** How a task's program behaves. One that is its own `migrator` fails with its migration, before it is healthy. */
+export function fateOf(task: Task, random: SeededRandom, isMigrator: boolean): Fate {
+  const quality = qualityOf(releaseOf(task));
+  const upTo = (usualMs: number, rareMs: number): number =>
+    20 + random.int(random.int(4) === 0 ? rareMs : usualMs);
+  const healthyMs = task.jobIteration ? 0 : upTo(1_000, 4_000);
+  const exit = (afterMs: number, code: number): Fate["ends"] => ({
+    afterMs,
+    exit: { code, error: "" },
+  });
+  let ends: Fate["ends"] = null;
+  if (task.jobIteration) ends = exit(upTo(2_000, 8_000), quality === "unmigratable" ? 1 : 0);
+  else if (quality === "crashes") ends = exit(healthyMs + CRASH_AFTER_MS, 1);
+  else if (quality === "unmigratable" && isMigrator) ends = exit(healthyMs / 2, 1);
+  return {
+    prepareMs: upTo(1_000, 6_000),
+    startMs: upTo(200, 500),
+    healthyMs,
+    stopMs: upTo(1_000, 9_000),
+    unpullable: quality === "missing",
+    hangs: false,
+    unhealthy: false,
+    ends,
+    flapsMs: 0,
+  };
+}
+
+/** A directory or a volume that a program has mounted. */
+export interface Storage {
+  /** The same for all programs that see the same files. */
+  readonly place: string;
+  readonly source: string;
+  readonly isShared: boolean;
+  /** The map that has its rows under `source`. */
+  readonly disk: Map<string, readonly number[]>;
+}
+
+/** A container, as its machine knows it. */
+export interface Program {
+  readonly body: Body;
+  readonly node: SimNode;
+  /** The service's name in the Compose file. */
+  readonly service: string;
+  /** `SERVICE.SLOT` */
+  readonly replica: string;
+  readonly release: string;
+  readonly storages: readonly Storage[];
+}
+
+/** The service's name in the Compose file. */
+export function serviceOf({ serviceAnnotations }: Task): string {
+  return serviceAnnotations?.name.replace(`${STACK}_`, "") ?? "";
+}
+
+/** Whether the program answers requests. */
+export function serves({ body }: Program): boolean {
+  return body.running && body.phase === "serves" && !body.task.jobIteration;
+}
+
+/** The directories of all nodes, and the file server. Named volumes are on the nodes' own disks. */
+export class Machines {
+  readonly #disks = new Map<string, Storage["disk"]>();
+  readonly #programs = new WeakMap<Body, Program>();
+  readonly #nodes: () => readonly SimNode[];
+
+  constructor(nodes: () => readonly SimNode[]) {
+    this.#nodes = nodes;
+  }
+
+  hostPathsOf(nodeId: string): HostPaths {
+    const isNetwork = (path: string): boolean => path.startsWith(SHARE);
+    return {
+      networkTest: () => isNetwork,
+      inspect: async (path) => {
+        const isFilled = this.#disk(isNetwork(path) ? SHARE : nodeId).has(path);
+        const state = isFilled ? BindSourceState.FILLED : BindSourceState.EMPTY;
+        return { state, isNetwork: isNetwork(path) };
+      },
+    };
+  }
+
+  /** The containers that exist, whether they run or not. */
+  programs(): readonly Program[] {
+    return this.#nodes().flatMap((node) =>
+      [...node.worker.programs.bodies.values()].map((body) => this.#program(node, body)),
+    );
+  }
+
+  /** The rows in each volume or directory with that name, by its node or file server. */
+  copies(source: string): ReadonlyMap<string, ReadonlySet<number>> {
+    const volumes = this.#nodes().map(({ id, disk }) => [id, disk.volumes] as const);
+    const disks = [...this.#disks, ...volumes].filter(([, disk]) => disk.has(source));
+    return new Map(disks.map(([owner, disk]) => [owner, new Set(disk.get(source))]));
+  }
+
+  #disk(owner: string): Storage["disk"] {
+    const disk = this.#disks.get(owner) ?? new Map();
+    this.#disks.set(owner, disk);
+    return disk;
+  }
+
+  #program(node: SimNode, body: Body): Program {
+    const known = this.#programs.get(body);
+    if (known) return known;
+    const { task } = body;
+    const storages = taskMounts(task.spec).map((mount): Storage => {
+      const source = sourceIn(task, mount);
+      const isShared = source.startsWith(SHARE) || mount.volume?.driver?.options["type"] === "nfs";
+      const owner = isShared ? SHARE : node.id;
+      const isVolume = mount.type === MountType.VOLUME && !isShared;
+      const disk = isVolume ? node.disk.volumes : this.#disk(owner);
+      return { place: `${owner}:${source}`, source, isShared, disk };
+    });
+    const service = serviceOf(task);
+    const replica = `${service}.${task.slot}`;
+    const program = { body, node, service, replica, release: releaseOf(task), storages };
+    this.#programs.set(body, program);
+    return program;
+  }
+}

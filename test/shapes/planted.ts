@@ -1,0 +1,83 @@
+/** Faults that Skep 0.4.0 had, put back into a copy of the manager. The histories must find each. */
+import type { PlantedBug } from "../histories/planted.ts";
+import { managerMutant } from "../sim/mutants/mutant.ts";
+
+const RULE = "../model/stop-rule.ts";
+const UPDATE = "orchestrator/plan/update.ts";
+
+/** Each with a word from the names of the shapes that are searched. */
+export const PLANTED_BUGS: readonly (PlantedBug & { readonly shape: string })[] = [
+  {
+    shape: "NFS",
+    invariants: ["two-writers"],
+    mutant: managerMutant(
+      ["drain-overlaps", "a drain runs a database twice on shared storage"],
+      [RULE, "return !storageOf(task.spec).isWritable && (", "return ("],
+    ),
+  },
+  {
+    shape: "./data",
+    invariants: ["rows-hidden"],
+    mutant: managerMutant(
+      ["directory-forgotten", "a database starts on another node's empty ./data"],
+      [
+        "orchestrator/plan/slot-data.ts",
+        "  if (home !== undefined) return directoryBinding(ctx, home, mayLeave);",
+        "",
+      ],
+    ),
+  },
+  {
+    shape: "quorum",
+    invariants: ["below-minimum"],
+    mutant: managerMutant(
+      ["update-ends-quorum", "an update stops a live member of a quorum while another is down"],
+      [
+        RULE,
+        "  if (!isAvailable(task)) return undefined;",
+        `  if (!isAvailable(task)) return undefined;
+  if (down) return [...down.values()].includes("") ? wait("turn", "") : undefined;`,
+      ],
+    ),
+  },
+  {
+    shape: "quorum",
+    invariants: ["below-minimum"],
+    mutant: managerMutant(
+      ["drain-ends-quorum", "a second drain ends a quorum"],
+      [RULE, "  if (minimum > 0) {", '  if (minimum > 0 && stop.cause !== "drain") {'],
+    ),
+  },
+  {
+    shape: "migration",
+    invariants: ["stopped-too-early"],
+    mutant: managerMutant(
+      ["stop-before-migration", "an update stops the old release although its migration fails"],
+      [UPDATE, "  if (awaitDependencies(begun, options, draft)) return;", ""],
+      [RULE, "    ? startPrecondition(ctx, successor)", "    ? undefined"],
+    ),
+  },
+  {
+    shape: "migration",
+    invariants: ["not-converged"],
+    mutant: managerMutant(
+      [
+        "old-release-waits",
+        "the old release waits for the job that has failed, also after a rollback",
+      ],
+      [
+        "../model/dependencies.ts",
+        "return !isJob(dependent.spec) || this.allowsRelease;",
+        "return this.allowsRelease;",
+      ],
+    ),
+  },
+  {
+    shape: "sidecar",
+    invariants: ["release-spread"],
+    mutant: managerMutant(
+      ["no-trial", "a release that crashes after 3 s replaces every replica"],
+      ["orchestrator/plan/update-progress.ts", "if (options.triesFirst && ", "if (false && "],
+    ),
+  },
+];

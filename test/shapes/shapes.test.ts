@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { Tally } from "../histories/history.ts";
+import { SEED } from "../seed.ts";
+import { patched, sourceOf } from "../sim/mutants/workshop.ts";
+import { explore, namesIn, play } from "./explore.ts";
+import type { Step } from "./history.ts";
+import { OPERATIONS, type OperationName } from "./operations.ts";
+import { PLANTED_BUGS } from "./planted.ts";
+import { SHAPES } from "./shapes.ts";
+
+/** shapes.long.test.ts runs more. */
+const HISTORIES = 3;
+
+/** What returns the application to its usual state after an operation, so that the next one finds it whole. */
+const UNDONE_BY: Partial<Record<OperationName, OperationName>> = {
+  "update to a missing image": "service rollback",
+  "update to a release that crashes": "stack rollback",
+  "update with a failing migration": "stack rollback",
+  scale: "scale",
+  drain: "activate",
+  "drain with --force": "activate",
+};
+
+/** Every operation, and none of the faults. */
+const TOUR = namesIn(OPERATIONS)
+  .filter((name) => UNDONE_BY[name] || !Object.values(UNDONE_BY).includes(name))
+  .flatMap((name) => [name, UNDONE_BY[name] ?? []].flat())
+  .map((name): Step => ({ name, pick: 0, lastsMs: 5_000, pauseMs: "until calm" }));
+
+describe("shapes and operations", () => {
+  for (const shape of namesIn(SHAPES))
+    it(`keep their promises in every operation, for the shape: ${shape}`, async () => {
+      const tally = new Tally();
+      await play({ shape, policy: "wait", seed: 1 }, TOUR, tally);
+      const refused: readonly OperationName[] = SHAPES[shape].refuses;
+      const outcomes = namesIn(OPERATIONS).map(
+        (name) => [`${shape}: ${name}${refused.includes(name) ? " refused" : ""}`, 1] as const,
+      );
+      assert.deepEqual(tally.rarerThan(outcomes), []);
+    });
+
+  it(`keep their promises in ${HISTORIES} random histories with faults`, async () => {
+    const tally = new Tally();
+    await explore({ histories: HISTORIES, seed: SEED }, tally);
+    assert.deepEqual(tally.rarerThan([["history", HISTORIES]]), []);
+  });
+
+  for (const { mutant } of PLANTED_BUGS)
+    it(`can apply the planted bug ${mutant.name} to the current code`, () => {
+      for (const { file } of mutant.patches)
+        assert.notEqual(patched(sourceOf(mutant, file), mutant, file), sourceOf(mutant, file));
+    });
+});
