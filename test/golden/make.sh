@@ -2,14 +2,15 @@
 # Writes the state directories and backups of a release, with a build of that release. Run it once for each release and
 # commit the result: a state written by the current build would prove nothing about the format of the release.
 #
-#     git clone . ../release && git -C ../release checkout 80a75dd0 && (cd ../release && npm ci)
-#     sudo test/golden/make.sh ../release 0.3.0 && npx oxfmt test/golden
+#     git clone . ../release && git -C ../release checkout fecc2f1f && (cd ../release && npm ci)
+#     sudo test/golden/make.sh ../release 0.4.0 && npx oxfmt test/golden
 #
 # Runs a manager and two workers of that build in a network namespace, creates one object of every kind, and stops the nodes
 # while they are working: first with SIGTERM, and after a restart with SIGKILL, so that the journal has entries that the
 # database does not have yet. The file `*.json` next to each state is its content as the release itself reads it
-# (read-state.ts, run in the release's checkout). Needs root, jq, curl, tar, iproute2, nftables and conntrack, but no
-# network. The keys in the states were never used elsewhere.
+# (read-state.ts, run in the release's checkout). The folder `files` has what is not in these states: a client's files, and
+# those of the Docker runtime (write-files.ts). Needs root, jq, curl, tar, iproute2, nftables and conntrack, but no network.
+# The keys and tokens were never used elsewhere.
 set -euo pipefail
 [ -n "${SKEP_OWN_NETWORK:-}" ] || SKEP_OWN_NETWORK=1 exec unshare --net --mount "$0" "$@"
 build=$(cd "${1:?a built checkout of the release}" && pwd)
@@ -22,6 +23,7 @@ address=192.0.2.1
 printf '%s\n' 'link set lo up' 'link add lan type bridge' "addr add $address/24 dev lan" 'link set lan up' | ip -batch -
 dir=$(mktemp -d /tmp/skep-golden.XXXXXX)
 mount -t tmpfs -o mode=700 golden "$dir"
+export XDG_CONFIG_HOME=$dir/client DOCKER_CONFIG=$dir/docker
 declare -A pids
 cleanup() {
   local name
@@ -36,9 +38,9 @@ trap cleanup EXIT
 
 swarm() { node "$build/dist/cli/main.js" -H "unix://$dir/$1/swarm.sock" "${@:2}"; }
 api() { curl -sS --fail-with-body --unix-socket "$dir/$1/swarm.sock" "http://swarm$2" "${@:3}"; }
-# until_true COMMAND…: waits until the command succeeds, for at most half a minute.
+# until_true COMMAND…: waits until the command succeeds, for at most a minute and a half.
 until_true() {
-  for _ in $(seq 150); do "$@" && return 0; sleep 0.2; done
+  for _ in $(seq 450); do "$@" && return 0; sleep 0.2; done
   echo "never came to be: $*" >&2
   return 1
 }
@@ -53,23 +55,24 @@ start() {
   pids[$1]=$!
   until_true answers "$1"
 }
-join_cluster() {
+join_cluster() { # NODE MANAGER ROLE
   local addr
-  addr=$(api manager /info | jq -r '.Swarm.RemoteManagers[0].Addr')
-  swarm "$1" join --token "$(swarm manager join-token -q worker)" --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1 "$addr"
+  addr=$(api "$2" /info | jq -r '.Swarm.RemoteManagers[0].Addr')
+  swarm "$1" join --token "$(swarm "$2" join-token -q "$3")" --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1 "$addr"
 }
 tasks_are() { # SERVICE STATE COUNT
   [ "$(api manager "/tasks?filters=%7B%22service%22%3A%5B%22$1%22%5D%7D" | jq "[.[]|select(.Status.State==\"$2\")]|length")" = "$3" ]
 }
 snapshot_exists() { compgen -G "$dir/manager/raft/snapshots/*.snapshot" >/dev/null; }
+backup_exists() { [ -n "$(swarm manager volume backups -q)" ]; }
 node_is() { [ "$(api manager /nodes | jq -r ".[]|select(.Description.Hostname==\"$1\").Status.State")" = "$2" ]; }
 
 start manager
 start worker
 start spare
 swarm manager init --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1 --data-path-addr $address --task-history-limit 3
-join_cluster worker
-join_cluster spare
+join_cluster worker manager worker
+join_cluster spare manager worker
 swarm manager node update --label-add zone=a worker
 swarm manager node update --availability drain --label-add zone=b spare
 
@@ -85,7 +88,7 @@ api manager /volumes/create -H 'Content-Type: application/json' -d '{"Name": "da
 # The rest runs in the release's checkout, with its code.
 scripts=$build/test/golden
 mkdir -p "$scripts"
-cp read-state.ts "$scripts/"
+cp read-state.ts write-files.ts "$scripts/"
 cat >"$scripts/extend.ts" <<'TS'
 import { readFile } from "node:fs/promises";
 import { KeyStore } from "../../ca/key-store.ts";
@@ -104,6 +107,9 @@ const call = { signal: new AbortController().signal, caller: { nodeId: "", clust
 const named = (name: string) => make("Annotations", { name, labels: { of: "records" } });
 await control.createExtension({ annotations: named("dns"), description: "names" }, call);
 await control.createResource({ annotations: named("www"), kind: "dns", payload: Buffer.from("192.0.2.1") }, call);
+// The API would ask the provider first.
+const provider = { issuer: "https://id.invalid", clientId: "skep", origin: "https://swarm.invalid", caCert: "", groupsClaim: "groups" };
+await control.setIdentityProvider({ spec: provider, clientSecret: "sesame" }, call);
 connection.close();
 TS
 (cd "$build" && node --import=tsx test/golden/extend.ts "$dir/manager")
@@ -121,6 +127,19 @@ create --name cache --network inner --publish 6379:6379 --session-affinity clien
 # No node runs containers, so its task stays pending.
 swarm manager service create -q -d --name site --replicas 1 --network backend --publish 8080:80 --depends-on web \
   --mount type=cluster,source=group:fast,target=/data --no-resolve-image nginx:1.27
+swarm manager service create -q -d --name app --sidecar name=proxy,image=nginx:1.27 --pre-start 'app migrate' --post-start 'app warm' \
+  --pre-stop 'app flush' --secret password --secret-env PASSWORD=password --ready http:80/ready --live tcp:80 --no-resolve-image app:1
+swarm manager team create --cpus 2 --memory 1GiB --tasks 10 --ports 2 --priority 100 pay
+swarm manager team share network backend
+swarm manager access grant ada --team pay
+swarm manager access grant --group developers --role viewer
+mkdir -p "$dir/files"
+swarm manager token create ci --team pay --ttl 365d >"$dir/files/token"
+swarm manager --team pay service create -q -d --name till --replicas 1 --reserve-cpu 0.5 --reserve-memory 64m --priority 10 --preemptible \
+  --no-resolve-image till:1
+create --name api --constraint node.role==manager --ready tcp:7070 --ready-interval 1s --live tcp:7070 -- \
+  "$(command -v node)" -e 'require("net").createServer().listen(7070)'
+until_true tasks_are api running 1
 until_true tasks_are web running 2
 until_true tasks_are cache running 1
 until_true tasks_are probe running 2
@@ -132,18 +151,27 @@ cat >"$dir/compose.yaml" <<YAML
 services:
   db:
     image: process
-    command: sleep 3600
+    command: sleep \${SECONDS_UP}
     networks: [host]
+    configs: [tuning]
     volumes: ["rows:$dir/mnt"]
     deploy: { labels: { skep.runtime: process, skep.volume: sticky }, placement: { constraints: [node.labels.zone==a] } }
 networks: { host: { external: true } }
 volumes: { rows: {} }
+configs: { tuning: { content: "buffers = 16" } }
 YAML
-swarm manager stack deploy -d -c "$dir/compose.yaml" shop
+SECONDS_UP=3600 swarm manager stack deploy -d -c "$dir/compose.yaml" shop
 create --name archive --constraint node.role==manager --mount "source=archive,target=$dir/mnt" -- sleep 3600
 until_true tasks_are shop_db running 1
 until_true tasks_are archive running 1
 for name in shop_db archive; do swarm manager service exec $name sh -c "echo row >$dir/mnt/rows" </dev/null; done
+echo 'correct horse battery staple' >"$dir/passphrase"
+swarm manager volume backup -q archive "$dir/files/volume.tar"
+swarm manager volume backup -q --passphrase-file "$dir/passphrase" archive "$dir/files/volume.tar.sealed"
+# The manager keeps the backup of the worker's volume. The schedule that stays is not due while a test runs the state.
+swarm manager service update -q -d --label-add 'skep.backup.schedule=* * * * *' --label-add skep.backup.keep=3 shop_db
+until_true backup_exists
+swarm manager service update -q -d --label-add "skep.backup.schedule=0 3 1 $(date -d '6 months' +%-m) *" shop_db
 swarm manager service scale -d archive=0
 until_true tasks_are archive running 0
 # A rollout that does not end while a test runs the state.
@@ -159,7 +187,7 @@ until_true node_is spare down
 until_true test -s "$dir/manager/worker/networks"
 
 mkdir "$out"
-echo 'correct horse battery staple' >"$out/passphrase"
+cp "$dir/passphrase" "$out/"
 swarm manager backup -q "$out/plain.backup"
 swarm manager backup -q --passphrase-file "$out/passphrase" "$out/encrypted.backup"
 chmod 644 "$out"/*.backup
@@ -174,7 +202,7 @@ save() {
   mount --mkdir --bind "$dir/$2" "$dir/disk"
   rm -rf "$dir/copy" && cp -a "$dir/disk" "$dir/copy"
   umount "$dir/disk"
-  (cd "$dir/copy" && rm -rf swarm.sock swarmd.pid swarmd.log && find . \( -name LOG -o -name LOG.old -o -type s \) -delete)
+  (cd "$dir/copy" && rm -rf swarm.sock swarmd.pid swarmd.log disk-reserve && find . \( -name LOG -o -name LOG.old -o -type s \) -delete)
   tar c -C "$dir/copy" --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 . | gzip -9n >"$out/$1.tar.gz"
   (cd "$build" && node --import=tsx test/golden/read-state.ts "$dir/copy") | jq . >"$out/$1.json"
 }
@@ -186,8 +214,13 @@ end() { # SIGNAL NODE…
   done
 }
 
+# For five seconds, a task waits until an older service has created the volume that they share.
+create --name writer --constraint node.labels.zone==none --mount "source=pages,target=$dir/mnt" -- sleep 3600
+create --name reader --constraint node.role==manager --mount "source=pages,target=$dir/mnt" -- sleep 3600
+until_true tasks_are reader pending 1
 end TERM worker manager
 save manager-stopped manager
+jq -e 'any(.manager.objects.task[]; .volumeWait == 3)' "$out/manager-stopped.json"
 save worker-stopped worker
 start manager
 start worker
@@ -204,4 +237,24 @@ swarm locked unlock-key -q >"$dir/locked/unlock-key"
 swarm locked config create only - <<<"one"
 end KILL locked
 save manager-locked locked
+
+# Tests only read this state: a manager that ran it would open the access port and call the receivers.
+start leaderless
+start peer
+swarm leaderless init --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1
+swarm leaderless access open
+swarm leaderless team create pay
+swarm leaderless access invite ada --team pay | node "$build/dist/cli/main.js" login --name work
+swarm leaderless notify add --name chat "http://$address:8000/hook"
+swarm leaderless notify add --heartbeat --name alive "http://$address:8000/alive"
+join_cluster peer leaderless manager
+end KILL peer
+until_true grep -qs '"queue":\[{' "$dir/leaderless/notifications.json"
+end KILL leaderless
+save manager-leaderless leaderless
+
+cp -r "$XDG_CONFIG_HOME/skep" "$dir/files/config"
+(cd "$build" && node --import=tsx test/golden/write-files.ts "$dir/files")
+cp -r "$dir/files" "$out/files"
+chmod -R a+rX "$out/files"
 ls -l "$out"

@@ -9,7 +9,7 @@ import { createGunzip } from "node:zlib";
 import tar, { type Headers } from "tar-stream";
 
 /** The releases whose state all later versions must open. Each has a folder here; see make.sh. */
-export const RELEASES = ["0.1.0", "0.2.0", "0.3.0"] as const;
+export const RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"] as const;
 
 export type Release = (typeof RELEASES)[number];
 

@@ -13,17 +13,20 @@ import { systemClock } from "../../lib/clock.ts";
 import { openLog } from "../../lib/log.ts";
 import { systemRandom } from "../../lib/random.ts";
 import { unsealed } from "../../lib/sealed-stream.ts";
+import { verifyArchive } from "../../lib/volume-archive/archive.ts";
 import { decodeBackup } from "../../manager/backup/backup-file.ts";
 import { ChangeRecord } from "../../manager/changes/change-record.ts";
 import { KINDS } from "../../manager/store/schema.ts";
 import { Store } from "../../manager/store/store.ts";
 import type { StoreView } from "../../manager/store/tables.ts";
-import { StateDir } from "../../node/state-dir.ts";
+import { LedgerFile } from "../../node/notify/ledger-file.ts";
+import { NOTIFICATIONS_FILE, StateDir } from "../../node/state-dir.ts";
 import { make } from "../../proto/codec.ts";
 import { openStateDirectory } from "../../raft/shell/offline/state-directory.ts";
 import { LevelLogStore } from "../../raft/shell/log/level-log-store.ts";
 import { FileSnapshotStore } from "../../raft/shell/snapshots/file-snapshot-store.ts";
 import { openTaskStore } from "../../worker/agent/task-store.ts";
+import { BackupFiles } from "../../worker/data/backup-files.ts";
 import { MapsFile } from "../../worker/network/maps-file.ts";
 import { readRecord } from "../../worker/runtime/process/process-record.ts";
 
@@ -61,10 +64,22 @@ function objectsOf(view: StoreView): object {
   return Object.fromEntries(KINDS.map((kind) => [kind, [...view[kind].all()]]));
 }
 
-async function readManager(directory: string, kek: Uint8Array | null): Promise<object> {
+async function readManager(stateDir: string, kek: Uint8Array | null): Promise<object> {
+  const directory = join(stateDir, "raft");
   const { identity } = openStateDirectory(directory, kek);
   const { view, version } = await readStore(directory, kek);
-  return { identity, version, objects: objectsOf(view) };
+  const file = new LedgerFile(join(stateDir, NOTIFICATIONS_FILE), log);
+  const notifications = [...view.receiver.all()].map(({ id }) => file.keeper(id).ledger);
+  return { identity, version, objects: objectsOf(view), notifications };
+}
+
+/** The scheduled backups of volumes that the node keeps, each verified against its index and its manifest. */
+async function readVolumeBackups(stateDir: string): Promise<readonly object[]> {
+  const files = new BackupFiles({ stateDir }, { clock: systemClock, random: systemRandom });
+  const backups = (await files.list("")).toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  return Promise.all(
+    backups.map(async (one) => ({ ...one, manifest: await verifyArchive(files.read(one.id)) })),
+  );
 }
 
 /** The record of changes, and the proof that its lines are linked; null if there is none. */
@@ -102,8 +117,8 @@ export async function readState(directory: string): Promise<object> {
     ? (parseUnlockKey((await readFile(keyFile, "utf8")).trim()) ?? null)
     : null;
   const membership = await readMembership(directory, unlockKey);
-  const raft = join(directory, "raft");
-  const manager = existsSync(raft) ? await readManager(raft, unlockKey) : null;
+  const isManager = existsSync(join(directory, "raft"));
+  const manager = isManager ? await readManager(directory, unlockKey) : null;
   const tasks = await openTaskStore(join(directory, "worker/tasks"), log);
   const { assigned } = await tasks.load();
   await tasks.close();
@@ -112,7 +127,9 @@ export async function readState(directory: string): Promise<object> {
   const processes = names.map((name) => readRecord(join(records, name)));
   const changes = await readChanges(join(directory, "changes"));
   const networks = (await new MapsFile(join(directory, "worker/networks"), log).load()) ?? null;
-  return plain({ membership, manager, tasks: assigned, processes, changes, networks }) as object;
+  const backups = await readVolumeBackups(directory);
+  const state = { membership, manager, tasks: assigned, processes, changes, networks, backups };
+  return plain(state) as object;
 }
 
 /** The content of a backup in plain values. The passphrase of an encrypted one is in the file `passphrase` beside it. */

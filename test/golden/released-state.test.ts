@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { VolumeWait } from "../../proto/generated.ts";
 import {
   factsOf,
   goldenBackups,
@@ -70,5 +71,19 @@ describe("the golden files of 0.2.0", () => {
     } finally {
       await rm(directory, { recursive: true });
     }
+  });
+});
+
+describe("the golden files of 0.4.0", () => {
+  it("cover data that 0.3.0 did not store", async () => {
+    const stopped = JSON.stringify(await factsOf("manager-stopped", "0.4.0"));
+    const leaderless = JSON.stringify(await factsOf("manager-leaderless", "0.4.0"));
+    const lists =
+      "volumeCopy team quota roleBinding accessToken identityProvider sidecars preStart postStart backups";
+    for (const name of lists.split(" ")) assert.ok(stopped.includes(`"${name}":[{`), name);
+    for (const name of ["readiness", "liveness", "backupStatus", "manifest"])
+      assert.ok(stopped.includes(`"${name}":{`), name);
+    assert.ok(stopped.includes(`"volumeWait":${VolumeWait.SHARED}`));
+    assert.match(leaderless, /"accessPort":\{.*"receiver":\[\{.*"notifications":.*"quorum-lost"/);
   });
 });

@@ -4,10 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Docker from "dockerode";
 import { systemClock, type Clock } from "../../lib/clock.ts";
+import type { KeptStack, StackPlan } from "../../lib/docker-api/stack-types.ts";
 import type { SavedMembership } from "../../node/state-dir.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
 import type { Config, Secret, Service, Task } from "../../proto/generated.ts";
-import { runSwarm } from "../cli/harness.ts";
+import { call } from "../../tools/demo/api.ts";
+import { runSwarm, type Run } from "../cli/harness.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openLocalSwarmd } from "../fakes/local-swarmd.ts";
 import { OWN_ADDRESS, OWN_ADDRESS_FLAGS } from "../fakes/loopback.ts";
@@ -73,6 +75,20 @@ for (const release of RELEASES)
       return new Map(tasks.map(({ ID, Status }) => [ID, Status?.State]));
     }
 
+    /** Starts the manager from the state in which the release was stopped. */
+    async function resumeStopped(): Promise<void> {
+      const facts = await factsOf("manager-stopped", release);
+      directory = await unpackGolden("manager-stopped", release);
+      await move(directory);
+      await open((facts as { readonly manager: { readonly objects: Objects } }).manager.objects);
+      await eventually("it leads", () => swarmd.node.member?.manager?.isLeading);
+    }
+
+    function swarm(line: string, ...more: readonly string[]): Promise<Run> {
+      const socket = join(directory, "swarm.sock");
+      return runSwarm([...line.split(" "), ...more], undefined, { socket });
+    }
+
     afterEach(async () => {
       try {
         await swarmd.node.leave(true, signal);
@@ -102,25 +118,56 @@ for (const release of RELEASES)
       });
     });
 
-    if (release === "0.3.0")
-      it("gets records of its volumes, also of a stopped replica and of an unreachable node", async () => {
-        const facts = await factsOf("manager-stopped", release);
-        directory = await unpackGolden("manager-stopped", release);
-        await move(directory);
-        await open((facts as { readonly manager: { readonly objects: Objects } }).manager.objects);
+    if (release === "0.3.0" || release === "0.4.0")
+      it("has records of its volumes, also of a stopped replica and of an unreachable node", async () => {
+        await resumeStopped();
         const format = "{{.Name}} on {{.Node}}: {{.UsedBy}}";
-        const socket = join(directory, "swarm.sock");
         await eventually("both are listed with their replicas", async () => {
-          const { out } = await runSwarm(
-            ["volume", "ls", "--no-size", "--format", format],
-            undefined,
-            { socket },
-          );
+          const { out } = await swarm("volume ls --no-size --format", format);
           return (
-            out === "archive on manager: archive.1 (stopped)\nshop_rows on worker: shop_db.1\n"
+            out.replace(/^pages .*\n/m, "") ===
+            "archive on manager: archive.1 (stopped)\nshop_rows on worker: shop_db.1\n"
           );
         });
       });
+
+    if (release === "0.4.0") {
+      it("places a task that was waiting for another service to create their volume", async () => {
+        await resumeStopped();
+        await eventually("a task of it has a node", async () => {
+          const tasks = await docker.listTasks({ filters: '{"service":["reader"]}' });
+          return tasks.some(({ NodeID }) => NodeID === swarmd.node.localState().nodeId);
+        });
+      });
+
+      it("keeps a team to its quota, and lists its roles and tokens", async () => {
+        await resumeStopped();
+        assert.match((await swarm("--team pay service scale -d till=5")).err, /uses 0.5 of 2,/);
+        assert.match((await swarm("access ls")).out, /ada .*operator .*pay/);
+        assert.match((await swarm("token ls")).out, / ci .*operator .*pay/);
+      });
+
+      it("lists the scheduled backup that its manager keeps", async () => {
+        await resumeStopped();
+        await eventually("the manager has answered", async () =>
+          /^shop_db\.1\/shop_rows\/\w+\.tar\n/.test((await swarm("volume backups -q")).out),
+        );
+      });
+
+      it("reads a stack's kept files with their variable: only the labels that were added by hand differ", async () => {
+        await resumeStopped();
+        const socket = join(directory, "swarm.sock");
+        const stack = "/skep/v1/stacks/shop";
+        const { Files, Revision } = await call<KeptStack>(socket, "GET", `${stack}/files`);
+        const ComposeFiles = Files.map(({ Path }) => Path);
+        const edit = { Files, ComposeFiles, Base: Revision, Revert: true };
+        const { Services } = await call<StackPlan>(socket, "POST", `${stack}/plan`, edit);
+        assert.deepEqual(
+          Services.flatMap(({ Fields }) => Fields.map(({ Field }) => Field)),
+          ["Labels.skep.backup.keep", "Labels.skep.backup.schedule"],
+        );
+      });
+    }
 
     for (const name of goldenBackups(release))
       it(`is restored from ${name}.backup, and runs its tasks`, async () => {

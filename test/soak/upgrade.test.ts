@@ -9,6 +9,8 @@ import { THIS_BUILD, type Build, type SwarmProcess } from "../system/swarm-proce
 interface Release {
   readonly version: keyof typeof RELEASE_COMMITS;
   readonly flags: readonly string[];
+  /** Whether it has `--timeout-factor`, and so needs no edit of its source. @default false */
+  readonly hasTimeoutFactor?: boolean;
 }
 
 /** The releases from which a cluster may be upgraded. */
@@ -16,6 +18,7 @@ const RELEASES: readonly Release[] = [
   { version: "0.1.0", flags: [] },
   { version: "0.2.0", flags: THIS_BUILD.flags },
   { version: "0.3.0", flags: THIS_BUILD.flags },
+  { version: "0.4.0", flags: THIS_BUILD.flags, hasTimeoutFactor: true },
 ];
 
 /** How often a cluster is upgraded and downgraded again. */
@@ -66,7 +69,7 @@ for (const release of RELEASES)
     before(function () {
       this.timeout(ROUND_LIMIT_MS);
       const dir = path.join(builds.root, release.version);
-      buildRelease(release.version, dir, TIMEOUT_FACTOR);
+      buildRelease(release.version, dir, release.hasTimeoutFactor ? 1 : TIMEOUT_FACTOR);
       released = { swarmd: path.join(dir, "dist", "node", "main.js"), flags: release.flags };
     });
 

@@ -10,9 +10,10 @@ export const RELEASE_COMMITS = {
   "0.1.0": "8e86ee4",
   "0.2.0": "9c69cb05",
   "0.3.0": "80a75dd0",
+  "0.4.0": "fecc2f1f",
 } as const;
 
-/** The releases have no `--timeout-factor`, so this edits their source to multiply the leader's grace periods. */
+/** Releases before 0.4.0 have no `--timeout-factor`, so this edits their source to multiply the leader's grace periods. */
 function widenTimeouts(dir: string, factor: number): void {
   const file = path.join(dir, "manager", "dispatcher", "options.ts");
   const source = fs.readFileSync(file, "utf8");

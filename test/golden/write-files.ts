@@ -1,0 +1,44 @@
+/**
+ * Writes the files that only a Docker Engine or a migration would cause into the directory that is its argument. make.sh runs
+ * a copy in the release's checkout, so they are written by the release's code.
+ */
+import { copyFileSync } from "node:fs";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import type Docker from "dockerode";
+import { Journal } from "../../client/migrate/journal.ts";
+import { assert } from "../../lib/assert.ts";
+import { systemClock } from "../../lib/clock.ts";
+import { encodeFrame, LOG_FRAMES } from "../../lib/frames.ts";
+import { openLog } from "../../lib/log.ts";
+import { ImageRecords } from "../../worker/runtime/docker/images/image-records.ts";
+import { LastOutput } from "../../worker/runtime/docker/last-output.ts";
+
+const directory = process.argv[2];
+assert(directory !== undefined, "a directory is given");
+const log = openLog({ level: "debug" });
+
+const images = new ImageRecords(join(directory, "images.json"), log);
+images.pulled("sha256:aa", "nginx:1.27", 1_000);
+images.built("sha256:bb", "shop_api:latest", 2_000);
+images.tagged({ id: "sha256:bb", untilMs: 3_000, taggedAtMs: 1_500 });
+
+const frames = [
+  encodeFrame(LOG_FRAMES.stdout, Buffer.from("2026-12-30T10:00:00.000000000Z  starting\n")),
+  encodeFrame(LOG_FRAMES.stderr, Buffer.from("2026-12-30T10:00:01.000000000Z  no database\n")),
+];
+const docker = {
+  modem: {
+    dial: (_: unknown, done: (error: null, stream: Readable) => void) =>
+      done(null, Readable.from(frames)),
+  },
+} as unknown as Docker;
+const output = new LastOutput(join(directory, "last-output"), { docker, clock: systemClock, log });
+await output.keep("task", { id: "container", tty: false }, new AbortController().signal);
+
+const file = join(directory, "migration.json");
+copyFileSync(join(import.meta.dirname, "migration-1/migration.json"), file);
+using journal = new Journal(file);
+const record = journal.read();
+assert(record !== undefined, "the journal of format 1 opens");
+await journal.write({ ...record, route: "restore-skep", phase: "finish" });
