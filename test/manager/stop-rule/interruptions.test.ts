@@ -7,7 +7,6 @@ import {
   UpdateConfigFailureAction,
   UpdateStatusState,
 } from "../../../proto/generated.ts";
-import { aMember } from "../control/harness.ts";
 import { NFS, RuleCluster, taskWith, volume } from "./cluster.ts";
 
 describe("the stop rule, when something else happens during a replacement", () => {
@@ -160,26 +159,4 @@ describe("the stop rule, when something else happens during a replacement", () =
     await cluster.pass(10);
     assert.deepEqual(cluster.images("web"), []);
   });
-
-  for (const operation of ["an update", "a drain"])
-    it(`leaves no prepared successor beside its predecessor for a leader of 0.4.0, in ${operation}`, async () => {
-      cluster = await RuleCluster.open(3);
-      const { harness } = cluster;
-      // A manager that announces nothing can store only what 0.1.0 could.
-      harness.raft.members = [aMember(1, "node1"), aMember(2, "older")];
-      await cluster.add("db", 3, { task: taskWith([NFS]) });
-      const before = cluster.running("db");
-      let wantedMax = 0;
-      harness.store.onCommit(() => {
-        const wanted = harness.tasks("db").filter((task) => task.desiredState <= TaskState.RUNNING);
-        wantedMax = Math.max(wantedMax, wanted.length);
-      });
-      await (operation === "a drain"
-        ? cluster.drain(before[0]!.nodeId)
-        : harness.newImage("db", "v2"));
-      await cluster.pass(20);
-      assert.equal(wantedMax, 3);
-      assert.equal(cluster.running("db").length, 3);
-      assert.notEqual(cluster.running("db")[0]?.id, before[0]?.id);
-    });
 });

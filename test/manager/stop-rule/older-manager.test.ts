@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { isWanted } from "../../../model/task-state.ts";
+import { make, type Fields } from "../../../proto/codec.ts";
+import {
+  NodeAvailability,
+  NodeRole,
+  UpdateStatusState,
+  type ServiceSpec,
+} from "../../../proto/generated.ts";
+import { STORABLE } from "../../../proto/storable.ts";
+import { aNode } from "../../fakes/objects.ts";
+import { NFS, RuleCluster, taskWith } from "./cluster.ts";
+
+/** What the stop rule has added to the stored messages. */
+const SINCE_STOP_RULE = /\.65\d$/;
+
+describe("the stop rule, while a manager is older than it", () => {
+  let cluster: RuleCluster;
+  /** The most wanted tasks that a slot has had. A leader of 0.4.0 would run them all. */
+  let wantedMax: number;
+
+  beforeEach(async () => {
+    cluster = await RuleCluster.open(3);
+    const { store, raft } = cluster.harness;
+    const storable = STORABLE.split(" ")
+      .filter((key) => !SINCE_STOP_RULE.test(key))
+      .join(" ");
+    const older = aNode("older", {
+      role: NodeRole.MANAGER,
+      spec: make("NodeSpec", { availability: NodeAvailability.DRAIN }),
+      description: make("NodeDescription", { storable }),
+    });
+    raft.members = [
+      { id: 2, nodeId: "older", addr: "", controlAddr: "", learner: false, reachable: true },
+    ];
+    await store.update((tx) => tx.create("node", older));
+    wantedMax = 0;
+    store.onCommit(() => {
+      const slots = cluster.harness
+        .tasks("db")
+        .filter(isWanted)
+        .map(({ slot, nodeId }) => slot || nodeId);
+      for (const slot of slots)
+        wantedMax = Math.max(wantedMax, slots.filter((other) => other === slot).length);
+    });
+  });
+  afterEach(() => cluster.harness.stop());
+
+  const MODES: Record<string, Fields<ServiceSpec>> = {
+    replicated: {},
+    global: { mode: "global", global: {} },
+  };
+  for (const [mode, spec] of Object.entries(MODES))
+    it(`updates a ${mode} service one task at a time, without preparing a successor beside it`, async () => {
+      await cluster.add("db", 3, spec);
+      const seen = cluster.watch("db");
+      await cluster.harness.newImage("db", "v2");
+      await cluster.pass(30);
+      assert.equal(cluster.status("db")?.state, UpdateStatusState.COMPLETED);
+      assert.deepEqual(cluster.images("db"), ["v2", "v2", "v2"]);
+      assert.deepEqual({ ...seen, wantedMax }, { doubled: 1, fewest: 2, wantedMax: 1 });
+    });
+
+  it("drains writers in the same way, and keeps the last one until another runs", async () => {
+    await cluster.add("db", 2, { task: taskWith([NFS]) });
+    const drained = cluster.nodes("db");
+    const seen = cluster.watch("db");
+    for (const node of drained) await cluster.drain(node);
+    await cluster.pass(30);
+    assert.deepEqual(
+      cluster.nodes("db").map((node) => drained.includes(node)),
+      [false, false],
+    );
+    assert.deepEqual({ ...seen, wantedMax }, { doubled: 1, fewest: 1, wantedMax: 1 });
+  });
+});
