@@ -24,7 +24,7 @@ export type Unstorable = ReadonlyMap<FieldKey, readonly string[]>;
 
 /**
  * Fields that managers write into users' objects: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,
- * `Task.traceparent`, `Service.load_scale`, `Service.volume_access`. They are left out, never refused.
+ * `Task.traceparent`, `Service.load_scale`, `Service.volume_access`, `Node.is_drain_forced`. They are left out, never refused.
  */
 const NOTED: ReadonlySet<FieldKey> = new Set([
   "Service.20",
@@ -33,11 +33,16 @@ const NOTED: ReadonlySet<FieldKey> = new Set([
   "Task.24",
   "Service.140",
   "Service.430",
+  "Node.650",
 ]);
 
-/** Fields without which a setting cannot work: `Service.pre_start` and `Service.step_of` for `TaskSpec.pre_start`. */
+/**
+ * Fields without which a setting cannot work: `Service.pre_start` and `Service.step_of` for `TaskSpec.pre_start`, and
+ * `Node.is_drain_forced` for `ServiceSpec.min_available`.
+ */
 const PROGRESS: Readonly<Record<FieldKey, readonly FieldKey[]>> = {
   "TaskSpec.501": ["Service.560", "Service.561"],
+  "ServiceSpec.650": ["Node.650"],
 };
 
 /** What this manager can store but others of `members` cannot, according to their descriptions in `view`. */

@@ -73,4 +73,14 @@ describe("the stop rule, while a manager is older than it", () => {
     );
     assert.deepEqual({ ...seen, wantedMax }, { doubled: 1, fewest: 1, wantedMax: 1 });
   });
+
+  it("accepts a forced drain", async () => {
+    await cluster.add("db", 3);
+    await cluster.drain("node1", true);
+    await cluster.pass(10);
+    assert.deepEqual(
+      cluster.nodes("db").map((node) => node === "node1"),
+      [false, false, false],
+    );
+  });
 });
