@@ -4,12 +4,14 @@ import { containersOf } from "../../model/containers.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { make, codec } from "../../proto/codec.ts";
 import {
+  NodeRole,
   UpdateServiceRequestRollback,
   type ListFilter,
   type Service,
   type ServiceSpec,
   type UpdateServiceRequest,
 } from "../../proto/generated.ts";
+import { unstorable } from "../../proto/storable.ts";
 import { checkHostPorts } from "../access/host-ports.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
@@ -175,6 +177,18 @@ function readRollback(
   return { rollback: UpdateServiceRequestRollback.NONE, rollbackTo };
 }
 
+/** Whether all other managers can store `JobStatus.is_skipped`. */
+async function canSkipRuns(request: ApiRequest): Promise<boolean> {
+  const filter = make("ListFilter", { roles: [NodeRole.MANAGER] });
+  const managers = { filter, page: null, consistency: request.consistency };
+  const { nodes } = await request.control().listNodes(managers, request.call);
+  const { nodeId } = request.modules.node.localState();
+  return nodes.every(
+    ({ id, description }) =>
+      id === nodeId || !unstorable(description?.storable ?? "").includes("JobStatus.3"),
+  );
+}
+
 async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/update">> {
   const { query } = request;
   const version = versionOf(query, "service");
@@ -222,10 +236,8 @@ export const serviceRoutes = {
 
   "GET /skep/v1/services/:id/history": async (request, { id: ref }) => {
     const service = await findService(request, ref);
-    return json({
-      Revisions: revisionsJson(service),
-      ...(service.jobStatus && { CanSkipRun: true }),
-    });
+    const canSkip = service.jobStatus !== null && (await canSkipRuns(request));
+    return json({ Revisions: revisionsJson(service), ...(canSkip && { CanSkipRun: true }) });
   },
 
   "GET /skep/v1/services/:id/autoscale": async (request, { id: ref }) => {

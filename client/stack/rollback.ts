@@ -130,7 +130,7 @@ async function planReturn(
 async function checkJobs(api: Api, stack: string, returns: readonly Return[]): Promise<void> {
   const id = returns.find(({ spec, service }) => service && isJobSpec(spec))?.service?.ID;
   if (id && !(await send(api, "GET /skep/v1/services/:id/history", { id })).CanSkipRun)
-    throw refusal(stack, ["this manager has an older version, which would run its jobs again"]);
+    throw refusal(stack, ["a manager is older than 0.5.0, and would run its jobs again"]);
 }
 
 /**

@@ -25,7 +25,7 @@ export interface Revision extends Origin {
 /** Response of `GET /skep/v1/services/ID/history`, the newest revision last. */
 export interface Revisions {
   readonly Revisions: readonly Revision[];
-  /** Set for a job: a rollback accepts `skipRun`, which older versions ignore. */
+  /** Set for a job if a rollback accepts `skipRun`, which needs all managers to run 0.5.0 or later. */
   readonly CanSkipRun?: boolean;
 }
 

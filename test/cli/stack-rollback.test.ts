@@ -3,8 +3,11 @@ import { send, type Api, type Call } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { TaskState } from "../../proto/generated.ts";
+import { make } from "../../proto/codec.ts";
+import { NodeRole, TaskState } from "../../proto/generated.ts";
+import { STORABLE } from "../../proto/storable.ts";
 import { eventually } from "../fakes/eventually.ts";
+import { aNode } from "../fakes/objects.ts";
 import { openReleaseRig, QUICK, type ReleaseRig } from "./release-rig.ts";
 
 const AT_ONCE = "rollback_config: { monitor: 50ms }";
@@ -40,6 +43,23 @@ describe("swarm stack rollback", function () {
         : rig.admin.request<T>(call);
     return { ...rig.admin, request };
   }
+
+  it("changes nothing while another manager could not store that a job is skipped", async () => {
+    const file = (tag: number) => service("db", tag) + job("migrate", tag);
+    await rig.deploy(file(1));
+    await rig.deploy(file(2));
+    const storable = STORABLE.split(" ")
+      .filter((key) => key !== "JobStatus.3")
+      .join(" ");
+    const older = aNode("older", {
+      role: NodeRole.MANAGER,
+      spec: make("NodeSpec", { desiredRole: NodeRole.MANAGER }),
+      description: make("NodeDescription", { storable }),
+    });
+    await rig.cluster.store.update((tx) => tx.create("node", older));
+    assert.match(await rig.swarm("stack rollback app", 1), /a manager is older than 0.5.0/);
+    assert.equal(await images(), "db:2 migrate:2");
+  });
 
   it("undoes what the last deployment changed, and nothing else", async () => {
     const file = (web: number, db: number) =>
