@@ -22,7 +22,10 @@ import { invalid } from "./validate/check.ts";
 import { DOCKER_TEXTS } from "../../model/docker-texts.ts";
 
 /** The parts of the store that the control API uses. */
-export type ControlStore = Pick<Store, "view" | "scan" | "version" | "watch" | "update">;
+export type ControlStore = Pick<
+  Store,
+  "view" | "scan" | "version" | "heldBack" | "watch" | "update"
+>;
 
 /** `store` for users' requests: it refuses an update that some manager could not store completely. */
 export function storeForUsers(store: Store): ControlStore {
@@ -33,6 +36,9 @@ export function storeForUsers(store: Store): ControlStore {
     scan: (kind) => store.scan(kind),
     get version() {
       return store.version;
+    },
+    get heldBack() {
+      return store.heldBack;
     },
     watch: (signal, after) => store.watch(signal, after),
     update: (build, occasion) => store.update(build, occasion, true),

@@ -203,7 +203,7 @@ async function planService(
     quota,
     preempted: forecast.victims?.length ?? 0,
     replacement: replacementNotes(
-      store.view,
+      store,
       planned,
       present.filter((task) => !isUpToDate(task)),
     ),

@@ -5,6 +5,7 @@ import { ChangeKind, type Service, type Task, type VolumeCopy } from "../../prot
 import type { Controller } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { STOPS_FIRST_FIELD } from "../store/unstorable.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { applyDraft } from "./apply-draft.ts";
 import { inSlices } from "../../lib/in-slices.ts";
@@ -31,9 +32,6 @@ const SLICE_TASKS_MAX = 5_000;
 const TASKS_PER_REST_MS = 100;
 /** Smaller services do not rest. */
 const REST_TASKS_MIN = 2_000;
-
-/** `Task.stops_first`; see `Store.heldBack`. */
-const STOPS_FIRST_FIELD = "Task.650";
 
 /** Plans one service from its slots and records the changes in `draft`. */
 type ServicePlan = (

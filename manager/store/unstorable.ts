@@ -22,6 +22,9 @@ import { fromProto, toStoreObject } from "./transaction.ts";
 /** The fields and kinds of objects that some managers cannot store, with the names of those managers. */
 export type Unstorable = ReadonlyMap<FieldKey, readonly string[]>;
 
+/** `Task.stops_first`. While it is held back, no successor is prepared beside a task that has to stop first. */
+export const STOPS_FIRST_FIELD: FieldKey = "Task.650";
+
 /**
  * Fields that managers write into users' objects: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,
  * `Task.traceparent`, `Service.load_scale`, `Service.volume_access`, `Node.is_drain_forced`. They are left out, never refused.

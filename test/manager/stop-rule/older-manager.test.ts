@@ -74,6 +74,15 @@ describe("the stop rule, while a manager is older than it", () => {
     assert.deepEqual({ ...seen, wantedMax }, { doubled: 1, fewest: 1, wantedMax: 1 });
   });
 
+  it("says so in a plan", async () => {
+    await cluster.add("db", 3);
+    const spec = { ...cluster.harness.service("db").spec!, task: taskWith([], { forceUpdate: 1 }) };
+    const request = make("PlanServiceRequest", { id: "db", spec });
+    assert.deepEqual((await cluster.api.planService(request, cluster.call)).replacement, [
+      "Each old task stops before its successor is prepared, because a manager is older than 0.5.0.",
+    ]);
+  });
+
   it("accepts a forced drain", async () => {
     await cluster.add("db", 3);
     await cluster.drain("node1", true);
