@@ -27,6 +27,7 @@ import {
   type PreparedService,
 } from "./prepared.ts";
 import { recordPrevious } from "./record-previous.ts";
+import { mustHaveRetriedStep } from "./retries.ts";
 import type { StackWork } from "./steps.ts";
 
 export interface PlannedOptions extends DeployOptions {
@@ -162,6 +163,7 @@ async function write(
   const options = { ...login, retry: retry ? (true as const) : undefined };
   for (const warning of await writeService(api, await sameSpec(api, service), spec, options))
     onWarning(warning);
+  if (retry && changes.length === 0) await mustHaveRetriedStep(api, service);
   return { ID, Name, Changed };
 }
 

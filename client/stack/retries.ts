@@ -1,8 +1,9 @@
 /** Finds the failed migrations that a repeated deployment runs again, and the updates that they have paused. */
 import { SCHEDULE_LABEL } from "../../lib/docker-api/labels.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
+import { SwarmError } from "../../lib/errors.ts";
 import { ifFound, type Api } from "../api.ts";
-import { isJobSpec } from "../calls/services.ts";
+import { isJobSpec, readService } from "../calls/services.ts";
 import { tasksOf } from "../calls/tasks.ts";
 import { hasEnded, isOfThisRun, type Snapshot } from "../progress/snapshot.ts";
 import { endedTasks, isPaused } from "../progress/step.ts";
@@ -24,6 +25,20 @@ async function pausedRetry(api: Api, service: Service): Promise<string | undefin
       : undefined;
   const tasks = (await ifFound(tasksOf(api, step.Job))) ?? [];
   return tasks.every(hasEnded) ? `after the failure of init step ${step.Step}` : undefined;
+}
+
+/**
+ * Checks that a write with `retry` has dropped the failed init step of `before`, if it had one.
+ * @throws SwarmError `failed-precondition` if a manager before 0.5.0 has ignored that parameter
+ */
+export async function mustHaveRetriedStep(api: Api, before: Service): Promise<void> {
+  const { PreStart: step } = before;
+  if (!step?.Error || (await readService(api, before.ID)).PreStart?.Job !== step.Job) return;
+  throw new SwarmError(
+    "failed-precondition",
+    `init step ${step.Step} of service ${before.Spec.Name} was not retried, because a manager is older than 0.5.0: ` +
+      `upgrade all managers, or run: swarm service update --force ${before.Spec.Name}`,
+  );
 }
 
 /** `services`, each with what its deployment retries. */

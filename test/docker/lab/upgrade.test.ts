@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
+import { IMAGE } from "../busybox-image.ts";
 import { APP_IMAGE } from "../../lab/app/app-image.ts";
+import { swarm } from "../../lab/data-lab.ts";
 import { copyPackage } from "../../lab/install-skep.ts";
 import { useLab } from "../../lab/lab.ts";
 import { allAnswered, OverlayLab, WHOAMI_PORT } from "../../lab/overlay-lab.ts";
@@ -11,6 +13,10 @@ import { until } from "../../system/until.ts";
 import { IDLE } from "./networks/address-scenario.ts";
 
 const PORT = 8080;
+
+interface Versions {
+  readonly Components: readonly { readonly Name: string; readonly Version: string }[];
+}
 
 /**
  * The steps of the changelog, on a swarm whose overlays are in the hosts' own namespaces. No overlay is encrypted: the
@@ -155,5 +161,106 @@ describe("the upgrade from 0.3.0, with running tasks", function () {
     } finally {
       await Promise.all(visitors.map(allAnswered));
     }
+  });
+});
+
+describe("the upgrade from 0.4.0, with sidecars and a database in a directory", function () {
+  this.timeout(600_000);
+  const release = path.join(os.tmpdir(), `skep-0.4.0-${process.pid}`);
+  before(() => buildRelease("0.4.0", release));
+  after(() => fs.rmSync(release, { recursive: true, force: true }));
+  const lab = useLab({ managers: 1, workers: 2, checkout: release, timeoutFactor: 3 });
+  const { cluster } = lab;
+  const m1 = () => lab.member("m1").host;
+  const run = (line: string): Promise<string> => swarm(lab, ...line.split(" "));
+  const onAll = (command: string): Promise<readonly string[]> =>
+    Promise.all(lab.members.map(({ host }) => host.run(command)));
+  /** The running containers with their start times, and what steps and hooks have noted. */
+  const state = (): Promise<readonly string[]> =>
+    onAll(
+      "docker inspect -f '{{.Name}} {{.State.StartedAt}}' $(docker ps -q) | sort; cat /srv/notes/*",
+    );
+
+  const SHOP = `x-idle: &idle { image: "${IMAGE}", command: sleep 100000, stop_grace_period: 1s }
+services:
+  app:
+    <<: *idle
+    volumes: [/srv/notes:/notes]
+    pre_start: [{ command: sh -c "echo step >>/notes/runs", per_replica: true }]
+    post_start: [{ command: sh -c "echo hook >>/notes/runs" }]
+    deploy: { mode: global, labels: { skep.ready: "tcp:80", skep.live: "tcp:80", skep.ready.interval: 1s } }
+  proxy: { <<: *idle, command: busybox httpd -f, network_mode: "service:app" }
+  db:
+    <<: *idle
+    volumes: [/srv/db:/data]
+    deploy: { placement: { constraints: [node.hostname==w2] } }
+`;
+
+  async function upgrade(name: string): Promise<void> {
+    const before = await state();
+    const { host, swarmd } = lab.member(name);
+    await copyPackage(host);
+    await host.run("swarm install --upgrade");
+    await until(`the swarm has heard from the new ${name}`, async () => {
+      const { Components } = await swarmd.get<Versions>("/version");
+      const version = Components.find(({ Name }) => Name === "Skep")?.Version ?? "";
+      return !version.startsWith("0.4.0") && (await run(`node inspect ${name}`)).includes(version);
+    });
+    await cluster.allReady();
+    await cluster.running("shop_app", 3);
+    assert.deepEqual(await state(), before);
+  }
+
+  before(async () => {
+    await onAll("mkdir -p /srv/db /srv/notes; hostname >/srv/db/rows; touch /srv/notes/runs");
+    m1().write("/root/shop.yaml", SHOP);
+    await m1().run("swarm stack deploy --detach=false -c /root/shop.yaml shop");
+    await run(
+      `service create -q --name crowd --replicas 2 --constraint node.hostname==w2 ${IMAGE} sleep 100000`,
+    );
+  });
+
+  it("says that the old manager does not retry a failed init step", async () => {
+    const file = `services: { app: { image: "${IMAGE}", pre_start: [{ command: "false" }] } }`;
+    m1().write("/root/broken.yaml", file);
+    const deploy = "swarm stack deploy -c /root/broken.yaml broken";
+    assert.equal((await m1().try(`${deploy} --detach=false`)).code, 1);
+    // This replaces the command, but not the swarmd that runs.
+    await copyPackage(m1());
+    const { code, err } = await m1().try(`${deploy} --detach`);
+    assert.match(err, /was not retried, because a manager is older than 0.5.0/);
+    assert.equal(code, 1);
+    await m1().run("swarm stack rm broken");
+  });
+
+  it("restarts no container, and repeats no step or hook", async () => {
+    await upgrade("m1");
+    await upgrade("w1");
+  });
+
+  it("updates tasks with sidecars on new and old nodes", async () => {
+    await run("service update -q --env-add RELEASE=2 shop_app");
+    const twice = "step\nhook\nstep\nhook";
+    assert.deepEqual(await onAll("cat /srv/notes/runs"), [twice, twice, twice]);
+  });
+
+  it("gives the old worker no task with the new options of sidecars, until it is upgraded", async () => {
+    const OPTIONS = { minor: "essential=false", late: "stop=after" };
+    for (const [name, option] of Object.entries(OPTIONS)) {
+      const sidecar = `name=log,image=${IMAGE},command=sleep 100000,${option}`;
+      const create = `service create -d --name ${name} --constraint node.hostname==w2`;
+      await swarm(lab, ...create.split(" "), "--sidecar", sidecar, IMAGE, "sleep", "100000");
+      await until(`${name} is refused`, async () =>
+        /swarmd too old/.test((await cluster.tasks(name))[0]?.Status.Err ?? ""),
+      );
+    }
+    await run("service scale -d minor=0 late=0");
+    await upgrade("w2");
+    await run("service scale minor=1 late=1");
+  });
+
+  it("keeps the database with its directory in its first update, although its node is the fullest", async () => {
+    await run("service update -q --constraint-rm node.hostname==w2 --env-add RELEASE=2 shop_db");
+    assert.equal(await run("service exec shop_db cat /data/rows"), "w2");
   });
 });
