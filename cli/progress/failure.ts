@@ -10,6 +10,7 @@ import { neededBy } from "../../client/stack/order.ts";
 import { readSnapshots } from "../../client/stack/watch.ts";
 import { serviceName } from "../../client/views/swarm.ts";
 import { placeOf } from "../../client/views/task-place.ts";
+import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { messageOf } from "../../lib/errors.ts";
@@ -85,10 +86,38 @@ async function servingLine(api: Api, now: Snapshot): Promise<string> {
   return `${name} still answers: ${count}, ${previous} with the previous release and ${serving.length - previous} with the new one.`;
 }
 
+/** Names the setting that would have stopped the failed update at its first replica. */
+async function monitorLines(api: Api, now: Snapshot): Promise<readonly string[]> {
+  const { ID, Spec, UpdateStatus } = now.service;
+  if (!UpdateStatus || UpdateStatus.State === "rollback_paused") return [];
+  const failed = isRolledBack(now.service) ? (await revisionsIfKept(api, ID)).at(-1)?.Spec : Spec;
+  const { Monitor, Parallelism } = failed?.UpdateConfig ?? {};
+  if (Monitor || Parallelism === 0) return [];
+  const all = await tasksOf(api, ID);
+  const serving = new Map(all.filter(isRunningAsWanted).map((task) => [placeOf(task), task]));
+  const hasReplaced = (task: Task): boolean =>
+    createdAt(task) <= createdAt(serving.get(placeOf(task)) ?? task);
+  const replaced = new Set((await suspects(api, now, all)).filter(hasReplaced).map(placeOf)).size;
+  if (replaced <= 1) return [];
+  const setting = Spec.Labels?.[STACK_LABEL] ? "update_config.monitor:" : "--update-monitor";
+  const advice = `To watch the first one alone next time, set a monitor period: ${setting} 30s`;
+  return [`The update has replaced ${replaced} replicas. ${advice}`];
+}
+
+function jobLine(now: Snapshot): string {
+  const name = serviceName(now.service);
+  const again = `swarm service restart ${name}`;
+  if (!now.tasks.some((task) => isOfThisRun(task, now) && task.Status.State === "rejected"))
+    return `Run it again: ${again}`;
+  const how = now.service.Spec.Labels?.[STACK_LABEL]
+    ? "in the Compose file, and deploy again"
+    : `with: swarm service update ${name}`;
+  return `The job could not start. If its image or another setting is wrong, correct that ${how}. For other causes: ${again}`;
+}
+
 function nextLines(service: Service): readonly string[] {
   const { Spec, PreviousSpec, UpdateStatus } = service;
   const name = serviceName(service);
-  if (isJobSpec(Spec)) return [`Run it again: swarm service restart ${name}`];
   if (isRolledBack(service)) return [`${name} was rolled back to the previous release.`];
   if (UpdateStatus?.State === "rollback_paused")
     return [`Continue the rollback: swarm service update --continue ${name}`];
@@ -113,8 +142,9 @@ export async function failureAdvice(
     const { service } = now;
     const own = await causeLines(api, now, reason);
     const cause = own.length === 0 && isAlone ? await dependencyLines(api, service) : own;
-    const serving = isJobSpec(service.Spec) ? [] : [await servingLine(api, now)];
-    return [...cause, ...serving, ...nextLines(service)];
+    if (isJobSpec(service.Spec)) return [...cause, jobLine(now)];
+    const serving = await servingLine(api, now);
+    return [...cause, serving, ...nextLines(service), ...(await monitorLines(api, now))];
   } catch (error) {
     return [`The details of the failure are not available: ${messageOf(error)}`];
   }

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { systemClock } from "../../lib/clock.ts";
+import { make } from "../../proto/codec.ts";
 import { TaskState, UpdateStatusObstacle } from "../../proto/generated.ts";
 import { openReleaseRig, QUICK, type ReleaseRig } from "./release-rig.ts";
 
@@ -45,6 +47,76 @@ describe("a failed release", function () {
     assert.match(
       text,
       /2 of 2 replicas serve, with the previous release\.\napp_web was rolled back/,
+    );
+  });
+
+  /** Lets a task of `image` crash as soon as `count` of them run. */
+  function crashWhenRunning(image: string, count: number): void {
+    const { store } = rig.cluster;
+    const running = () =>
+      [...store.view.task.all()].filter(
+        ({ spec, status }) =>
+          spec?.runtime === "container" &&
+          spec.container.image === image &&
+          status?.state === TaskState.RUNNING,
+      );
+    let hasCrashed = false;
+    store.onCommit(() => {
+      if (hasCrashed || running().length < count) return;
+      hasCrashed = true;
+      const status = make("TaskStatus", {
+        state: TaskState.FAILED,
+        appliedAtMs: systemClock.now(),
+      });
+      queueMicrotask(
+        () => void store.update((tx) => tx.update("task", { ...running().at(-1)!, status })),
+      );
+    });
+  }
+
+  it("names the monitor period if it has replaced several replicas without one", async () => {
+    const create = "service create -q --no-resolve-image --name web --replicas 3";
+    await rig.swarm(`${create} --update-monitor 50ms web:1`);
+    crashWhenRunning("web:2", 3);
+    const update = "service update -q --no-resolve-image --update-monitor 0s --image web:2 web";
+    assert.match(await rig.swarm(update, 1), /has replaced 3 replicas\..*: --update-monitor 30s$/m);
+  });
+
+  it("names it as in a Compose file for a stack, also after an automatic rollback", async () => {
+    const back = "rollback_config: { monitor: 50ms }";
+    await rig.deploy(web("1", `${QUICK}, ${back}`));
+    crashWhenRunning("web:2", 2);
+    const text = await rig.deploy(
+      web("2", `update_config: { failure_action: rollback }, ${back}`),
+      1,
+    );
+    assert.match(text, /has replaced 2 replicas\..*: update_config\.monitor: 30s$/m);
+  });
+
+  it("does not name the monitor period if it is set, or if no second replica was replaced", async () => {
+    await rig.deploy(web("1"));
+    rig.failing.set("web:2", TaskState.REJECTED);
+    assert.doesNotMatch(await rig.deploy(web("2", ""), 1), /monitor period/);
+    crashWhenRunning("web:3", 2);
+    const text = await rig.deploy(web("3", "update_config: { monitor: 2s }"), 1);
+    assert.doesNotMatch(text, /monitor period/);
+  });
+
+  it("advises to correct a job that could not start, and to repeat one that has failed", async () => {
+    rig.failing.set("migrate:1", TaskState.REJECTED);
+    const text = await rig.deploy(JOB, 1);
+    assert.match(text, /^The job could not start\..* in the Compose file, and deploy again/m);
+    assert.doesNotMatch(text, /Run it again/);
+    const create =
+      "service create --no-resolve-image --mode replicated-job --restart-condition none";
+    assert.match(
+      await rig.swarm(`${create} --name a migrate:1`, 1),
+      /with: swarm service update a/,
+    );
+    rig.failing.set("migrate:2", TaskState.FAILED);
+    assert.match(
+      await rig.deploy(JOB.replace(":1", ":2"), 1),
+      /^Run it again: swarm service restart app_migrate$/m,
     );
   });
 
