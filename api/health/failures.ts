@@ -1,5 +1,6 @@
 /** Which failures of tasks are worth reporting. */
 import { isDeepStrictEqual } from "node:util";
+import { isOfThisRun } from "../../client/progress/snapshot.ts";
 import { hasFailed, isWanted, restartsOf, type Slot } from "../../client/views/swarm.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
@@ -32,7 +33,7 @@ export interface Failures {
   readonly last: Task;
 }
 
-function failuresIn({ tasks }: Slot, now: number): Failures | undefined {
+function failuresIn(tasks: readonly Task[], now: number): Failures | undefined {
   const newest = tasks.at(-1);
   const failed = tasks.filter(hasFailed);
   const last = failed.at(-1);
@@ -49,23 +50,23 @@ function failuresIn({ tasks }: Slot, now: number): Failures | undefined {
   return found.times > 1 && isRecent && !isWell && isWanted(newest) ? found : undefined;
 }
 
-/** The slots of a service that keep failing or are not restarted, the worst first. */
+/** The slots of a service that keep failing or are not restarted, the worst first. A job's earlier runs do not count. */
 export function failingSlots(
-  { Spec }: Service,
+  service: Service,
   slots: readonly Slot[],
   now: number,
 ): readonly Failures[] {
-  const replicas = Spec.Mode?.Replicated?.Replicas ?? Number.POSITIVE_INFINITY;
+  const replicas = service.Spec.Mode?.Replicated?.Replicas ?? Number.POSITIVE_INFINITY;
   return slots
     .filter(({ place }) => !(Number(place) > replicas))
-    .flatMap((slot) => failuresIn(slot, now) ?? [])
+    .map(({ tasks }) => tasks.filter((task) => isOfThisRun(task, { service })))
+    .flatMap((tasks) => failuresIn(tasks, now) ?? [])
     .toSorted((a, b) => b.times - a.times);
 }
 
 /** A task of the job's current run that has failed, and has no successor. */
-export function failedInRun({ JobStatus }: Service, slots: readonly Slot[]): Task | undefined {
-  const run = JobStatus?.JobIteration.Index ?? 0;
+export function failedInRun(service: Service, slots: readonly Slot[]): Task | undefined {
   return slots
     .flatMap(({ tasks }) => tasks.at(-1) ?? [])
-    .find((task) => hasFailed(task) && (task.JobIteration?.Index ?? 0) === run);
+    .find((task) => hasFailed(task) && isOfThisRun(task, { service }));
 }

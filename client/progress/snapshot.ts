@@ -92,7 +92,7 @@ export function isOnActiveNode(task: Task, { activeNodes }: Snapshot): boolean {
 }
 
 /** Whether the task belongs to the current run of its job. */
-export function isOfThisRun(task: Task, { service }: Snapshot): boolean {
+export function isOfThisRun(task: Task, { service }: Pick<Snapshot, "service">): boolean {
   return (task.JobIteration?.Index ?? 0) === (service.JobStatus?.JobIteration.Index ?? 0);
 }
 

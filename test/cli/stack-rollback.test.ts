@@ -131,6 +131,20 @@ describe("swarm stack rollback", function () {
     assert.deepEqual(rig.runs(), ["migrate:2", "step:2"]);
   });
 
+  it("leaves the doctor nothing to say about the failed run of a job", async () => {
+    const retried = "replicated-job, restart_policy: { delay: 1ms, max_attempts: 1 }";
+    const file = (tag: number) => job("migrate", tag).replace("replicated-job", retried);
+    await rig.deploy(file(1));
+    rig.failing.set("migrate:2", TaskState.REJECTED);
+    await rig.deploy(file(2), 1);
+    await rig.swarm("stack rollback app");
+    const { Findings } = await send(rig.admin, "GET /skep/v1/health");
+    assert.deepEqual(
+      Findings.filter(({ Cause }) => Cause.includes("app_migrate")),
+      [],
+    );
+  });
+
   it("does not stop a job that is running", async () => {
     await rig.deploy(job("migrate", 1));
     const { fate } = rig.cluster;

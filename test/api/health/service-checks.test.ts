@@ -159,6 +159,14 @@ describe("the checks of services", () => {
     assert.deepEqual(told({ services: [job(5)], tasks }), []);
   });
 
+  it("do not report a job's earlier run after a rollback, which leaves no newer task", () => {
+    const one = service("migrate", { JobStatus: { JobIteration: { Index: 5 }, Completions: 1 } });
+    const job = { ...one, Spec: { ...one.Spec, Mode: { ReplicatedJob: {} } } };
+    const ofRun = { ServiceID: "migrate", JobIteration: { Index: 4 } };
+    const tasks = [task("rejected", 25 * MINUTE, ofRun, "No such image")];
+    assert.deepEqual(told({ services: [job], tasks }), []);
+  });
+
   it("report a task that waits on a down node", () => {
     const nodes = [node("n1", "down")];
     assert.deepEqual(told({ nodes, tasks: [task("running", MINUTE)] })[1], [
