@@ -11,6 +11,7 @@ import {
   tasksByService,
   type Slot,
 } from "../../client/views/swarm.ts";
+import { failedSidecar } from "../../client/views/task-containers.ts";
 import { placeOf } from "../../client/views/task-place.ts";
 import { humanDuration } from "../../lib/ago.ts";
 import { SLOTS_SHOWN_MAX } from "../../lib/docker-api/extensions.ts";
@@ -156,7 +157,7 @@ function unready({ name, slots, down }: Examined): Found | undefined {
 /** A sidecar that is not essential leaves its task ready, so no other finding shows its failures. */
 function failingSidecar({ name, slots, down }: Examined): Found | undefined {
   for (const task of slots.flatMap(({ tasks }) => tasks)) {
-    const sidecar = task.Containers?.find(({ Err, State }) => Err && State !== "shutdown");
+    const sidecar = failedSidecar(task);
     if (!sidecar?.Err || !isWanted(task) || down.has(task.NodeID ?? "")) continue;
     return {
       Code: "sidecar-failing",

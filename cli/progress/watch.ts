@@ -12,7 +12,8 @@ import { workOf } from "../work.ts";
 import { needsOtherSpecs, newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
 import { PROGRESS_START, stepProgress, type ProgressState } from "../../client/progress/step.ts";
 import { isUnplaced, type Trouble } from "../../client/progress/trouble.ts";
-import { nodeName } from "../../client/views/swarm.ts";
+import { nodeName, serviceName } from "../../client/views/swarm.ts";
+import { sidecarFailure } from "../../client/views/task-containers.ts";
 import { UP_TO_DATE_FILTER } from "../../lib/docker-api/extensions.ts";
 
 export interface WatchOptions {
@@ -81,6 +82,8 @@ export async function awaitService(
       if (advice.length > 0) display?.print(advice);
       for (const one of outdatedVolumes(snapshot.service, snapshot.tasks, snapshot.activeNodes))
         context.err.write(`${printable(outdatedWarning(one))}\n`);
+      const sidecar = sidecarFailure(serviceName(snapshot.service), snapshot.tasks);
+      if (sidecar) context.err.write(`Warning: ${printable(sidecar)}\n`);
       return;
     }
     if (outcome.kind === "failed") {

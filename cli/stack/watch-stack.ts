@@ -1,4 +1,5 @@
 import type { Api } from "../../client/api.ts";
+import { isJobSpec } from "../../client/calls/services.ts";
 import { STEPS_TOTAL, type ProgressLine } from "../../client/progress/snapshot.ts";
 import type { ProgressView } from "../../client/progress/step.ts";
 import type { ServiceProgress } from "../../client/stack/verdicts.ts";
@@ -37,6 +38,7 @@ export async function watchStack(
   { isRollback = false, wayBack }: StackWatch = {},
 ): Promise<void> {
   const told = new Set<string>();
+  const changed = new Set(deployed.flatMap(({ Name, Changed }) => (Changed ? Name : [])));
   const display = openDisplay(context);
   const show = async (services: readonly ServiceProgress[]): Promise<void> => {
     for (const { name, trouble, service } of services) {
@@ -44,7 +46,7 @@ export async function watchStack(
       told.add(`${name} ${trouble.kind}`);
       display.print(await adviceOn(trouble, service, api));
     }
-    display.show(viewOf(services));
+    display.show(viewOf(services, changed));
   };
   try {
     const services = await waitForStack(workOf(api, context), deployed, show, isRollback);
@@ -62,6 +64,8 @@ export async function watchStack(
 function end(services: readonly ServiceProgress[], { out, err }: Context): void {
   for (const one of services.flatMap(({ outdatedVolumes = [] }) => outdatedVolumes))
     err.write(`${printable(outdatedWarning(one))}\n`);
+  for (const text of services.flatMap(({ sidecarFailure }) => sidecarFailure ?? []))
+    err.write(`Warning: ${printable(text)}\n`);
   const bad = services.filter(({ state }) => state !== "running");
   if (bad.length === 0) {
     for (const { name, service } of services) {
@@ -77,19 +81,28 @@ function end(services: readonly ServiceProgress[], { out, err }: Context): void 
   throw new QuietExit(bad.some(({ state }) => state === "failed") ? EXIT_FAILED : EXIT_UNPLACEABLE);
 }
 
-function lineOf({ name, done, total, trouble, service }: ServiceProgress): ProgressLine {
+function lineOf(progress: ServiceProgress, isUpdate: boolean): ProgressLine {
+  const { name, done, total, trouble, service } = progress;
   const waiting = service?.PreStart && releaseText(service);
   if (waiting) return { id: name, text: waiting, step: 0 };
   if (trouble) return { id: name, text: trouble.text, step: 0 };
   const step = total === 0 ? STEPS_TOTAL : Math.round((STEPS_TOTAL * done) / total);
-  return { id: name, text: `${done}/${total}`, step };
+  return { id: name, text: `${done}/${total}${isUpdate && done < total ? " updated" : ""}`, step };
 }
 
-function viewOf(services: readonly ServiceProgress[]): ProgressView {
+/** The counts leave out old replicas that still serve, so during an update they must not read as an outage. */
+function viewOf(services: readonly ServiceProgress[], changed: ReadonlySet<string>): ProgressView {
+  const isUpdate = ({ name, service }: ServiceProgress): boolean =>
+    service !== undefined &&
+    changed.has(name) &&
+    !isJobSpec(service.Spec) &&
+    Boolean(service.PreviousSpec ?? service.UpdateStatus);
+  const isUnderWay =
+    services.some(isUpdate) && services.some(({ state }) => state === "converging");
   const done = services.filter(({ state }) => state === "running").length;
   return {
-    overall: `${done} of ${services.length} services run`,
-    lines: services.map(lineOf).toSorted((a, b) => byName(a.id, b.id)),
+    overall: `${done} of ${services.length} services ${isUnderWay ? "are up to date" : "run"}`,
+    lines: services.map((one) => lineOf(one, isUpdate(one))).toSorted((a, b) => byName(a.id, b.id)),
     note: undefined,
     verify: undefined,
   };

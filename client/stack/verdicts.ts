@@ -11,6 +11,7 @@ import { tally } from "../progress/tally.ts";
 import { isUnplaced, PLACEMENT_PATIENCE_MS, type Trouble } from "../progress/trouble.ts";
 import { outdatedVolumes, type OutdatedVolume } from "../views/outdated-volumes.ts";
 import { waitsForUser } from "../views/rollout.ts";
+import { sidecarFailure } from "../views/task-containers.ts";
 import { neededBy } from "./order.ts";
 
 /** How long tasks may keep failing after the other services have started. The next failure is the verdict. */
@@ -33,6 +34,8 @@ export interface ServiceProgress {
   readonly trouble?: Trouble | undefined;
   /** Its existing volumes whose options differ from the spec. */
   readonly outdatedVolumes?: readonly OutdatedVolume[];
+  /** Says that a task runs without one of its sidecars. */
+  readonly sidecarFailure?: string;
   /** Undefined if it was removed. */
   readonly service?: Service;
 }
@@ -84,6 +87,7 @@ class Watched {
     this.#unplacedSince = trouble && isUnplaced(trouble) ? (this.#unplacedSince ?? now) : undefined;
     const outdated = outdatedVolumes(service, tasks, snapshot.activeNodes);
     const more = outdated.length > 0 && { outdatedVolumes: outdated };
+    const sidecar = sidecarFailure(name, tasks);
     this.progress = {
       name,
       state: "converging",
@@ -93,6 +97,7 @@ class Watched {
       trouble,
       service,
       ...more,
+      ...(sidecar && { sidecarFailure: sidecar }),
     };
     // Unchanged tasks need not run for their monitor period, but those in a crash loop also run for a moment.
     const proofMs = !before && failures.size === 0 ? 0 : DEFAULTS.updateMonitorMs;
