@@ -6,7 +6,7 @@ import { nodeName, type Swarm } from "../views/swarm.ts";
 import { sleep } from "../../lib/clock.ts";
 import type { NodeLoss } from "../../lib/docker-api/skep-types.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
-import { messageOf, SwarmError } from "../../lib/errors.ts";
+import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 import { availabilityOf, baselineOf, outagesOf, recovery, refusalOf } from "./availability.ts";
 import { destinationsOf } from "./destinations.ts";
 import type { Host } from "./host.ts";
@@ -239,11 +239,9 @@ class RebootRun {
       hasRebooted = boot !== undefined && now.id !== boot.id;
       if (now.busy) return now.busy;
       if (mustReboot && !hasRebooted) return "it has not rebooted. Next: journalctl -e, there";
-      await unlockNode(this.#work, node, host, this.#outset.key);
       // The managers may still have the node's state from before the boot.
-      const { NodeID, LocalNodeState } = await swarmInfo(host.swarmd);
-      if (NodeID !== node.ID || LocalNodeState !== "active")
-        return `${host.destination} is not an active node with this id. Next: swarm doctor, there`;
+      const own = await this.#ownState(node, host);
+      if (own !== true) return own;
       const swarm = await this.#readSwarm();
       return recovery(swarm, nodeIn(swarm, node), before, (hasRebooted && boot?.taskIds) || []);
     };
@@ -258,6 +256,20 @@ class RebootRun {
     await until(this.#work, attempt, this.#options.timeoutMs, pace);
     onStep("ready, and all services are as available as before", nodeName(node));
     return hasRebooted;
+  }
+
+  /** Unlocks the node if needed. True if it then says that it is active; otherwise what is missing. */
+  async #ownState(node: Node, host: Host): Promise<true | string> {
+    try {
+      await unlockNode(this.#work, node, host, this.#outset.key);
+      const { NodeID, LocalNodeState } = await swarmInfo(host.swarmd);
+      if (NodeID === node.ID && LocalNodeState === "active") return true;
+      return `${host.destination} is not an active node with this id. Next: swarm doctor, there`;
+    } catch (error) {
+      if (!isSwarmError(error, "unavailable")) throw error;
+      // The error advises to start swarmd by hand, which is wrong for a machine that boots.
+      return "its swarmd does not answer yet. Next: journalctl -u swarmd, there";
+    }
   }
 
   /** A manager that has just booted would otherwise answer with its old state. */

@@ -48,6 +48,10 @@ export function addNodeReboot(command: SwarmCommand, context: Context): void {
         timeoutMs: timeout / NS_PER_MS,
         // Only Linux has the file, and only Linux can be a node.
         ownBootId: (await readText(BOOT_ID_FILE, context).catch(() => "")).trim(),
+      }).catch((error: unknown) => {
+        if (context.signal.aborted)
+          context.err.write("\nNo further node is rebooted. Repeat the command to continue.\n");
+        throw error;
       });
       context.out.write(`Nodes rebooted and back: ${rebooted}\n`);
     });

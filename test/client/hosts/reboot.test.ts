@@ -28,6 +28,14 @@ describe("swarm node reboot", () => {
     assert.deepEqual(swarm.labels, { own: "label" });
   });
 
+  it("says how to continue after Ctrl-C", async () => {
+    const swarm = three();
+    swarm.clock.after(5_000, () => (swarm.killAt = swarm.calls + 1));
+    const { status, err } = await swarm.reboot("--all");
+    assert.notEqual(status, 0);
+    assert.match(err, /No further node is rebooted\. Repeat the command to continue\./);
+  });
+
   it("follows the leadership when it changes", async () => {
     const swarm = three();
     swarm.clock.after(20_000, () => (swarm.leader = "m3"));
@@ -100,6 +108,10 @@ describe("swarm node reboot", () => {
     "a machine that stays off": [
       (swarm) => (swarm.machine("m2").bootMs = Infinity),
       /after 60 s: the machine does not answer \(No route to host\)\. Next: /,
+    ],
+    "a swarmd that does not start": [
+      (swarm) => (swarm.machine("m2").startsSwarmd = false),
+      /after 60 s: its swarmd does not answer yet\. Next: journalctl -u swarmd, there/,
     ],
     "a task that does not return": [
       (swarm) => (swarm.machine("m2").startMs = Infinity),

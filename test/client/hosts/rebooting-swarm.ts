@@ -29,6 +29,8 @@ export class FakeMachine {
   /** How long its member needs to start. The managers hear nothing of it until then. */
   startMs = 14_000;
   bootMs = BOOT_MS;
+  /** Whether its swarmd listens after a boot. */
+  startsSwarmd = true;
   /** What it answers when asked whether it needs a reboot. */
   required = "yes";
   /** What `systemctl reboot` fails with. */
@@ -193,6 +195,8 @@ export class RebootingSwarm {
   #answer(machine: FakeMachine, { path, query, body }: Call): unknown {
     if (machine.state === "off")
       throw new SwarmError("unavailable", `cannot reach ${machine.name}`);
+    if (machine.boots > 0 && !machine.startsSwarmd)
+      throw new SwarmError("unavailable", 'cannot reach swarmd. Start it with "swarmd"');
     const Spec = { Labels: this.labels, EncryptionConfig: { AutoLockManagers: this.hasAutolock } };
     const LocalNodeState = machine.isLocked ? "locked" : "active";
     if (path === "/info")
