@@ -23,8 +23,11 @@ export async function leftDataText(api: Api, node: string, context: Context): Pr
   });
   if (!plan?.Left.length) return "";
   const hasVolumes = plan.Left.some(({ Kind }) => !Kind.endsWith("-bind"));
-  const advice = hasVolumes ? "To move it instead, use --with-data. " : "";
-  return `Data stays on ${node}:\n${leftLines(plan.Left)}${advice}To undo the drain: swarm node activate ${shellWord(node)}\n`;
+  const forVolumes = hasVolumes ? "To move the volumes instead, use --with-data.\n" : "";
+  const forDirectories = plan.Left.some(({ Kind }) => Kind.endsWith("-bind"))
+    ? "Skep copies no directories. To move one, stop its service, copy the files, and run: swarm volume choose DIRECTORY --node NODE\n"
+    : "";
+  return `Data stays on ${node}:\n${leftLines(plan.Left)}${forVolumes}${forDirectories}To undo the drain: swarm node activate ${shellWord(node)}\n`;
 }
 
 /** The behaviour of 0.3.0, for managers that cannot report the node's other data. */

@@ -54,6 +54,13 @@ describe("commands that may leave data on a node", () => {
     assert.match((await swarm("node drain --leave-data gamma")).err, /needs --with-data/);
   });
 
+  it("a plain node drain offers --with-data only for volumes", async () => {
+    const directory = { ...bind, Kind: "waits-for-bind" };
+    answer([directory, { ...bind, Kind: "waits", Name: "pages" }]);
+    const { err } = await swarm("node drain gamma");
+    assert.match(err, /move the volumes instead, use --with-data\.\nSkep copies no directories\./);
+  });
+
   it("service move asks on a terminal before it leaves a bind mount", async () => {
     answer([bind]);
     const { err } = await swarm("service move wiki", {

@@ -1,7 +1,9 @@
-import { missingSources, type MissingSource } from "../../../model/bind-sources.ts";
+import { missingSources, reportOn, type MissingSource } from "../../../model/bind-sources.ts";
 import { nodeFits } from "../../../model/constraint.ts";
+import { newestOf } from "../../../model/newest-task.ts";
 import { isSchedulable } from "../../../model/task-state.ts";
-import { hostPathOf } from "../../../model/task-storage.ts";
+import { hostPathOf, storageOf } from "../../../model/task-storage.ts";
+import { hasStarted } from "../../../model/volume-use.ts";
 import { taskMounts } from "../../../model/workload.ts";
 import type { Node, Task, TaskSpec } from "../../../proto/generated.ts";
 import type { ClusterFacts } from "../cluster-facts.ts";
@@ -30,6 +32,21 @@ function missing({ spec, slot }: Task, { node, facts }: NodeInfo): readonly Miss
   return slot === 0 ? [] : missingOn(spec, node, facts);
 }
 
+/** How the node gets a path that it lacks. If the replica has written to it elsewhere, a new directory would start it empty. */
+function provision(task: Task, path: string, info: NodeInfo): string {
+  const { directories, volumes } = storageOf(task.spec);
+  const isData = taskMounts(task.spec).some(
+    (one) => hostPathOf(one).startsWith(path) && [...directories, ...volumes].includes(one.source),
+  );
+  const last =
+    newestOf([...info.facts.slotOf(task)], hasStarted) ?? task.origin?.writtenNodes.at(-1);
+  const home = [...info.facts.nodesWith(path)].find(({ id }) => id === last?.nodeId);
+  if (!isData || !home || reportOn(home, path)?.isNetwork)
+    return `create ${path} on node ${nameOf(info)}`;
+  const from = home.description?.hostname || home.id;
+  return `stop the service, copy ${path} from node ${from} to node ${nameOf(info)}, and choose that node (swarm volume choose)`;
+}
+
 /** Accepts nodes that have the task's bind sources, if any node has them. */
 export const bindSourceFilter: Filter = {
   name: "bind-sources",
@@ -43,7 +60,9 @@ export const bindSourceFilter: Filter = {
       what: "bind source",
       needed: path,
       available: isUnmounted ? "no network file system" : "missing",
-      change: `${isUnmounted ? "mount the network file system at" : "create"} ${path} on node ${nameOf(info)}`,
+      change: isUnmounted
+        ? `mount the network file system at ${path} on node ${nameOf(info)}`
+        : provision(task, path, info),
       cost: 1,
     })),
   explain: (count) => `bind source missing on ${nodes(count)}`,

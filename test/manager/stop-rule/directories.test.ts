@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { STACK_LABEL } from "../../../lib/docker-api/labels.ts";
+import { obstacleOn } from "../../../manager/data/replicas.ts";
 import { leftDirectoriesOf, storageOf } from "../../../model/task-storage.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeAvailability, NodeState, type Mount } from "../../../proto/generated.ts";
@@ -81,6 +82,32 @@ describe("tasks with bind mounts", () => {
     assert.deepEqual(cluster.nodes("web").toSorted(), ["node2", "node2", "node3", "node3"]);
     assert.equal(cluster.nodes("lost").length, 1);
   });
+
+  for (const [what, mount, advice] of [
+    [
+      "a directory with data",
+      DATA,
+      /^stop the service, copy \/srv\/data from node node2 to node node1,/,
+    ],
+    ["a volume that binds one", BOUND, /^stop the service, copy \/srv\/data from node node2 /],
+    ["a read-only directory", { ...DATA, readOnly: true }, /^create \/srv\/data on node node1$/],
+  ] as const)
+    it(`say how another node gets ${what}, in a move and in task why`, async () => {
+      cluster = await RuleCluster.open(2);
+      await cluster.report("/srv/data", "missing", "filled");
+      await cluster.add("db", 1, { task: taskWith([mount]) });
+      const { store } = cluster.harness;
+      const [task] = cluster.running("db");
+      assert.match(obstacleOn(store, task!, store.view.node.resolve("node1")), advice);
+      await cluster.drain("node2");
+      await cluster.pass(10);
+      const ref = cluster.waiting("db")!.id;
+      const { nodes } = await cluster.api.explainTask({ ref, node: "node1" }, cluster.call);
+      assert.match(
+        nodes[0]?.lacks.find(({ filter }) => filter === "bind-sources")?.change ?? "",
+        advice,
+      );
+    });
 
   it("are placed only when all nodes have answered, or after three seconds", async () => {
     cluster = await RuleCluster.open(2);
