@@ -2302,6 +2302,10 @@ export const descriptor = JSON.parse(`{
         "belowMinimum": {
          "type": "string",
          "id": 650
+        },
+        "keepsMinimum": {
+         "type": "bool",
+         "id": 651
         }
        }
       },

@@ -1390,7 +1390,7 @@ export interface WhatIfRequest {
 export interface ServiceFate {
   readonly serviceId: string;
   readonly name: string;
-  /** Tasks on other nodes, tasks that would find another node, and tasks that would not. */
+  /** Slots that serve on other nodes, tasks that would find another node, and tasks that would not. */
   readonly untouched: number;
   readonly moved: number;
   readonly lost: number;
@@ -1402,6 +1402,8 @@ export interface ServiceFate {
   readonly preempted: number;
   /** Why a drain or reboot of these nodes would need force; empty if the service keeps its `min_available`. */
   readonly belowMinimum: string;
+  /** Whether it has a `min_available`, and at least that many slots are untouched. */
+  readonly keepsMinimum: boolean;
 }
 
 export interface WhatIfResponse {

@@ -79,6 +79,7 @@ export function whatIfJson(answer: WhatIfResponse): Skep.NodeLoss {
       Explanation: service.explanation,
       Volumes: some(service.volumes),
       BelowMinimum: some(service.belowMinimum),
+      KeepsMinimum: some(service.keepsMinimum),
     })),
   };
 }

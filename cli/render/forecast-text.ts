@@ -106,16 +106,21 @@ export function planText(plan: ServicePlan): string {
 export function whatIfText({ Services, KeepsQuorum }: NodeLoss): string {
   const quorum = KeepsQuorum ? "" : "The swarm would lose quorum: nothing could be changed.\n";
   if (Services.length === 0) return `${quorum}No service has tasks there.\n`;
-  const rows = Services.map(
-    ({ Name, ServiceID, Untouched, Moved, Lost, Preempted, Explanation }) => [
+  const rows = Services.map((fate) => {
+    const { Name, ServiceID, Untouched, Moved, Lost, Preempted, Explanation, KeepsMinimum } = fate;
+    const afterLoss = KeepsMinimum ? "degraded" : "no";
+    const why = [
+      Lost > 0 && KeepsMinimum && "keeps its skep.min-available",
+      Preempted && `${Preempted} preempted for a higher priority`,
+      Explanation,
+    ];
+    return [
       Name || ServiceID,
-      Lost === 0 ? "yes" : "no",
+      Lost === 0 ? "yes" : afterLoss,
       ...[Untouched, Moved, Lost].map(String),
-      [Preempted && `${Preempted} preempted for a higher priority`, Explanation]
-        .filter(Boolean)
-        .join("; "),
-    ],
-  );
+      why.filter(Boolean).join("; "),
+    ];
+  });
   const head = ["SERVICE", "SURVIVES", "UNTOUCHED", "MOVED", "LOST", "WHY"];
   const data = Services.flatMap(({ Name, Volumes = [], Moved }) => {
     const effect = Moved > 0 ? "would start without" : "could not get to";

@@ -137,6 +137,7 @@ export interface NodeLoss {
   readonly Services: readonly {
     readonly ServiceID: string;
     readonly Name: string;
+    /** Replicas that serve on other nodes, and would go on. */
     readonly Untouched: number;
     readonly Moved: number;
     readonly Lost: number;
@@ -147,6 +148,8 @@ export interface NodeLoss {
     readonly Volumes?: readonly string[];
     /** Says why draining or rebooting those nodes would break its `skep.min-available`. Absent if the limit holds. */
     readonly BelowMinimum?: string;
+    /** Set if it has a `skep.min-available`, and at least that many replicas are untouched. */
+    readonly KeepsMinimum?: boolean;
   }[];
 }
 

@@ -97,14 +97,19 @@ async function explainTask(
     clusterMounts(task).length > 0
       ? await currentNodes(modules, new Set(), call.signal)
       : undefined;
-  picture?.forget(task);
+  // The task takes the place of its predecessor, so what that holds is not lacking.
+  const replaced = [...facts.slotOf(task)].filter(isActive);
+  for (const other of [task, ...replaced]) picture?.forget(other);
   for (const node of nodes) {
     const info = picture?.get(node.id) ?? new NodeInfo(node, facts);
     if (!picture) for (const other of store.view.task.by("node", node.id)) info.add(other);
+    for (const other of replaced) info.remove(other);
     verdicts.push(judge(task, info));
     if (pace.isOver(true)) await pace.pause();
     call.signal.throwIfAborted();
   }
+  // A task of a global service can run only on its own node.
+  const open = verdicts.filter(({ info }) => task.slot !== 0 || info.id === task.nodeId);
   const cutOff = unreachableNodes(store.view.node.all());
   return make("ExplainTaskResponse", {
     taskId: task.id,
@@ -114,7 +119,7 @@ async function explainTask(
     err: task.status?.err ?? "",
     waitsFor: replacementText(store.view, task) || waitText(task, store.view.node.get(task.nodeId)),
     nodes: verdicts.map((verdict) => verdictOf(task, verdict, cutOff.has(verdict.info.id))),
-    smallestChange: waitReason(task) === PREEMPTION ? "" : (smallestChange(verdicts) ?? ""),
+    smallestChange: waitReason(task) === PREEMPTION ? "" : (smallestChange(open) ?? ""),
     portTroubles: portTroubles(task, nodes),
   });
 }

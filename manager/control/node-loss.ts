@@ -8,7 +8,7 @@ import {
   startsFirst,
   waitsForEviction,
 } from "../../model/stop-rule.ts";
-import { isVacated, serves } from "../../model/task-state.ts";
+import { isRunning, isVacated, serves } from "../../model/task-state.ts";
 import { isSticky, mustWait } from "../../model/volume-binding.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
@@ -22,9 +22,11 @@ import type {
 import { currentNodes } from "../scheduler/current-nodes.ts";
 import { forecastLoss, type Forecast, type ForecastOptions } from "../scheduler/forecast.ts";
 import { isActive } from "../scheduler/node-info.ts";
+import type { NodeSet } from "../scheduler/node-set.ts";
 import { Pace } from "../scheduler/pace.ts";
 import { defaultStrategyOf } from "../scheduler/strategies/index.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
+import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
 import type { ControlModules } from "./context.ts";
@@ -53,6 +55,22 @@ function waitsForNode(view: StoreView, task: Task): boolean {
   return isSticky(service) || (mustWait({ service, cluster }) && kind === "node");
 }
 
+/**
+ * One task for each slot that loses its replica with the nodes in `down`. During a replacement a slot has a second task,
+ * which is not another replica, and is taken out of `nodes`.
+ */
+function lostReplicas(view: StoreView, down: ReadonlySet<string>, nodes: NodeSet): readonly Task[] {
+  const stays = (task: Task): boolean =>
+    !down.has(task.nodeId) && serves(task, (id) => view.node.get(id));
+  return tasksOn(view, down).flatMap((task) => {
+    const slot = [...view.task.by("slot", slotKey(task))].filter(isActive);
+    const replica = slot.find(stays) ?? slot.find(isRunning) ?? slot[0];
+    if (replica?.id !== task.id) return [];
+    for (const other of slot) nodes.forget(other);
+    return { ...task, stopsFirst: false };
+  });
+}
+
 async function forecastsWithout(
   modules: ControlModules,
   down: ReadonlySet<string>,
@@ -60,7 +78,8 @@ async function forecastsWithout(
 ): Promise<ReadonlyMap<string, Forecast>> {
   const { store } = modules;
   const nodes = await currentNodes(modules, down, signal);
-  return forecastLoss(tasksOn(store.view, down), nodes, forecastOptions(modules), (task) =>
+  const lost = lostReplicas(store.view, down, nodes);
+  return forecastLoss(lost, nodes, forecastOptions(modules), (task) =>
     waitsForNode(store.view, task),
   );
 }
@@ -158,18 +177,21 @@ export async function whatIf(
   const fateOf = (serviceId: string): ServiceFate => {
     const service = view.service.get(serviceId);
     const forecast = forecasts.get(serviceId);
-    // Tasks that wait for a node are not affected by the loss.
-    const placed = [...view.task.by("service", serviceId)].filter(
-      (task) => isActive(task) && task.nodeId !== "",
-    );
     const gone = lostOf.get(serviceId) ?? [];
+    const goneIds = new Set(gone.map(({ id }) => id));
+    const serving = [...view.task.by("running", serviceId)].filter(
+      (task) => !goneIds.has(task.id) && serves(task, (id) => view.node.get(id)),
+    );
+    const untouched = new Set(serving.map(slotIdOf)).size;
+    const minimum = service?.spec?.minAvailable ?? 0;
     const moved = movedBy(forecast);
     const hasData = gone.some((task) => storageAt(task, volumeLookupOf(view)).kind === "node");
     return make("ServiceFate", {
       serviceId,
       name: (gone[0]?.serviceAnnotations ?? service?.spec?.annotations)?.name ?? "",
       volumes: [...(data.get(serviceId) ?? [])].toSorted(),
-      untouched: placed.length - gone.length,
+      untouched,
+      keepsMinimum: minimum > 0 && untouched >= minimum,
       moved,
       lost: forecast?.waiting ?? 0,
       preempted: gone.filter(({ nodeId }) => !down.has(nodeId)).length,

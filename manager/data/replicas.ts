@@ -108,8 +108,15 @@ export function mustBeHoldable(modules: DataModules, task: Task): void {
     (other) => other.id !== task.id && (isWanted(other) || !hasEnded(other)),
   );
   const now = view.task.get(task.id);
-  if (!node || !now || !isWanted(now) || hasEnded(now) || others.length > 0)
-    throw refusal(task, "it is being stopped or replaced. Try again afterwards");
+  const busy = "it is being stopped or replaced. Try again afterwards";
+  if (!node || !now || !isWanted(now) || hasEnded(now)) throw refusal(task, busy);
+  if (others.length > 0) {
+    // A replacement that the stop rule holds up does not end by itself.
+    const successor = others.find(isWanted);
+    const cause = successor && (limitOn(modules, [now]) || successor.origin?.waitsFor);
+    const next = `Next: swarm service ps ${service.spec.annotations?.name}`;
+    throw refusal(task, cause ? `its replacement waits, because ${cause}. ${next}` : busy);
+  }
   const obstacle = obstacleOn(store, now, node);
   if (obstacle !== "")
     throw refusal(task, `it could not start again on its node. First ${obstacle}`);

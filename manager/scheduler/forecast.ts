@@ -305,8 +305,7 @@ export async function forecastLoss(
 ): Promise<ReadonlyMap<string, Forecast>> {
   const orphans: Task[] = [];
   for (const task of lost.toSorted((a, b) => nodes.priorityOf(b) - nodes.priorityOf(a))) {
-    // A task that stops first has its successor already.
-    if (!isActive(task) || task.slot === 0 || task.stopsFirst) continue;
+    if (!isActive(task) || task.slot === 0) continue;
     // Otherwise a replica leaves its data behind after its grace period.
     const volumeNodeId = staysWithData(task) ? task.nodeId : "";
     orphans.push(unplaced(task, volumeNodeId));

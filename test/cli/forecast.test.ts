@@ -166,6 +166,16 @@ describe("forecasts", () => {
     assert.match(api.requests.at(-1)?.query["down"] ?? "", /^aa0*,bb0*$/);
   });
 
+  it("call a service degraded that loses a replica but keeps its minimum", async () => {
+    const fate = { Name: "etcd", Untouched: 2, Moved: 0, Lost: 1, KeepsMinimum: true };
+    const Services = [{ ...fate, Explanation: "no suitable node" }];
+    answering("/skep/v1/nodes/what-if", { KeepsQuorum: true, Services });
+    assert.match(
+      await print("node what-if --down aa"),
+      /etcd +degraded +2 +0 +1 +keeps its skep\.min-available; no suitable node\n$/,
+    );
+  });
+
   it("require the names of the failing nodes", async () => {
     const run = await runSwarm(words("node what-if"), api);
     assert.notEqual(run.status, 0);

@@ -114,7 +114,7 @@ describe("control: why a task waits", () => {
     const resources = make("ResourceRequirements", { reservations });
     const spec = service.spec?.task ? { ...service.spec.task, resources } : null;
     const assignedGenericResources = gpu(1);
-    const user = { nodeId: "n2", status: RUNNING, spec, assignedGenericResources };
+    const user = { slot: 2, nodeId: "n2", status: RUNNING, spec, assignedGenericResources };
     await harness.put("task", aTask("t0", service, user));
     await harness.put("task", aTask("t1", service, { spec }));
     const { nodes, smallestChange } = await explain("t1");
@@ -138,7 +138,7 @@ describe("control: why a task waits", () => {
     await harness.put("node", sizedNode("n1", 4, 8));
     const service = sizedService("web", { cpus: 3 });
     await harness.put("task", aTask("t1", service, { nodeId: "n1", status: RUNNING }));
-    await harness.put("task", aTask("t2", service));
+    await harness.put("task", aTask("t2", service, { slot: 2 }));
     assert.deepEqual((await explain("t1")).nodes[0]?.lacks, []);
     const [node] = (await explain("t2")).nodes;
     assert.deepEqual([node?.serviceTasks, node?.tasks], [1, 1]);
@@ -149,7 +149,7 @@ describe("control: why a task waits", () => {
     const drained = make("NodeSpec", { availability: NodeAvailability.DRAIN });
     const placement = { constraints: ["node.labels.zone==a"], maxReplicas: 1 };
     await pending({ cpus: 9, placement }, sizedNode("n1", 2, 8, { spec: drained }));
-    const other = aTask("t0", sizedService("web", {}), { nodeId: "n1", status: RUNNING });
+    const other = aTask("t0", sizedService("web", {}), { slot: 2, nodeId: "n1", status: RUNNING });
     await harness.put("task", other);
     const [node] = (await explain("t1")).nodes;
     assert.deepEqual(
@@ -190,7 +190,7 @@ describe("control: why a task waits", () => {
     const mounts = [make("Mount", { type: MountType.CLUSTER, source: "data", target: "/d" })];
     const withMount = { ...spec, container: { ...spec.container, mounts } };
     const volumes = [{ id: "v1", source: "data", target: "/d" }];
-    const user = { nodeId: "n1", status: RUNNING, spec: withMount, volumes };
+    const user = { slot: 2, nodeId: "n1", status: RUNNING, spec: withMount, volumes };
     await harness.put("task", aTask("t0", service, user));
     await harness.put("task", aTask("t1", service, { spec: withMount }));
     const available = async (ref: string) =>

@@ -66,6 +66,23 @@ describe("the stop rule: prepare first", () => {
       assert.equal(cluster.waiting("web"), undefined, "the paused update has withdrawn");
     });
 
+    it(`counts each replica once in what-if, with a successor that ${shape}`, async () => {
+      await cluster.add("web", 3, spec);
+      const fates = () =>
+        Promise.all(
+          ["node1", "node2", "node3"].map(async (node) => {
+            const [web] = (await cluster.api.whatIf({ down: [node] }, cluster.call)).services;
+            return [web?.untouched, web?.moved, web?.lost];
+          }),
+        );
+      const before = await fates();
+      cluster.fates["v2"] = NO_IMAGE;
+      await cluster.harness.newImage("web", "v2");
+      await cluster.pass(5);
+      assert.ok(cluster.waiting("web")?.nodeId);
+      assert.deepEqual(await fates(), before);
+    });
+
     it(`replaces one task at a time, on all nodes, with a successor that ${shape}`, async () => {
       await cluster.add("web", 3, spec);
       const seen = cluster.watch("web");
@@ -92,6 +109,19 @@ describe("the stop rule: prepare first", () => {
       [[old?.id, false]],
     );
   });
+
+  for (const [mode, spec] of Object.entries({
+    replicated: {},
+    global: { mode: "global", global: {} } as const,
+  }))
+    it(`does not advise to free the port of the old task of a ${mode} service`, async () => {
+      await cluster.add("web", 3, { ...spec, endpoint: HOST_PORT });
+      await cluster.harness.respec("web", (old) => ({ ...old, task: reserving(100) }));
+      await cluster.pass(5);
+      const ref = cluster.waiting("web")!.id;
+      const { smallestChange } = await cluster.api.explainTask({ ref, node: "" }, cluster.call);
+      assert.match(smallestChange, /^reserve no more than 8GiB of memory, for node node\d$/);
+    });
 
   it("prepares the next successor while a task stops, and does not count its wait as a delay", async () => {
     cluster.fates["v1"] = { stopMs: 50_000 };

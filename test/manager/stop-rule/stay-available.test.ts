@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { checkMinAvailable } from "../../../manager/control/validate/min-available.ts";
+import type { DataModules } from "../../../manager/data/modules.ts";
+import { mustBeHoldable } from "../../../manager/data/replicas.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   NodeAvailability,
@@ -134,6 +136,29 @@ describe("the stop rule: stay available", () => {
     const crowded = cluster.nodes("db").toSorted()[1]!;
     const { services } = await cluster.api.whatIf({ down: [crowded] }, cluster.call);
     assert.match(services[0]?.belowMinimum ?? "", /db would have 1 available task/);
+  });
+
+  it("forecasts whether the replicas that serve elsewhere meet the limit", async () => {
+    await open({ task: STICKY, minAvailable: 2 });
+    const fate = async () => {
+      const [db] = (await cluster.api.whatIf({ down: [nodes[0]!] }, cluster.call)).services;
+      return [db?.untouched, db?.lost, db?.keepsMinimum];
+    };
+    assert.deepEqual(await fate(), [2, 1, true]);
+    await cluster.down(nodes[1]!);
+    assert.deepEqual(await fate(), [1, 1, false]);
+  });
+
+  it("names the limit to a backup of a replica whose update waits for it", async () => {
+    await open({ task: STICKY, minAvailable: 2 });
+    await cluster.down(nodes[2]!);
+    await cluster.harness.newImage("db", "v2");
+    await cluster.pass(10);
+    const { store, clock } = cluster.harness;
+    const task = cluster.running("db").find(({ stopsFirst }) => stopsFirst);
+    assert.throws(() => mustBeHoldable({ store, clock } as unknown as DataModules, task!), {
+      message: `db.${task?.slot} cannot be stopped: its replacement waits, because ${BELOW}. Next: swarm service ps db`,
+    });
   });
 
   it("limits preemption", async () => {
