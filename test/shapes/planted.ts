@@ -54,7 +54,7 @@ export const PLANTED_BUGS: readonly (PlantedBug & { readonly shape: string })[] 
     mutant: managerMutant(
       ["stop-before-migration", "an update stops the old release although its migration fails"],
       [UPDATE, "  if (awaitDependencies(begun, options, draft)) return;", ""],
-      [RULE, "    ? startPrecondition(ctx, successor)", "    ? undefined"],
+      [RULE, " ?? startPrecondition(ctx, successor))", ")"],
     ),
   },
   {

@@ -57,7 +57,9 @@ for (const [strategy, killsLeader] of [
         const all = await stopped();
         return all.length === 2 ? all : undefined;
       });
-      const waiting = (await cluster.tasks("web")).find(({ ID }) => ID !== web!.ID)!;
+      // The task that has tried whether the service can start is being removed.
+      const wanted = await cluster.tasks("web", { "desired-state": ["running", "ready"] });
+      const waiting = wanted.find(({ ID }) => ID !== web!.ID)!;
       assert.match(await swarm(`task why ${waiting.ID}`), /room is held on node/);
       assert.match(
         await swarm(`task why ${first!.ID}`),

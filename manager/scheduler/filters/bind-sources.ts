@@ -39,7 +39,9 @@ function provision(task: Task, path: string, info: NodeInfo): string {
     (one) => hostPathOf(one).startsWith(path) && [...directories, ...volumes].includes(one.source),
   );
   const last =
-    newestOf([...info.facts.slotOf(task)], hasStarted) ?? task.origin?.writtenNodes.at(-1);
+    newestOf([...info.facts.slotOf(task)], hasStarted) ??
+    task.origin?.writtenNodes.at(-1) ??
+    info.facts.directory(path)?.node;
   const home = [...info.facts.nodesWith(path)].find(({ id }) => id === last?.nodeId);
   if (!isData || !home || reportOn(home, path)?.isNetwork)
     return `create ${path} on node ${nameOf(info)}`;
