@@ -244,7 +244,7 @@ start peer
 swarm leaderless init --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1
 swarm leaderless access open
 swarm leaderless team create pay
-swarm leaderless access invite ada --team pay | node "$build/dist/cli/main.js" login --name work
+swarm leaderless access invite ada --team pay | node "$build/dist/cli/main.js" login --name office
 swarm leaderless notify add --name chat "http://$address:8000/hook"
 swarm leaderless notify add --heartbeat --name alive "http://$address:8000/alive"
 join_cluster peer leaderless manager

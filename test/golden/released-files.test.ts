@@ -42,16 +42,16 @@ describe("the files of release 0.4.0 outside its state directories", () => {
     });
 
   it("a login is the current context, with its team and the paths of its credentials", () => {
-    assert.equal(currentContext(file("config")), "work");
-    const { host, login, certificates } = readContext(file("config"), "work");
+    assert.equal(currentContext(file("config")), "office");
+    const { host, login, certificates } = readContext(file("config"), "office");
     assert.equal(host, "tcp://127.0.0.1:2376");
-    assert.deepEqual(login, { dockerContexts: ["work-pay"], team: "pay" });
-    assert.match(JSON.stringify(certificates), /logins\/work\/ca\.pem.*logins\/work\/token/);
+    assert.deepEqual(login, { dockerContexts: ["office-pay"], team: "pay" });
+    assert.match(JSON.stringify(certificates), /logins\/office\/ca\.pem.*logins\/office\/token/);
   });
 
   for (const [name, state] of [
     ["token", "manager-stopped"],
-    ["config/logins/work/token", "manager-leaderless"],
+    ["config/logins/office/token", "manager-leaderless"],
   ] as const)
     it(`${name} still matches what its swarm has stored`, async () => {
       const { manager } = (await factsOf(state, "0.4.0")) as Facts;
