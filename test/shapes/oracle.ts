@@ -24,6 +24,8 @@ export type Event =
   | "vacated"
   /** A priority service asks for the node's room. */
   | "claimed"
+  /** A replica has come from elsewhere to a node with the data of another, and only one of them has room there. */
+  | "crowded"
   /** The node is emptied whatever the minimum: it shuts down, or its drain is forced. */
   | "forced"
   /** The service is scaled, moved or backed up. */
@@ -73,6 +75,8 @@ export class Oracle {
   readonly #casualties = new Map<Program, number>();
   /** The acknowledged rows, by the name of the volume or directory. */
   readonly #rows = new Map<string, Row[]>();
+  /** Where replicas with storage have run. */
+  readonly #homes: Pick<Program, "service" | "replica" | "node">[] = [];
   readonly #migrated = new Set<string>();
   /** The replicas that have run each bad release, by service. A forced restart deploys the release anew. */
   readonly #victims = new Map<string, Set<string>>();
@@ -184,8 +188,17 @@ export class Oracle {
     this.#demandOneWriter(program);
     this.#demandRows(program);
     if (role) this.#demandRelease(program, role);
+    if (program.storages.length > 0) this.#noteHome(program);
     const life = { phase: program.body.phase, servesSinceMs: Infinity };
     this.#running.set(program, life);
+  }
+
+  #noteHome({ service, replica, node }: Program): void {
+    const all = this.#homes.filter((one) => one.service === service);
+    const hasMoved = all.some((one) => one.replica === replica && one.node !== node);
+    if (hasMoved && all.some((one) => one.replica !== replica && one.node === node))
+      this.begin(node.id, "crowded");
+    this.#homes.push({ service, replica, node });
   }
 
   #ended(program: Program, { phase }: Life): void {
@@ -216,7 +229,7 @@ export class Oracle {
         copies.some(
           ([nodeId, rows]) =>
             rows.has(id) &&
-            this.#since(atMs - NOTICE_MS, nodeId, "silent", "off", "vacated", "claimed"),
+            this.#since(atMs - NOTICE_MS, nodeId, "silent", "off", "vacated", "claimed", "crowded"),
         );
       demand(
         this.#missingIn(storage).every((row) => !this.#waits && (row.isForked || isLeft(row))),
