@@ -22,3 +22,10 @@ export function mayHoldData(source: string, target: string): boolean {
   // The target says what the program writes there, wherever the node keeps it.
   return !LOGS.test(target) && !/^\/var\/log(?:\/|$)/.test(source);
 }
+
+/** One spelling for each path, so that `/srv/data/` and `/srv/data` are known to be the same. */
+export function cleanPath(path: string): string {
+  if (!path.startsWith("/") || path.includes("{{")) return path;
+  const names = path.split("/").filter((name) => name !== "" && name !== ".");
+  return `/${names.join("/")}`;
+}

@@ -39,6 +39,21 @@ export function parentsOf(path: string): readonly string[] {
   return names.slice(1).map((_, at) => `/${names.slice(0, at + 1).join("/")}`);
 }
 
+/** What a task writes to: its volumes and paths, and with a final slash the directories that contain those. */
+export function writtenKeys(spec: TaskSpec | null): readonly string[] {
+  const { written, writtenPaths } = storageOf(spec);
+  if (writtenPaths.length === 0) return written;
+  const above = writtenPaths.flatMap(parentsOf).map((parent) => `${parent}/`);
+  return [...new Set([...written, ...writtenPaths, ...above])];
+}
+
+/** The {@link writtenKeys} of tasks that write to the same data as one with `spec`, to a part of it, or to more. */
+export function overlappingKeys(spec: TaskSpec | null): readonly string[] {
+  const { written, writtenPaths } = storageOf(spec);
+  const ofPaths = writtenPaths.flatMap((path) => [path, `${path}/`, ...parentsOf(path)]);
+  return [...new Set([...written, ...ofPaths])];
+}
+
 /** The paths that nodes report on. */
 export function askedPaths(services: Iterable<Service>): readonly string[] {
   const byAge = [...services].sort(
@@ -75,9 +90,12 @@ function onNetwork(path: string, { nodesWith, directory }: PathLookup): BindSour
   return undefined;
 }
 
-/** Whether the node has no files at the path, as far as it has said. */
-function isBare(report: BindSource | undefined): boolean {
-  return !report || (!report.isNetwork && report.state <= BindSourceState.EMPTY);
+/** Whether what the node has at the path cannot be a share's data. A file server has that on its own disk. */
+function isBare(node: Node | undefined, path: string, { directory }: PathLookup): boolean {
+  const report = reportOn(node, path);
+  if (!node || !report) return true;
+  const isMountPoint = directory(path)?.shareNodeIds.includes(node.id) ?? false;
+  return !report.isNetwork && (isMountPoint || report.state <= BindSourceState.EMPTY);
 }
 
 /** The storage that a task with `spec` has, or would have, in the slot and on the node of `task`. */
@@ -86,8 +104,8 @@ export function storageAt(task: Task, lookup: VolumeLookup, spec = task.spec): S
   const site: Site = {
     // A node may have been removed or restarted, or have lost its mount. The others then tell whether the path is shared.
     bindSource: (source) => {
-      const own = reportOn(node, askedPath(source));
-      return (isBare(own) && onNetwork(askedPath(source), lookup)) || own;
+      const path = askedPath(source);
+      return (isBare(node, path, lookup) && onNetwork(path, lookup)) || reportOn(node, path);
     },
     copy: (source) =>
       [...lookup.copies(volumeKey(volumeAt(source, task, nodeScopeOf(node))))].find(
@@ -119,8 +137,8 @@ export function missingSources(
   const needed = pathsOf(mounts.filter(({ bind }) => !bind?.createMountpoint));
   return pathsOf(mounts).flatMap((path) => {
     const report = reportOn(node, path);
-    // An empty directory in place of a share is a mount point whose mount has failed. A database would start empty there.
-    if (isBare(report) && onNetwork(path, paths)) return { path, isUnmounted: true };
+    // In place of a share, that is a mount point whose mount has failed. A database would start without its data there.
+    if (isBare(node, path, paths) && onNetwork(path, paths)) return { path, isUnmounted: true };
     const isMissing = (report?.state ?? BindSourceState.MISSING) === BindSourceState.MISSING;
     const [other] = isMissing && needed.includes(path) ? paths.nodesWith(path) : [];
     return other ? { path, isUnmounted: false } : [];

@@ -1,5 +1,5 @@
 /** The one description of what a task stores, and where (docs/volumes.md). */
-import { isSystemPath, mayHoldData } from "../lib/bind-mount.ts";
+import { cleanPath, isSystemPath, mayHoldData } from "../lib/bind-mount.ts";
 import { boundDirectory, isLocalVolume, isOnDisk } from "../lib/local-volume.ts";
 import {
   BindSourceState,
@@ -26,6 +26,8 @@ export interface Storage {
   readonly shared: readonly string[];
   /** The sources of all writable mounts with data. */
   readonly written: readonly string[];
+  /** The paths on the node that those refer to, also through a volume's options. */
+  readonly writtenPaths: readonly string[];
   /** Whether a second task with this storage could damage the data. */
   readonly isWritable: boolean;
   /** Whether it has storage, or an anonymous volume, which ends with the task. */
@@ -49,6 +51,7 @@ const NO_STORAGE: Storage = {
   directories: [],
   shared: [],
   written: [],
+  writtenPaths: [],
   isWritable: false,
   isStateful: false,
 };
@@ -60,10 +63,10 @@ export function isLocalMount({ type, source, volume }: Mount): boolean {
   return type === MountType.VOLUME && isLocalVolume({ source, driver, fileSystem });
 }
 
-/** The path on the node that a bind mount or a volume's options refer to; empty if there is none. */
+/** The path on the node that a bind mount or a volume's options refer to, in its shortest form; empty if there is none. */
 export function hostPathOf({ type, source, volume }: Mount): string {
-  if (type === MountType.BIND) return source;
-  return type === MountType.VOLUME ? boundDirectory(volume?.driver?.options ?? {}) : "";
+  if (type === MountType.BIND) return cleanPath(source);
+  return type === MountType.VOLUME ? cleanPath(boundDirectory(volume?.driver?.options ?? {})) : "";
 }
 
 /** Whether tasks with this spec find the copy's data on other nodes too. */
@@ -98,7 +101,11 @@ function placeOf(mount: Mount, spec: TaskSpec, site: Site): Place {
 }
 
 function describe(spec: TaskSpec, site: Site): Storage {
-  const mounts = taskMounts(spec).map((mount) => ({ ...mount, place: placeOf(mount, spec, site) }));
+  const mounts = taskMounts(spec)
+    .map((mount) =>
+      mount.type === MountType.BIND ? { ...mount, source: hostPathOf(mount) } : mount,
+    )
+    .map((mount) => ({ ...mount, place: placeOf(mount, spec, site) }));
   const sourcesIn = (place: Place, among = mounts): readonly string[] => [
     ...new Set(among.filter((one) => one.place === place).map(({ source }) => source)),
   ];
@@ -119,6 +126,10 @@ function describe(spec: TaskSpec, site: Site): Storage {
     directories,
     shared: sourcesIn("shared", writable),
     written,
+    writtenPaths: writable
+      .filter(({ source }) => written.includes(source))
+      .map(hostPathOf)
+      .filter(Boolean),
     isWritable: written.length > 0,
     isStateful: mounts.some(({ place }) => place !== "nowhere"),
   };

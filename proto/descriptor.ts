@@ -4881,6 +4881,11 @@ export const descriptor = JSON.parse(`{
         "node": {
          "type": "LeftVolumes",
          "id": 4
+        },
+        "shareNodeIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 5
         }
        }
       },

@@ -2418,6 +2418,8 @@ export interface Directory {
   readonly isShared: boolean;
   /** Otherwise: the node on which a service with one task has last written to it. */
   readonly node: LeftVolumes | null;
+  /** The nodes that have had the share mounted there. Whatever they have without it lies below the mount point. */
+  readonly shareNodeIds: readonly string[];
 }
 
 /** The record of a local volume on one node. It outlives tasks, services and the node. Written only by manager/data. */

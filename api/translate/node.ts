@@ -87,6 +87,9 @@ function descriptionJson(description: NodeDescription | null): Docker.Node["Desc
       CertIssuerPublicKey: tlsInfo ? base64(tlsInfo.certIssuerPublicKey) : undefined,
     },
     CSIInfo: some((description?.csiInfo ?? []).map(csiJson)),
+    NetworkPaths: some(
+      (description?.binds?.sources ?? []).flatMap(({ path, isNetwork }) => (isNetwork ? path : [])),
+    ),
   };
 }
 

@@ -1,5 +1,6 @@
 /** How available a swarm's services are, and what the reboot of a node would cost. Pure. */
 import { conditionLine, troublesOf } from "../views/conditions.ts";
+import { containerSpecs } from "../views/containers.ts";
 import { quorumNow } from "../views/quorum.ts";
 import {
   countOf,
@@ -12,6 +13,7 @@ import {
   type Swarm,
 } from "../views/swarm.ts";
 import { placeOf } from "../views/task-place.ts";
+import { cleanPath } from "../../lib/bind-mount.ts";
 import type { NodeLoss } from "../../lib/docker-api/skep-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 import { readiness } from "./membership.ts";
@@ -25,6 +27,8 @@ export interface Baseline {
   readonly ready: Readonly<Record<string, number>>;
   /** The reasons of the node's conditions. */
   readonly conditions: readonly string[];
+  /** The paths at which it has network file systems that services use. */
+  readonly shares?: readonly string[] | undefined;
 }
 
 /** How many of a service's slots have a ready task. */
@@ -74,7 +78,20 @@ export function baselineOf(swarm: Swarm, node: Node): Baseline {
   return {
     ready: Object.fromEntries(availabilityOf(swarm).map(({ id, ready }) => [id, ready])),
     conditions: troublesOf(node).map(({ Reason }) => Reason),
+    shares: node.Description?.NetworkPaths,
   };
+}
+
+/** Whether a service still mounts the path, or something in it. Nodes report only on those. */
+function isMounted({ services }: Swarm, path: string): boolean {
+  const mounts = services
+    .flatMap(({ Spec }) => containerSpecs(Spec))
+    .flatMap(({ Mounts }) => Mounts ?? []);
+  return mounts.some(({ Source, VolumeOptions }) =>
+    [Source, VolumeOptions?.DriverConfig?.Options?.["device"]].some(
+      (one) => one && cleanPath(one).startsWith(path),
+    ),
+  );
 }
 
 /** True if the node is ready and nothing is worse than `before`. Otherwise what is missing, with the next command. */
@@ -88,6 +105,12 @@ export function recovery(
   if (state !== true) return `${state}. Next: journalctl -u swarmd, on ${nodeName(node)}`;
   const trouble = troublesOf(node).find(({ Reason }) => !before.conditions.includes(Reason));
   if (trouble) return `${conditionLine(trouble)}. Next: swarm doctor`;
+  // Its tasks have started on other nodes, so the counts would show this only when the last node has lost the share.
+  const share = before.shares?.find(
+    (path) => !node.Description?.NetworkPaths?.includes(path) && isMounted(swarm, path),
+  );
+  if (share)
+    return `the network file system at ${share} is not mounted again. Next: mount it on ${nodeName(node)}, and check /etc/fstab`;
   // A service may have been scaled down meanwhile.
   const short = availabilityOf(swarm, ended).find(
     ({ id, ready, goal }) => ready < Math.min(goal, before.ready[id] ?? 0),

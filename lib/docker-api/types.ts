@@ -30,6 +30,8 @@ export interface Node extends Stored {
     };
     readonly TLSInfo?: TlsInfo;
     readonly CSIInfo?: readonly CsiInfo[];
+    /** The paths that services mount, and that this node has on a network file system. */
+    readonly NetworkPaths?: readonly string[];
   };
   readonly Status: {
     readonly State: string;

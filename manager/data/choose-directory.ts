@@ -1,9 +1,11 @@
 /** `swarm volume choose PATH`: says which node has the current data of a bind mount. It copies and deletes nothing. */
+import { cleanPath } from "../../lib/bind-mount.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { askedPath, reportOn } from "../../model/bind-sources.ts";
+import { askedPath, parentsOf, reportOn } from "../../model/bind-sources.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { hasEnded, hostnameOf, isWanted } from "../../model/task-state.ts";
 import { storageOf } from "../../model/task-storage.ts";
+import { holdsData } from "../../model/volume-copies.ts";
 import { slotCount } from "../../model/volume-location.ts";
 import { replicaOf } from "../../model/volume-mounts.ts";
 import { make } from "../../proto/codec.ts";
@@ -58,9 +60,49 @@ function replicasOn(
     throw new SwarmError("invalid", text);
   }
   const single = writers.filter((one) => slotsOf(view, one) <= 1);
-  if (!named && single.length < writers.length)
+  // A share is the same for all replicas, so it can be given up for all.
+  if (!named && single.length < writers.length && !view.directory.get(path)?.isShared)
     throw refusal(`several replicas have their own ${path}: name one with --replica SERVICE.SLOT`);
-  return single.map((service) => ({ service, slot: 1 }));
+  return [...single, ...followersOf(view, path, writers)].map((service) => ({ service, slot: 1 }));
+}
+
+/** The other services with one replica that mount the directory or a part of it. They would go on with the old copy. */
+function followersOf(
+  view: StoreView,
+  path: string,
+  writers: readonly Service[],
+): readonly Service[] {
+  const isSingle = (one: Service): boolean =>
+    one.spec?.mode === "replicated" && !one.isOneOff && slotsOf(view, one) <= 1;
+  for (const parent of parentsOf(path)) {
+    const owner = [...view.service.by("bindSource", parent)].find(
+      (one) => isSingle(one) && storageOf(one.spec?.task).directories.includes(parent),
+    );
+    if (owner)
+      throw refusal(
+        `${path} is a part of ${parent}, in which service ${owner.spec?.annotations?.name} keeps data: choose that directory`,
+      );
+  }
+  if (view.directory.get(path)?.isShared) return [];
+  const mounting = new Set([
+    ...view.service.by("bindSource", path),
+    ...view.service.by("bindParent", path),
+  ]);
+  return [...mounting].filter((one) => isSingle(one) && !writers.includes(one));
+}
+
+/** A replica that runs elsewhere on a local volume would start without that. */
+function mustHaveVolumes(view: StoreView, replica: ChosenReplica, node: Node): void {
+  const copies = [...view.volumeCopy.by("replica", nameOf(replica))].filter(holdsData);
+  const away = copies.find(
+    ({ name, isBound, isRemote }) =>
+      !isBound && !isRemote && !copies.some((one) => one.name === name && one.nodeId === node.id),
+  );
+  if (away)
+    throw refusal(
+      `${nameOf(replica)} has to go with the directory, but its volume ${away.name} is on node ${away.hostname}. ` +
+        `Next: swarm service move ${nameOf(replica)} --to ${node.description?.hostname} --leave-data`,
+    );
 }
 
 function mustHaveData(node: Node, path: string, { empty }: ChooseVolumeWork): void {
@@ -70,6 +112,13 @@ function mustHaveData(node: Node, path: string, { empty }: ChooseVolumeWork): vo
     `node ${node.description?.hostname} has reported no files in ${path}. If you have just copied them, ` +
       "try again in 20 seconds. To start without data, use --empty",
   );
+}
+
+/** The recorded directories within `path` that are on a node's own disk. */
+function partsOf(view: StoreView, path: string): readonly string[] {
+  return [...view.directory.all()]
+    .filter(({ id, isShared }) => !isShared && id.startsWith(`${path}/`))
+    .map(({ id }) => id);
 }
 
 /** Makes the node the only one that the replicas' tasks and the directory's record name. */
@@ -82,7 +131,8 @@ function forgetOthers(
   const node = tx.view.node.get(nodeId);
   const chosen = { nodeId, hostname: hostnameOf(nodeId, () => node) };
   if (replicas.every(({ service }) => slotsOf(tx.view, service) <= 1))
-    recordDirectory(tx, path, reportOn(node, path)?.isNetwork ? null : chosen);
+    for (const one of [path, ...partsOf(tx.view, path)])
+      recordDirectory(tx, one, reportOn(node, one)?.isNetwork ? null : chosen);
   for (const replica of replicas) {
     const tasks = tasksOf(tx.view, replica);
     // The next task of a stopped replica would follow the last one. Without that, it goes by the record.
@@ -105,7 +155,7 @@ export async function chooseDirectory(
   client: Client,
 ): Promise<void> {
   const { store, leases, nodes } = modules;
-  const path = request.volume?.name ?? "";
+  const path = cleanPath(request.volume?.name ?? "");
   if (modules.team)
     throw new SwarmError("denied", "only an admin can choose a directory of a node");
   const node = store.view.node.resolve(request.node);
@@ -124,8 +174,9 @@ export async function chooseDirectory(
       `${nameOf(stopping)} has not stopped yet, and its files may still change. If its node is gone: swarm node rm`,
     );
   const signal = decidedBy(OCCASION, client.signal);
-  // The scheduler would refuse the empty directory as a missing mount.
-  if (request.empty && store.view.directory.get(path)?.isShared)
+  for (const replica of replicas) mustHaveVolumes(store.view, replica, node);
+  // The scheduler would refuse the directory as a missing mount.
+  if (store.view.directory.get(path)?.isShared)
     await store.update((tx) => forgetOthers(tx, path, replicas, node), signal);
   for (const replica of moving) mustFit(modules, replica, node.id);
   mustStayAvailable(

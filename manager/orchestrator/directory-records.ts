@@ -15,14 +15,16 @@ import { WorkQueue } from "./work-queue.ts";
 /** The tasks of a global service each have their own directory, and never move. */
 function writesToDirectory(task: Task): boolean {
   const hasRun = isRunning(task) || stateOf(task) === TaskState.COMPLETE;
-  return hasRun && isWanted(task) && task.slot !== 0 && storageOf(task.spec).directories.length > 0;
+  return (
+    hasRun && isWanted(task) && task.slot !== 0 && storageOf(task.spec).writtenPaths.length > 0
+  );
 }
 
 function record(tx: Transaction, task: Task): void {
   const lookup = volumeLookupOf(tx.view);
   const service = tx.view.service.get(task.serviceId);
   const { nodeId } = task;
-  for (const source of storageOf(task.spec).directories)
+  for (const source of storageOf(task.spec).writtenPaths)
     if (reportOn(lookup.node(nodeId), askedPath(source))?.isNetwork)
       recordDirectory(tx, askedPath(source), null);
   if (!service || !hasOneTask(service)) return;
@@ -44,7 +46,7 @@ class DirectoryRecords implements Controller {
 
   init(view: StoreView): void {
     for (const { id, spec } of view.service.all())
-      if (storageOf(spec?.task).directories.length > 0) this.#add(view.task.by("running", id));
+      if (storageOf(spec?.task).writtenPaths.length > 0) this.#add(view.task.by("running", id));
   }
 
   mark(event: StoreEvent): void {

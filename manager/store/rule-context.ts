@@ -1,3 +1,4 @@
+import { overlappingKeys } from "../../model/bind-sources.ts";
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
 import {
   availableSlots,
@@ -5,7 +6,6 @@ import {
   type RuleContext,
   type SlotId,
 } from "../../model/stop-rule.ts";
-import { storageOf } from "../../model/task-storage.ts";
 import type { Node, Service, Task } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import { volumeLookupOf } from "./volume-lookup.ts";
@@ -34,11 +34,11 @@ export function ruleContextOf(
   const running = (): readonly Task[] => [...view.task.by("running", service.id)];
   const isConfirmed = (task: Task): boolean => !isUnconfirmed(task, node, nowMs);
   const former = new Map<string, readonly Task[]>();
-  const formerWritersOf = (source: string): readonly Task[] => {
+  const formerWritersOf = (key: string): readonly Task[] => {
     const tasks =
-      former.get(source) ??
-      [...view.task.by("written", source)].filter(({ serviceId }) => !view.service.get(serviceId));
-    former.set(source, tasks);
+      former.get(key) ??
+      [...view.task.by("written", key)].filter(({ serviceId }) => !view.service.get(serviceId));
+    former.set(key, tasks);
     return tasks;
   };
   return {
@@ -54,7 +54,7 @@ export function ruleContextOf(
       for (const slot of down.splice(0)) available.delete(slot);
       return available;
     },
-    formerWriters: ({ spec }) => storageOf(spec).written.flatMap(formerWritersOf),
+    formerWriters: ({ spec }) => overlappingKeys(spec).flatMap(formerWritersOf),
     hasUnconfirmed: () => (hasUnconfirmed ??= !running().every(isConfirmed)),
     noteDown: (slot) => void down.push(slot),
   };

@@ -1,7 +1,6 @@
 import { blocksAround } from "../../lib/subnet.ts";
 import { replicaKey, volumeKey } from "../../model/volume-copies.ts";
-import { bindSourcesOf, parentsOf, presentPaths } from "../../model/bind-sources.ts";
-import { storageOf } from "../../model/task-storage.ts";
+import { bindSourcesOf, parentsOf, presentPaths, writtenKeys } from "../../model/bind-sources.ts";
 import { volumeSources } from "../../model/volume-mounts.ts";
 import { configIds, networkIds, secretIds } from "../../model/workload.ts";
 import {
@@ -326,9 +325,9 @@ export const SCHEMAS = {
         keysOf: (task: Task) => (task.serviceId && isRunning(task) ? [task.serviceId] : NONE),
         isSame: (a: Task, b: Task) => isRunning(a) === isRunning(b) && isSameService(a, b),
       },
-      /** By the source of each writable mount: the tasks that are on a node. */
+      /** The tasks that are on a node, by {@link writtenKeys}. */
       written: {
-        keysOf: (task: Task) => (isOnNode(task) ? storageOf(task.spec).written : NONE),
+        keysOf: (task: Task) => (isOnNode(task) ? writtenKeys(task.spec) : NONE),
         isSame: (a: Task, b: Task) => isOnNode(a) === isOnNode(b) && isSameSpec(a, b),
       },
       /** By service: the running tasks that are not ready. */

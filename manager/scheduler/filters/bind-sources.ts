@@ -36,7 +36,9 @@ function missing({ spec, slot }: Task, { node, facts }: NodeInfo): readonly Miss
 function provision(task: Task, path: string, info: NodeInfo): string {
   const { directories, volumes } = storageOf(task.spec);
   const isData = taskMounts(task.spec).some(
-    (one) => hostPathOf(one).startsWith(path) && [...directories, ...volumes].includes(one.source),
+    (one) =>
+      hostPathOf(one).startsWith(path) &&
+      (directories.includes(hostPathOf(one)) || volumes.includes(one.source)),
   );
   const last =
     newestOf([...info.facts.slotOf(task)], hasStarted) ??

@@ -121,6 +121,10 @@ describe("swarm node reboot", () => {
       (swarm) => (swarm.machine("m2").conditionsAfterBoot = [{ Reason: "engine-down" }]),
       /after 60 s: the Docker Engine is down\. Next: swarm doctor/,
     ],
+    "a share that is not mounted again": [
+      (swarm) => (swarm.machine("m2").mountsShareAtBoot = false),
+      /after 60 s: the network file system at \/mnt\/share is not mounted again\. Next: mount it on m2/,
+    ],
     "a command that does not end": [
       (swarm) => (swarm.command.ms = Infinity),
       /after 60 s: the command of --run still runs/,

@@ -36,6 +36,7 @@ export class FakeMachine {
   /** What `systemctl reboot` fails with. */
   refusal = "";
   conditionsAfterBoot: readonly Json[] = [];
+  mountsShareAtBoot = true;
 
   constructor(name: string) {
     this.name = name;
@@ -217,7 +218,7 @@ export class RebootingSwarm {
       case "/nodes":
         return this.machines.map((one) => this.#node(one));
       case "/services":
-        return [service("store", "store", this.machines.length), ...this.more().services];
+        return [storeOf(this.machines.length), ...this.more().services];
       case "/tasks":
         return [...this.machines.map(memberOn), ...this.more().tasks];
       case "/skep/v1/nodes/what-if":
@@ -230,14 +231,34 @@ export class RebootingSwarm {
     }
   }
 
-  #node({ name, isManager, isReady, boots, conditionsAfterBoot }: FakeMachine): Json {
+  #node({
+    name,
+    isManager,
+    isReady,
+    boots,
+    conditionsAfterBoot,
+    mountsShareAtBoot,
+  }: FakeMachine): Json {
     const Reachability = isReady ? "reachable" : "unreachable";
     const Conditions = boots > 0 ? conditionsAfterBoot : [];
     return node(name, name, {
+      Description: {
+        Hostname: name,
+        NetworkPaths: boots === 0 || mountsShareAtBoot ? ["/mnt/share"] : [],
+      },
       Status: { State: isReady ? "ready" : "down", Addr: name, Conditions },
       ...(isManager && { ManagerStatus: { Leader: name === this.leader, Reachability } }),
     });
   }
+}
+
+function storeOf(replicas: number): Json {
+  const store = service("store", "store", replicas);
+  const ContainerSpec = {
+    Image: "store",
+    Mounts: [{ Type: "bind", Source: "/mnt/share/", Target: "/data" }],
+  };
+  return { ...store, Spec: { ...(store["Spec"] as Json), TaskTemplate: { ContainerSpec } } };
 }
 
 function bootId({ name, boots }: FakeMachine): string {

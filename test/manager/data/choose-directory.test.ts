@@ -54,6 +54,18 @@ describe("the choice of a directory's node", () => {
     assert.deepEqual([placeOf("db"), placeOf("dump")], Array(2).fill([["node1"]]));
   });
 
+  it("takes along those that read it or write to a part of it, and refuses such a part", async () => {
+    const mounts = { reader: bind(PATH, { readOnly: true }), thumbs: bind(`${PATH}/thumbs/`) };
+    for (const [name, mount] of Object.entries(mounts))
+      await cluster.harness.add(aService(name, { spec: { task: taskWith([mount]) } }));
+    await pass();
+    assert.deepEqual([placeOf("reader"), placeOf("thumbs")], Array(2).fill([["node2"]]));
+    const volume = { runtime: "", name: `${PATH}/thumbs` };
+    await assert.rejects(choose("node1", { volume }), /is a part of \/srv\/data, in which service/);
+    await choose("node1");
+    assert.deepEqual(["db", "reader", "thumbs"].map(placeOf), Array(3).fill([["node1"]]));
+  });
+
   it("keeps the tasks that run there, but only with data or --empty", async () => {
     const before = cluster.harness.running("db")[0]?.id;
     await assert.rejects(choose("node2"), /no files in \/srv\/data.*--empty/);

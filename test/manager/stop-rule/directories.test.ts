@@ -354,6 +354,34 @@ describe("the record of a directory", () => {
     assert.deepEqual(cluster.nodes("db"), [other]);
   });
 
+  for (const [what, task] of Object.entries({
+    "a bind mount": taskWith([DATA]),
+    "a bind mount with a final slash": taskWith([bind(`${DATA.source}/`)]),
+    "a bind mount that is labelled as shared": taskWith([DATA], SHARED),
+    "a volume that binds it": taskWith([BOUND]),
+  }))
+    it(`keeps a replica off the files below the mount points of a share, with ${what}`, async () => {
+      await report("network", "network", "network");
+      await cluster.add("db", 1, { task });
+      await report("filled", "filled", "empty");
+      await cluster.crash(cluster.running("db")[0]!);
+      await cluster.pass(60);
+      assert.deepEqual(cluster.nodes("db"), []);
+      await report("network", "network", "empty");
+      await cluster.pass(3);
+      assert.match(cluster.nodes("db").join(), /^node[12]$/);
+    });
+
+  it("lets a replica run on the file server, which has the share on its own disk", async () => {
+    await report("filled", "network", "empty");
+    await cluster.harness.setAvailability("node1", NodeAvailability.PAUSE);
+    await cluster.add("db", 1, { task: taskWith([DATA], SHARED) });
+    await cluster.harness.setAvailability("node1", NodeAvailability.ACTIVE);
+    await cluster.drain("node2");
+    await cluster.pass(10);
+    assert.deepEqual(cluster.nodes("db"), ["node1"]);
+  });
+
   it("places a service that mounts a part of another's directory with that one", async () => {
     const part = bind(`${DATA.source}/uploads`);
     await report("empty", "empty", "empty");

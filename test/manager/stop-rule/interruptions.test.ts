@@ -7,7 +7,7 @@ import {
   UpdateConfigFailureAction,
   UpdateStatusState,
 } from "../../../proto/generated.ts";
-import { NFS, RuleCluster, taskWith, volume } from "./cluster.ts";
+import { bind, NFS, RuleCluster, taskWith, volume } from "./cluster.ts";
 
 describe("the stop rule, when something else happens during a replacement", () => {
   let cluster: RuleCluster;
@@ -54,6 +54,28 @@ describe("the stop rule, when something else happens during a replacement", () =
     await cluster.pass(6);
     assert.equal(cluster.running("db").length, 1);
   });
+
+  for (const [what, mount, waits] of [
+    ["the same path with a final slash", bind("/srv/data/"), true],
+    ["its parent", bind("/srv"), true],
+    ["a part of it", bind("/srv/data/uploads"), true],
+    ["a volume that binds it", volume("v", { type: "none", o: "bind", device: "/srv/data" }), true],
+    ["a directory beside it", bind("/srv/data2"), false],
+  ] as const)
+    it(`${waits ? "holds" : "starts"} a new service that mounts, of a removed one's directory, ${what}`, async () => {
+      cluster = await RuleCluster.open(3);
+      cluster.fates["old:v1"] = { stopMs: 20_000 };
+      await cluster.add("old", 1, { task: taskWith([bind("/srv/data")]) });
+      await cluster.remove("old");
+      await cluster.add("db", 1, { task: taskWith([mount]) });
+      await cluster.pass(5);
+      assert.deepEqual(
+        [cluster.harness.tasks("old").length, cluster.running("db").length],
+        [1, waits ? 0 : 1],
+      );
+      await cluster.pass(20);
+      assert.equal(cluster.running("db").length, 1);
+    });
 
   it("holds it until an eviction if that task's node is silent, under the policy wait", async () => {
     cluster = await RuleCluster.open(3, "wait");
