@@ -10,7 +10,7 @@ import type { MetricReader } from "../metric/ask-metric.ts";
 import { runController, type Controller } from "../store/controller.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
-import { judgeCommand, type CommandModules } from "./command-gate.ts";
+import { judgeCommand, type CommandGateModules } from "./command-gate.ts";
 import { OPEN, type Judgement } from "./judgement.ts";
 import { judgeMetric } from "./metric-gate.ts";
 
@@ -20,7 +20,7 @@ export const GATES_PAUSE_MS = 10_000;
 /** Maximum number of releases whose gates are checked concurrently. The others wait. */
 const GATES_AT_ONCE_MAX = 20;
 
-export interface GateModules extends CommandModules {
+export interface GateModules extends CommandGateModules {
   readonly store: Store;
   readonly readMetric: MetricReader;
 }
