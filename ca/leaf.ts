@@ -30,10 +30,11 @@ export interface LeafSubject {
   readonly clusterId: string;
 }
 
-/** The subject of the access port's certificate. It is no node's identity, and cannot authenticate a client. */
+/** The subject of the certificate of the access port, or of a site. It is no node's identity, and cannot authenticate a client. */
 interface ServerSubject {
   /** DNS names and IP addresses. */
   readonly hosts: readonly string[];
+  readonly commonName?: string;
 }
 
 /** The signing CA, and the certificates that accompany each leaf. */
@@ -113,7 +114,7 @@ const TLS_CLIENT = oid("1.3.6.1.5.5.7.3.2");
 function nameOf(subject: LeafSubject | ServerSubject): Buffer {
   const attributes: Readonly<Record<string, string>> =
     "hosts" in subject
-      ? { "2.5.4.3": "Skep access port" }
+      ? { "2.5.4.3": subject.commonName ?? "Skep access port" }
       : {
           "2.5.4.10": subject.clusterId,
           "2.5.4.11": ROLE_UNITS[subject.role],

@@ -96,12 +96,15 @@ function caExtensions(): x509.Extension[] {
 }
 
 /** Makes a new self-signed root with an ECDSA P-256 key, valid for 20 years. */
-export async function createRoot({ clock, random }: CaModules): Promise<SigningRoot> {
+export async function createRoot(
+  { clock, random }: CaModules,
+  name = ROOT_NAME,
+): Promise<SigningRoot> {
   const keys = await newKeyPair();
   const now = clock.now();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: newSerial(random),
-    name: [{ CN: [ROOT_NAME] }],
+    name: [{ CN: [name] }],
     notBefore: wholeSecond(now - ROOT_BACKDATE_MS),
     notAfter: wholeSecond(now + ROOT_VALIDITY_MS),
     signingAlgorithm: { name: "ECDSA", hash: SIGNATURE_HASH },

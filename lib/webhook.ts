@@ -29,7 +29,7 @@ const CA_BUNDLES = [
 let parsed: { readonly key: string; readonly context: SecureContext } | undefined;
 
 /** Trusts the CAs of Node.js and those that the machine has now. Files that cannot be read are skipped. */
-async function machineTrust(env: NodeJS.ProcessEnv): Promise<SecureContext> {
+export async function machineTrust(env: NodeJS.ProcessEnv): Promise<SecureContext> {
   const files = [...CA_BUNDLES, env["SSL_CERT_FILE"] ?? "", env["NODE_EXTRA_CA_CERTS"] ?? ""];
   const texts = await Promise.all(files.map((file) => readFile(file, "utf8").catch(() => "")));
   const key = texts.join("");

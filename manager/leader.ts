@@ -43,6 +43,10 @@ import { runController } from "./store/controller.ts";
 import { isLeadershipLoss, type Store } from "./store/store.ts";
 import type { ControllerDrivers } from "./volumes/controller-driver.ts";
 import { runVolumes } from "./volumes/volumes.ts";
+import { openAuthority } from "./sites/acme.ts";
+import { runCertificates } from "./sites/certificates.ts";
+import { callName } from "./sites/name-check.ts";
+import { runProxyUpdates } from "./sites/proxy-updates.ts";
 
 export interface LeaderOptions {
   readonly nodeId: string;
@@ -244,6 +248,8 @@ export class Leader implements StandbyApi {
       drills: (inner) => runDrillSchedules(operations, data, inner),
       keptImages: (inner) => work.keepImages(inner),
       gates: (inner) => runGates({ ...modules, nodeId, taskAccess }, inner),
+      proxies: (inner) => runProxyUpdates({ ...modules, nodeId, taskAccess }, inner),
+      certificates: (inner) => runCertificates({ ...modules, openAuthority, callName }, inner),
       roles: (inner) => runRoles(modules, inner),
       volumes: (inner) => runVolumes({ ...modules, drivers: modules.csi }, inner),
       rootRotation: (inner) => runRootRotation(modules, inner),

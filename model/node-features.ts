@@ -25,6 +25,7 @@ export const NODE_FEATURES = [
   "volume-generations",
   "builds",
   "confinement",
+  "sites",
 ] as const;
 
 export type NodeFeature = (typeof NODE_FEATURES)[number];

@@ -92,7 +92,9 @@ export function stepJob(service: Service, step: ExtraContainer, nowMs: number): 
       restart: make("RestartPolicy", { condition: RestartPolicyCondition.NONE }),
       placement: placement && { ...placement, stickyVolumes: false },
       logDriver,
-      networks: networks.map((network) => ({ ...network, aliases: [], addresses: [] })),
+      networks: networks
+        .filter(({ forSites }) => !forSites)
+        .map((network) => ({ ...network, aliases: [], addresses: [] })),
     }),
     mode: "replicatedJob",
     replicatedJob: { maxConcurrent: 1, totalCompletions: 1 },

@@ -35,6 +35,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 690
+        },
+        "domains": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 700
         }
        }
       },
@@ -3662,6 +3667,109 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "SetProxyRequest": {
+       "fields": {
+        "spec": {
+         "type": "ProxySpec",
+         "id": 1
+        },
+        "image": {
+         "type": "string",
+         "id": 2
+        },
+        "constraints": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
+        }
+       }
+      },
+      "SetProxyResponse": {
+       "fields": {
+        "serviceId": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "GetProxyRequest": {
+       "fields": {
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 1
+        }
+       }
+      },
+      "SiteState": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "path": {
+         "type": "string",
+         "id": 2
+        },
+        "serviceId": {
+         "type": "string",
+         "id": 3
+        },
+        "serviceName": {
+         "type": "string",
+         "id": 4
+        },
+        "port": {
+         "type": "uint32",
+         "id": 5
+        },
+        "isServed": {
+         "type": "bool",
+         "id": 6
+        },
+        "expiresAtMs": {
+         "type": "int64",
+         "id": 7
+        },
+        "problem": {
+         "type": "SiteProblem",
+         "id": 8
+        }
+       }
+      },
+      "GetProxyResponse": {
+       "fields": {
+        "proxy": {
+         "type": "Proxy",
+         "id": 1
+        },
+        "sites": {
+         "rule": "repeated",
+         "type": "SiteState",
+         "id": 2
+        }
+       }
+      },
+      "GrantDomainsRequest": {
+       "fields": {
+        "team": {
+         "type": "string",
+         "id": 1
+        },
+        "add": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        },
+        "remove": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
+        }
+       }
+      },
+      "GrantDomainsResponse": {
+       "fields": {}
+      },
       "ListDataOperationsRequest": {
        "fields": {
         "consistency": {
@@ -4088,6 +4196,18 @@ export const descriptor = JSON.parse(`{
         "GetOffsite": {
          "requestType": "GetOffsiteRequest",
          "responseType": "GetOffsiteResponse"
+        },
+        "SetProxy": {
+         "requestType": "SetProxyRequest",
+         "responseType": "SetProxyResponse"
+        },
+        "GetProxy": {
+         "requestType": "GetProxyRequest",
+         "responseType": "GetProxyResponse"
+        },
+        "GrantDomains": {
+         "requestType": "GrantDomainsRequest",
+         "responseType": "GrantDomainsResponse"
         },
         "ListDataOperations": {
          "requestType": "ListDataOperationsRequest",
@@ -6764,6 +6884,10 @@ export const descriptor = JSON.parse(`{
         "nodeNetwork": {
          "type": "string",
          "id": 5
+        },
+        "forSites": {
+         "type": "bool",
+         "id": 700
         }
        }
       },
@@ -6871,6 +6995,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 6
+        },
+        "forSites": {
+         "type": "bool",
+         "id": 700
         }
        }
       },
@@ -7288,6 +7416,43 @@ export const descriptor = JSON.parse(`{
         "needsNoBackup": {
          "type": "bool",
          "id": 660
+        },
+        "https": {
+         "type": "Https",
+         "id": 700
+        }
+       }
+      },
+      "Site": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "path": {
+         "type": "string",
+         "id": 2
+        },
+        "port": {
+         "type": "uint32",
+         "id": 3
+        }
+       }
+      },
+      "Https": {
+       "fields": {
+        "sites": {
+         "rule": "repeated",
+         "type": "Site",
+         "id": 1
+        },
+        "redirectsWww": {
+         "type": "bool",
+         "id": 2
+        },
+        "certificate": {
+         "type": "string",
+         "id": 3
         }
        }
       },
@@ -7854,6 +8019,167 @@ export const descriptor = JSON.parse(`{
       "CopyOffsiteWork": {
        "fields": {}
       },
+      "ProxySpec": {
+       "fields": {
+        "email": {
+         "type": "string",
+         "id": 1
+        },
+        "acmeDirectory": {
+         "type": "string",
+         "id": 2
+        },
+        "acmeRoots": {
+         "type": "string",
+         "id": 3
+        },
+        "skipsDnsCheck": {
+         "type": "bool",
+         "id": 4
+        }
+       }
+      },
+      "Proxy": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "meta": {
+         "type": "Meta",
+         "id": 2
+        },
+        "spec": {
+         "type": "ProxySpec",
+         "id": 3
+        },
+        "serviceId": {
+         "type": "string",
+         "id": 4
+        },
+        "networkId": {
+         "type": "string",
+         "id": 5
+        },
+        "setAtMs": {
+         "type": "int64",
+         "id": 6
+        },
+        "accountKey": {
+         "type": "string",
+         "id": 7
+        },
+        "caCertificate": {
+         "type": "string",
+         "id": 8
+        },
+        "caKey": {
+         "type": "string",
+         "id": 9
+        },
+        "status": {
+         "type": "ProxyStatus",
+         "id": 10
+        }
+       }
+      },
+      "ProxyStatus": {
+       "fields": {
+        "served": {
+         "keyType": "string",
+         "type": "string",
+         "id": 1
+        },
+        "error": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "CertificateOrder": {
+       "fields": {
+        "directory": {
+         "type": "string",
+         "id": 1
+        },
+        "key": {
+         "type": "string",
+         "id": 2
+        },
+        "url": {
+         "type": "string",
+         "id": 3
+        }
+       }
+      },
+      "SiteProblem": {
+       "fields": {
+        "code": {
+         "type": "string",
+         "id": 1
+        },
+        "text": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "SiteCertificate": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "meta": {
+         "type": "Meta",
+         "id": 2
+        },
+        "chain": {
+         "type": "string",
+         "id": 3
+        },
+        "key": {
+         "type": "string",
+         "id": 4
+        },
+        "issuer": {
+         "type": "string",
+         "id": 5
+        },
+        "expiresAtMs": {
+         "type": "int64",
+         "id": 6
+        },
+        "renewAtMs": {
+         "type": "int64",
+         "id": 7
+        },
+        "order": {
+         "type": "CertificateOrder",
+         "id": 8
+        },
+        "failures": {
+         "type": "uint32",
+         "id": 9
+        },
+        "failedAtMs": {
+         "type": "int64",
+         "id": 10
+        },
+        "error": {
+         "type": "string",
+         "id": 11
+        },
+        "retryAtMs": {
+         "type": "int64",
+         "id": 12
+        },
+        "reach": {
+         "type": "SiteProblem",
+         "id": 13
+        }
+       }
+      },
       "StoreObject": {
        "oneofs": {
         "object": {
@@ -7878,7 +8204,9 @@ export const descriptor = JSON.parse(`{
           "identityProvider",
           "directory",
           "dataOperation",
-          "offsite"
+          "offsite",
+          "proxy",
+          "siteCertificate"
          ]
         }
        },
@@ -7966,6 +8294,14 @@ export const descriptor = JSON.parse(`{
         "offsite": {
          "type": "Offsite",
          "id": 661
+        },
+        "proxy": {
+         "type": "Proxy",
+         "id": 700
+        },
+        "siteCertificate": {
+         "type": "SiteCertificate",
+         "id": 701
         }
        }
       },
@@ -10208,6 +10544,10 @@ export const descriptor = JSON.parse(`{
         "containerId": {
          "type": "string",
          "id": 202
+        },
+        "onlyAnswers": {
+         "type": "bool",
+         "id": 700
         }
        }
       },

@@ -503,6 +503,8 @@ export interface TeamSpec {
   readonly quota: readonly ResourceAmount[];
   /** Where its receivers may be: normalised URLs that end with a slash. */
   readonly notifyAddresses: readonly string[];
+  /** The names that its sites may have. `*.example.com` stands for all names below that one. */
+  readonly domains: readonly string[];
 }
 
 /** It owns the objects that have its name in the label `skep.team`. */
@@ -2047,6 +2049,52 @@ export interface GetOffsiteResponse {
   readonly offsite: Offsite | null;
 }
 
+export interface SetProxyRequest {
+  /** Null disables the proxy. */
+  readonly spec: ProxySpec | null;
+  /** Of its service. */
+  readonly image: string;
+  readonly constraints: readonly string[];
+}
+
+export interface SetProxyResponse {
+  readonly serviceId: string;
+}
+
+export interface GetProxyRequest {
+  readonly consistency: ReadConsistency;
+}
+
+/** One URL of the proxy. */
+export interface SiteState {
+  readonly name: string;
+  readonly path: string;
+  readonly serviceId: string;
+  readonly serviceName: string;
+  /** 0 for a redirect. */
+  readonly port: number;
+  /** Whether clients get answers now. */
+  readonly isServed: boolean;
+  /** 0 without a certificate. */
+  readonly expiresAtMs: number;
+  readonly problem: SiteProblem | null;
+}
+
+export interface GetProxyResponse {
+  /** Null if it has never been enabled. */
+  readonly proxy: Proxy | null;
+  /** Those of the caller's team, or all. */
+  readonly sites: readonly SiteState[];
+}
+
+export interface GrantDomainsRequest {
+  readonly team: string;
+  readonly add: readonly string[];
+  readonly remove: readonly string[];
+}
+
+export interface GrantDomainsResponse {}
+
 export interface ListDataOperationsRequest {
   readonly consistency: ReadConsistency;
 }
@@ -3136,6 +3184,8 @@ export interface NetworkAttachmentConfig {
   readonly driverOpts: { readonly [key: string]: string };
   /** Name of a predefined network of every node's runtime: "host", "bridge". Empty for the cluster's own networks. Written by the control API with the target. The task of a restore drill has "none". */
   readonly nodeNetwork: string;
+  /** The task only answers the proxy on this network. Added by the control API for `https`, and never shown to clients. */
+  readonly forSites: boolean;
 }
 
 export type TaskSpec = {
@@ -3167,6 +3217,8 @@ export interface Probe {
   readonly startPeriodNs: number;
   /** `Name: value`, for an HTTP probe. One replaces the default header with its name. */
   readonly headers: readonly string[];
+  /** Added by the control API for `https`, and never shown to clients. */
+  readonly forSites: boolean;
 }
 
 export interface ReplicatedMode {
@@ -3308,7 +3360,26 @@ export type ServiceSpec = {
   readonly minAvailable: number;
   /** The doctor does not list its volumes as having no backup. */
   readonly needsNoBackup: boolean;
+  /** Null = the swarm's proxy does not serve it. */
+  readonly https: Https | null;
 } & ({ readonly mode: "replicated"; readonly replicated: ReplicatedMode } | { readonly mode: "global"; readonly global: GlobalMode } | { readonly mode: "replicatedJob"; readonly replicatedJob: ReplicatedJobMode } | { readonly mode: "globalJob"; readonly globalJob: GlobalJobMode } | { readonly mode?: undefined });
+
+export interface Site {
+  /** A DNS name in lower case. */
+  readonly name: string;
+  /** Empty, or a prefix such as `/api`. */
+  readonly path: string;
+  /** Where the tasks speak HTTP. */
+  readonly port: number;
+}
+
+export interface Https {
+  readonly sites: readonly Site[];
+  /** Whether `www.NAME` redirects to each name that is served without a path. */
+  readonly redirectsWww: boolean;
+  /** The name or target of one of the service's secrets, with a chain and its key. Empty = the swarm gets certificates. */
+  readonly certificate: string;
+}
 
 export interface VolumeBackup {
   /** As in Schedule. */
@@ -3530,10 +3601,85 @@ export interface SetOffsiteWork {
 
 export interface CopyOffsiteWork {}
 
+export interface ProxySpec {
+  /** Where the certificate authority sends its notices; may be empty. */
+  readonly email: string;
+  /** The URL of an ACME server. Empty = the swarm signs the certificates with a CA of its own. */
+  readonly acmeDirectory: string;
+  /** PEM: the CAs of that server's HTTPS certificate. Empty = those of the leader's machine. */
+  readonly acmeRoots: string;
+  /** Whether the leader asks the authority without calling the name first. */
+  readonly skipsDnsCheck: boolean;
+}
+
+/** A swarm has at most one. It outlasts `swarm proxy disable`, so that its keys do. Written by control, except for `status`. */
+export interface Proxy {
+  readonly id: string;
+  readonly meta: Meta | null;
+  /** Null while it is disabled, and then the next two are empty. */
+  readonly spec: ProxySpec | null;
+  readonly serviceId: string;
+  readonly networkId: string;
+  /** Orders that failed before this time are tried again at once. */
+  readonly setAtMs: number;
+  /** The key of the ACME account, in PEM. No call returns it. */
+  readonly accountKey: string;
+  /** The swarm's own CA for sites, in PEM. No call returns its key. */
+  readonly caCertificate: string;
+  readonly caKey: string;
+  /** Written by manager/sites. */
+  readonly status: ProxyStatus | null;
+}
+
+export interface ProxyStatus {
+  /** By name: a digest of the routes and the certificate that all reachable proxies last had. */
+  readonly served: { readonly [key: string]: string };
+  /** Why a proxy does not have them all; empty if none has refused. */
+  readonly error: string;
+}
+
+/** An order at an ACME server that has not ended. It is stored before each step that depends on it. */
+export interface CertificateOrder {
+  readonly directory: string;
+  /** The key of the new certificate, in PEM. No call returns it. */
+  readonly key: string;
+  /** Empty until the server has accepted the order. */
+  readonly url: string;
+}
+
+/** What is wrong with a site. */
+export interface SiteProblem {
+  /** The code of its finding. */
+  readonly code: string;
+  readonly text: string;
+}
+
+/** Written by manager/sites. It stays after its site is removed, until it expires. */
+export interface SiteCertificate {
+  /** The DNS name. */
+  readonly id: string;
+  readonly meta: Meta | null;
+  /** PEM; empty until the first one is issued. No call returns the key. */
+  readonly chain: string;
+  readonly key: string;
+  /** As `ProxySpec.acme_directory` was then. */
+  readonly issuer: string;
+  readonly expiresAtMs: number;
+  readonly renewAtMs: number;
+  readonly order: CertificateOrder | null;
+  /** Attempts that have failed in a row, with the time and the cause of the last one. */
+  readonly failures: number;
+  readonly failedAtMs: number;
+  readonly error: string;
+  readonly retryAtMs: number;
+  /** What the leader found when it last called the name; null if all was well. */
+  readonly reach: SiteProblem | null;
+}
+
 /** One object of any kind. */
 export type StoreObject = {
 
-} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object: "team"; readonly team: Team } | { readonly object: "roleBinding"; readonly roleBinding: RoleBinding } | { readonly object: "accessToken"; readonly accessToken: AccessToken } | { readonly object: "identityProvider"; readonly identityProvider: IdentityProvider } | { readonly object: "directory"; readonly directory: Directory } | { readonly object: "dataOperation"; readonly dataOperation: DataOperation } | { readonly object: "offsite"; readonly offsite: Offsite } | { readonly object?: undefined });
+} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object: "team"; readonly team: Team } | { readonly object: "roleBinding"; readonly roleBinding: RoleBinding } | { readonly object: "accessToken"; readonly accessToken: AccessToken } | { readonly object: "identityProvider"; readonly identityProvider: IdentityProvider } | { readonly object: "directory"; readonly directory: Directory } | { readonly object: "dataOperation"; readonly dataOperation: DataOperation } | { readonly object: "offsite"; readonly offsite: Offsite } | { readonly object: "proxy"; readonly proxy: Proxy } | { readonly object: "siteCertificate"; readonly siteCertificate: SiteCertificate } | { readonly object?: undefined });
 
 /** One change. CREATE contains the whole new object (its meta is filled when it is applied); UPDATE contains the whole object, or only the fields that differ from the stored one; REMOVE contains only the kind and the id. */
 export interface StoreChange {
@@ -4427,6 +4573,8 @@ export interface OverlayTask {
   readonly leaving: boolean;
   /** The short id of a container that joined the network, which is among `names`; empty until it is known. */
   readonly containerId: string;
+  /** It may open no connection on this network. */
+  readonly onlyAnswers: boolean;
 }
 
 /** The share of new connections for tasks with a specification that is being released. */
@@ -5383,6 +5531,13 @@ export interface Messages {
   ListVolumeCopiesResponse: ListVolumeCopiesResponse;
   GetOffsiteRequest: GetOffsiteRequest;
   GetOffsiteResponse: GetOffsiteResponse;
+  SetProxyRequest: SetProxyRequest;
+  SetProxyResponse: SetProxyResponse;
+  GetProxyRequest: GetProxyRequest;
+  SiteState: SiteState;
+  GetProxyResponse: GetProxyResponse;
+  GrantDomainsRequest: GrantDomainsRequest;
+  GrantDomainsResponse: GrantDomainsResponse;
   ListDataOperationsRequest: ListDataOperationsRequest;
   ListDataOperationsResponse: ListDataOperationsResponse;
   ListKeptImagesResponse: ListKeptImagesResponse;
@@ -5502,6 +5657,8 @@ export interface Messages {
   Autoscale: Autoscale;
   Grace: Grace;
   ServiceSpec: ServiceSpec;
+  Site: Site;
+  Https: Https;
   VolumeBackup: VolumeBackup;
   NetworkSpec: NetworkSpec;
   OrchestrationConfig: OrchestrationConfig;
@@ -5530,6 +5687,12 @@ export interface Messages {
   Offsite: Offsite;
   SetOffsiteWork: SetOffsiteWork;
   CopyOffsiteWork: CopyOffsiteWork;
+  ProxySpec: ProxySpec;
+  Proxy: Proxy;
+  ProxyStatus: ProxyStatus;
+  CertificateOrder: CertificateOrder;
+  SiteProblem: SiteProblem;
+  SiteCertificate: SiteCertificate;
   StoreObject: StoreObject;
   StoreChange: StoreChange;
   StoreTransaction: StoreTransaction;
@@ -5833,6 +5996,9 @@ export interface ControlApi {
   removeJoinToken(request: RemoveJoinTokenRequest, call: Call): Promise<RemoveJoinTokenResponse>;
   listKeptImages(request: ListKeptImagesRequest, call: Call): Promise<ListKeptImagesResponse>;
   getOffsite(request: GetOffsiteRequest, call: Call): Promise<GetOffsiteResponse>;
+  setProxy(request: SetProxyRequest, call: Call): Promise<SetProxyResponse>;
+  getProxy(request: GetProxyRequest, call: Call): Promise<GetProxyResponse>;
+  grantDomains(request: GrantDomainsRequest, call: Call): Promise<GrantDomainsResponse>;
   listDataOperations(request: ListDataOperationsRequest, call: Call): Promise<ListDataOperationsResponse>;
   listVolumeCopies(request: ListVolumeCopiesRequest, call: Call): Promise<ListVolumeCopiesResponse>;
   createTeam(request: CreateTeamRequest, call: Call): Promise<CreateTeamResponse>;
@@ -5924,6 +6090,9 @@ export const ControlService: RpcService<ControlApi> = {
     removeJoinToken: method("skep.v1.Control/RemoveJoinToken", "RemoveJoinTokenRequest", "RemoveJoinTokenResponse", false, false),
     listKeptImages: method("skep.v1.Control/ListKeptImages", "ListKeptImagesRequest", "ListKeptImagesResponse", false, false),
     getOffsite: method("skep.v1.Control/GetOffsite", "GetOffsiteRequest", "GetOffsiteResponse", false, false),
+    setProxy: method("skep.v1.Control/SetProxy", "SetProxyRequest", "SetProxyResponse", false, false),
+    getProxy: method("skep.v1.Control/GetProxy", "GetProxyRequest", "GetProxyResponse", false, false),
+    grantDomains: method("skep.v1.Control/GrantDomains", "GrantDomainsRequest", "GrantDomainsResponse", false, false),
     listDataOperations: method("skep.v1.Control/ListDataOperations", "ListDataOperationsRequest", "ListDataOperationsResponse", false, false),
     listVolumeCopies: method("skep.v1.Control/ListVolumeCopies", "ListVolumeCopiesRequest", "ListVolumeCopiesResponse", false, false),
     createTeam: method("skep.v1.Control/CreateTeam", "CreateTeamRequest", "CreateTeamResponse", false, false),

@@ -23,6 +23,7 @@ const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
   orchestrator: ["store"],
   "task-access": ["store"],
   scheduler: ["store"],
+  sites: ["store"],
   store: [],
   // Measurements come from the dispatcher, and are summed as the autoscaler does.
   usage: ["store", "dispatcher", "autoscale"],

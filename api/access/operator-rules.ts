@@ -68,8 +68,11 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
     any:
       "annotations task replicated global replicatedJob globalJob update rollback endpoint schedule " +
       "dependsOn networksBesideTask release clientPolicy autoscale replaceAfter volumeBackup " +
-      "priority preemptible minAvailable needsNoBackup",
+      "priority preemptible minAvailable needsNoBackup https",
   },
+  // The leader checks the names against what the team has been granted.
+  Https: { any: "sites redirectsWww certificate" },
+  Site: { any: "name path port" },
   TaskSpec: {
     any:
       "container process resources restart placement networks forceUpdate resourceReferences " +
@@ -172,7 +175,7 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
 
   // Whose objects these name is checked by scope.ts, host-ports.ts, reach.ts and manager/control/data-access.ts.
   Annotations: { any: "name labels" },
-  NetworkAttachmentConfig: { any: "target aliases addresses driverOpts nodeNetwork" },
+  NetworkAttachmentConfig: { any: "target aliases addresses driverOpts nodeNetwork forSites" },
   SecretReference: { any: "secretId secretName file" },
   ConfigReference: { any: "configId configName file runtime" },
   MountVolumeOptions: { any: "noCopy labels driver subpath" },

@@ -31,6 +31,7 @@ import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 import { boundVolumes } from "./volumes.ts";
 import { RequestError } from "../request-error.ts";
 import { replicaOf } from "../../model/volume-mounts.ts";
+import { hasSite, sitesOf } from "../../model/sites.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -292,6 +293,10 @@ class ScopeCheck {
     if (!this.#person.team) this.#own(spec, "the object in your request");
     else if (body.has("Imported")) throw this.#refuse("may not import a service");
     if (this.#person.label !== "") await this.#checkReferences(spec, service?.spec ?? null);
+    // Names are granted to teams. Without one, the service would count as an admin's.
+    const isNewSite = sitesOf(spec).some((site) => !hasSite(service?.spec ?? null, site));
+    if (this.#person.label !== "" && !this.#person.team && isNewSite)
+      throw this.#refuse("may not claim a name for HTTPS outside a team");
     if (service && (query.get("rollback") || "none") !== "none")
       await this.#checkReturn(service, spec);
     await this.#checkTasks(service, spec);

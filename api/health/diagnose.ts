@@ -15,6 +15,7 @@ import { beyondOperators } from "./operator-checks.ts";
 import { receivers } from "./receiver-checks.ts";
 import { pauses } from "./pause-checks.ts";
 import { services } from "./service-checks.ts";
+import { sites } from "./site-checks.ts";
 import { unchecked, whileLed, withoutCondition } from "./unchecked.ts";
 import { volumes } from "./volume-checks.ts";
 import { volumeOptions } from "./volume-option-checks.ts";
@@ -41,6 +42,7 @@ const CHECKS: readonly Check[] = [
   whileLed(services),
   whileLed(pauses),
   whileLed(addresses),
+  whileLed(sites),
   images,
   volumes,
   backups,

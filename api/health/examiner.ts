@@ -59,7 +59,7 @@ class Reader {
 
 async function readCluster(reader: Reader): Promise<Partial<Facts>> {
   const filters = { [TROUBLED_FILTER]: ["true"] };
-  const [times, services, tasks, addressUsage, receivers, keptImages, operations, offsite] =
+  const [times, services, tasks, addressUsage, receivers, keptImages, operations, offsite, sites] =
     await Promise.all([
       reader.settled("the nodes' certificates", "GET /skep/v1/nodes/times", LOCAL),
       reader.settled("services", "GET /services", { query: { ...LOCAL.query, status: true } }),
@@ -69,8 +69,19 @@ async function readCluster(reader: Reader): Promise<Partial<Facts>> {
       reader.settled("the records of images", "GET /skep/v1/images/kept", LOCAL),
       reader.settled("operations on volumes", "GET /skep/v1/volume-operations", LOCAL),
       reader.settled("the off-site copies", "GET /skep/v1/offsite", LOCAL),
+      reader.settled("the sites", "GET /skep/v1/sites", LOCAL),
     ]);
-  return { times, services, tasks, addressUsage, receivers, keptImages, operations, offsite };
+  return {
+    times,
+    services,
+    tasks,
+    addressUsage,
+    receivers,
+    keptImages,
+    operations,
+    offsite,
+    sites,
+  };
 }
 
 /** Only the leader can measure volumes. A missing leader is reported as its own finding. */

@@ -5,6 +5,7 @@ import type { Offsite } from "../../lib/docker-api/offsite-types.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { AddressUsage, Host, Manager, NodeTimes } from "../../lib/docker-api/skep-types.ts";
 import type { Node, SwarmInfo, Task } from "../../lib/docker-api/types.ts";
+import type { Site } from "../../lib/docker-api/site-types.ts";
 
 /** What one node knows about itself and its swarm. Unknown or unreadable facts are undefined. */
 export interface Facts {
@@ -28,6 +29,7 @@ export interface Facts {
   readonly operations?: readonly DataOperation[] | undefined;
   /** Also undefined for users who are not admins. */
   readonly offsite?: Offsite | undefined;
+  readonly sites?: readonly Site[] | undefined;
   readonly receivers?: readonly Receiver[] | undefined;
   /** Not read for notifications, which have no notes. */
   readonly exceptions?: readonly RuleException[] | undefined;

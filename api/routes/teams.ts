@@ -20,7 +20,15 @@ function teamJson({ id, meta, spec }: Team, used: readonly ResourceAmount[] = []
     return { Resource, Used: amountIn(used) ?? 0, Limit: amountIn(spec?.quota) };
   });
   const NotifyAddresses = spec?.notifyAddresses.length ? spec.notifyAddresses : undefined;
-  return { ID: id, ...metaJson(meta), Name: spec?.annotations?.name ?? "", Quota, NotifyAddresses };
+  const Domains = spec?.domains.length ? spec.domains : undefined;
+  return {
+    ID: id,
+    ...metaJson(meta),
+    Name: spec?.annotations?.name ?? "",
+    Quota,
+    NotifyAddresses,
+    Domains,
+  };
 }
 
 /** The limits that a request names; -1 for `none`. */
@@ -54,6 +62,13 @@ export const teamRoutes = {
     const limits = readQuota(body);
     if (limits.length === 0) throw badRequest(`name a limit: ${QUOTA_RESOURCES.join(", ")}`);
     await request.control().setQuota({ name, limits }, request.call);
+    return empty();
+  },
+
+  "POST /skep/v1/teams/:name/domains": async (request, { name, body }) => {
+    await request
+      .control()
+      .grantDomains({ team: name, add: body.Add, remove: body.Remove }, request.call);
     return empty();
   },
 

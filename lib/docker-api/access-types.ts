@@ -26,6 +26,8 @@ export interface Team extends Stored {
   readonly Quota: readonly QuotaUse[];
   /** The URLs at or below which it may have receivers. */
   readonly NotifyAddresses?: readonly string[];
+  /** The names that its sites may have. `*.example.com` stands for all names below that one. */
+  readonly Domains?: readonly string[];
 }
 
 export interface Grant {

@@ -4,6 +4,7 @@ import { briefDuration } from "../units.ts";
 import { AUTOSCALE } from "./autoscale.ts";
 import { HOOKS } from "./hooks.ts";
 import { METRIC_GATE, STEPS } from "./release.ts";
+import { SITES } from "./sites.ts";
 import * as values from "./values.ts";
 import { PROBE_HEADERS, PROBE_TARGET } from "./probe.ts";
 
@@ -301,6 +302,27 @@ export const SERVICE_OPTIONS: OptionTable = {
     type: STEPS,
     flag: "update-steps",
     help: 'Steps of an update, such as "10%, pause 5m, 50%, wait"',
+  },
+  "skep.https": {
+    field: "https.sites",
+    type: SITES,
+    flag: "https",
+    help: "Serve it through the swarm's proxy, as NAME:PORT or NAME/PATH:PORT",
+    blocksExport: "serve it over HTTPS",
+  },
+  "skep.https.www": {
+    field: "https.redirectsWww",
+    type: values.BOOLEAN,
+    flag: "https-www",
+    help: "Redirect www.NAME to each NAME",
+    needs: "skep.https",
+  },
+  "skep.https.certificate": {
+    field: "https.certificate",
+    type: values.TEXT,
+    flag: "https-certificate",
+    help: "One of the service's secrets, with your own certificate and its key",
+    needs: "skep.https",
   },
   "skep.network.external-policy": {
     field: "clientPolicy.externalPolicy",

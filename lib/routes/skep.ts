@@ -11,6 +11,7 @@ import type * as Skep from "../docker-api/skep-types.ts";
 import type * as Stack from "../docker-api/stack-types.ts";
 import type { AddressPool, Network } from "../docker-api/types.ts";
 import { ADMIN, operate, route, view, orMembers } from "./route.ts";
+import type * as Sites from "../docker-api/site-types.ts";
 
 type Get<Response, Query = {}> = { query: Query; response: Response };
 type Post<Body, Response, Query = {}> = { query: Query; body: Body; response: Response };
@@ -317,6 +318,19 @@ export const SKEP_ROUTES = {
   "GET /skep/v1/recovery": route<Get<Skep.RecoveryPlan>>(ADMIN),
   /** recoverSwarm: Starts a new cluster from the manager `Best` of the plan. */
   "POST /skep/v1/recovery": route<{ body: { Best?: string } }>(ADMIN, "untimed"),
+  /** getProxy: The settings of the HTTPS proxy, without its keys. */
+  "GET /skep/v1/proxy": route<Get<Sites.Proxy>>(view("common")),
+  /** setProxy: Enables the proxy, or replaces its settings. Orders that have failed are tried again at once. */
+  "POST /skep/v1/proxy": route<Post<Sites.ProxyRequest, { ServiceID: string }>>(ADMIN),
+  /** removeProxy: Disables the proxy. Its keys and certificates are kept. */
+  "DELETE /skep/v1/proxy": route(ADMIN, 204),
+  /** listSites: The URLs that the proxy serves, with their states. */
+  "GET /skep/v1/sites": route<Get<readonly Sites.Site[]>>(view("team"), "dashboard"),
+  /** grantDomains: Changes the names that a team's sites may have. Its present sites stay. */
+  "POST /skep/v1/teams/:name/domains": route<{
+    body: { Add?: readonly string[]; Remove?: readonly string[] };
+  }>(ADMIN, 204),
+
   /** getOffsite: The off-site repository and the state of its copies, without its credentials. */
   "GET /skep/v1/offsite": route<Get<Offsite>>(ADMIN),
   /** setOffsite: Sets the off-site repository. The leader opens it, or creates it. */

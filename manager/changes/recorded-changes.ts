@@ -65,6 +65,7 @@ const USERS_FIELDS: Readonly<Partial<Record<Kind, readonly string[]>>> = {
   receiver: ["spec"],
   identityProvider: ["spec"],
   offsite: ["spec"],
+  proxy: ["spec"],
   team: ["spec"],
   roleBinding: ["spec"],
   accessToken: ["spec"],

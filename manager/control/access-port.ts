@@ -1,8 +1,7 @@
 /** The setting that makes every manager serve the API over TLS. */
-import { createHash, type X509Certificate } from "node:crypto";
-import { isIP } from "node:net";
+import { createHash } from "node:crypto";
 import { normalizePem, parseBundle } from "../../ca/root.ts";
-import { parseKey } from "../../ca/x509.ts";
+import { checkServerCertificate, covers } from "../../ca/server-certificate.ts";
 import { isHostName } from "../../lib/host-name.ts";
 import {
   DYNAMIC_PORT_MAX,
@@ -23,12 +22,6 @@ import { redactCluster } from "./redact.ts";
 import { invalid } from "./validate/check.ts";
 
 const NAMES_MAX = 8;
-
-function covers(certificate: X509Certificate | undefined, host: string): boolean {
-  return Boolean(
-    isIP(host) ? certificate?.checkIP(host) : certificate?.checkHost(host, { subject: "never" }),
-  );
-}
 
 /** The names and the managers' addresses for which the port's certificate is valid. */
 function clientAddresses(
@@ -52,22 +45,9 @@ function pinOf(chain: string): string {
 function checkedChain({ certificate, key, names }: AccessPort, nowMs: number): string {
   if (certificate === "" && key === "") return "";
   if (certificate === "" || key === "") throw invalid("give both --cert and --key, or neither");
-  const [leaf] = parseBundle(certificate);
-  const parsed = parseKey(key);
-  // Comparing keys of different types would leave an error in OpenSSL's queue.
-  if (
-    !leaf ||
-    leaf.publicKey.asymmetricKeyType !== parsed.asymmetricKeyType ||
-    !leaf.checkPrivateKey(parsed)
-  )
-    throw invalid("the key does not belong to the first certificate");
+  const leaf = checkServerCertificate(certificate, key, names);
   if (Date.parse(leaf.validTo) <= nowMs)
     throw invalid(`the certificate expired on ${leaf.validTo}`);
-  const foreign = names.find((name) => !covers(leaf, name));
-  if (foreign !== undefined)
-    throw invalid(
-      `the certificate is not valid for ${foreign}: its alternative names are ${leaf.subjectAltName ?? "missing"}`,
-    );
   return normalizePem(certificate);
 }
 

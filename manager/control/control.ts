@@ -12,6 +12,7 @@ import { explainApi } from "./explain.ts";
 import { explainScaleApi } from "./explain-scale.ts";
 import { extensionApi } from "./extensions.ts";
 import { identityProviderApi } from "./identity-provider.ts";
+import { proxyApi } from "./proxy.ts";
 import { redactOffsite } from "./redact.ts";
 import { joinTokenApi } from "./join-tokens.ts";
 import { networkApi } from "./networks.ts";
@@ -61,6 +62,7 @@ export function openControl({
     ...joinTokenApi(modules),
     ...identityProviderApi(modules),
     ...teamApi(modules),
+    ...proxyApi(modules),
     ...labelApi(modules),
     ...accessPortApi(modules),
     ...accessTokenApi(modules),

@@ -43,6 +43,8 @@ const KNOWN: { readonly [K in Kind]: readonly FilterKey[] } = {
   directory: COMMON,
   dataOperation: COMMON,
   offsite: COMMON,
+  proxy: COMMON,
+  siteCertificate: COMMON,
   identityProvider: COMMON,
   team: COMMON,
   roleBinding: COMMON,

@@ -2,6 +2,7 @@ import type {
   Cluster,
   JoinToken,
   Offsite,
+  Proxy,
   Receiver,
   Secret,
   SecretSpec,
@@ -10,6 +11,7 @@ import type {
   Task,
   AccessToken,
 } from "../../proto/generated.ts";
+import { withoutSiteParts } from "../../model/sites.ts";
 import { withRegistryAuth } from "../../model/workload.ts";
 
 /** Objects with nothing to hide are returned unchanged, so that lists need no copies. */
@@ -44,9 +46,13 @@ export function redactOffsite(offsite: Offsite): Offsite {
   return { ...offsite, spec: offsite.spec && { ...offsite.spec, password: "", env: {} } };
 }
 
-/** A spec without registry credentials. */
+export function redactProxy(proxy: Proxy): Proxy {
+  return { ...proxy, accountKey: "", caKey: "" };
+}
+
+/** A spec without registry credentials, and without what was added for its sites. */
 export function redactServiceSpec(spec: ServiceSpec | null): ServiceSpec | null {
-  const task = withRegistryAuth(spec?.task ?? null, "");
+  const task = withRegistryAuth(withoutSiteParts(spec?.task ?? null), "");
   return !spec || task === spec.task ? spec : { ...spec, task };
 }
 
@@ -60,7 +66,7 @@ export function redactService(service: Service): Service {
 
 /** A task without registry credentials. */
 export function redactTask(task: Task): Task {
-  const spec = withRegistryAuth(task.spec, "");
+  const spec = withRegistryAuth(withoutSiteParts(task.spec), "");
   return spec === task.spec ? task : { ...task, spec };
 }
 

@@ -16,6 +16,7 @@ import type { RaftStatus } from "../../raft/index.ts";
 import type { StoreView } from "../store/tables.ts";
 import { checkOwnPorts } from "./own-ports.ts";
 import { checkRestrictedPorts } from "./restricted-ports.ts";
+import { behindProxy, checkSites } from "./service-sites.ts";
 import { checkSize } from "./size-limits.ts";
 import { forbidden, invalid } from "./validate/check.ts";
 import { PREDEFINED_LABEL } from "./validate/network.ts";
@@ -181,7 +182,7 @@ export function checkReferences(
   spec: ServiceSpec,
   selfId: string,
 ): ServiceSpec {
-  const resolved = resolveNetworks(view, spec);
+  const resolved = resolveNetworks(view, behindProxy(view, spec));
   const before = view.service.get(selfId)?.spec ?? null;
   checkSize(view, resolved, before);
   checkOwnPorts(view, members, resolved, before);
@@ -193,5 +194,6 @@ export function checkReferences(
   checkSecretsAndConfigs(view, resolved);
   checkSecretValues(view, resolved);
   checkNoCycle(view, resolved);
+  checkSites(view, resolved, selfId);
   return resolved;
 }

@@ -28,6 +28,7 @@ import { specOfRevision, withRevision } from "./revisions.ts";
 import { withStepRetried } from "./retry-step.ts";
 import { countTasks } from "./service-counts.ts";
 import { checkReferences } from "./service-references.ts";
+import { behindProxy } from "./service-sites.ts";
 import {
   firstJobStatus,
   firstSpecVersion,
@@ -41,6 +42,8 @@ import { withUserScale } from "./user-scale.ts";
 import { checkImported } from "./validate/imported.ts";
 import { checkService } from "./validate/service.ts";
 import { splitOwnerWarnings, withDataAccess } from "./data-access.ts";
+import { proxyOf } from "../store/site-lookup.ts";
+import { forbidden } from "./validate/check.ts";
 
 const getService: Rpc<"getService"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
@@ -126,7 +129,7 @@ function planned(
   const wanted = isUpdate ? withMode(checkService(request.spec, stored.spec)) : undefined;
   checkVersion(stored, request.version);
   if (!wanted) return rolledBackService(stored, nowMs);
-  const service = updatedService(stored, wanted, {
+  const service = updatedService(stored, behindProxy(view, wanted), {
     nowMs,
     registryAuthFromPrevious,
     isProven: isProven(stored, view),
@@ -185,6 +188,8 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action }, call) =
 const removeService: Rpc<"removeService"> = async ({ store }, request, call) => {
   await store.update((tx) => {
     const service = tx.view.service.resolve(request.ref);
+    if (service.id === proxyOf(tx.view)?.serviceId)
+      throw forbidden("this service is the swarm's proxy. Next: swarm proxy disable");
     const stepJob = tx.view.service.get(service.preStart?.jobId ?? "");
     tx.remove("service", service);
     if (stepJob) tx.remove("service", stepJob);

@@ -3,9 +3,15 @@ import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 import { QUOTA_RESOURCES } from "../../lib/docker-api/quotas.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
+import { isSiteName } from "../../lib/options/sites.ts";
 import { ownerOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
-import type { ControlApi, RoleBindingSpec, RoleGrant } from "../../proto/generated.ts";
+import type {
+  ControlApi,
+  GrantDomainsRequest,
+  RoleBindingSpec,
+  RoleGrant,
+} from "../../proto/generated.ts";
 import { usageByTeam } from "../store/quota.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -14,6 +20,7 @@ import { invalid } from "./validate/check.ts";
 
 const TEAMS_MAX = 1_000;
 const BINDINGS_MAX = 10_000;
+const DOMAINS_MAX = 100;
 const TEAM_NAME = /^[a-z][a-z0-9-]{0,31}$/;
 const SUBJECT = /^(?:user|group):\P{C}{1,256}$/u;
 const OWNED_KINDS = ["service", "network", "secret", "config", "volume"] as const;
@@ -80,10 +87,25 @@ export function setBinding(tx: Transaction, spec: RoleBindingSpec, id: string): 
   tx.create("roleBinding", make("RoleBinding", { id, spec, teamId }));
 }
 
+function grantDomains(tx: Transaction, { team: name, add, remove }: GrantDomainsRequest): void {
+  const team = tx.view.team.resolve(teamIdOf(tx.view, name));
+  const before = team.spec?.domains ?? [];
+  const wrong = add.find((one) => !isSiteName(one.replace(/^\*\./, "any.")));
+  if (wrong !== undefined)
+    throw invalid(`invalid domain "${wrong}": write shop.example.com or *.example.com`);
+  const unknown = remove.find((one) => !before.includes(one));
+  if (unknown !== undefined)
+    throw new SwarmError("not-found", `team ${name} has no domain ${unknown}: see swarm team ls`);
+  const domains = [...new Set([...before.filter((one) => !remove.includes(one)), ...add])];
+  if (domains.length > DOMAINS_MAX) throw invalid(`a team has ${DOMAINS_MAX} domains at most`);
+  tx.update("team", { ...team, spec: make("TeamSpec", { ...team.spec, domains }) });
+}
+
 type TeamCall =
   | "createTeam"
   | "listTeams"
   | "setQuota"
+  | "grantDomains"
   | "removeTeam"
   | "setRoleBinding"
   | "listRoleBindings";
@@ -124,6 +146,10 @@ export function teamApi(modules: ControlModules): Pick<ControlApi, TeamCall> {
         ).filter(({ amount }) => amount >= 0);
         tx.update("team", { ...team, spec: make("TeamSpec", { ...team.spec, quota }) });
       }, call);
+      return {};
+    },
+    grantDomains: async (request, call) => {
+      await store.update((tx) => grantDomains(tx, request), call);
       return {};
     },
     removeTeam: async ({ name }, call) => {

@@ -18,6 +18,7 @@ import {
   redactCluster,
   redactJoinToken,
   redactOffsite,
+  redactProxy,
   redactReceiver,
   redactSecret,
   redactService,
@@ -60,6 +61,14 @@ function present({ raft }: ControlModules, kind: Kind, object: Objects[Kind]): S
       return toStoreObject(kind, { ...(object as Objects["identityProvider"]), clientSecret: "" });
     case "offsite":
       return toStoreObject(kind, redactOffsite(object as Objects["offsite"]));
+    case "proxy":
+      return toStoreObject(kind, redactProxy(object as Objects["proxy"]));
+    case "siteCertificate":
+      return toStoreObject(kind, {
+        ...(object as Objects["siteCertificate"]),
+        key: "",
+        order: null,
+      });
     case "accessToken":
       return toStoreObject(kind, redactAccessToken(object as Objects["accessToken"]));
     case "receiver":

@@ -104,7 +104,9 @@ export function oneOffSpec(
       liveness: null,
       restart: make("RestartPolicy", { condition: RestartPolicyCondition.NONE }),
       placement: own.placement && { ...own.placement, stickyVolumes: false },
-      networks: own.networks.map((network) => ({ ...network, aliases: [], addresses: [] })),
+      networks: own.networks
+        .filter(({ forSites }) => !forSites)
+        .map((network) => ({ ...network, aliases: [], addresses: [] })),
     },
     mode: "replicated",
     replicated: { replicas: 1 },

@@ -13,6 +13,7 @@ import {
   needsProbeHeaders,
   needsSidecarOptions,
 } from "../../model/node-features.ts";
+import { isBehindProxy } from "../../model/sites.ts";
 
 /** A task for such a node. The scheduler gives it none with these ports, but it may have been downgraded. */
 export function taskForOlderNode(task: Task): Task {
@@ -28,6 +29,7 @@ export function stoppedIfUnsupported(task: Task, node: Node | undefined): Task {
   const isUnsupported =
     (needsExtraContainers(spec) && !hasFeature(node, "extra-containers")) ||
     (needsSidecarOptions(spec) && !hasFeature(node, "sidecar-options")) ||
+    (isBehindProxy(spec) && !hasFeature(node, "sites")) ||
     (needsProbeHeaders(spec) && !hasFeature(node, "probe-headers")) ||
     ((spec?.readiness ?? spec?.liveness) && !hasFeature(node, "probes"));
   return isUnsupported && task.desiredState < TaskState.SHUTDOWN

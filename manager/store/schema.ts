@@ -18,6 +18,8 @@ import {
   type Directory,
   type DataOperation,
   type Offsite,
+  type Proxy,
+  type SiteCertificate,
   type Receiver,
   type Resource,
   type Secret,
@@ -32,6 +34,7 @@ import {
 } from "../../proto/generated.ts";
 import { isOnNode, isUnready } from "../../model/task-state.ts";
 import { machineGroupOf } from "../../model/linked-services.ts";
+import { sitesOf } from "../../model/sites.ts";
 
 /** Every kind of object, by the name of its table. */
 export interface Objects {
@@ -52,6 +55,8 @@ export interface Objects {
   directory: Directory;
   dataOperation: DataOperation;
   offsite: Offsite;
+  proxy: Proxy;
+  siteCertificate: SiteCertificate;
   identityProvider: IdentityProvider;
   team: Team;
   roleBinding: RoleBinding;
@@ -123,7 +128,8 @@ function serviceLeases(service: Service): readonly string[] {
     .flatMap(({ networkId, addr, ipv6 }) => [addr, ipv6].map((cidr) => ({ networkId, cidr })))
     .filter(({ cidr }) => cidr !== "")
     .map(({ networkId, cidr }) => address(networkId, cidr));
-  return [...ports, ...vips];
+  const sites = sitesOf(service.spec).map(({ name, path }) => `site/${name}${path}`);
+  return [...ports, ...vips, ...sites];
 }
 
 /**
@@ -248,6 +254,13 @@ export const SCHEMAS = {
     indexes: {},
   },
   offsite: { nameOf: () => "off-site", uniqueName: false, indexes: {} },
+  proxy: {
+    nameOf: () => "proxy",
+    uniqueName: true,
+    indexes: {},
+    references: ({ spec, serviceId }: Proxy) => (spec ? [`service/${serviceId}`] : NONE),
+  },
+  siteCertificate: { nameOf: ({ id }: SiteCertificate) => id, uniqueName: false, indexes: {} },
   team: named,
   roleBinding: {
     nameOf: ({ spec }: RoleBinding) => `${spec?.grant?.team || "*"}/${spec?.subject}`,
@@ -285,6 +298,10 @@ export const SCHEMAS = {
     indexes: {
       volume: { keysOf: volumeNames, isSame: isSameSpec },
       bindSource: { keysOf: bindSourcesOf, isSame: isSameSpec },
+      site: {
+        keysOf: ({ spec }: Service) => [...new Set(sitesOf(spec).map(({ name }) => name))],
+        isSame: isSameSpec,
+      },
       machineGroup: {
         keysOf: (service: Service) => [machineGroupOf(service)].filter(Boolean),
         isSame: isSameSpec,

@@ -1,7 +1,13 @@
 import { DOCKER_TEXTS } from "../../model/docker-texts.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { compileWith } from "../../proto/compiled.ts";
-import { ChangeKind, TaskState, type Meta, type Task } from "../../proto/generated.ts";
+import {
+  ChangeKind,
+  TaskState,
+  type Meta,
+  type Service,
+  type Task,
+} from "../../proto/generated.ts";
 import { ClaimTable, type Claims, type Refusal } from "./claims.ts";
 import {
   eachKind,
@@ -14,6 +20,7 @@ import {
   type Schema,
 } from "./schema.ts";
 import { Table, versionOf, type TableView } from "./table.ts";
+import { foreignSite } from "../../model/sites.ts";
 
 /**
  * Read access to all kinds of objects. Valid until the next `await`: later commits change it in place, so that what
@@ -172,6 +179,11 @@ export class Tables {
       if (!this.#table(targetKind).get(targetId))
         return refuse("invalid", `${targetKind} not found: ${targetId}`);
     }
+    const foreign =
+      kind === "service"
+        ? foreignSite(object as Service, (name) => this.view.service.by("site", name))
+        : undefined;
+    if (foreign) return refuse("exists", `the name ${foreign.name} has another owner`);
     return this.#claims.conflict(claims);
   }
 

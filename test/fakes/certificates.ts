@@ -46,3 +46,11 @@ export async function createTestCa(
     },
   };
 }
+
+/** A certificate for a DNS name, from a CA of its own, which is valid for a day. */
+export async function serverCertificate(name: string) {
+  const modules = { clock: systemClock, random: systemRandom };
+  const issuer = openIssuer({ ...(await createRoot(modules)), intermediates: "" });
+  const { key, csr } = await createCsr();
+  return { key, chain: await signLeaf(csr, { hosts: [name] }, issuer, 86_400_000, modules) };
+}

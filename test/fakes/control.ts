@@ -463,6 +463,7 @@ export class FakeControl implements Partial<ControlApi> {
   getCluster: ControlApi["getCluster"] = async () => ({ cluster: this.cluster });
 
   listVolumeCopies: ControlApi["listVolumeCopies"] = async () => ({ copies: [] });
+  getProxy: ControlApi["getProxy"] = async () => ({ proxy: null, sites: [] });
   getOffsite: ControlApi["getOffsite"] = async () => ({ offsite: null });
   listDataOperations: ControlApi["listDataOperations"] = async () => ({ operations: [] });
   listKeptImages: ControlApi["listKeptImages"] = async () => ({ images: [] });

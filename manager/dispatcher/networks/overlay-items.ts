@@ -16,6 +16,7 @@ import {
   type PortConfig,
   type Service,
   type Task,
+  type TaskSpec,
 } from "../../../proto/generated.ts";
 import { DEFAULTS } from "../../../lib/defaults.ts";
 import { parseSubnet } from "../../../lib/subnet.ts";
@@ -190,6 +191,11 @@ function isReached(
   return !isLost(node);
 }
 
+/** On the proxy's network, services have only their ids as names. Other names would lead their peers to an address that is closed to them. */
+function isForSites(task: TaskSpec | null | undefined, network: OverlayNetwork): boolean {
+  return task?.networks.some(({ target, forSites }) => forSites && target === network.id) ?? false;
+}
+
 function taskOn(
   network: OverlayNetwork,
   task: Task,
@@ -203,16 +209,23 @@ function taskOn(
   const node = view.node.get(task.nodeId);
   const isContainer = task.spec?.runtime === "attachment";
   const stopped = isContainer && (task.status?.container?.stopped ?? false);
+  const onlyAnswers = isForSites(task.spec, network);
+  const names = network.ingress ? [taskName(task)] : namesOf(task, attachment?.aliases ?? [], node);
   return {
     taskId: task.id,
     nodeId: task.nodeId,
     serviceId: task.serviceId,
     address: hostOf(address),
     ipv6: carriesIpv6(network, node) ? hostOf(ipv6) : "",
-    names: network.ingress ? [taskName(task)] : namesOf(task, attachment?.aliases ?? [], node),
+    names: onlyAnswers ? [task.id] : names,
+    onlyAnswers,
     serves:
       (!stopped && isServing(task) && isReached(task, node, elsewhere)) ||
-      (!network.ingress && mayServeEarly(task) && !isLost(node) && !elsewhere(task.serviceId)),
+      (!network.ingress &&
+        !onlyAnswers &&
+        mayServeEarly(task) &&
+        !isLost(node) &&
+        !elsewhere(task.serviceId)),
     stopped,
     leaving: task.desiredState > TaskState.COMPLETE,
     containerId: isContainer ? shortIdOf(task) : "",
@@ -255,7 +268,7 @@ function serviceOn(
   if (!wanted && !given && ports.length === 0) return null;
   return {
     serviceId: id,
-    name: spec?.annotations?.name ?? "",
+    name: isForSites(spec?.task, network) ? id : (spec?.annotations?.name ?? ""),
     aliases: wanted?.aliases ?? [],
     virtualIp: hostOf(given?.addr ?? ""),
     virtualIpv6: hostOf(given?.ipv6 ?? ""),

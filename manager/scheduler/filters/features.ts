@@ -8,6 +8,7 @@ import {
 } from "../../../model/node-features.ts";
 import { hasNetworks } from "../../../model/overlay.ts";
 import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
+import { isBehindProxy } from "../../../model/sites.ts";
 import { isCustomTmpfs } from "../../../model/tmpfs.ts";
 import { type Task, MountType } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
@@ -21,6 +22,7 @@ const PURPOSES = {
   "port-addresses": "ports on certain addresses",
   "volume-access": "volumes that were not mounted by an admin",
   confinement: "processes of operators",
+  sites: "services behind the swarm's proxy",
   probes: "readiness and liveness probes",
   "probe-headers": "headers of probes",
   "extra-containers": "sidecars, init steps, hooks and secret variables",
@@ -53,6 +55,7 @@ function lackOf(task: Task, { node, facts }: NodeInfo): keyof typeof PURPOSES | 
     return "port-addresses";
   if (!hasFeature(node, "volume-access") && hasGuardedVolume(task)) return "volume-access";
   if (task.confinement && !hasFeature(node, "confinement")) return "confinement";
+  if (!hasFeature(node, "sites") && isBehindProxy(task.spec)) return "sites";
   if (hasProbes(task) && !hasFeature(node, "probes")) return "probes";
   if (!hasFeature(node, "probe-headers") && needsProbeHeaders(task.spec)) return "probe-headers";
   if (!hasFeature(node, "extra-containers") && needsExtraContainers(task.spec))

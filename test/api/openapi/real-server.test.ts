@@ -263,6 +263,13 @@ describe("the OpenAPI document and a real swarmd", () => {
     await call("POST /skep/v1/networks/plan", { body: { Name: "planned", Driver: "overlay" } });
     await call("GET /skep/v1/rule-exceptions");
     await call("POST /skep/v1/teams/:name/quota", { ref: "limited", body: { cpus: "1.5" } });
+    await call("POST /skep/v1/teams/:name/domains", { ref: "limited", body: { Add: ["a.test"] } });
+    await call("POST /skep/v1/proxy", {
+      body: { Image: "caddy:2", Constraints: ["node.id==none"] },
+    });
+    await call("GET /skep/v1/proxy");
+    await call("GET /skep/v1/sites");
+    await call("DELETE /skep/v1/proxy");
     await call("POST /skep/v1/teams/:name/notify", {
       ref: "limited",
       body: { Address: "chat.test" },

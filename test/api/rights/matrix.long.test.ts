@@ -21,6 +21,7 @@ import {
   type Trial,
 } from "./trials.ts";
 import { NODE_FEATURES } from "../../../model/node-features.ts";
+import { serverCertificate } from "../../fakes/certificates.ts";
 
 const OWNERS = ["red", "blue", "nobody"] as const;
 const PEOPLE: readonly Person[] = [
@@ -64,7 +65,9 @@ async function attempt(api: Api, key: RouteKey, ref: string, input?: object): Pr
 /** The labels that an option needs, and those that they need in turn. */
 function neededBy(label: string): Record<string, string | undefined> {
   const { needs } = SERVICE_OPTIONS[label]!;
-  return needs ? { [needs]: OPTION_TRIALS[needs]?.operator, ...neededBy(needs) } : {};
+  if (!needs) return {};
+  const trial = OPTION_TRIALS[needs];
+  return { [needs]: trial?.operator ?? trial?.["no-label"], ...neededBy(needs) };
 }
 
 /** A valid service with the option. */
@@ -90,7 +93,7 @@ function specWith(name: string, label: string, value: string, SecretID = "") {
     Image: "process",
     Args: ["true"],
     User: "nobody",
-    ...(label === "skep.secret-env" && {
+    ...(/secret-env|certificate/.test(label) && {
       Secrets: [{ SecretID, SecretName: "of-red", File: { Name: "password" } }],
     }),
     ...(label.startsWith("skep.backup") && {
@@ -111,6 +114,8 @@ describe("every role", () => {
   const callers = new Map<Person, Api>();
   let swarm: TeamCluster;
   let serial = 0;
+  /** For the site in the trials of options. */
+  let certificate = "";
 
   /** The object `of-OWNER`. It is created again after it was removed. */
   async function objectOf(kind: Kind, owner: string): Promise<Target> {
@@ -134,7 +139,7 @@ describe("every role", () => {
         ...{
           service: { TaskTemplate: { ContainerSpec: { Image: name } } },
           network: { Driver: "overlay" },
-          secret: { Data: "eA==" },
+          secret: { Data: btoa(certificate) },
           config: { Data: "eA==" },
         }[kind],
       };
@@ -165,6 +170,14 @@ describe("every role", () => {
 
   before(async () => {
     swarm = await openTeamCluster();
+    const { chain, key } = await serverCertificate("a.test");
+    certificate = chain + key;
+    await send(swarm.admin, "POST /skep/v1/proxy", { body: { Image: "caddy:2" } });
+    for (const name of ["red", "blue"])
+      await send(swarm.admin, "POST /skep/v1/teams/:name/domains", {
+        name,
+        body: { Add: ["*.test"] },
+      });
     await swarm.cluster.store.update((tx) => {
       for (const node of tx.view.node.all())
         tx.update("node", {
@@ -203,7 +216,8 @@ describe("every role", () => {
         for (const [person, api] of callers) {
           const maySet =
             hasRole(person, setter === "admin" ? "admin" : "operator") &&
-            !(setter === "no-team" && person.team);
+            !(setter === "no-team" && person.team) &&
+            !(setter === "no-label" && person.label !== "" && !person.team);
           const body = specWith("new", label, value, secretId);
           // What is allowed is only validated, so that it has no effect.
           const key = maySet ? "POST /skep/v1/services/plan" : "POST /services/create";

@@ -152,6 +152,8 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
     input: ({ name }) => ({ body: { Name: name, Driver: "overlay" } }),
   }),
   "GET /skep/v1/networks/usage": view({ lists: true, ignoresLabel: true }),
+  "GET /skep/v1/proxy": ANYONE,
+  "GET /skep/v1/sites": DATA_LIST,
   "GET /skep/v1/images": DATA_LIST,
   "GET /skep/v1/images/kept": DATA_LIST,
   "GET /skep/v1/volumes": DATA_LIST,
@@ -183,9 +185,10 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
  * - `operator`: any, on their own service;
  * - `hook`: the same, but not on a service with control over its node, because it is a command that runs there;
  * - `no-team`: operators outside teams, because it names a foreign object;
+ * - `no-label`: operators of a team or of the whole swarm, because names are not granted to a label;
  * - `admin`: nobody else.
  */
-export type Setter = "operator" | "hook" | "no-team" | "admin";
+export type Setter = "operator" | "hook" | "no-team" | "no-label" | "admin";
 
 const HOOK_TRIALS = {
   hook: '[{"Command":["true"]}]',
@@ -252,6 +255,9 @@ export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, strin
     operator: "min=1,max=2,cpu=70%",
     admin: "min=1,max=2,metric=http://metrics.invalid / 5",
   },
+  "skep.https": { "no-label": "a.test:80" },
+  "skep.https.www": { "no-label": "true" },
+  "skep.https.certificate": { "no-label": "password" },
   "skep.priority": { operator: "5" },
   "skep.min-available": { operator: "0" },
   "skep.preemptible": { operator: "true" },

@@ -1,3 +1,4 @@
+import { parseProbeTarget } from "../../../lib/options/probe.ts";
 import { effectiveContainers } from "../../../model/containers.ts";
 import { isAvailable } from "../../../model/task-state.ts";
 import { PortProtocol, type Task } from "../../../proto/generated.ts";
@@ -12,7 +13,7 @@ function mayRedirect({ spec }: Task): boolean {
   );
 }
 
-/** Finds a published TCP port at which a task listens only on loopback. A probe reaches it there, but no client does. */
+/** Finds a TCP port that is published, or that a site leads to, at which a task listens only on loopback. A probe reaches it there, but no client does. */
 export class LoopbackCheck {
   /** The ports that were not yet seen to be reachable. Reading socket tables is too expensive to go on after that. */
   #ports: readonly number[];
@@ -20,9 +21,12 @@ export class LoopbackCheck {
   constructor(task: Task) {
     // An upgrade of swarmd must not withdraw all replicas of a service that works at its other ports.
     const isExempt = isAvailable(task) || mayRedirect(task);
-    this.#ports = (isExempt ? [] : (task.endpoint?.ports ?? []))
+    const published = (task.endpoint?.ports ?? [])
       .filter(({ protocol }) => protocol === PortProtocol.TCP)
       .map(({ targetPort }) => targetPort);
+    const { forSites, target = "" } = task.spec?.readiness ?? {};
+    const served = forSites ? [parseProbeTarget(target).port] : [];
+    this.#ports = isExempt ? [] : [...published, ...served];
   }
 
   /** Undefined if there is no such port. `read` returns the TCP sockets of all containers of the task. */

@@ -34,6 +34,8 @@ function sets({ addressType: address }: Family): Readonly<Record<string, string>
     remote: `type devgroup . ${address};`,
     // The node's tasks, each paired with itself; those that see the client's address at published ports.
     "own-tasks": `type ${address} . ${address};`,
+    // Those that may open no connection on an overlay.
+    "only-answers": `type devgroup . ${address};`,
     "sees-client": `type inet_proto . ${address};`,
   };
 }
@@ -94,6 +96,8 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
         clamp("oif"),
         clamp("iif"),
         "ct state established,related accept",
+        // Services behind the proxy share its network, but must not reach each other there.
+        ...refuse(`iifgroup . oifgroup @same-overlay iifgroup . ${ip} saddr @only-answers`),
         "ct status dnat accept",
         // No task serves the address: otherwise DNAT would have replaced it.
         ...refuse(`iifgroup . ${ip} daddr @virtual-addresses`),
@@ -156,6 +160,8 @@ function addOverlay(overlay: LocalOverlay, family: Family, elements: Elements): 
     if (address === "") continue;
     if (task.nodeId === nodeId) elements.put("own-tasks", `${address} . ${address}`);
     else elements.put("remote", `${vni} . ${address}`);
+    if (task.nodeId === nodeId && task.onlyAnswers)
+      elements.put("only-answers", `${vni} . ${address}`);
   }
   for (const peer of peers.values()) {
     const address = family.of(peer.address, peer.ipv6);

@@ -1,0 +1,43 @@
+/** The swarm's HTTPS proxy and its sites. */
+
+export interface ProxySettings {
+  /** Where the certificate authority sends its notices. */
+  readonly Email?: string;
+  /** The URL of an ACME server. Without it, the swarm's own CA signs the certificates. */
+  readonly ACMEDirectory?: string;
+  /** The CAs of that server's HTTPS certificate, in PEM. By default, those of the leader's machine. */
+  readonly ACMERoots?: string;
+  /** The leader does not call a name before it asks for a certificate. */
+  readonly SkipDNSCheck?: boolean;
+}
+
+export interface ProxyRequest extends ProxySettings {
+  readonly Image: string;
+  readonly Constraints?: readonly string[];
+}
+
+export interface Proxy extends ProxySettings {
+  /** Absent while the proxy is disabled. */
+  readonly ServiceID?: string;
+  /** The swarm's own CA for sites, in PEM. */
+  readonly CACertificate?: string;
+}
+
+export interface SiteProblem {
+  /** As in findings. */
+  readonly Code: string;
+  readonly Text: string;
+  readonly Next: string;
+}
+
+export interface Site {
+  readonly URL: string;
+  readonly ServiceID: string;
+  readonly ServiceName: string;
+  /** Absent for a redirect from `www`. */
+  readonly Port?: number;
+  /** `ready`: it is served. `warning`: it is, but has a problem. `failing`: it is not, because of one. `pending`: it waits for its certificate or its tasks. */
+  readonly State: "ready" | "warning" | "failing" | "pending";
+  readonly ExpiresAt?: string;
+  readonly Problem?: SiteProblem;
+}

@@ -1,0 +1,83 @@
+/** Whether each site is served, and what is wrong with it. */
+import { ownerOf } from "../../model/owner.ts";
+import { isBehindProxy } from "../../model/sites.ts";
+import { serves } from "../../model/task-state.ts";
+import type { Service, SiteProblem, SiteState, Task } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import { hostsOf, proxyOf, type EnabledProxy, type Host } from "../store/site-lookup.ts";
+
+/** From then on, a user has to replace their own certificate. */
+const OWN_WARNING_MS = 14 * 24 * 3_600_000;
+
+const timeText = (ms: number): string =>
+  `${new Date(ms).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+
+function servingTasks(view: StoreView, serviceId: string): readonly Task[] {
+  return [...view.task.by("service", serviceId)].filter((task) =>
+    serves(task, (id) => view.node.get(id)),
+  );
+}
+
+/** Tasks from before the site are not on the proxy's network, and those from before a change of its port listen elsewhere. */
+function isAnswered(view: StoreView, { id, spec }: Service): boolean {
+  const { target } = spec?.task?.readiness ?? {};
+  const fits = (task: Task): boolean =>
+    isBehindProxy(task.spec) &&
+    (!task.spec?.readiness?.forSites || task.spec.readiness.target === target);
+  return servingTasks(view, id).some(fits);
+}
+
+/** The problem to mend first; null if there is none. */
+function problemOf(
+  view: StoreView,
+  { name, certificate, isOwn }: Host,
+  { proxy, hasProxy }: { readonly proxy: EnabledProxy; readonly hasProxy: boolean },
+  nowMs: number,
+): SiteProblem | null {
+  const record = view.siteCertificate.get(name);
+  const { expiresAtMs = Infinity } = certificate ?? {};
+  const expiry = certificate
+    ? `its certificate ${expiresAtMs > nowMs ? "expires" : "expired"} on ${timeText(expiresAtMs)}`
+    : "";
+  const withExpiry = (text: string): string => [text, expiry].filter(Boolean).join("; ");
+  if (proxy.status?.error) return { code: "proxy-failing", text: proxy.status.error };
+  if (!hasProxy) return { code: "proxy-failing", text: "no proxy runs" };
+  // A renewal is late when half of the time for it has passed.
+  const renewAtMs = Math.min(record?.renewAtMs ?? Infinity, expiresAtMs);
+  const isLate = isOwn
+    ? expiresAtMs - nowMs < OWN_WARNING_MS
+    : nowMs > (renewAtMs + expiresAtMs) / 2;
+  if (record?.error && !isOwn && !record.reach) {
+    const text = `${record.error}. The next attempt is at ${timeText(record.retryAtMs)}`;
+    return { code: "site-certificate-failed", text: withExpiry(text) };
+  }
+  if (record?.reach && !(isOwn && isLate))
+    return { ...record.reach, text: isLate ? withExpiry(record.reach.text) : record.reach.text };
+  return isLate ? { code: "site-certificate-expiring", text: expiry } : null;
+}
+
+/** The sites of a team, or with an empty name all. */
+export function siteStates(view: StoreView, team: string, nowMs: number): readonly SiteState[] {
+  const proxy = proxyOf(view);
+  if (!proxy) return [];
+  const hasProxy = servingTasks(view, proxy.serviceId).length > 0;
+  return hostsOf(view, proxy).flatMap((host) => {
+    const { expiresAtMs = 0 } = host.certificate ?? {};
+    const isLoaded =
+      hasProxy && proxy.status?.served[host.name] === host.digest && expiresAtMs > nowMs;
+    const problem = problemOf(view, host, { proxy, hasProxy }, nowMs);
+    const routes = host.routes.filter(
+      ({ service }) => team === "" || ownerOf(service.spec) === team,
+    );
+    return routes.toReversed().map(({ name, path, port, service }) => ({
+      name,
+      path,
+      port,
+      serviceId: service.id,
+      serviceName: service.spec?.annotations?.name ?? "",
+      isServed: isLoaded && isAnswered(view, service),
+      expiresAtMs,
+      problem,
+    }));
+  });
+}

@@ -1,0 +1,231 @@
+/** Keeps a certificate for each name that a service claims. All progress is in the store, so a new leader goes on from there. */
+import { isDeepStrictEqual } from "node:util";
+import { createCsr } from "../../ca/csr.ts";
+import { openIssuer, signLeaf } from "../../ca/leaf.ts";
+import { lookIn, sleep, type Clock } from "../../lib/clock.ts";
+import { messageOf } from "../../lib/errors.ts";
+import { newId } from "../../lib/ids.ts";
+import type { Logger } from "../../lib/log.ts";
+import type { Random } from "../../lib/random.ts";
+import { Scope } from "../../lib/scope.ts";
+import { make } from "../../proto/codec.ts";
+import type { SiteCertificate } from "../../proto/generated.ts";
+import { runController, type Controller } from "../store/controller.ts";
+import type { Store } from "../store/store.ts";
+import type { StoreView } from "../store/tables.ts";
+import { BusyAuthority, type OpenAuthority } from "./acme.ts";
+import { CHALLENGE_PATH, thumbprintOf } from "./caddy-config.ts";
+import { blocksOrder, reachProblem, type CallName } from "./name-check.ts";
+import { dueAt, failed, issued } from "./renewal.ts";
+import { hostsOf, NAMES_MAX, proxyOf, type EnabledProxy, type Host } from "../store/site-lookup.ts";
+
+const AT_ONCE_MAX = 4;
+
+/** How often a name is called while all is well, and while it is not. */
+const CHECK_MS = 10 * 60_000;
+const RECHECK_MS = 15_000;
+
+/** An order that takes longer counts as a failed attempt, and is continued by the next. */
+const POLL_MS = 1_000;
+const POLLS_MAX = 120;
+
+const OWN_CA_LIFETIME_MS = 90 * 24 * 3_600_000;
+
+export interface CertificateModules {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly openAuthority: OpenAuthority;
+  readonly callName: CallName;
+}
+
+function recordOf({ siteCertificate }: StoreView, id: string): SiteCertificate {
+  return siteCertificate.get(id) ?? make("SiteCertificate", { id });
+}
+
+class Certificates implements Controller {
+  readonly name = "certificates";
+  readonly kinds = ["proxy", "siteCertificate"] as const;
+  readonly #modules: CertificateModules;
+  readonly #scope: Scope;
+  readonly #busy = new Set<string>();
+  /** When each name was last called, by the monotonic clock. */
+  readonly #calledAt = new Map<string, number>();
+  #wake: () => void = () => {};
+
+  constructor(modules: CertificateModules, scope: Scope) {
+    this.#modules = modules;
+    this.#scope = scope;
+  }
+
+  init(_: StoreView, wake: () => void): void {
+    this.#wake = wake;
+  }
+
+  /** A change of the sites arrives as one of the proxy's status, which is when the proxies can answer for them. */
+  mark(): void {}
+
+  async act(signal: AbortSignal): Promise<number | undefined> {
+    const { store, clock } = this.#modules;
+    const proxy = proxyOf(store.view);
+    if (!proxy) return undefined;
+    let waitMs = CHECK_MS;
+    // The name that has waited longest goes first. Otherwise a few that do not answer would take every turn.
+    const turnOf = ({ name }: Host): number => this.#calledAt.get(name) ?? -1;
+    for (const host of hostsOf(store.view, proxy).toSorted((a, b) => turnOf(a) - turnOf(b))) {
+      if (!proxy.status?.served[host.name] || this.#busy.has(host.name)) continue;
+      const inMs = this.#dueIn(host, proxy);
+      if (inMs > 0) waitMs = Math.min(waitMs, inMs);
+      else if (this.#busy.size < AT_ONCE_MAX) this.#start(host, proxy);
+    }
+    await this.#forgetUnused(signal);
+    // The wall clock may jump, as after a machine's suspension.
+    return lookIn(clock, clock.now() + waitMs);
+  }
+
+  #dueIn({ name, isOwn }: Host, proxy: EnabledProxy): number {
+    const { store, clock } = this.#modules;
+    const record = recordOf(store.view, name);
+    const orderInMs = isOwn ? Infinity : dueAt(record, proxy, clock.now()) - clock.now();
+    if (proxy.spec.skipsDnsCheck) return record.reach ? 0 : orderInMs;
+    const sinceMs = clock.monotonic() - (this.#calledAt.get(name) ?? -Infinity);
+    // An order that the last call has held back waits for the next.
+    return record.reach ? RECHECK_MS - sinceMs : Math.min(orderInMs, CHECK_MS - sinceMs);
+  }
+
+  #start(host: Host, proxy: EnabledProxy): void {
+    this.#busy.add(host.name);
+    this.#scope.run(async (signal) => {
+      await this.#tend(host, proxy, signal);
+      this.#busy.delete(host.name);
+      this.#wake();
+    });
+  }
+
+  async #tend({ name, isOwn }: Host, proxy: EnabledProxy, signal: AbortSignal): Promise<void> {
+    const { store, clock, log } = this.#modules;
+    const isReached = await this.#call(name, proxy, signal);
+    const record = recordOf(store.view, name);
+    if (isOwn || dueAt(record, proxy, clock.now()) > clock.now()) return;
+    if (proxy.spec.acmeDirectory === "") return this.#sign(name, proxy, signal);
+    if (!isReached) return;
+    try {
+      await this.#order(name, proxy, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      log.warn({ name, reason: messageOf(error) }, "no certificate was issued");
+      const retryAfter = error instanceof BusyAuthority ? error.retryAfter : "";
+      await this.#write(
+        name,
+        (old) => failed(old, messageOf(error), retryAfter, clock.now()),
+        signal,
+      );
+    }
+  }
+
+  /** Notes where the name leads. Returns whether the authority may be asked. */
+  async #call(name: string, proxy: EnabledProxy, signal: AbortSignal): Promise<boolean> {
+    const { store, clock, random, callName } = this.#modules;
+    const token = newId(random);
+    const expected = `${token}.${thumbprintOf(proxy.accountKey)}`;
+    const answers = proxy.spec.skipsDnsCheck
+      ? undefined
+      : await callName(name, CHALLENGE_PATH + token, expected, signal);
+    this.#calledAt.set(name, clock.monotonic());
+    const nodes = new Set([...store.view.node.all()].map(({ status }) => status?.addr ?? ""));
+    const reach = answers ? reachProblem(name, answers, nodes) : null;
+    await this.#write(name, (old) => ({ ...old, reach }), signal);
+    return !answers || !blocksOrder(answers);
+  }
+
+  async #sign(
+    name: string,
+    { caCertificate, caKey }: EnabledProxy,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { key, csr } = await createCsr();
+    const issuer = openIssuer({ certificate: caCertificate, key: caKey, intermediates: "" });
+    const subject = { hosts: [name], commonName: "Skep site" };
+    const chain = await signLeaf(csr, subject, issuer, OWN_CA_LIFETIME_MS, this.#modules);
+    await this.#write(
+      name,
+      (old) => issued(old, { chain, key, issuer: "" }, this.#modules.clock.now()),
+      signal,
+    );
+  }
+
+  /**
+   * Invariant: the authority issues a certificate only for an order whose URL and key are stored. Whoever leads next
+   * therefore fetches that certificate instead of ordering another.
+   */
+  async #order(name: string, proxy: EnabledProxy, signal: AbortSignal): Promise<void> {
+    const { store, clock, log, openAuthority } = this.#modules;
+    const { acmeDirectory: directory } = proxy.spec;
+    const authority = await openAuthority(proxy, signal);
+    const { order: open } = recordOf(store.view, name);
+    const isOpen = open?.directory === directory && open.url !== "";
+    const key = isOpen ? open.key : (await createCsr()).key;
+    const note = (url: string): Promise<void> =>
+      this.#write(name, (old) => ({ ...old, order: { directory, key, url } }), signal);
+    // A leader that cannot write, as without a quorum or on a full disk, fails here and does not ask.
+    if (!isOpen) await note("");
+    const url = isOpen ? open.url : await authority.order(name);
+    await note(url);
+    for (let polls = 0; polls < POLLS_MAX; polls++) {
+      const state = await authority.advance(url, name, key);
+      if (state.kind === "issued") {
+        const certificate = { chain: state.chain, key, issuer: directory };
+        await this.#write(name, (old) => issued(old, certificate, clock.now()), signal);
+        return log.info({ name }, "a certificate was issued");
+      }
+      if (state.kind === "ended") {
+        await this.#write(
+          name,
+          (old) => failed({ ...old, order: null }, state.reason, "", clock.now()),
+          signal,
+        );
+        return log.warn({ name, reason: state.reason }, "no certificate was issued");
+      }
+      await sleep(clock, POLL_MS, signal);
+    }
+    throw new Error("the authority has not finished the order");
+  }
+
+  #write(
+    name: string,
+    change: (old: SiteCertificate) => SiteCertificate,
+    signal: AbortSignal,
+  ): Promise<void> {
+    return this.#modules.store.update((tx) => {
+      const old = recordOf(tx.view, name);
+      const record = change(old);
+      if (isDeepStrictEqual(record, old)) return;
+      if (old.meta) tx.update("siteCertificate", record);
+      else tx.create("siteCertificate", record);
+    }, signal);
+  }
+
+  /** A record outlasts its site, so that removing and deploying a stack orders nothing and keeps its back-off. */
+  async #forgetUnused(signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#modules;
+    const isUnused = (name: string): boolean =>
+      store.view.service.by("site", name).size === 0 && !this.#busy.has(name);
+    for (const name of this.#calledAt.keys()) if (isUnused(name)) this.#calledAt.delete(name);
+    await store.update((tx) => {
+      const unused = [...tx.view.siteCertificate.all()].filter(({ id }) => isUnused(id));
+      const endOf = (one: SiteCertificate): number => Math.max(one.expiresAtMs, one.retryAtMs);
+      for (const [at, record] of unused.toSorted((a, b) => endOf(b) - endOf(a)).entries())
+        if (at >= NAMES_MAX || endOf(record) < clock.now()) tx.remove("siteCertificate", record);
+    }, signal);
+  }
+}
+
+export async function runCertificates(
+  modules: CertificateModules,
+  signal: AbortSignal,
+): Promise<void> {
+  const scope = new Scope(signal);
+  scope.run((inner) => runController(new Certificates(modules, scope), modules, inner));
+  await scope.join();
+}

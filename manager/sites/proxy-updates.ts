@@ -1,0 +1,206 @@
+/** Sends each proxy its configuration and certificates, through a command in its task. */
+import { isDeepStrictEqual } from "node:util";
+import { sleep, type Clock } from "../../lib/clock.ts";
+import { deadline } from "../../lib/deadline.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { Limit } from "../../lib/limit.ts";
+import { Scope } from "../../lib/scope.ts";
+import { CERTIFICATES_DIR } from "../../model/sites.ts";
+import { hostnameOf, isSilent, isWanted, stateOf } from "../../model/task-state.ts";
+import { TaskState, type Task } from "../../proto/generated.ts";
+import { runController, type Controller } from "../store/controller.ts";
+import type { Store } from "../store/store.ts";
+import type { StoreEvent, StoreView } from "../store/tables.ts";
+import { runCommand, type CommandModules } from "../../proto/run-command.ts";
+import { caddyConfig, thumbprintOf } from "./caddy-config.ts";
+import { hostsOf, proxyOf, type Host } from "../store/site-lookup.ts";
+
+const AT_ONCE_MAX = 8;
+const COMMAND_LIMIT_MS = 60_000;
+const RETRY_MIN_MS = 250;
+const RETRY_MAX_MS = 30_000;
+
+/** A new task needs a moment until Caddy listens, so the first failures are not reported. */
+const QUIET_FAILURES = 5;
+
+/** A shell reads byte by byte, so many certificates would not arrive within the limit of one command. */
+const FILES_AT_ONCE = 25;
+
+/**
+ * Reads a line with all names and a line for each new certificate. Then follows `more`, or an empty line and the configuration.
+ * Each file is replaced in one step. If the input breaks off, `read` fails, and nothing is removed.
+ */
+export const SCRIPT = `set -e; umask 077; cd "$1"
+read -r names
+while read -r name pem || exit; [ -n "$pem" ]; do printf %b "$pem" >.new; mv .new "$name"; done
+[ "$name" != more ] || exit 0
+for file in *; do case " $names " in *" $file "*) ;; *) rm -f "$file" ;; esac; done
+exec caddy reload --config -`;
+
+export interface UpdateModules extends CommandModules {
+  readonly store: Store;
+  readonly clock: Clock;
+}
+
+/** The digests of hosts, by their names. */
+type Digests = Readonly<Record<string, string>>;
+
+interface Wanted {
+  readonly hosts: readonly Host[];
+  readonly digests: Digests;
+  readonly config: string;
+}
+
+/** What this leader knows of one proxy. A new leader knows nothing, and sends everything again. */
+interface Sent {
+  wanted: Wanted | undefined;
+  failures: number;
+  error: string;
+  isBusy: boolean;
+}
+
+/** The inputs of the commands that bring a proxy from `before` to `wanted`. Only the last has the configuration, which makes it ready. */
+export function inputsOf({ hosts, config }: Wanted, before: Digests): readonly string[] {
+  const keyed = hosts.filter(({ certificate }) => certificate);
+  const names = keyed.map(({ name }) => name).join(" ");
+  const files = keyed
+    .filter(({ name, digest }) => before[name] !== digest)
+    .map(({ name, certificate }) => `${name} ${certificate?.pem.replaceAll(/\r?\n/g, "\\n")}`);
+  const inputs: string[] = [];
+  while (files.length > FILES_AT_ONCE)
+    inputs.push([names, ...files.splice(0, FILES_AT_ONCE), "more\n"].join("\n"));
+  return [...inputs, [names, ...files, "", config].join("\n")];
+}
+
+function wantedIn(view: StoreView): Wanted | undefined {
+  const proxy = proxyOf(view);
+  if (!proxy) return undefined;
+  const hosts = hostsOf(view, proxy);
+  const digests = Object.fromEntries(hosts.map(({ name, digest }) => [name, digest]));
+  return { hosts, digests, config: caddyConfig(hosts, thumbprintOf(proxy.accountKey)) };
+}
+
+/** The tasks of the proxy that can be reached. One on a silent node keeps what it has, and is updated when it is back. */
+function liveProxies(view: StoreView): readonly Task[] {
+  return [...view.task.by("service", proxyOf(view)?.serviceId ?? "")].filter(
+    (task) =>
+      isWanted(task) &&
+      (stateOf(task) === TaskState.STARTING || stateOf(task) === TaskState.RUNNING) &&
+      !isSilent(view.node.get(task.nodeId)),
+  );
+}
+
+class ProxyUpdates implements Controller {
+  readonly name = "proxies";
+  readonly kinds = ["proxy", "service", "siteCertificate", "task", "node"] as const;
+  readonly #modules: UpdateModules;
+  readonly #scope: Scope;
+  readonly #limit = new Limit(AT_ONCE_MAX);
+  #sent = new Map<string, Sent>();
+  #wanted: Wanted | undefined;
+  #isDue = true;
+  #wake: () => void = () => {};
+
+  constructor(modules: UpdateModules, scope: Scope) {
+    this.#modules = modules;
+    this.#scope = scope;
+  }
+
+  init(_: StoreView, wake: () => void): void {
+    this.#wake = wake;
+  }
+
+  mark(event: StoreEvent): void {
+    const proxy = proxyOf(this.#modules.store.view);
+    if (event.kind === "task") this.#isDue ||= event.object.serviceId === proxy?.serviceId;
+    else if (event.kind === "service")
+      this.#isDue ||= Boolean(event.object.spec?.https ?? event.old?.spec?.https);
+    else this.#isDue = true;
+  }
+
+  async act(signal: AbortSignal): Promise<undefined> {
+    if (!this.#isDue) return;
+    this.#isDue = false;
+    const { view } = this.#modules.store;
+    const latest = wantedIn(view);
+    if (!isDeepStrictEqual(latest?.digests, this.#wanted?.digests)) this.#wanted = latest;
+    const wanted = this.#wanted;
+    const tasks = liveProxies(view);
+    const known = this.#sent;
+    this.#sent = new Map();
+    for (const task of tasks) {
+      const sent = known.get(task.id) ?? {
+        wanted: undefined,
+        failures: 0,
+        error: "",
+        isBusy: false,
+      };
+      this.#sent.set(task.id, sent);
+      if (wanted && sent.wanted !== wanted && !sent.isBusy)
+        this.#scope.run((inner) => this.#update(task, sent, wanted, inner));
+    }
+    await this.#noteStatus(tasks, signal);
+  }
+
+  async #update(task: Task, sent: Sent, wanted: Wanted, signal: AbortSignal): Promise<void> {
+    const { clock, store } = this.#modules;
+    sent.isBusy = true;
+    const error = await this.#limit.run(() => this.#send(task, sent, wanted, signal), signal);
+    // After a failure, nobody knows which files the proxy has.
+    sent.wanted = error === "" ? wanted : undefined;
+    sent.failures = error === "" ? 0 : sent.failures + 1;
+    const node = hostnameOf(task.nodeId, (id) => store.view.node.get(id));
+    sent.error =
+      sent.failures > QUIET_FAILURES ? `the proxy on ${node} takes no configuration: ${error}` : "";
+    if (error !== "")
+      await sleep(clock, Math.min(RETRY_MIN_MS * 2 ** (sent.failures - 1), RETRY_MAX_MS), signal);
+    sent.isBusy = false;
+    this.#isDue = true;
+    this.#wake();
+  }
+
+  /** Returns why it has failed; empty if it has not. */
+  async #send({ id }: Task, sent: Sent, wanted: Wanted, signal: AbortSignal): Promise<string> {
+    const late = new SwarmError("deadline", "it does not answer");
+    const command = ["sh", "-c", SCRIPT, "sh", CERTIFICATES_DIR];
+    try {
+      for (const text of inputsOf(wanted, sent.wanted?.digests ?? {})) {
+        using limit = deadline(this.#modules.clock, COMMAND_LIMIT_MS, signal, late);
+        const update = { taskId: id, command, input: Buffer.from(text), client: "proxy" };
+        const { exit, printed } = await runCommand(update, this.#modules, limit.signal);
+        // Caddy's log lines before its error have times, which would change the status each time.
+        if (exit !== 0) return printed.replace(/^.*Error: /, "") || `exit status ${exit}`;
+      }
+      return "";
+    } catch (error) {
+      if (signal.aborted || !isSwarmError(error)) throw error;
+      return error.message;
+    }
+  }
+
+  /** A name counts as served when all running proxies have it. One that is starting gets no clients yet. */
+  async #noteStatus(tasks: readonly Task[], signal: AbortSignal): Promise<void> {
+    const running = tasks.filter((task) => stateOf(task) === TaskState.RUNNING);
+    const isEverywhere = (name: string, digest: string): boolean =>
+      running.length > 0 &&
+      running.every(({ id }) => this.#sent.get(id)?.wanted?.digests[name] === digest);
+    const error = [...this.#sent.values()].find((one) => one.error !== "")?.error ?? "";
+    await this.#modules.store.update((tx) => {
+      const proxy = proxyOf(tx.view);
+      const before = proxy?.status ?? { served: {}, error: "" };
+      const served: Record<string, string> = {};
+      for (const { name, digest } of this.#wanted?.hosts ?? []) {
+        const known = isEverywhere(name, digest) ? digest : before.served[name];
+        if (known) served[name] = known;
+      }
+      const isSame = error === before.error && isDeepStrictEqual(served, { ...before.served });
+      if (proxy && !isSame) tx.update("proxy", { ...proxy, status: { served, error } });
+    }, signal);
+  }
+}
+
+export async function runProxyUpdates(modules: UpdateModules, signal: AbortSignal): Promise<void> {
+  const scope = new Scope(signal);
+  scope.run((inner) => runController(new ProxyUpdates(modules, scope), modules, inner));
+  await scope.join();
+}

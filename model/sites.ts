@@ -1,0 +1,63 @@
+/** What a service needs for the swarm's proxy to serve it. */
+import { make } from "../proto/codec.ts";
+import type { Service, ServiceSpec, Site, TaskSpec } from "../proto/generated.ts";
+import { ownerOf } from "./owner.ts";
+
+/** In the proxy's tasks: a file for each name, with its chain and key. */
+export const CERTIFICATES_DIR = "/run/skep-certificates";
+
+/** All names and paths that the service claims. A redirect from `www` has the port 0. */
+export function sitesOf(spec: ServiceSpec | null): readonly Site[] {
+  const { sites = [], redirectsWww = false } = spec?.https ?? {};
+  if (!redirectsWww) return sites;
+  const roots = sites.filter(({ name, path }) => path === "" && !name.startsWith("www."));
+  return [...sites, ...roots.map(({ name }) => ({ name: `www.${name}`, path: "", port: 0 }))];
+}
+
+/**
+ * A site that the service does not have yet, at a name that another owner's service has. The store refuses that, also in a
+ * rollback. Sites that it has do not count, so that an admin can give the services of a name to a team one after the other.
+ */
+export function foreignSite(
+  { id, spec }: Pick<Service, "id" | "spec">,
+  holdersOf: (name: string) => Iterable<Service>,
+): Site | undefined {
+  return sitesOf(spec).find((site) => {
+    const holders = [...holdersOf(site.name)];
+    const isKept = holders.some((one) => one.id === id && hasSite(one.spec, site));
+    return !isKept && holders.some((one) => one.id !== id && ownerOf(one.spec) !== ownerOf(spec));
+  });
+}
+
+export function hasSite(spec: ServiceSpec | null, { name, path }: Site): boolean {
+  return sitesOf(spec).some((one) => one.name === name && one.path === path);
+}
+
+/** Whether `name` is one of `domains`, or below one that begins with `*.`. */
+export function isGranted(name: string, domains: readonly string[]): boolean {
+  return domains.some((one) => (one.startsWith("*.") ? name.endsWith(one.slice(1)) : name === one));
+}
+
+export function isBehindProxy(task: TaskSpec | null): boolean {
+  return task?.networks.some(({ forSites }) => forSites) ?? false;
+}
+
+/** The task as its user has specified it. */
+export function withoutSiteParts(task: TaskSpec | null): TaskSpec | null {
+  if (!task || (!isBehindProxy(task) && !task.readiness?.forSites)) return task;
+  const networks = task.networks.filter(({ forSites }) => !forSites);
+  return { ...task, networks, readiness: task.readiness?.forSites ? null : task.readiness };
+}
+
+/**
+ * A service with sites joins the proxy's network, last, so that its own networks keep their roles. Unless it has a readiness
+ * probe, it gets one: otherwise a task would get requests before it listens, and a wrong port would pass for a working site.
+ */
+export function withSiteParts(spec: ServiceSpec, networkId: string): ServiceSpec {
+  const own = withoutSiteParts(spec.task);
+  const [site] = spec.https?.sites ?? [];
+  if (!own || !site) return own === spec.task ? spec : { ...spec, task: own };
+  const attachment = make("NetworkAttachmentConfig", { target: networkId, forSites: true });
+  const readiness = own.readiness ?? make("Probe", { target: `tcp:${site.port}`, forSites: true });
+  return { ...spec, task: { ...own, networks: [...own.networks, attachment], readiness } };
+}

@@ -1,0 +1,188 @@
+import assert from "node:assert/strict";
+import { send, type Api } from "../../client/api.ts";
+import { readService, writeService } from "../../client/calls/services.ts";
+import { createCsr } from "../../ca/csr.ts";
+import { runSwarm } from "../cli/harness.ts";
+import { serverCertificate } from "../fakes/certificates.ts";
+import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
+
+describe("the sites of services", function () {
+  this.timeout(30_000);
+  let swarm: TeamCluster;
+  let red: Api;
+  let blue: Api;
+  const create = (
+    api: Api,
+    Name: string,
+    https: string,
+    labels = {},
+    more = {},
+    container = {},
+  ) => {
+    const TaskTemplate = { ContainerSpec: { Image: "web:1", ...container } };
+    const body = { Name, Labels: { "skep.https": https, ...labels }, TaskTemplate, ...more };
+    return send(api, "POST /services/create", { body });
+  };
+  const urls = async (api: Api) => (await send(api, "GET /skep/v1/sites")).map(({ URL }) => URL);
+  async function cli(line: string, files = {}) {
+    const env = { SWARM_HOST: swarm.cluster.server.addresses[0]! };
+    const { status, out, err } = await runSwarm(line.split(" "), undefined, { env, files });
+    assert.equal(status, 0, out + err);
+    return out;
+  }
+
+  before(async () => {
+    swarm = await openTeamCluster();
+    red = await swarm.as("operator", "red");
+    blue = await swarm.as("operator", "blue");
+    await assert.rejects(create(swarm.admin, "early", "a.example.com:80"), /swarm proxy enable/);
+    await cli("proxy enable -d --own-ca --constraint node.role==manager");
+    await cli("team update red --domain *.example.com");
+    await cli("team update blue --domain *.example.com --domain example.org");
+  });
+  after(() => swarm.close());
+
+  it("belong to one team, which gets only what it has been granted", async () => {
+    await create(red, "shop", "Shop.example.com:8000");
+    await create(red, "api", "shop.example.com/api/:9000");
+    await assert.rejects(create(red, "twin", "shop.example.com:80"), /service shop is served at/);
+    for (const site of ["shop.example.com:80", "shop.example.com/login:80"])
+      await assert.rejects(create(blue, "thief", site), /has another owner/);
+    for (const name of ["example.com", "notexample.com", "example.org"])
+      await assert.rejects(create(red, "far", `${name}:80`), {
+        code: "denied",
+        message: /team update red --domain/,
+      });
+    await assert.rejects(
+      create(blue, "www", "example.org:80", { "skep.https.www": "true" }),
+      /may not use the name www/,
+    );
+    assert.deepEqual(await urls(red), ["https://shop.example.com", "https://shop.example.com/api"]);
+    assert.deepEqual(await urls(blue), []);
+  });
+
+  it("do not return, in an aborted update, to a name that another team has taken meanwhile", async () => {
+    await create(blue, "old", "moved.example.com/login:80");
+    await cli("service update -d --https elsewhere.example.com:80 old");
+    await create(red, "new", "moved.example.com:80");
+    const { store } = swarm.cluster;
+    const old = store.view.service.resolve("old");
+    assert.match(
+      store.view.refusal("service", { ...old, spec: old.previousSpec })!.message,
+      /has another owner/,
+    );
+  });
+
+  it("go to one of two teams that ask at once", async () => {
+    const both = [
+      create(red, "a", "race.example.com/a:80"),
+      create(blue, "b", "race.example.com/b:80"),
+    ];
+    assert.deepEqual((await Promise.allSettled(both)).map(({ status }) => status).toSorted(), [
+      "fulfilled",
+      "rejected",
+    ]);
+  });
+
+  it("add a network and a probe that clients never see, and stay when the grant is withdrawn", async () => {
+    await create(blue, "org", "example.org:80");
+    await cli("team update blue --domain-rm example.org");
+    const stored = () => swarm.cluster.store.view.service.resolve("org").spec!.task!;
+    const before = stored();
+    assert.deepEqual([before.networks.length, before.readiness?.target], [1, "tcp:80"]);
+    const service = await readService(blue, "org");
+    assert.deepEqual(
+      [service.Spec.TaskTemplate.Networks, service.Spec.Labels!["skep.ready"]],
+      [undefined, undefined],
+    );
+    await writeService(blue, service, service.Spec);
+    assert.deepEqual(stored(), before);
+    await cli("service update -d --https= org");
+    assert.deepEqual([stored().networks, stored().readiness], [[], null]);
+  });
+
+  it("keep teams away from the proxy and its network", async () => {
+    const TaskTemplate = {
+      ContainerSpec: { Image: "web:1" },
+      Networks: [{ Target: "skep-proxy" }],
+    };
+    await assert.rejects(
+      send(red, "POST /services/create", { body: { Name: "spy", TaskTemplate } }),
+      /skep-proxy/,
+    );
+    await assert.rejects(readService(red, "skep-proxy"), { code: "denied" });
+    await assert.rejects(
+      send(swarm.admin, "DELETE /services/:id", { id: "skep-proxy" }),
+      /proxy disable/,
+    );
+    assert.doesNotMatch(JSON.stringify(await send(swarm.admin, "GET /skep/v1/proxy")), /PRIVATE/);
+  });
+
+  for (const [site, message, more] of [
+    ["a.example.com", /with the service's port/],
+    ["*.example.com:80", /Wildcards/],
+    ["10.0.0.1:80", /IP addresses/],
+    ["{env.HOME}.example.com:80", /not a DNS name/],
+    ["a.example.com/{file.x}:80", /not a path/],
+    ["a.example.com/a/../b:80", /not a path/],
+    ["a.example.com:80,A.example.com:81", /twice/],
+    ["a.example.com:80", /dnsrr/, { EndpointSpec: { Mode: "dnsrr" } }],
+    ["a.example.com:80", /job/, { Mode: { ReplicatedJob: {} } }],
+  ] as const)
+    it(`refuse ${site} ${JSON.stringify(more) ?? ""}`, () =>
+      assert.rejects(create(swarm.admin, "bad", site, {}, more), { code: "invalid", message }));
+
+  it("take a certificate from one of the service's secrets, if it fits, and warn before it expires", async () => {
+    const { chain, key } = await serverCertificate("own.example.com");
+    const using = async (Name: string, text: string, site: string) => {
+      const { ID } = await send(red, "POST /secrets/create", { body: { Name, Data: btoa(text) } });
+      const Secrets = [
+        { SecretID: ID, SecretName: Name, File: { Name: "tls", UID: "0", GID: "0", Mode: 0o400 } },
+      ];
+      return create(red, "own", site, { "skep.https.certificate": "tls" }, {}, { Secrets });
+    };
+    await assert.rejects(
+      create(red, "own", "own.example.com:80", { "skep.https.certificate": "tls" }),
+      /no such secret/,
+    );
+    await assert.rejects(using("s1", chain, "own.example.com:80"), /unencrypted key/);
+    await assert.rejects(
+      using("s2", chain + (await createCsr()).key, "own.example.com:80"),
+      /does not belong/,
+    );
+    await assert.rejects(using("s3", chain + key, "else.example.com:80"), /not valid for else/);
+    await using("s4", (key + chain).replaceAll("\n", "\r\n"), "own.example.com:80");
+    assert.match(await cli("proxy ls"), /own.example.com +own:80 .* its certificate expires on/);
+  });
+
+  it("are remembered by a stack that got them with --https", async () => {
+    const files = { "/srv/app/compose.yaml": 'services: { web: { image: "web:1" } }' };
+    const up = (flags = "") =>
+      cli(`up -d --resolve-image never -f /srv/app/compose.yaml${flags}`, files);
+    const own = async () => (await urls(swarm.admin)).filter((url) => url.includes("app."));
+    await up(" --https web=app.example.net:80 --https web=app.example.org:80");
+    assert.match(await up(" --plan"), /Nothing would change/);
+    await up();
+    assert.deepEqual(await own(), ["https://app.example.net", "https://app.example.org"]);
+    await up(" --https web=");
+    assert.deepEqual(await own(), []);
+  });
+
+  it("keep the proxy enabled, whose settings and CA outlast a change", async () => {
+    const ca = await cli("proxy ca");
+    await cli("proxy enable -d --email ops@example.com");
+    const { Email, ACMEDirectory } = await send(swarm.admin, "GET /skep/v1/proxy");
+    const { Placement } = (await readService(swarm.admin, "skep-proxy")).Spec.TaskTemplate;
+    assert.deepEqual(
+      [Email, ACMEDirectory, Placement!.Constraints],
+      ["ops@example.com", undefined, ["node.role==manager"]],
+    );
+    await assert.rejects(send(swarm.admin, "DELETE /skep/v1/proxy"), /remove its label skep.https/);
+    for (const { ID: id, Spec } of await send(swarm.admin, "GET /services"))
+      if (Spec.Name !== "skep-proxy") await send(swarm.admin, "DELETE /services/:id", { id });
+    await cli("proxy disable");
+    assert.deepEqual(await send(swarm.admin, "GET /services"), []);
+    await cli("proxy enable -d");
+    assert.equal(await cli("proxy ca"), ca);
+  });
+});

@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { inputsOf, SCRIPT } from "../../../manager/sites/proxy-updates.ts";
+
+const host = (name: string, pem: string) => {
+  return { name, routes: [], isOwn: false, digest: pem, certificate: { pem, expiresAtMs: 0 } };
+};
+
+describe("the command that updates a proxy", () => {
+  let directory: string;
+  beforeEach(() => {
+    directory = fs.mkdtempSync(join(tmpdir(), "skep-proxy-"));
+    fs.mkdirSync(join(directory, "files"));
+    fs.writeFileSync(join(directory, "caddy"), "#!/bin/sh\ncat", { mode: 0o755 });
+  });
+  afterEach(() => fs.rmSync(directory, { recursive: true }));
+
+  function run(hosts: ReturnType<typeof host>[], before = {}, cutAt = Infinity) {
+    const wanted = { hosts, digests: {}, config: '{"apps":{}}' };
+    const env = { PATH: `${directory}:/usr/bin:/bin` };
+    const results = inputsOf(wanted, before).map((text) =>
+      spawnSync("sh", ["-c", SCRIPT, "sh", join(directory, "files")], {
+        input: text.slice(0, cutAt),
+        env,
+      }),
+    );
+    const status = Math.max(...results.map((one) => one.status!));
+    const stdout = results.map((one) => one.stdout).join("|");
+    const read = (name: string) => [name, fs.readFileSync(join(directory, "files", name), "utf8")];
+    return [
+      status,
+      String(stdout),
+      Object.fromEntries(fs.readdirSync(join(directory, "files")).map(read)),
+    ];
+  }
+
+  it("writes the certificates that have changed, removes the others' and loads the configuration", () => {
+    assert.deepEqual(run([]), [0, '{"apps":{}}', {}]);
+    run([host("a.test", "A 1\nkey\n"), host("b.test", "B\n"), host("c.test", "C\n")]);
+    const files = { "a.test": "A 2\n", "b.test": "B\n" };
+    assert.deepEqual(run([host("a.test", "A 2\n"), host("b.test", "same")], { "b.test": "same" }), [
+      0,
+      '{"apps":{}}',
+      files,
+    ]);
+  });
+
+  it("sends many certificates in parts, and the configuration last", () => {
+    const hosts = Array.from({ length: 60 }, (_, at) => host(`n${at}.test`, `${at}\n`));
+    const files = Object.fromEntries(hosts.map(({ name, digest }) => [name, digest]));
+    assert.deepEqual(run(hosts), [0, '||{"apps":{}}', files]);
+  });
+
+  it("changes nothing if its input breaks off", () => {
+    run([host("a.test", "A\n")]);
+    for (const cutAt of [0, 3, 7, 16])
+      assert.deepEqual(run([host("b.test", "a long certificate\n")], {}, cutAt), [
+        1,
+        "",
+        { "a.test": "A\n" },
+      ]);
+  });
+});
