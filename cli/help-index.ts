@@ -2,7 +2,7 @@
 export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Set up a swarm": ["install", "init", "join-token", "join", "node", "migrate"],
   "Run applications": ["up", "service", "stack", "apply", "run"],
-  "Provide what applications need": ["network", "volume", "image", "secret", "config"],
+  "Provide what applications need": ["proxy", "network", "volume", "image", "secret", "config"],
   "See what is running": ["ps", "logs", "top", "dashboard", "info"],
   "Find problems": ["doctor", "task", "events", "history", "notify"],
   "Share the swarm": ["access", "team", "token"],

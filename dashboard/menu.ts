@@ -21,6 +21,7 @@ export const MENU: readonly (readonly MenuItem[])[] = [
     item("Services", undefined, "service", "terminal"),
     item("Stacks", undefined, "stack", "editor"),
     item("Jobs"),
+    item("Sites", "GET /skep/v1/sites"),
   ],
   [item("Nodes", undefined, "node"), item("Managers"), item("Networks")],
   [

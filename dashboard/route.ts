@@ -5,6 +5,7 @@ const PLAIN = [
   "services",
   "stacks",
   "jobs",
+  "sites",
   "nodes",
   "managers",
   "networks",

@@ -5,7 +5,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addFormatFlags } from "../flags/list.ts";
-import { textFlag } from "../flags/option.ts";
+import { listFlag, textFlag } from "../flags/option.ts";
 import {
   OBJECT,
   renderListing,
@@ -14,6 +14,11 @@ import {
   type Row,
 } from "../render/listing.ts";
 import { forEachName } from "../verbs/each.ts";
+
+interface UpdateFlags extends QuotaRequest {
+  readonly domain?: readonly string[];
+  readonly domainRm?: readonly string[];
+}
 
 const LISTING: Listing<Team> = {
   table: "{{.Name}}\t{{.CPUs}}\t{{.Memory}}\t{{.Tasks}}\t{{.Ports}}\t{{.Priority}}",
@@ -27,7 +32,11 @@ const LISTING: Listing<Team> = {
     Priority: "PRIORITY",
   },
   quiet: "{{.Name}}",
-  wide: { CREATED: (team) => team.CreatedAt, NOTIFY: (team) => team.NotifyAddresses?.join() ?? "" },
+  wide: {
+    CREATED: (team) => team.CreatedAt,
+    NOTIFY: (team) => team.NotifyAddresses?.join() ?? "",
+    DOMAINS: (team) => team.Domains?.join() ?? "",
+  },
 };
 
 function rowOf(team: Team): Row {
@@ -123,10 +132,18 @@ export function addTeamCommands(team: SwarmCommand, context: Context): void {
       context.out.write(renderListing(LISTING, teams.map(rowOf), flags));
     });
 
-  const update = withQuotaFlags(team, "update", "Change a team's quotas").argument("TEAM");
-  update.action(async (name: string, flags: QuotaRequest) => {
+  const update = withQuotaFlags(team, "update", "Change a team's quotas and domains")
+    .addOption(listFlag("domain", "Let its sites have this name, or with *.NAME all below it"))
+    .addOption(listFlag("domain-rm", "Withdraw a domain; its present sites stay"))
+    .argument("TEAM");
+  update.action(async (name: string, flags: UpdateFlags) => {
     const api = await apiOf(update, context);
-    await send(api, "POST /skep/v1/teams/:name/quota", { name, body: quotaOf(flags) });
+    const { domain: Add, domainRm: Remove } = flags;
+    const quota = quotaOf(flags);
+    if (Add ?? Remove)
+      await send(api, "POST /skep/v1/teams/:name/domains", { name, body: { Add, Remove } });
+    if (!(Add ?? Remove) || Object.values(quota).some(Boolean))
+      await send(api, "POST /skep/v1/teams/:name/quota", { name, body: quota });
     const { Quota = [] } =
       (await send(api, "GET /skep/v1/teams")).find(({ Name }) => Name === name) ?? {};
     for (const use of Quota.filter(({ Used, Limit = Infinity }) => Used > Limit))

@@ -18,6 +18,12 @@ export function addUp(command: SwarmCommand, context: Context): void {
     .addOption(boolFlag("build", "Build all images again, not only those that are missing"))
     .addOption(listFlag("env-file", "Take variables from this file instead of .env", "strings"))
     .addOption(listFlag("f,file", 'Path to a Compose file, or "-" to read from stdin', "strings"))
+    .addOption(
+      listFlag(
+        "https",
+        "Serve a service at a name, as SERVICE=NAME:PORT. The stack remembers this",
+      ),
+    )
     .addOption(listFlag("profile", "Include the services of a profile", "strings"))
     .addOption(textFlag("p,project-name", "Name of the stack, by default that of the folder"))
     .addOption(boolFlag("remove-orphans", "The same as --prune"))

@@ -22,12 +22,14 @@ import {
 } from "./data-directories.ts";
 import { isEmpty, planText } from "./plan-text.ts";
 import { stackWorkOf } from "./stack-work.ts";
+import { watchSites } from "./watch-sites.ts";
 import { watchStack } from "./watch-stack.ts";
 
 /** How a stack is deployed; the flags of `stack deploy` and `apply`. */
 export interface ApplyFlags {
   readonly compose?: boolean;
   readonly detach?: boolean;
+  readonly https?: readonly string[];
   readonly plan?: boolean;
   /** The id of the only plan that may be applied. */
   readonly planned?: string;
@@ -99,6 +101,7 @@ export async function applyStack(
     logins,
     changesMode: isChange,
     hasFiles,
+    https: flags.https,
   };
   let planned = flags.planned;
   if (flags.plan || (confirm && planned === undefined)) {
@@ -132,6 +135,7 @@ async function watch(
   await watchStack(api, deployed, context, {
     wayBack: recordsIn(name, configs).length > 0 ? hint : undefined,
   });
+  await watchSites(api, name, context);
 }
 
 /** The services of the files, which an earlier deployment has written. */

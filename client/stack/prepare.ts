@@ -24,6 +24,7 @@ import { withOfferedGpus } from "./keys.ts";
 import { checkMode } from "./mode.ts";
 import { inOrder } from "./order.ts";
 import { withRetries } from "./retries.ts";
+import { givenSites, withGivenSites } from "./sites.ts";
 import { readStackObjects } from "./stack-objects.ts";
 import { validate } from "./validate.ts";
 import type { Prepared, PreparedService } from "./prepared.ts";
@@ -43,6 +44,8 @@ export interface DeployOptions {
   readonly changesMode?: boolean | undefined;
   /** Whether the client has files at a path. An empty directory on a node would not replace them. @default it has none */
   readonly hasFiles?: ((path: string) => boolean) | undefined;
+  /** Sites beside those in the files, like `web=shop.example.com:8000`. @default those of the last deployment */
+  readonly https?: readonly string[] | undefined;
   /** Deploys only the difference from the kept files. The API sets it for a request with `Base`. @default none */
   readonly edit?: StackEdit | undefined;
 }
@@ -192,10 +195,12 @@ export async function prepare(
   const limit = new Limit(REQUESTS_MAX);
   const isCreated = (path: string): boolean =>
     Boolean(loaded.shortPaths?.has(path)) && !options.hasFiles?.(path);
+  const sites = givenSites(loaded, options.https ?? []);
   const compare = (spec: ServiceSpec): Promise<PreparedService> => {
     const live = byName.get(spec.Name);
     const wanted = withCreatedPaths(inDeployedMode(spec, live, loaded), live?.Spec, isCreated);
-    return prepareService(work, wanted, live, { present, versions, untouched }, options);
+    const served = withGivenSites(wanted, live?.Spec, sites.get(spec.Name ?? ""));
+    return prepareService(work, served, live, { present, versions, untouched }, options);
   };
   const ordered = inOrder(await withOfferedGpus(work.api, stack), (spec) => spec);
   const compared = await Promise.all(

@@ -21,6 +21,7 @@ import { StackScreen, StacksScreen } from "./stacks.tsx";
 import { TeamsScreen } from "./teams.tsx";
 import { TerminalScreen } from "./terminal.tsx";
 import { VolumesScreen } from "./volumes.tsx";
+import { SitesScreen } from "./sites.tsx";
 
 /** Times such as "5 seconds ago" are renewed this often. */
 const TICK_MS = 5_000;
@@ -62,6 +63,8 @@ export function Screen({ known, route }: { known: Followed; route: Route }): JSX
       return <StackEditorScreen key={route.name} name={route.name} />;
     case "jobs":
       return <JobsScreen {...view} />;
+    case "sites":
+      return <SitesScreen {...view} />;
     case "nodes":
       return <NodesScreen {...view} />;
     case "node":
