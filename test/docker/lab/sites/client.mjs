@@ -1,0 +1,52 @@
+// client.mjs ADDRESS…: sends POST requests for shop.example.com until the file "stop" exists, half of them on connections
+// that stay open. It also holds a WebSocket and a stream. Prints how often it got each answer, and the serial numbers.
+import fs from "node:fs";
+import https from "node:https";
+
+const addresses = process.argv.slice(2);
+const ca = fs.readFileSync("root.crt");
+const name = { servername: "shop.example.com", ca };
+const headers = { Host: "shop.example.com" };
+const answers = {};
+const serials = new Set();
+const count = (text) => (answers[text] = (answers[text] ?? 0) + 1);
+
+function post(host, agent) {
+  return new Promise((resolve) => {
+    const request = https.request(
+      { ...name, host, agent, headers, method: "POST" },
+      async (reply) => {
+        const { serialNumber } = reply.socket.getPeerCertificate();
+        if (serialNumber) serials.add(serialNumber);
+        resolve(
+          `${reply.statusCode} ${(await reply.toArray().catch(() => [])).join("").split(" ")[0]}`,
+        );
+      },
+    );
+    request.on("error", ({ message }) => resolve(message)).end("row");
+  });
+}
+
+async function load(keepAlive) {
+  const agent = new https.Agent({ keepAlive, maxCachedSessions: 0 });
+  for (let turn = 0; !fs.existsSync("stop"); turn++) {
+    count(await post(addresses[turn % addresses.length], agent));
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  }
+}
+
+const held = { ...name, host: addresses[0], agent: false, path: "/api/hold" };
+const watch = (what) => (source) =>
+  source
+    .on("error", () => {})
+    .on("close", () => count(`${what} closed`))
+    .resume();
+const upgrade = { ...headers, Connection: "Upgrade", Upgrade: "websocket" };
+https
+  .get({ ...held, headers: upgrade })
+  .on("upgrade", (_, socket) => count("WebSocket") && watch("WebSocket")(socket));
+https.get({ ...held, headers }, (reply) => count("stream") && watch("stream")(reply));
+
+await Promise.all([load(true), load(false)]);
+console.log(JSON.stringify({ answers, serials: [...serials] }));
+process.exit();

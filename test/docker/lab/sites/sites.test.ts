@@ -1,0 +1,199 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { addCaddy, missingForHttps, startPebble } from "../../../lab/https.ts";
+import { useLab } from "../../../lab/lab.ts";
+import { skipWhere } from "../../../skip-where.ts";
+import { until } from "../../../system/until.ts";
+import { IMAGE } from "../../busybox-image.ts";
+
+const NAME = "shop.example.com";
+/** Of a certificate. It is renewed after two thirds of that. */
+const LIFETIME_S = 120;
+
+/** The machines' own Node.js runs the application. */
+const COMPOSE = `
+x-app: &app
+  image: ${IMAGE}
+  command: /usr/bin/node /srv/server.mjs
+  volumes: ["/usr:/usr:ro", "/usr/lib:/lib:ro", "/usr/lib64:/lib64:ro", "./server.mjs:/srv/server.mjs"]
+services:
+  web: { <<: *app, environment: { V: old }, deploy: { replicas: 2, update_config: { monitor: 1s } } }
+  api: { <<: *app, environment: { V: api }, stop_grace_period: 1s, deploy: { labels: { skep.https: "${NAME}/api:8000" } } }
+`;
+
+describe("the swarm's proxy, with Caddy and Pebble on three managers", function () {
+  this.timeout(400_000);
+  this.bail(true);
+  before(function () {
+    skipWhere(this, missingForHttps());
+  });
+  const lab = useLab({ managers: 3, workers: 0 });
+  const hosts = () => lab.members.map(({ host }) => host);
+  const addresses = () => hosts().map(({ index }) => lab.site.lan.address(index));
+  const run = (script: string) => lab.member("m1").host.run(`cd /root/shop; ${script}`);
+  const outsider = () => lab.site.machines.at(-1)!;
+  const curl = (address: string, rest: string) =>
+    outsider().run(`curl -sS -m 30 --cacert root.crt --connect-to ::${address}: ${rest}`);
+  const orders = () =>
+    outsider()
+      .journal("pebble")
+      .match(/Added order/g)?.length;
+  const sites = () => run("swarm proxy ls --format '{{.URL}} {{.State}} {{.Error}}'");
+
+  async function resolveTo(...lines: readonly string[]): Promise<void> {
+    for (const host of lab.site.machines)
+      await host.run(
+        `printf '%s\\n' "127.0.0.1 localhost ${host.name}" ${lines.map((line) => `"${line}"`).join(" ")} >/etc/hosts`,
+      );
+  }
+
+  /** What clients see while `act` runs. */
+  async function during(act: () => Promise<unknown>) {
+    await outsider().run("rm -f stop");
+    const client = outsider().run(`node client.mjs ${addresses().join(" ")}`);
+    await act().finally(() => outsider().run("sleep 1; touch stop"));
+    return JSON.parse(await client) as { answers: Record<string, number>; serials: string[] };
+  }
+
+  before(async () => {
+    const outside = await lab.site.add("outside");
+    await outside.boot();
+    await outside.copy([join(import.meta.dirname, "client.mjs")]);
+    const pebble = await startPebble(outside, lab.site.lan.address(outside.index), LIFETIME_S);
+    outside.write("/root/root.crt", pebble.root);
+    for (const host of hosts()) await addCaddy(host, lab.site.dir);
+    const { host } = lab.member("m1");
+    host.write("/root/shop/compose.yaml", COMPOSE);
+    host.write("/root/shop/pebble.crt", pebble.ca);
+    await host.copy([join(import.meta.dirname, "server.mjs")], "/root/shop");
+    await resolveTo(`${lab.site.lan.address(outside.index)} ${NAME}`);
+    await run(
+      `swarm proxy enable --acme-directory ${pebble.directory} --acme-ca pebble.crt --email ops@example.com`,
+    );
+  });
+
+  it("does not ask the authority while DNS is wrong, and says so", async () => {
+    const up = `cd /root/shop; swarm up --resolve-image never --https web=${NAME}:8000`;
+    const { code, out } = await lab.member("m1").host.try(up);
+    assert.equal(code, 1);
+    assert.match(
+      out,
+      /https:\/\/shop.example.com failing: .* where port 80 does not answer.* Next: point/,
+    );
+    assert.match(
+      (await lab.member("m1").host.try("swarm doctor")).out,
+      /^broken .*shop.example.com.* is not served/m,
+    );
+    assert.equal(orders(), undefined);
+  });
+
+  it("orders one certificate although the leader is killed meanwhile, and serves it on every node", async () => {
+    const leader = await run(
+      "swarm node ls --format '{{.Hostname}} {{.ManagerStatus}}' | sed -n 's/ Leader//p'",
+    );
+    await resolveTo(...addresses().map((address) => `${address} ${NAME}`));
+    await until("the challenge is checked", async () =>
+      outsider().journal("pebble").includes("Pulled a task"),
+    );
+    await lab.member(leader).host.run("systemctl kill --signal KILL --kill-whom main swarmd");
+    assert.doesNotMatch(outsider().journal("pebble"), /Issued certificate/);
+    await until("the sites are served", async () => (await sites()).match(/ ready/g)?.length === 2);
+    assert.equal(orders(), 1);
+    const client = lab.site.lan.address(outsider().index);
+    for (const address of addresses()) {
+      assert.equal(
+        await curl(address, `-H 'X-Forwarded-For: 1.2.3.4' https://${NAME}/apiary`),
+        `old ${client} 0`,
+      );
+      assert.equal(await curl(address, `https://${NAME}/api/rows`), `api ${client} 0`);
+      assert.equal(
+        await curl(address, `-w '%{redirect_url}' 'http://${NAME}/a?b'`),
+        `https://${NAME}/a?b`,
+      );
+    }
+    await outsider().run("truncate -s 1G large");
+    assert.match(await curl(addresses()[0]!, `-T large https://${NAME}/`), / 1073741824$/);
+  });
+
+  it("loses no request and no open connection in ten updates and a renewal", async () => {
+    const { answers, serials } = await during(async () => {
+      const before = orders()!;
+      for (let turn = 0; turn < 10; turn++)
+        await run("swarm service update --quiet --force shop_web");
+      await until("a renewal has begun", async () => orders()! > before, LIFETIME_S * 1_000);
+      await until(
+        "it is served",
+        async () =>
+          (await sites()).match(/ ready/g)?.length === 2 &&
+          outsider()
+            .journal("pebble")
+            .match(/Issued certificate/g)?.length === orders(),
+      );
+    });
+    assert.deepEqual(Object.keys(answers).toSorted(), ["200 old", "WebSocket", "stream"]);
+    assert.ok(
+      serials.length > 1 && answers["200 old"]! > 500,
+      JSON.stringify({ answers, serials }),
+    );
+  });
+
+  it("gives a canary its share", async () => {
+    await run('swarm service update --quiet --env-add V=new --update-steps "10%, wait" shop_web');
+    const all = await curl(addresses()[1]!, `-w '\\n' 'https://${NAME}/[1-1000]'`);
+    const share = all.match(/^new/gm)!.length / 1_000;
+    assert.ok(share >= 0.05 && share <= 0.15, `${share}`);
+    await run("swarm service rollback --quiet shop_web");
+  });
+
+  it("keeps open connections when a site is added, and keeps its service from the others", async () => {
+    const { answers } = await during(() =>
+      run(
+        `swarm service create --quiet --name other --https other.example.com:80 --https-www --no-resolve-image ${IMAGE} busybox httpd -f -h /bin`,
+      ),
+    );
+    assert.deepEqual(
+      Object.keys(answers)
+        .filter((one) => /WebSocket|stream/.test(one))
+        .toSorted(),
+      ["WebSocket", "stream"],
+    );
+    const onProxyNetwork = async (service: string) =>
+      (
+        await run(
+          `swarm service inspect --format '{{range .Endpoint.VirtualIPs}}{{.NetworkID}} {{.Addr}}{{"\\n"}}{{end}}' ${service} | grep $(swarm network inspect -f {{.Id}} skep-proxy)`,
+        )
+      ).replace(/^\S+ |\/.*/g, "");
+    const fetch = async (from: string, url: string) =>
+      (await lab.member("m1").host.try(`swarm service exec ${from} busybox nc -z -w 2 ${url}`))
+        .code;
+    const api = `${await onProxyNetwork("shop_api")} 8000`;
+    assert.deepEqual([await fetch("skep-proxy", api), await fetch("other", api)], [0, 1]);
+    assert.deepEqual(
+      [await fetch("shop_web", "shop_api 8000"), await fetch("other", "shop_api 8000")],
+      [0, 1],
+    );
+  });
+
+  it("changes nothing when the stack is deployed again without --https", async () => {
+    await run("swarm up --resolve-image never");
+    assert.match(await run("swarm up --resolve-image never --plan"), /Nothing would change/);
+    assert.match(await sites(), new RegExp(`^https://${NAME} ready`, "m"));
+  });
+
+  it("brings a proxy back with its configuration, and serves without a quorum", async () => {
+    await run("swarm proxy enable --own-ca");
+    outsider().write("/root/root.crt", await run("swarm proxy ca"));
+    await run("docker kill $(docker ps -q --filter name=skep-proxy)");
+    const served = (address: string) => curl(address, `-f https://${NAME}/`);
+    for (const address of addresses()) await until(`${address} serves`, () => served(address));
+    assert.equal(
+      await curl(addresses()[0]!, "-w '%{redirect_url}' https://www.other.example.com/a"),
+      "https://other.example.com/a",
+    );
+    for (const host of hosts())
+      await host.run("systemctl kill --signal STOP --kill-whom main swarmd");
+    for (const address of addresses()) assert.match(await served(address), /^old /);
+    for (const host of hosts())
+      await host.run("systemctl kill --signal CONT --kill-whom main swarmd");
+  });
+});
