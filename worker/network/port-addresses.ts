@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import type { networkInterfaces } from "node:os";
 import { isInterfaceName, isLinkLocal } from "../../lib/host-address.ts";
 import { blockOf, isAddressIn } from "../../lib/subnet.ts";
@@ -28,6 +29,13 @@ export function addressFinder(
 ): (port: PortConfig) => readonly string[] | null {
   let interfaces: NodeInterfaces | undefined;
   return (port) => (isRestricted(port) ? addressesOf(port, (interfaces ??= read())) : null);
+}
+
+/** The single addresses that a port names, normalized, whether the node has them or not. */
+export function literalAddresses({ hostAddresses }: PortConfig): readonly string[] {
+  return hostAddresses
+    .filter((text) => isIP(text) !== 0)
+    .flatMap((address) => blockOf(address)?.split("/")[0] ?? []);
 }
 
 function matching(wanted: string, interfaces: NodeInterfaces): readonly string[] {

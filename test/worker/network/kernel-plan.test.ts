@@ -392,6 +392,23 @@ describe("the plan of the host's nft table", () => {
     assert.deepEqual(setsFor("idle", at("127.0.0.1")), {});
   });
 
+  it("is ready for an address that the node does not have yet, but routes it only once it does", () => {
+    const hostAddresses = ["198.51.100.7", "2001:DB8:0::7", "203.0.113.0/24"];
+    const ports = [{ ...http, hostAddresses }];
+    assert.deepEqual(setsFor("web", { ports }), { "forwarded-at": ["198.51.100.7 . 6 . 8080"] });
+    assert.deepEqual(setsFor("web", { ports }, IPV6), {
+      "forwarded-at": ["2001:db8::7 . 6 . 8080"],
+    });
+    const rules = [IPV4, IPV6]
+      .flatMap((family) => Object.values(HOST_TABLE.chains(family)))
+      .flatMap((chain) => chain.rules)
+      .filter((rule) => rule.includes("@forwarded-at"));
+    assert.deepEqual(
+      rules.map((rule) => rule.includes("fib daddr type local")),
+      [true, true, true, true],
+    );
+  });
+
   it("accepts VXLAN only from peers, and includes the port of encrypted overlays", () => {
     const overlays = [web(), web({ options: { encrypted: "" } })].map(seen);
     assert.deepEqual(setsOf(HOST_TABLE.commonRules?.(overlays, IPV4)), {

@@ -4,7 +4,7 @@ import { GATEWAY_BRIDGE } from "../../../../model/overlay.ts";
 import { isRestricted } from "../../../../model/restricted-ports.ts";
 import { PortProtocol } from "../../../../proto/generated.ts";
 import { isRelayed } from "../../client-policy.ts";
-import { addressFinder } from "../../port-addresses.ts";
+import { addressFinder, literalAddresses } from "../../port-addresses.ts";
 import { fromRelay, LOCAL_PORT, toSink } from "../encryption/relay-path.ts";
 import { IPV4, IPV6, type Family } from "../family.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
@@ -25,7 +25,7 @@ function sets({ addressType: address }: Family): Readonly<Record<string, string>
     // Published ports with a serving task, and those without one, whose clients are refused.
     forwarded: "type inet_proto . inet_service;",
     refused: "type inet_proto . inet_service;",
-    // Published ports with a serving task that are restricted to certain addresses.
+    // Published ports with a serving task that are restricted to certain addresses. The node need not have them.
     "forwarded-at": `type ${address} . inet_proto . inet_service;`,
   };
 }
@@ -40,7 +40,7 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
   const loopback = family === IPV4 ? "127.0.0.0/8" : "::1";
   const toPort = "fib daddr type local meta l4proto . th dport";
   const forward = `${toPort} @forwarded dnat to ${FABRIC_END[ip]}`;
-  const forwardAt = `${ip} daddr . meta l4proto . th dport @forwarded-at dnat to ${FABRIC_END[ip]}`;
+  const forwardAt = `${ip} daddr . meta l4proto . th dport @forwarded-at fib daddr type local dnat to ${FABRIC_END[ip]}`;
   const isPlain = "udp dport != @encrypted-ports";
   const isFromPeer = `udp dport @vxlan-ports ${ip} saddr @peers`;
   return {
@@ -127,7 +127,9 @@ function rulesOf(overlay: LocalOverlay, family: Family): Rules {
     const element = `${protocol.number} . ${port.publishedPort}`;
     const addresses = addressesOf(port);
     if (addresses) {
-      for (const address of spread.backends.length > 0 ? addresses : [])
+      // A floating address must be in the set before it arrives: the node's addresses are read only now and then.
+      const expected = new Set([...addresses, ...literalAddresses(port)]);
+      for (const address of spread.backends.length > 0 ? expected : [])
         if (family.of(address, address) !== "")
           elements.put("forwarded-at", `${address} . ${element}`);
       continue;
