@@ -1,4 +1,4 @@
-# Caddy serves "web" over HTTPS, and gets its certificate (docs/https.md).
+# Caddy serves "web" over HTTPS, and gets its certificate (docs/own-proxy.md).
 services:
   caddy:
     image: caddy:2
@@ -12,7 +12,13 @@ services:
     volumes:
       - certificates:/data
     deploy:
-      labels: [skep.volume=sticky]
+      labels:
+        - skep.volume=sticky
+        # Only this node answers, and so the proxy sees the client's address.
+        - skep.network.external-policy=local
+      placement:
+        constraints:
+          - node.hostname == ${NODE:?the node that your site's name points at}
 
   web:
     image: nginx:1.26
@@ -20,6 +26,7 @@ services:
       replicas: 2
       update_config:
         order: start-first
+      labels: [skep.ready=tcp:80]
 
 configs:
   caddyfile:

@@ -1,10 +1,12 @@
-# Traefik routes to every service that has labels like those of "web", and gets its certificate (docs/https.md).
+# Traefik routes to every service that has labels like those of "web", and gets its certificate (docs/own-proxy.md).
 services:
   traefik:
     image: traefik:v3
     command:
       - --providers.swarm.exposedByDefault=false
       - --providers.swarm.network=proxy
+      # The swarm balances connections. One that was reused would miss a canary, and break when its task stops.
+      - --serversTransport.maxIdleConnsPerHost=-1
       - --entryPoints.http.address=:80
       - --entryPoints.http.http.redirections.entryPoint.to=https
       - --entryPoints.https.address=:443
@@ -18,9 +20,14 @@ services:
       - /var/run/docker.sock:/var/run/docker.sock
       - certificates:/data
     deploy:
-      labels: [skep.volume=sticky]
+      labels:
+        - skep.volume=sticky
+        # Only this node answers, and so the proxy sees the client's address.
+        - skep.network.external-policy=local
       placement:
-        constraints: [node.role == manager]
+        constraints:
+          - node.hostname == ${NODE:?the manager that your site's name points at}
+          - node.role == manager
 
   web:
     image: nginx:1.26
@@ -30,6 +37,7 @@ services:
       update_config:
         order: start-first
       labels:
+        - skep.ready=tcp:80
         - traefik.enable=true
         - traefik.swarm.lbswarm=true
         - traefik.http.routers.web.rule=Host(`${DOMAIN:?the name of your site}`)

@@ -45,6 +45,7 @@ nav:
       - Networking:
           - docs/networks.md
           - docs/https.md
+          - docs/own-proxy.md
           - docs/tunnels.md
           - docs/addresses.md
       - Updates and placement:

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
 import { blocksOf, ROOT } from "../../docs/blocks.ts";
-import { addImage, addMachine, LAN } from "../../docs/setting.ts";
+import { addMachine, LAN } from "../../docs/setting.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import type { Machine } from "../../lab/machine.ts";
 import { useSite } from "../../lab/site.ts";
@@ -25,6 +25,15 @@ https://${ACME} {
   acme_server
 }`;
 
+/** Stands in for nginx: it keeps connections open, ends gracefully, and answers with its version and the client's address. */
+const WEB = [
+  "/caddy",
+  "respond",
+  "--listen",
+  ":80",
+  "{env.V} {http.request.header.X-Forwarded-For}",
+];
+
 const PLAIN = `
 services:
   traefik:
@@ -36,14 +45,16 @@ services:
 networks: { proxy: { external: true } }
 `;
 
-describe("docs/https.md, with Caddy, Traefik and a local ACME server", function () {
+describe("docs/own-proxy.md, with Caddy, Traefik and a local ACME server", function () {
   this.timeout(150_000);
   this.bail(true);
   const site = useSite(LAN);
   let [manager, worker] = [] as unknown as [Machine, Machine];
-  const [caddy, traefik] = blocksOf("docs/https.md").map(({ text }) => text.replace(/^\w+# /, ""));
-  /** Verifies the certificate; prints the status, which is 000 after a timeout. */
-  const CURL = `curl -s -m 3 --cacert root.crt -o /dev/null -w '%{http_code}\\n' https://${DOMAIN}/`;
+  const [caddy, traefik] = blocksOf("docs/own-proxy.md").map(({ text }) =>
+    text.replace(/^\w+# /, ""),
+  );
+  /** Sends a POST, which no proxy repeats. Verifies the certificate; prints the status, which is 000 after a timeout. */
+  const CURL = `curl -s -m 3 -d row --cacert root.crt -o /dev/null -w '%{http_code}\\n' https://${DOMAIN}/`;
   const served = (command = CURL): Promise<unknown> =>
     eventually(
       "the site is served",
@@ -75,13 +86,28 @@ describe("docs/https.md, with Caddy, Traefik and a local ACME server", function 
     return [...new Set(statuses)].toSorted();
   }
 
-  /** An image like the official one, which trusts the local authority. */
-  async function addProxyImage(
+  async function assertCanaryAndClient(service: string): Promise<void> {
+    await manager.run(
+      `swarm service update --quiet --env-add V=new --update-monitor 1s --update-steps "10%, wait" ${service}`,
+    );
+    const all = await worker.run(
+      `curl -fsS --cacert root.crt -w '\\n' 'https://${DOMAIN}/[1-500]'`,
+    );
+    const answers = all.split("\n");
+    assert.deepEqual([...new Set(answers)].toSorted(), ["new 10.0.0.2", "old 10.0.0.2"]);
+    const share = answers.filter((one) => one.startsWith("new")).length / answers.length;
+    assert.ok(share >= 0.05 && share <= 0.15, `${share}`);
+    await manager.run(`swarm service rollback --quiet ${service}`);
+  }
+
+  /** An image of one program, which trusts the local authority. */
+  async function addImage(
+    machine: Machine,
     name: string,
     program: string,
     changes: readonly string[],
   ): Promise<void> {
-    await manager.run(`set -e; mkdir -p ${program}/etc/ssl/certs; cp root.crt ${program}/etc/ssl/certs/ca-certificates.crt
+    await machine.run(`set -e; mkdir -p ${program}/etc/ssl/certs; cp root.crt ${program}/etc/ssl/certs/ca-certificates.crt
       cp --parents --dereference /lib64/ld-* ${program}
       tar -c -C ${program} . -C /opt/proxies ${program} | docker import ${changes.map((one) => `-c '${one}'`).join(" ")} - ${name}`);
   }
@@ -101,7 +127,6 @@ describe("docs/https.md, with Caddy, Traefik and a local ACME server", function 
       site().machines.map(async (machine) => {
         await machine.boot();
         await machine.run("swarm install --docker-socket");
-        await addImage(machine, "nginx:1.26");
       }),
     );
     await worker.run(
@@ -110,6 +135,8 @@ describe("docs/https.md, with Caddy, Traefik and a local ACME server", function 
     const root = worker.file("/root/.local/share/caddy/pki/authorities/local/root.crt");
     await eventually("the authority has a root", () => fs.existsSync(root));
     for (const machine of site().machines) await machine.copy([root]);
+    for (const machine of site().machines)
+      await addImage(machine, "nginx:1.26", "caddy", ["ENV V=old", `CMD ${JSON.stringify(WEB)}`]);
     await manager.run("swarm init --advertise-addr 10.0.0.1");
     await worker.run(
       `swarm join --token ${await manager.run("swarm join-token -q worker")} 10.0.0.1`,
@@ -117,16 +144,17 @@ describe("docs/https.md, with Caddy, Traefik and a local ACME server", function 
   });
 
   it("Caddy gets a certificate, and loses no request in an update", async () => {
-    await addProxyImage("caddy:2", "caddy", [
+    await addImage(manager, "caddy:2", "caddy", [
       "ENV XDG_DATA_HOME=/data",
       'CMD ["/caddy", "run", "--config", "/etc/caddy/Caddyfile"]',
     ]);
-    // Only the manager has the image.
-    await manager.run("swarm node update --availability pause machine2");
     await deploy(caddy);
-    await manager.run("swarm node activate machine2");
     await served();
     assert.deepEqual(await statusesDuringUpdate("site_web"), ["200"]);
+  });
+
+  it("Caddy gives a canary its share, and names the client", async () => {
+    await assertCanaryAndClient("site_web");
     await manager.run("swarm stack rm site");
     await eventually(
       "Caddy has stopped",
@@ -136,10 +164,14 @@ describe("docs/https.md, with Caddy, Traefik and a local ACME server", function 
   });
 
   it("Traefik gets a certificate, and loses no request in an update", async () => {
-    await addProxyImage("traefik:v3", "traefik", ['ENTRYPOINT ["/traefik"]']);
+    await addImage(manager, "traefik:v3", "traefik", ['ENTRYPOINT ["/traefik"]']);
     await deploy(traefik);
     await served();
     assert.deepEqual(await statusesDuringUpdate("edge_web"), ["200"]);
+  });
+
+  it("Traefik gives a canary its share, and names the client", async () => {
+    await assertCanaryAndClient("edge_web");
   });
 
   it("Traefik never waits for a task that is gone", async () => {
