@@ -11,6 +11,7 @@ import { hasSwarmdFlags, runWithSwarmdFlags } from "./node-flags.ts";
 import { clusterSuite } from "./cluster/suite.ts";
 import { containersSuite } from "./containers/suite.ts";
 import { dataSuite } from "./data.ts";
+import { httpsSuite } from "./https.ts";
 import { parseCommandLine } from "./options.ts";
 import { metricsSuite } from "./metrics.ts";
 import { networksSuite } from "./networks/suite.ts";
@@ -48,6 +49,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["nomad", nomadSuite],
   ["data", dataSuite],
   ["networks", networksSuite],
+  ["https", httpsSuite],
   ["stacks", stacksSuite],
   ["parsers", parsersSuite],
   ["startup", startupSuite],

@@ -1,0 +1,170 @@
+import assert from "node:assert/strict";
+import { execFileSync, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { readFile, writeFile } from "node:fs/promises";
+import type { IncomingMessage } from "node:http";
+import { Agent, get } from "node:https";
+import { join } from "node:path";
+import { createSecureContext } from "node:tls";
+import { caddyConfig } from "../manager/sites/caddy-config.ts";
+import type { Host } from "../manager/store/site-lookup.ts";
+import { CERTIFICATES_DIR } from "../model/sites.ts";
+import { make } from "../proto/codec.ts";
+import { reservePort } from "../test/fakes/reserve-port.ts";
+import { end, start } from "./child.ts";
+import { cpuSeconds } from "./cpu-time.ts";
+import { closedLoop, type LoadResult } from "./load.ts";
+import { resultOf, type CaseResult } from "./report.ts";
+import { isWanted, type BenchModules, type BenchOptions } from "./suite.ts";
+import { until } from "./waiting.ts";
+
+const CADDY = process.env["SKEP_CADDY"] ?? "caddy";
+const NAME = "shop.example.com";
+const LOOPBACK = "127.0.0.1";
+const LOAD = { inFlight: 16, ms: 3_000 } as const;
+/** Whether the clients of each case keep their connections. */
+const CASES = { open: true, handshake: false } as const;
+
+interface Proxy {
+  readonly child: ChildProcess;
+  readonly port: number;
+}
+
+interface Sample extends LoadResult {
+  /** CPU time for one request, milliseconds. */
+  readonly proxyMs: number;
+  readonly serviceMs: number;
+}
+
+/** Writes a certificate with its key, as the leader does, and returns both. */
+async function addCertificate(file: string): Promise<string> {
+  const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${NAME}`;
+  const rest = ["-addext", `subjectAltName=DNS:${NAME}`, "-keyout", `${file}.key`];
+  const chain = execFileSync("openssl", [...request.split(" "), ...rest], { stdio: "pipe" });
+  const pem = chain.toString() + (await readFile(`${file}.key`, "utf8"));
+  await writeFile(file, pem);
+  return pem;
+}
+
+/** What the leader sends for one site, with other ports and another directory, and without the admin API. */
+async function swarmConfig(directory: string, port: number, servicePort: number): Promise<string> {
+  const service = make("Service", {});
+  const routes = [{ name: NAME, path: "", port: servicePort, address: LOOPBACK, service }];
+  const host: Host = { name: NAME, routes, certificate: undefined, isOwn: false, digest: "" };
+  const text = caddyConfig([host], "")
+    .replace('":443"', `"${LOOPBACK}:${port}"`)
+    .replace('":80"', `"${LOOPBACK}:${await reservePort()}"`)
+    .replaceAll(/127\.0\.0\.1:2020\b/g, `${LOOPBACK}:${await reservePort()}`)
+    .replace(CERTIFICATES_DIR, directory);
+  return JSON.stringify({ ...(JSON.parse(text) as object), admin: { disabled: true } });
+}
+
+function plainCaddyfile(certificate: string, port: number, servicePort: number): string {
+  return `{
+    admin off
+    auto_https off
+  }
+  https://${NAME}:${port} {
+    bind ${LOOPBACK}
+    tls ${certificate} ${certificate}
+    reverse_proxy ${LOOPBACK}:${servicePort}
+  }`;
+}
+
+async function request(agent: Agent, port: number): Promise<true> {
+  const sent = get({ agent, host: LOOPBACK, port, servername: NAME, headers: { Host: NAME } });
+  const [reply] = (await once(sent, "response")) as [IncomingMessage];
+  assert.equal((await reply.toArray()).join(""), "ok");
+  return true;
+}
+
+function resultsOf(name: string, ours: Sample[], peer: Sample[]): readonly CaseResult[] {
+  const result = (suffix: string, field: keyof Sample): CaseResult =>
+    resultOf({
+      case: name + suffix,
+      unit: field === "rate" ? "requests/s" : "ms",
+      better: field === "rate" ? "higher" : "lower",
+      ours: ours.map((sample) => sample[field]),
+      peer: peer.map((sample) => sample[field]),
+    });
+  return [
+    result("", "rate"),
+    result("/p50", "p50"),
+    result("/cpu", "proxyMs"),
+    result("/cpu/service", "serviceMs"),
+  ];
+}
+
+/** Caddy with the swarm's configuration, beside a plain Caddy, on loopback. Needs `openssl`, and Caddy in PATH or `SKEP_CADDY`. */
+export async function httpsSuite(
+  options: BenchOptions,
+  { clock, directory, say, signal }: BenchModules,
+): Promise<readonly CaseResult[]> {
+  say(`Caddy ${execFileSync(CADDY, ["version"], { encoding: "utf8" }).trim()}`);
+  const children: ChildProcess[] = [];
+  const caddy = (...args: readonly string[]): ChildProcess => {
+    const env = { XDG_CONFIG_HOME: directory, XDG_DATA_HOME: directory };
+    const child = start({ command: CADDY, args, env, quiet: true });
+    children.push(child);
+    return child;
+  };
+  const certificate = join(directory, NAME);
+  const secureContext = createSecureContext({ ca: await addCertificate(certificate) });
+  // Without cached sessions, each new connection has a full handshake.
+  const agentOf = (keepAlive: boolean): Agent =>
+    new Agent({ keepAlive, secureContext, maxCachedSessions: 0 });
+  const servicePort = await reservePort();
+  const service = caddy("respond", "--listen", `${LOOPBACK}:${servicePort}`, "ok");
+
+  async function startProxy(file: string, port: number, config: string): Promise<Proxy> {
+    await writeFile(join(directory, file), config);
+    const child = caddy("run", "--config", join(directory, file));
+    const answers = (): Promise<true | undefined> =>
+      request(agentOf(false), port).catch(() => undefined);
+    await until(`Caddy serves ${file}`, answers, signal);
+    return { child, port };
+  }
+
+  async function measure({ child, port }: Proxy, keepAlive: boolean): Promise<Sample> {
+    signal.throwIfAborted();
+    const agent = agentOf(keepAlive);
+    const cpuMs = ({ pid = 0 }: ChildProcess): number => 1_000 * cpuSeconds([pid]);
+    const proxyBefore = cpuMs(child);
+    const serviceBefore = cpuMs(service);
+    let requests = 0;
+    const load = await closedLoop(LOAD, clock, () => {
+      requests++;
+      return request(agent, port);
+    });
+    agent.destroy();
+    return {
+      ...load,
+      proxyMs: (cpuMs(child) - proxyBefore) / requests,
+      serviceMs: (cpuMs(service) - serviceBefore) / requests,
+    };
+  }
+
+  try {
+    const ourPort = await reservePort();
+    const ourConfig = await swarmConfig(directory, ourPort, servicePort);
+    const swarm = await startProxy("swarm.json", ourPort, ourConfig);
+    const plainPort = await reservePort();
+    const plainConfig = plainCaddyfile(certificate, plainPort, servicePort);
+    const plain = await startProxy("Caddyfile", plainPort, plainConfig);
+    const results: CaseResult[] = [];
+    for (const [name, keepAlive] of Object.entries(CASES)) {
+      if (!isWanted(options, name)) continue;
+      say(name);
+      const ours: Sample[] = [];
+      const peer: Sample[] = [];
+      for (let round = 0; round < options.rounds; round++) {
+        ours.push(await measure(swarm, keepAlive));
+        peer.push(await measure(plain, keepAlive));
+      }
+      results.push(...resultsOf(name, ours, peer));
+    }
+    return results;
+  } finally {
+    await Promise.all(children.map((child) => end(child, "SIGKILL")));
+  }
+}
