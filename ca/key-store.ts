@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { mkdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../lib/clock.ts";
-import { failedPrecondition, isSwarmError, messageOf, SwarmError } from "../lib/errors.ts";
+import { failedPrecondition, isSwarmError, messageOf, type SwarmError } from "../lib/errors.ts";
 import { SerialQueue } from "../lib/serial-queue.ts";
 import type { TlsMaterial } from "../proto/node-tls.ts";
 import { verifyChain } from "./chain.ts";

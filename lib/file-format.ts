@@ -1,7 +1,7 @@
 import { closeSync, openSync, readdirSync, readFileSync, readSync } from "node:fs";
 import { join } from "node:path";
 import { tryOr } from "./errno.ts";
-import { failedPrecondition, SwarmError } from "./errors.ts";
+import { failedPrecondition, type SwarmError } from "./errors.ts";
 
 /** The format of a file that does not contain a format number. */
 export const FIRST_FORMAT = 1;

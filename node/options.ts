@@ -3,7 +3,7 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { resolve } from "node:path";
-import { invalid, isSwarmError, SwarmError } from "../lib/errors.ts";
+import { invalid, isSwarmError, type SwarmError } from "../lib/errors.ts";
 import { make } from "../proto/codec.ts";
 import type { ScheduleOptions } from "./backup-schedule.ts";
 import type { Setting } from "./config-file.ts";

@@ -1,5 +1,5 @@
 import type { SwarmEvent } from "../../lib/docker-api/types.ts";
-import { messageOf, SwarmError, unavailable } from "../../lib/errors.ts";
+import { messageOf, type SwarmError, unavailable } from "../../lib/errors.ts";
 import { callTo } from "../../client/api.ts";
 import { linesOf } from "../../client/transport/lines.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";

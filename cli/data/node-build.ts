@@ -17,7 +17,7 @@ import { operation, type DataWork } from "../../client/calls/operation.ts";
 import type { Pin } from "../../client/calls/pin-image.ts";
 import type { Build } from "../../client/compose/build.ts";
 import { withDefaultTag } from "../../lib/docker-api/image.ts";
-import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 import { dataWorkOf } from "./data-work.ts";
 

@@ -1,6 +1,6 @@
 import { PROCESS_IMAGE, withDefaultTag } from "../../lib/docker-api/image.ts";
 import { withPortLabels } from "../../lib/docker-api/port-labels.ts";
-import { invalid, SwarmError } from "../../lib/errors.ts";
+import { invalid, type SwarmError } from "../../lib/errors.ts";
 import type {
   ConfigReference,
   ContainerSpec,

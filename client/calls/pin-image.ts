@@ -3,7 +3,7 @@ import type { NodeImage } from "../../lib/docker-api/data-types.ts";
 import { pinnedId, PROCESS_IMAGE, registryOf, withDefaultTag } from "../../lib/docker-api/image.ts";
 import type { Placement, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { RegistryLogin } from "../../lib/docker-api/stack-types.ts";
-import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { invalid, isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import { send, type Requests } from "../api.ts";
 import type { Work } from "../work.ts";
 import { withContainer } from "./edit-service.ts";

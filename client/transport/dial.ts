@@ -4,7 +4,7 @@ import http from "node:http";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { isErrnoException } from "../../lib/errno.ts";
-import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
 import { installAdvice } from "../../lib/host-advice.ts";
 import { localPackageManager } from "../../lib/local-package-manager.ts";
 import { spawn } from "../../lib/spawn.ts";

@@ -3,7 +3,7 @@ import { posix } from "node:path";
 import type { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import type { Headers } from "tar-stream";
-import { invalid, SwarmError } from "../errors.ts";
+import { invalid, type SwarmError } from "../errors.ts";
 import { repack, type Fate } from "../volume-archive/repack.ts";
 import { DOCUMENT_BYTES_MAX, Documents } from "./image-config.ts";
 

@@ -1,4 +1,4 @@
-import { invalid, SwarmError } from "../errors.ts";
+import { invalid, type SwarmError } from "../errors.ts";
 
 /** The error of a template that does not parse or cannot be evaluated. */
 export function templateError(reason: string): SwarmError {

@@ -1,5 +1,5 @@
 /** The structure of tar archives (POSIX.1-2001 pax, ustar, and GNU's), as far as is needed to find damage. */
-import { invalid, SwarmError } from "../errors.ts";
+import { invalid, type SwarmError } from "../errors.ts";
 
 export const BLOCK_BYTES = 512;
 /** An archive ends with two blocks of zeros. */

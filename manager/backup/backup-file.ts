@@ -6,7 +6,7 @@ import {
   invalid,
   isSwarmError,
   messageOf,
-  SwarmError,
+  type SwarmError,
 } from "../../lib/errors.ts";
 import type { BackupOrigin, BackupSummary } from "../../lib/prove-backup.ts";
 import { eachKind, KINDS } from "../store/schema.ts";

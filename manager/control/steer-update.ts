@@ -1,5 +1,5 @@
 import { timeAsId } from "../../lib/timeline.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import type { SwarmError } from "../../lib/errors.ts";
 import { isWaiting, progressText } from "../../model/release.ts";
 import { make } from "../../proto/codec.ts";
 import {

@@ -1,6 +1,6 @@
 /** The replicas whose volumes are copied: what they mount, and how they are stopped and restarted. */
 import { deadline } from "../../lib/deadline.ts";
-import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
 import { slotOf } from "../../model/task-name.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { decide, slotIdOf } from "../../model/stop-rule.ts";

@@ -1,5 +1,5 @@
 import { assert, unreachable } from "../../lib/assert.ts";
-import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
 import { codec, make } from "../../proto/codec.ts";
 import {
   ChangeKind,

@@ -1,5 +1,5 @@
 import { PORT_MAX } from "../../lib/host-port.ts";
-import { failedPrecondition, invalid, noSuchObject, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, noSuchObject, type SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TaskState,

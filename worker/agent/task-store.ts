@@ -2,7 +2,7 @@ import { cp, mkdir, mkdtemp, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Level } from "level";
 import { onErrno } from "../../lib/errno.ts";
-import { failedPrecondition, messageOf, SwarmError, unavailable } from "../../lib/errors.ts";
+import { failedPrecondition, messageOf, type SwarmError, unavailable } from "../../lib/errors.ts";
 import { FIRST_FORMAT, jsonFormat, refuseNewer, type FileFormat } from "../../lib/file-format.ts";
 import type { Logger } from "../../lib/log.ts";
 import { codec, make } from "../../proto/codec.ts";

@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, type SwarmError } from "../../lib/errors.ts";
 import { MountType, type Mount, type Task } from "../../proto/generated.ts";
 import type { TaskFiles } from "./runtime.ts";
 

@@ -2,7 +2,7 @@ import { ChannelCredentials, Client, Metadata } from "@grpc/grpc-js";
 import type { BaseModules } from "../../../lib/base-modules.ts";
 import type { Cancel } from "../../../lib/clock.ts";
 import { assert } from "../../../lib/assert.ts";
-import { SwarmError, unavailable } from "../../../lib/errors.ts";
+import { type SwarmError, unavailable } from "../../../lib/errors.ts";
 import {
   RaftTransportService,
   type RaftHello,

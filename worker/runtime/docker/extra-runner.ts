@@ -1,6 +1,11 @@
 import { InvariantError } from "../../../lib/assert.ts";
 import { sleep, type Clock } from "../../../lib/clock.ts";
-import { failedPrecondition, isRetryable, messageOf, SwarmError } from "../../../lib/errors.ts";
+import {
+  failedPrecondition,
+  isRetryable,
+  messageOf,
+  type SwarmError,
+} from "../../../lib/errors.ts";
 import { isEssential } from "../../../model/containers.ts";
 import { make } from "../../../proto/codec.ts";
 import {

@@ -1,5 +1,5 @@
 import type { EndpointSettings, NetworkCreateOptions, NetworkInspectInfo } from "dockerode";
-import { failedPrecondition, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition, messageOf, type SwarmError } from "../../../lib/errors.ts";
 import { isOnLan, NATIVE_LABEL } from "../../../model/native-network.ts";
 import { OVERLAY_LABEL } from "../../../model/overlay.ts";
 import { nameOf } from "../../../model/owner.ts";

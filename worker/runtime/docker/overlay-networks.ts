@@ -5,7 +5,7 @@ import {
   failedPrecondition,
   isSwarmError,
   messageOf,
-  SwarmError,
+  type SwarmError,
   unavailable,
 } from "../../../lib/errors.ts";
 import { OVERLAY_LABEL } from "../../../model/overlay.ts";

@@ -1,7 +1,7 @@
 import type { ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import type { Clock } from "../../../../lib/clock.ts";
-import { SwarmError, unavailable } from "../../../../lib/errors.ts";
+import { type SwarmError, unavailable } from "../../../../lib/errors.ts";
 import type { Logger } from "../../../../lib/log.ts";
 import { spawn } from "../../../../lib/spawn.ts";
 import type { NodeTls } from "../../../../proto/node-tls.ts";
