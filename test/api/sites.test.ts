@@ -11,15 +11,8 @@ describe("the sites of services", function () {
   let swarm: TeamCluster;
   let red: Api;
   let blue: Api;
-  const create = (
-    api: Api,
-    Name: string,
-    https: string,
-    labels = {},
-    more = {},
-    container = {},
-  ) => {
-    const TaskTemplate = { ContainerSpec: { Image: "web:1", ...container } };
+  const create = (api: Api, Name: string, https: string, labels = {}, more = {}) => {
+    const TaskTemplate = { ContainerSpec: { Image: "web:1" } };
     const body = { Name, Labels: { "skep.https": https, ...labels }, TaskTemplate, ...more };
     return send(api, "POST /services/create", { body });
   };
@@ -139,7 +132,8 @@ describe("the sites of services", function () {
       const Secrets = [
         { SecretID: ID, SecretName: Name, File: { Name: "tls", UID: "0", GID: "0", Mode: 0o400 } },
       ];
-      return create(red, "own", site, { "skep.https.certificate": "tls" }, {}, { Secrets });
+      const TaskTemplate = { ContainerSpec: { Image: "web:1", Secrets } };
+      return create(red, "own", site, { "skep.https.certificate": "tls" }, { TaskTemplate });
     };
     await assert.rejects(
       create(red, "own", "own.example.com:80", { "skep.https.certificate": "tls" }),

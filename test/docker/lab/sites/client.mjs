@@ -1,7 +1,9 @@
 // client.mjs ADDRESS…: sends POST requests for shop.example.com until the file "stop" exists, half of them on connections
 // that stay open. It also holds a WebSocket and a stream. Prints how often it got each answer, and the serial numbers.
+import { once } from "node:events";
 import fs from "node:fs";
 import https from "node:https";
+import { setTimeout } from "node:timers/promises";
 
 const addresses = process.argv.slice(2);
 const ca = fs.readFileSync("root.crt");
@@ -11,27 +13,19 @@ const answers = {};
 const serials = new Set();
 const count = (text) => (answers[text] = (answers[text] ?? 0) + 1);
 
-function post(host, agent) {
-  return new Promise((resolve) => {
-    const request = https.request(
-      { ...name, host, agent, headers, method: "POST" },
-      async (reply) => {
-        const { serialNumber } = reply.socket.getPeerCertificate();
-        if (serialNumber) serials.add(serialNumber);
-        resolve(
-          `${reply.statusCode} ${(await reply.toArray().catch(() => [])).join("").split(" ")[0]}`,
-        );
-      },
-    );
-    request.on("error", ({ message }) => resolve(message)).end("row");
-  });
+async function post(host, agent) {
+  const request = https.request({ ...name, host, agent, headers, method: "POST" }).end("row");
+  const [reply] = await once(request, "response");
+  const { serialNumber } = reply.socket.getPeerCertificate();
+  if (serialNumber) serials.add(serialNumber);
+  return `${reply.statusCode} ${(await reply.toArray()).join("").split(" ")[0]}`;
 }
 
 async function load(keepAlive) {
   const agent = new https.Agent({ keepAlive, maxCachedSessions: 0 });
   for (let turn = 0; !fs.existsSync("stop"); turn++) {
-    count(await post(addresses[turn % addresses.length], agent));
-    await new Promise((resolve) => setTimeout(resolve, 20));
+    count(await post(addresses[turn % addresses.length], agent).catch(String));
+    await setTimeout(20);
   }
 }
 

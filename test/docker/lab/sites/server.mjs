@@ -1,11 +1,12 @@
 // Answers with its version, the client's address and the size of the body. It ends gracefully.
 import http from "node:http";
 
-const server = http.createServer(async (request, response) => {
+const server = http.createServer((request, response) => {
   if (request.url === "/api/hold") return void response.write("held");
+  const client = String(request.headers["x-forwarded-for"]);
   let bytes = 0;
-  for await (const chunk of request) bytes += chunk.length;
-  response.end(`${process.env.V} ${request.headers["x-forwarded-for"]} ${bytes}`);
+  request.on("data", (chunk) => (bytes += chunk.length));
+  request.on("end", () => response.end(`${process.env.V} ${client} ${bytes}`));
 });
 server.on("upgrade", (_, socket) => {
   socket.on("error", () => {});

@@ -51,7 +51,11 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
   async function during(act: () => Promise<unknown>) {
     await outsider().run("rm -f stop");
     const client = outsider().run(`node client.mjs ${addresses().join(" ")}`);
-    await act().finally(() => outsider().run("sleep 1; touch stop"));
+    try {
+      await act();
+    } finally {
+      await outsider().run("sleep 1; touch stop");
+    }
     return JSON.parse(await client) as { answers: Record<string, number>; serials: string[] };
   }
 

@@ -9,20 +9,24 @@ const name = "shop.example.com";
 const ca = fs.readFileSync(caFile);
 const options = { host, ca, servername: name, headers: { Host: name }, method: "POST" };
 const seen = { served: 0, failed: 0, longestSilenceMs: 0, slowestMs: 0 };
+const uptimeMs = () => Math.round(process.uptime() * 1_000);
 let lastMs;
 
 async function visit() {
-  const beganMs = Date.now();
+  const beganMs = uptimeMs();
   const status = await new Promise((resolve) => {
     https
-      .request({ ...options, agent: false, signal: AbortSignal.timeout(20_000) }, (reply) =>
+      .request({ ...options, agent: false, timeout: 20_000 }, (reply) =>
         resolve(reply.on("error", () => {}).resume().statusCode),
       )
+      .on("timeout", function () {
+        this.destroy();
+      })
       .on("error", () => resolve(0))
       .end("row");
   });
   if (status !== 200) return void seen.failed++;
-  const nowMs = Date.now();
+  const nowMs = uptimeMs();
   if (seen.served++ === 0) fs.writeFileSync(`${dir}/served`, "");
   seen.longestSilenceMs = Math.max(seen.longestSilenceMs, nowMs - (lastMs ?? nowMs));
   seen.slowestMs = Math.max(seen.slowestMs, nowMs - beganMs);
