@@ -67,6 +67,11 @@ function labelsOf(task: Task, spec: ContainerSpec): Record<string, string> {
   };
 }
 
+/** One empty word clears the image's entrypoint. The engine keeps the image's command only if it gets an empty list instead. */
+function entrypointOf({ command, args }: ContainerSpec): string[] {
+  return command.length === 1 && command[0] === "" && args.length === 0 ? [] : [...command];
+}
+
 function toHealthcheck(health: HealthConfig): EngineHealth {
   return {
     Test: [...health.test],
@@ -104,7 +109,7 @@ export function toContainer(
     OpenStdin: spec.openStdin,
     // EOF on the client's input closes the process's input.
     ...(spec.awaitsAttach && { StdinOnce: spec.openStdin }),
-    ...(spec.command.length > 0 && { Entrypoint: [...spec.command] }),
+    ...(spec.command.length > 0 && { Entrypoint: entrypointOf(spec) }),
     ...(spec.args.length > 0 && { Cmd: [...spec.args] }),
     ...(spec.stopSignal !== "" && { StopSignal: spec.stopSignal }),
     ...(spec.stopGracePeriodNs && { StopTimeout: graceSeconds(spec) }),

@@ -27,6 +27,7 @@ describe("container configuration", () => {
   it("maps command to entrypoint and args to command, and otherwise keeps the image's defaults", () => {
     const full = created({ command: ["sh", "-c"], args: ["true"] });
     assert.deepEqual([full.Entrypoint, full.Cmd], [["sh", "-c"], ["true"]]);
+    assert.deepEqual(created({ command: [""] }).Entrypoint, []);
     const bare = created({});
     assert.equal("Entrypoint" in bare || "Cmd" in bare || "StopSignal" in bare, false);
   });

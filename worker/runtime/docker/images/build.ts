@@ -23,7 +23,15 @@ export async function* buildImage(
   try {
     const own = { PATH: process.env["PATH"], DOCKER_CONFIG: config, DOCKER_HOST: dockerHost };
     const env = { ...variables, ...own, BUILDX_NO_DEFAULT_ATTESTATIONS: "1" };
-    const command = ["docker", "build", `--tag=${name}`, ...options, "--", url || "-"];
+    const command = [
+      "docker",
+      "build",
+      "--force-rm",
+      `--tag=${name}`,
+      ...options,
+      "--",
+      url || "-",
+    ];
     const { child, exit } = startProgram(command, { env, signal: link.signal, detached: true });
     const output = new PassThrough();
     for (const stream of [child.stdout, child.stderr]) stream?.pipe(output, { end: false });
