@@ -15,7 +15,9 @@ const TEXTS: Readonly<Record<string, (name: string, owner: string, reason: strin
       : `volume ${name} has data that no replica uses, but ${owner} mounts that name (see swarm volume choose --replica)`,
   waits: (name, owner) => `${owner} will wait for its volume ${name}`,
   "waits-for-bind": (name, owner) => `${owner} will wait for its directory ${name}`,
-  "leaves-bind": (name, owner) => `${owner} will start elsewhere without its directory ${name}`,
+  "waits-for-machine": (_, owner) => `${owner} will wait, because its stack keeps to one machine`,
+  "leaves-bind": (name, owner) =>
+    `${owner} will start on another node that has a directory ${name}, without the data of this one`,
   "starts-empty": (name, owner) => `${owner} will start elsewhere without its volume ${name}`,
 };
 

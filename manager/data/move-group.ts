@@ -24,6 +24,7 @@ import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { placeOf } from "./records/copy-draft.ts";
 import { neededBy } from "./records/needs.ts";
+import { hasOneTask, machineGroupOf } from "../../model/linked-services.ts";
 
 /** A replica that runs on the node, or has its data there. */
 export interface Resident {
@@ -46,7 +47,7 @@ export interface NodeContents {
   readonly listed: ReadonlyMap<string, NodeVolume>;
 }
 
-/** Replicas that share volumes, directly or through each other. */
+/** Replicas that share volumes, directly or through each other, or that keep to one machine. */
 export interface Group {
   readonly members: readonly Resident[];
   readonly copied: readonly VolumeName[];
@@ -141,19 +142,28 @@ function leftBy(member: Resident, contents: NodeContents): readonly LeftData[] {
   ];
 }
 
+/** The stack with which the replica keeps to one machine; empty if there is none. */
+export function machineOf({ service }: Resident): string {
+  return hasOneTask(service) ? machineGroupOf(service) : "";
+}
+
 /** `first`, and the replicas that have to move with it. */
 export function groupOf(first: Resident, contents: NodeContents): Group {
   const { residents, listed } = contents;
   const members = new Set([first]);
   const volumes = new Map<string, VolumeName>();
   // The loop also visits the members that it adds.
-  for (const member of members)
+  for (const member of members) {
+    const stack = machineOf(member);
+    for (const other of stack === "" ? [] : residents)
+      if (machineOf(other) === stack) members.add(other);
     for (const [key, volume] of member.volumes) {
       const isNew = !volumes.has(key) && listed.get(key)?.isLocal;
       const sharing = isNew ? residents.filter((other) => other.volumes.has(key)) : [];
       for (const other of sharing) members.add(other);
       volumes.set(key, volume);
     }
+  }
   const where = (test: (found: NodeVolume | undefined) => boolean): readonly VolumeName[] =>
     [...volumes].filter(([key]) => test(listed.get(key))).map(([, volume]) => volume);
   return {

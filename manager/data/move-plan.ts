@@ -97,7 +97,7 @@ export function mustBeMovable(modules: DataModules, group: Group): void {
   const [first] = group.members;
   for (const member of group.members) {
     const { service, name, tasks } = member;
-    const shares = member === first ? "" : ` shares a volume with ${first?.name}, and`;
+    const shares = member === first ? "" : ` has to stay with ${first?.name}, and`;
     if (isOnEachNode(service))
       throw failedPrecondition(
         `${nameOf(service)}${shares} runs on each node, so it cannot be moved. ` +
@@ -169,7 +169,7 @@ export function mustFit(store: Store, { group, source, target }: MovePlan): void
       ? obstacleOn(store, task, target, arrived)
       : `upgrade swarmd on node ${there}`;
     const [first] = group.members;
-    const who = name === first?.name ? name : `${name}, which shares a volume with ${first?.name},`;
+    const who = name === first?.name ? name : `${name}, which has to stay with ${first?.name},`;
     if (obstacle !== "")
       throw failedPrecondition(`${who} cannot run on node ${there}. First ${obstacle}`);
     arrived.push(...tasks);

@@ -21,7 +21,14 @@ import {
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
 import type { DataModules } from "./modules.ts";
-import { groupOf, leftOf, residentsOf, type Group, type NodeContents } from "./move-group.ts";
+import {
+  groupOf,
+  leftOf,
+  machineOf,
+  residentsOf,
+  type Group,
+  type NodeContents,
+} from "./move-group.ts";
 import {
   bestMove,
   findReplica,
@@ -32,6 +39,7 @@ import {
   type MovePlan,
 } from "./move-plan.ts";
 import { hostnameOf } from "./node-calls.ts";
+import { replicaOf, volumesOf } from "../../model/volume-mounts.ts";
 
 const LIST_WAIT_MS = 30_000;
 
@@ -164,7 +172,8 @@ function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
     for (const { name } of group.members) grouped.add(name);
     const blocked = group.copied.length > 0 ? blockedOf(modules, group, node) : [];
     left.push(...blocked, ...group.left);
-    if (group.copied.length > 0 && blocked.length === 0) moves.push(plannedOf(group));
+    const isTied = group.members.some((one) => machineOf(one) !== "" && one.tasks.length > 0);
+    if ((group.copied.length > 0 || isTied) && blocked.length === 0) moves.push(plannedOf(group));
   }
   const used = new Set(residents.flatMap(({ volumes }) => [...volumes.keys()]));
   for (const [key, found] of listed)
@@ -177,7 +186,12 @@ function plainDrainOf({ store: { view }, records }: DataModules, node: Node): Mo
   const [cluster] = view.cluster.all();
   const left = residentsOf(view, node, records.areKept).flatMap((one) => {
     const kind = staysWithData({ service: one.service, cluster }) ? "waits" : "starts-empty";
+    if (kind === "waits" && one.volumes.size === 0 && one.tasks.length > 0 && machineOf(one) !== "")
+      return leftOf(one, "waits-for-machine", one.name);
+    // Its records also name the volumes that only a rollback would mount.
+    const mounted = volumesOf(replicaOf(one.service, one.slot), node).map(volumeKey);
     return [...(isOnEachNode(one.service) ? [] : one.volumes.values())]
+      .filter((volume) => mounted.includes(volumeKey(volume)))
       .filter((volume) => !view.volumeCopy.get(copyId(node.id, volume))?.isRemote)
       .map(({ name }) => leftOf(one, kind, name));
   });

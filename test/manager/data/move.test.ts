@@ -183,7 +183,7 @@ describe("a move", () => {
     await constrain("web", "node.hostname==node1");
     await assert.rejects(
       cluster.move({ service: "db" }),
-      /web\.1, which shares a volume with db\.1, cannot run/,
+      /web\.1, which has to stay with db\.1, cannot run/,
     );
     await constrain("web");
     await cluster.move({ service: "db" });
@@ -364,6 +364,25 @@ describe("a move", () => {
       await start(serviceOf("db", "data-{{.Task.Slot}}"));
       cluster.disks.set("node1/data-2", { rows: ["row"] });
       assert.deepEqual(await plan(), ["move db", "unused data-2 db"]);
+    });
+
+    it("takes along the services of a stack that keeps to one machine", async () => {
+      const tied = (service: Service): Service => {
+        const labels = { "com.docker.stack.namespace": "home", "skep.compose": "true" };
+        const affinities = [make("Affinity", { serviceLabel: "com.docker.stack.namespace=home" })];
+        const { annotations, task } = service.spec!;
+        const spec = make("ServiceSpec", {
+          ...service.spec,
+          annotations: { ...annotations!, labels },
+          task: { ...task!, placement: make("Placement", { affinities }) },
+        });
+        return { ...service, spec };
+      };
+      await start(tied(serviceOf("db", "data")), tied(serviceOf("hub")), serviceOf("stateless"));
+      await pass(10_000);
+      assert.deepEqual(await plan(), ["move db,hub"]);
+      await cluster.move({ service: "db" });
+      assert.deepEqual(["db", "hub"].map(homeOf), ["node2", "node2"]);
     });
 
     it("is not part of a plain drain, whose plan lists the replicas that lose their volumes", async () => {
