@@ -168,8 +168,11 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
         )
       ).replace(/^\S+ |\/.*/g, "");
     const fetch = async (from: string, url: string) =>
-      (await lab.member("m1").host.try(`swarm service exec ${from} busybox nc -z -w 2 ${url}`))
-        .code;
+      (
+        await lab
+          .member("m1")
+          .host.try(`swarm service exec ${from} busybox nc -w 2 ${url} -e busybox true`)
+      ).code;
     const api = `${await onProxyNetwork("shop_api")} 8000`;
     assert.deepEqual([await fetch("skep-proxy", api), await fetch("other", api)], [0, 1]);
     assert.deepEqual(
