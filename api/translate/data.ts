@@ -77,6 +77,7 @@ function recordJson(record: VolumeCopy): Partial<Json.NodeVolume> {
     State: STATES[record.state],
     Owner: record.owner,
     DataID: record.dataId,
+    RecordedAt: timeOf(record.meta?.createdAtMs ?? 0),
     LastUsedAt: timeOf(record.lastUsedAtMs),
     DeletedAt: timeOf(record.lostAtMs),
   };
@@ -98,6 +99,8 @@ export function nodeVolumeJson({ volume, users, record, ...found }: NodeVolume):
       TaskID: user.taskId,
       HasLeft: user.hasLeft,
     })),
+    Mount: found.taskId === "" ? undefined : { TaskID: found.taskId, Target: found.target },
+    IsEmpty: found.isEmpty,
     ChangedAt: timeOf(found.changedAtMs),
     IsProtected: found.isProtected,
     IsReachable: !found.isUnlisted,

@@ -24,6 +24,8 @@ import { isEmpty, planText } from "./plan-text.ts";
 import { stackWorkOf } from "./stack-work.ts";
 import { watchSites } from "./watch-sites.ts";
 import { watchStack } from "./watch-stack.ts";
+import { confirmImageVolumes, noteImageVolumes } from "./image-volumes.ts";
+import { copyEngineVolumes } from "./engine-volumes.ts";
 
 /** How a stack is deployed; the flags of `stack deploy` and `apply`. */
 export interface ApplyFlags {
@@ -67,7 +69,9 @@ async function explainMode(
   const isChange = changesMode(stack, live ?? []);
   const notes = [
     ...(isChange ? [`Stack ${name} ${compose ? "enters" : "leaves"} Compose mode.`] : []),
-    ...(compose ? [...compose.notes, ...(await directoryNotes(api, compose.directories))] : []),
+    ...(compose
+      ? [...compose.notes, ...(await directoryNotes(api, compose.directories, context))]
+      : []),
   ];
   for (const note of notes) context.err.write(`${printable(note)}\n`);
   return isChange;
@@ -106,6 +110,7 @@ export async function applyStack(
   let planned = flags.planned;
   if (flags.plan || (confirm && planned === undefined)) {
     const plan = await planStack(work, stack, options);
+    if (flags.plan && stack.compose) await noteImageVolumes(api, stack.name, context);
     if (flags.plan) return context.out.write(shownText(plan));
     if (isEmpty(plan)) {
       context.out.write(`Nothing has to change in stack ${stack.name}.\n`);
@@ -118,7 +123,11 @@ export async function applyStack(
   const deployed = await deployStack(work, stack, {
     ...options,
     planned,
-    beforeWrites: (prepared) => copyDirectories(api, prepared, context),
+    beforeWrites: async (prepared) => {
+      if (stack.compose && !flags.yes) await confirmImageVolumes(api, prepared, context);
+      await copyDirectories(api, prepared, context);
+      if (stack.compose) await copyEngineVolumes(api, prepared, context);
+    },
   });
   await noteUnpinned(api, stack, context);
   if (!flags.detach) await watch(api, stack, deployed, context);
@@ -126,7 +135,7 @@ export async function applyStack(
 
 async function watch(
   api: Api,
-  { name }: Stack,
+  { name, compose }: Stack,
   deployed: readonly Deployed[],
   context: Context,
 ): Promise<void> {
@@ -135,6 +144,7 @@ async function watch(
   await watchStack(api, deployed, context, {
     wayBack: recordsIn(name, configs).length > 0 ? hint : undefined,
   });
+  if (compose) await noteImageVolumes(api, name, context);
   await watchSites(api, name, context);
 }
 

@@ -20,7 +20,7 @@ import type { Context } from "../context.ts";
 import { dataWorkOf } from "../data/data-work.ts";
 
 /** The copies that the swarm knows, also those on nodes that are down. */
-async function knownVolumes(api: Api, recorded = false): Promise<readonly NodeVolume[]> {
+export async function knownVolumes(api: Api, recorded = false): Promise<readonly NodeVolume[]> {
   return (await send(api, "GET /skep/v1/volumes", { query: { recorded } })).Volumes;
 }
 
@@ -35,18 +35,33 @@ function hasOwnAccess(path: string): boolean {
   return stat !== undefined && (stat.uid !== 0 || (stat.mode & 0o777) !== 0o755);
 }
 
+/** A file below `path` that has changed after that time; empty if there is none. */
+async function newerFile(path: string, atMs: number, { env, signal }: Context): Promise<string> {
+  const since = `${new Date(atMs).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+  const command = ["find", "-H", path, "-type", "f", "-newermt", since, "-print", "-quit"];
+  return (await tryProgram(command, { env, signal })).out.trim();
+}
+
 /** What happens to each directory, as sentences. */
 export async function directoryNotes(
   api: Api,
   directories: readonly DataDirectory[],
+  context: Context,
 ): Promise<readonly string[]> {
   const filled = directories.filter(({ path }) => hasFiles(path));
   const volumes = filled.length > 0 ? await knownVolumes(api) : [];
-  return filled.map(({ path, volume }) => {
-    return volumes.some(({ Name }) => Name === volume)
-      ? `${path} is not copied: the volume ${volume} exists, and later changes of the folder do not reach it. To roll them out, mount it with :ro`
-      : `${path} is copied into the volume ${volume}, once`;
-  });
+  async function noteOf({ path, volume }: DataDirectory): Promise<string> {
+    const copies = volumes.filter(({ Name }) => Name === volume);
+    if (copies.length === 0) return `${path} is copied into the volume ${volume}, once`;
+    const kept = `${path} is not copied again: its data is in the volume ${volume}`;
+    const copiedMs = Math.min(...copies.map(({ RecordedAt = "" }) => Date.parse(RecordedAt)));
+    // `find` compares whole seconds.
+    const newer = Number.isFinite(copiedMs) && (await newerFile(path, copiedMs + 1_000, context));
+    return newer
+      ? `${kept}. ${newer} has changed since, which does not reach the swarm. Only if the directory has code or settings and no data, mount it with :ro to send it along`
+      : kept;
+  }
+  return Promise.all(filled.map(noteOf));
 }
 
 /** Before a first deployment. Files that Compose's containers are writing to would be copied in a broken state. */
@@ -137,13 +152,11 @@ async function mustNotBeNewer(
   const changedMs = Math.max(...Volumes.map(({ ChangedAt = "" }) => Date.parse(ChangedAt)));
   // A copy keeps the times of files to the second. Nothing is known of a node that is down.
   if (!Number.isFinite(changedMs)) return;
-  const since = `${new Date(changedMs + 2_000).toISOString().slice(0, 19).replace("T", " ")} UTC`;
-  const command = ["find", "-H", path, "-type", "f", "-newermt", since, "-print", "-quit"];
-  const { out } = await tryProgram(command, { env: context.env, signal: context.signal });
-  if (out === "") return;
+  const newer = await newerFile(path, changedMs + 2_000, context);
+  if (newer === "") return;
   throw new SwarmError(
     "failed-precondition",
-    `${out.trim()} is newer than everything in the volume ${volume}, so nothing was deployed. ` +
+    `${newer} is newer than everything in the volume ${volume}, so nothing was deployed. ` +
       `To go on with the volume, move the folder away. To delete what the swarm has written and copy the folder again: swarm volume rm ${volume}`,
   );
 }
@@ -164,6 +177,18 @@ export async function mustHaveNoVolumes(api: Api, { name, services }: Stack): Pr
     );
 }
 
+/** Creates a volume from a tar stream, on a node that can run its services. */
+export async function fillVolume(
+  api: Api,
+  { name, bytes }: { readonly name: string; readonly bytes: AsyncIterable<Uint8Array> },
+  prepared: Prepared,
+  context: Context,
+): Promise<void> {
+  const query = { node: await nodeFor(api, name, prepared), runtime: "docker" } as const;
+  using work = dataWorkOf(api, context, {});
+  await operate(work, "POST /skep/v1/volumes/:name/restore", { name, query, body: {} }, { bytes });
+}
+
 /** Fills the volumes that do not exist yet. Each is committed whole or not at all, so this can be repeated. */
 export async function copyDirectories(
   api: Api,
@@ -182,16 +207,8 @@ export async function copyDirectories(
       await mustNotBeNewer(api, one, context);
   for (const directory of filled.filter(({ volume }) => !known.has(volume))) {
     const { path, volume: name } = directory;
-    const query = { node: await nodeFor(api, name, prepared), runtime: "docker" } as const;
-    using work = dataWorkOf(api, context, {});
     try {
-      const bytes = archiveOf(directory, context);
-      await operate(
-        work,
-        "POST /skep/v1/volumes/:name/restore",
-        { name, query, body: {} },
-        { bytes },
-      );
+      await fillVolume(api, { name, bytes: archiveOf(directory, context) }, prepared, context);
     } catch (error) {
       if (!isSwarmError(error, "denied")) throw error;
       if (!isNeeded(directory)) continue;

@@ -229,7 +229,11 @@ class Relocation {
     }
     const count =
       files[0]?.Path === "" ? "" : ` (${files.length} file${files.length === 1 ? "" : "s"})`;
-    this.notes.add(`${this.#shown(source)} is sent along${count}, and is read-only`);
+    this.notes.add(
+      project.kindOf(source) === "missing"
+        ? `${this.#shown(source)} does not exist, so ${target} is an empty directory`
+        : `${this.#shown(source)} is sent along${count}, and is read-only`,
+    );
     return files.map((file) =>
       this.#sendFile(join(source, file.Path), join(target, file.Path), file, at),
     );

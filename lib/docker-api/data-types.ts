@@ -67,6 +67,9 @@ export interface NodeVolume {
     /** Whether the replica has gone on with another copy. */
     readonly HasLeft?: boolean | undefined;
   }[];
+  /** For an anonymous volume: the task whose container mounts it, and where. */
+  readonly Mount?: { readonly TaskID: string; readonly Target: string } | undefined;
+  readonly IsEmpty?: boolean | undefined;
   /** The latest change of a file in it. Only with its size. */
   readonly ChangedAt?: string | undefined;
   /** Whether it has data that an existing service needs. */
@@ -84,6 +87,8 @@ export interface NodeVolume {
   readonly Owner?: string | undefined;
   /** The same in copies that descend from each other, by a move or a backup. */
   readonly DataID?: string | undefined;
+  /** When the swarm first saw this copy. */
+  readonly RecordedAt?: string | undefined;
   /** When a task last started or ended on it. */
   readonly LastUsedAt?: string | undefined;
   /** When it was found to be deleted directly on its node. */

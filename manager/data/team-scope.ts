@@ -26,10 +26,14 @@ export function visibleVolumes(
   volumes: readonly NodeVolume[],
 ): readonly NodeVolume[] {
   if (!scope.team) return volumes;
+  const { service, task } = scope.store.view;
   const isOwn = (name: string): boolean =>
-    [...scope.store.view.service.named(name)].some((one) => isOwnService(scope, one));
+    [...service.named(name)].some((one) => isOwnService(scope, one));
+  // An anonymous volume has no record that could name its team.
+  const isOfOwnTask = ({ taskId, isMounted }: NodeVolume): boolean =>
+    isMounted && isOwnService(scope, service.get(task.get(taskId)?.serviceId ?? ""));
   return volumes
-    .filter(({ record }) => isVisible(scope, record))
+    .filter((one) => isVisible(scope, one.record) || isOfOwnTask(one))
     .map((one) => ({ ...one, users: one.users.filter(({ serviceName }) => isOwn(serviceName)) }));
 }
 

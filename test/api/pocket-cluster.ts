@@ -10,7 +10,13 @@ import { ORCHESTRATORS } from "../../manager/orchestrator/orchestrators.ts";
 import { runController } from "../../manager/store/controller.ts";
 import { Store } from "../../manager/store/store.ts";
 import { make } from "../../proto/codec.ts";
-import { TaskState, type ControlApi, type Task } from "../../proto/generated.ts";
+import {
+  TaskState,
+  type ControlApi,
+  type NodeVolume,
+  type ReachApi,
+  type Task,
+} from "../../proto/generated.ts";
 import { createTestCa } from "../fakes/certificates.ts";
 import { LocalRaft } from "../fakes/local-raft.ts";
 import { aNode } from "../fakes/objects.ts";
@@ -30,6 +36,8 @@ export class PocketCluster {
   readonly store = new Store({ clock: systemClock, random: systemRandom });
   /** Decides what happens to tasks. Where it returns undefined, they run or complete. */
   fate: (task: Task) => Fate | undefined = () => undefined;
+  /** What its nodes list. While it is undefined, the nodes cannot be asked for anything. */
+  volumes: readonly NodeVolume[] | undefined;
   readonly #raft = new LocalRaft(this.store);
   readonly #abort = new AbortController();
   #running: Promise<unknown> = Promise.resolve();
@@ -76,7 +84,7 @@ export class PocketCluster {
       {
         control: () => (cluster.node.state.controlAvailable ? cluster.#control : undefined),
         logs: () => undefined,
-        taskAccess: () => undefined,
+        taskAccess: () => cluster.#taskAccess(),
         node: cluster.node,
         clock: systemClock,
         random: systemRandom,
@@ -90,6 +98,17 @@ export class PocketCluster {
     await this.#engine?.close();
     this.#abort.abort();
     await this.#running;
+  }
+
+  #taskAccess(): ReachApi | undefined {
+    const { volumes } = this;
+    return (
+      volumes && {
+        async *open() {
+          yield { kind: "inventory", inventory: make("Inventory", { volumes }) };
+        },
+      }
+    );
   }
 
   async #bootstrap(nodeId: string, request: InitRequest): Promise<void> {

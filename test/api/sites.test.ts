@@ -26,6 +26,7 @@ describe("the sites of services", function () {
 
   before(async () => {
     swarm = await openTeamCluster();
+    swarm.cluster.volumes = [];
     red = await swarm.as("operator", "red");
     blue = await swarm.as("operator", "blue");
     await assert.rejects(create(swarm.admin, "early", "a.example.com:80"), /swarm proxy enable/);

@@ -8,6 +8,10 @@ import { runSwarm } from "./harness.ts";
 import { contextPaths } from "../../cli/data/node-build.ts";
 import { readKeptStack } from "../../client/stack/kept-files.ts";
 import { createdPaths } from "../../lib/docker-api/labels.ts";
+import { isWanted, stateOf } from "../../model/task-state.ts";
+import { make } from "../../proto/codec.ts";
+import { TaskState } from "../../proto/generated.ts";
+import { eventually } from "../fakes/eventually.ts";
 
 const GOLDEN = new URL("../golden/stack-files-3/shop.json", import.meta.url);
 
@@ -49,6 +53,7 @@ describe("swarm up", function () {
   beforeEach(() => {
     folder = join(fs.mkdtempSync(join(tmpdir(), "skep-up-")), "My Shop");
     files = {};
+    swarm.cluster.volumes = [];
     write("compose.yaml", WEB);
     write("site.conf", "one");
     write("key.pem", "private", 0o600);
@@ -97,6 +102,41 @@ describe("swarm up", function () {
     write("compose.yaml", 'services: { db: { image: "db:1", volumes: ["/no/such/dir:/n"] } }');
     await succeeds(`${UP} -p own -f`);
     assert.deepEqual(createdPaths((await serviceOf("own_db")).Spec.Labels), ["/no/such/dir"]);
+  });
+
+  it("names a volume that only the image declares, and asks before it deploys over its files", async () => {
+    const version = (tag: number) =>
+      write("compose.yaml", `services: { db: { image: "db:${tag}" } }`);
+    const { store } = swarm.cluster;
+    async function mount(isEmpty: boolean): Promise<void> {
+      const { id } = store.view.service.resolve("own-volume_db");
+      const { id: taskId } = await eventually("it runs", () =>
+        [...store.view.task.by("service", id)].find(
+          (task) => isWanted(task) && stateOf(task) === TaskState.RUNNING,
+        ),
+      );
+      swarm.cluster.volumes = [make("NodeVolume", { taskId, target: "/rows", isEmpty })];
+    }
+    const up = `${UP} -p own-volume`;
+    version(1);
+    await succeeds(`${up} -f`);
+    await mount(false);
+    await succeeds(`${up} -f`);
+    version(2);
+    assert.match(await succeeds(`${up} --plan -f`), /declares a volume at \/rows/);
+    const refused = await run(`${up} -f`);
+    assert.match(refused.err, /save them first[^]*--yes/);
+    assert.deepEqual([refused.status, (await containerOf("own-volume_db")).Image], [1, "db:1"]);
+    await mount(true);
+    await succeeds(`${up} -f`);
+  });
+
+  it("says that a read-only path does not exist", async () => {
+    write("compose.yaml", 'services: { web: { image: "web:1", volumes: ["./stie.conf:/c:ro"] } }');
+    assert.match(
+      await succeeds(`${UP} -p typo --plan -f`),
+      /stie.conf does not exist, so \/c is an/,
+    );
   });
 
   it("sends a node only what the ignore file leaves in a build's context", () => {

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { useLab } from "../../lab/lab.ts";
 import { IMAGE } from "../busybox-image.ts";
 import { until } from "../../system/until.ts";
+import { installSkep } from "../../lab/install-skep.ts";
+import { addRsync } from "../../lab/data-lab.ts";
 
 const COMPOSE = `
 x-base: &base { image: "${IMAGE}", init: true, stop_grace_period: 0s }
@@ -62,7 +64,7 @@ describe("a project with swarm up on three machines", function () {
 
   it("rolls out a changed file, and does not copy the data again", async () => {
     await host().run("cd /root/shop; echo two >site/page; echo other >data/rows");
-    assert.match(await host().run(UP), /data is not copied/);
+    assert.match(await host().run(UP), /data is not copied again.*rows has changed since/);
     assert.deepEqual([await inWeb("cat /site/page"), await rows()], ["two", "old\nmigrated"]);
   });
 
@@ -152,5 +154,68 @@ volumes: { rows: }`,
       .host.run("docker ps --format {{.Names}} --filter name=one_");
     assert.deepEqual(names.match(/^one_./gm)?.toSorted(), ["one_a", "one_b", "one_c"]);
     await lab.member("w2").host.run("test -d /srv/one/new");
+  });
+
+  it("moves such a stack as a whole", async () => {
+    for (const member of lab.members) await addRsync(member.host);
+    const there = await project(
+      "hub",
+      '  a: { <<: *base, network_mode: host }\n  b: { <<: *base, volumes: ["./data:/data"] }',
+    );
+    await host().run(`${there} swarm up --resolve-image never`);
+    const nodes = async () => {
+      const all = await host().run(
+        "swarm stack ps hub --filter desired-state=running --format '{{.Node}} {{.CurrentState}}'",
+      );
+      assert.equal(all.match(/Running/g)?.length, 2, all);
+      return [...new Set(all.match(/^\S+/gm))];
+    };
+    const [first] = await nodes();
+    const said = await host().run(
+      `exec 2>&1; swarm node drain --with-data ${first} && swarm node activate ${first}`,
+    );
+    const after = await nodes();
+    assert.ok(after.length === 1 && after[0] !== first, `${after.join()}: ${said}`);
+  });
+
+  it("runs the image's command without its entrypoint, and asks before it loses a volume of the image", async () => {
+    const there = await project(
+      "image",
+      '  app: { build: ., init: true, entrypoint: [], environment: ["V=${V}"] }',
+    );
+    host().write(
+      "/root/image/Dockerfile",
+      `FROM ${IMAGE}\nVOLUME /state\nENTRYPOINT ["false"]\nCMD ["sleep", "999"]`,
+    );
+    const up = (version: number) => `${there} V=${version} swarm --team web up`;
+    assert.match(await host().run(up(1)), /declares a volume at \/state/);
+    await host().run("swarm service exec image_app touch /state/row");
+    const { code, out } = await host().try(up(2));
+    assert.equal(code, 1);
+    assert.match(out, /save them first[^]*--yes/);
+    await host().run(`swarm service exec image_app test -f /state/row; ${up(2)} --yes`);
+  });
+
+  it("copies a named volume from a machine that is no node", async () => {
+    const laptop = await lab.site.add("laptop");
+    await laptop.boot();
+    await installSkep(laptop);
+    const invitation = await host().run(
+      "swarm access open >/dev/null; swarm access invite boss --role admin | grep ^skep_",
+    );
+    const app = `{ image: "${IMAGE}", init: true, command: sleep 999, volumes: ["db:/db"] }`;
+    laptop.write("/root/lap/compose.yaml", `services: { app: ${app} }\nvolumes: { db: }`);
+    const said = await laptop.run(`cd lap; exec 2>&1; echo ${invitation} | swarm login
+      docker volume create --label com.docker.compose.project=lap lap_db
+      (cd /var/lib/docker/volumes/lap_db/_data; echo old >rows; chown -R 999 .; chmod 700 .)
+      swarm up --resolve-image never`);
+    assert.match(said, /The volume lap_db of this machine is copied/);
+    assert.equal(
+      await host().run(
+        "swarm service exec lap_app sh -c 'cat /db/rows; busybox stat -c %u:%a /db'",
+      ),
+      "old\n999:700",
+    );
+    assert.equal(await laptop.run("docker ps --all --quiet; docker images --all --quiet"), "");
   });
 });
