@@ -102,6 +102,9 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
     await lab.member(leader).host.run("systemctl kill --signal KILL --kill-whom main swarmd");
     assert.doesNotMatch(outsider().journal("pebble"), /Issued certificate/);
     await until("the sites are served", async () => (await sites()).match(/ ready/g)?.length === 2);
+    // The proxy of the killed leader gets the certificate when its node is back.
+    const last = lab.member(leader).host.address;
+    await until("its node serves them too", () => curl(last, `-f https://${NAME}/`));
     assert.equal(orders(), 1);
     const client = lab.site.lan.address(outsider().index);
     for (const address of addresses()) {
@@ -193,10 +196,8 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
     await run("docker kill $(docker ps -q --filter name=skep-proxy)");
     const served = (address: string) => curl(address, `-f https://${NAME}/`);
     for (const address of addresses()) await until(`${address} serves`, () => served(address));
-    assert.equal(
-      await curl(addresses()[0]!, "-w '%{redirect_url}' https://www.other.example.com/a"),
-      "https://other.example.com/a",
-    );
+    const www = () => curl(addresses()[0]!, "-w '%{redirect_url}' https://www.other.example.com/a");
+    assert.equal(await until("www has its certificate", www), "https://other.example.com/a");
     for (const host of hosts())
       await host.run("systemctl kill --signal STOP --kill-whom main swarmd");
     for (const address of addresses()) assert.match(await served(address), /^old /);
