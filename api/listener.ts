@@ -3,7 +3,7 @@ import http from "node:http";
 import https from "node:https";
 import { connect, isIP } from "node:net";
 import { dirname } from "node:path";
-import { isErrnoException } from "../lib/errno.ts";
+import { onErrno } from "../lib/errno.ts";
 import { invalid, messageOf, SwarmError, unavailable } from "../lib/errors.ts";
 import { hostPortText } from "../lib/host-port.ts";
 
@@ -69,11 +69,7 @@ function answers(path: string): Promise<boolean> {
 
 /** Creates the socket's directory, but not its parents. Those in `/run` are gone after a reboot. */
 async function makeDirectoryOf(path: string): Promise<void> {
-  try {
-    await mkdir(dirname(path), { mode: 0o755 });
-  } catch (error) {
-    if (!isErrnoException(error, "EEXIST")) throw error;
-  }
+  await mkdir(dirname(path), { mode: 0o755 }).catch(onErrno(undefined, "EEXIST"));
 }
 
 async function listenUnix(server: http.Server, path: string): Promise<void> {

@@ -1,5 +1,5 @@
 import type { Duplex, Readable } from "node:stream";
-import { invalid, isSwarmError } from "../lib/errors.ts";
+import { invalid, onCode } from "../lib/errors.ts";
 import { splitKey } from "../lib/routes/route.ts";
 import type { BodyOf, ParamsOf, QueryOf, ResponseOf, RouteKey } from "../lib/routes/table.ts";
 import type { Endpoint } from "./transport/endpoint.ts";
@@ -99,10 +99,5 @@ function filtersQuery(filters: Filters): string | undefined {
 
 /** The result of `request`; undefined if the object or the route does not exist. */
 export async function ifFound<T>(request: Promise<T>): Promise<T | undefined> {
-  try {
-    return await request;
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return undefined;
-    throw error;
-  }
+  return request.catch(onCode(undefined, "not-found"));
 }

@@ -118,6 +118,14 @@ export function isSwarmError(error: unknown, ...codes: ErrorCode[]): error is Sw
   return error instanceof SwarmError && (codes.length === 0 || codes.includes(error.code));
 }
 
+/** A handler for `catch` that returns `fallback` if {@link isSwarmError} holds, and rethrows other errors. */
+export function onCode<const T>(fallback: T, ...codes: ErrorCode[]): (error: unknown) => T {
+  return (error) => {
+    if (isSwarmError(error, ...codes)) return fallback;
+    throw error;
+  };
+}
+
 /** Whether `error` is a {@link SwarmError} with one of `reasons`. */
 export function hasReason(error: unknown, ...reasons: ErrorReason[]): error is SwarmError {
   return isSwarmError(error) && reasons.some((reason) => reason === error.details.reason);

@@ -1,5 +1,5 @@
 import { appendFile, chmod, open, rename, rm, stat } from "node:fs/promises";
-import { isErrnoException, onErrno } from "./errno.ts";
+import { onErrno } from "./errno.ts";
 
 export interface RotatedFileOptions {
   /** Path of the current part; older parts are in the same directory. */
@@ -68,12 +68,7 @@ export class RotatedFile {
 }
 
 async function sizeOf(path: string): Promise<number> {
-  try {
-    return (await stat(path)).size;
-  } catch (error) {
-    if (isErrnoException(error, "ENOENT")) return 0;
-    throw error;
-  }
+  return stat(path).then(({ size }) => size, onErrno(0, "ENOENT"));
 }
 
 async function renameIfThere(from: string, to: string): Promise<void> {

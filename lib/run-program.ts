@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { Readable } from "node:stream";
 import { onAbort } from "./abort.ts";
 import { systemClock } from "./clock.ts";
-import { isErrnoException } from "./errno.ts";
+import { tryOr } from "./errno.ts";
 import { failedPrecondition, SwarmError } from "./errors.ts";
 import { spawn } from "./spawn.ts";
 
@@ -35,11 +35,7 @@ export interface Program {
 }
 
 function killGroup(pid: number | undefined): void {
-  try {
-    if (pid !== undefined) process.kill(-pid, "SIGKILL");
-  } catch (error) {
-    if (!isErrnoException(error, "ESRCH")) throw error;
-  }
+  if (pid !== undefined) tryOr(() => process.kill(-pid, "SIGKILL"), false, "ESRCH");
 }
 
 /** Starts a program. Without `onOutput`, the caller reads its standard output, also after the exit. */

@@ -54,13 +54,10 @@ const DATA_DIRS = ["runtime/processes/volumes", "worker/volumes"];
 
 /** Start time of a process in clock ticks, to detect a reused pid. */
 async function startTime(pid: number): Promise<string | undefined> {
-  try {
-    const stat = await fs.readFile(`/proc/${pid}/stat`, "utf8");
-    return stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19];
-  } catch (error) {
-    if (isErrnoException(error, "ENOENT", "ESRCH")) return undefined;
-    throw error;
-  }
+  const stat = await fs
+    .readFile(`/proc/${pid}/stat`, "utf8")
+    .catch(onErrno(undefined, "ENOENT", "ESRCH"));
+  return stat?.slice(stat.lastIndexOf(")") + 2).split(" ")[19];
 }
 
 /** A state directory that this process has locked. */
@@ -115,14 +112,9 @@ export class StateDir {
 
   /** The stored membership, or undefined when the node is in no swarm. */
   async load(): Promise<SavedMembership | undefined> {
-    let text: string;
-    try {
-      text = await fs.readFile(this.join(MEMBERSHIP_FILE), "utf8");
-    } catch (error) {
-      if (isErrnoException(error, "ENOENT")) return undefined;
-      throw error;
-    }
-    return parseSaved(text, this.join(MEMBERSHIP_FILE));
+    const file = this.join(MEMBERSHIP_FILE);
+    const text = await fs.readFile(file, "utf8").catch(onErrno(undefined, "ENOENT"));
+    return text === undefined ? undefined : parseSaved(text, file);
   }
 
   /** Stores a membership; it is on disk when the promise resolves. */
@@ -223,11 +215,7 @@ function parseSaved(text: string, file: string): SavedMembership {
 }
 
 async function removeEmpty(dir: string): Promise<void> {
-  try {
-    await fs.rmdir(dir);
-  } catch (error) {
-    if (!isErrnoException(error, "ENOENT", "ENOTEMPTY", "EBUSY")) throw error;
-  }
+  await fs.rmdir(dir).catch(onErrno(undefined, "ENOENT", "ENOTEMPTY", "EBUSY"));
 }
 
 /**
@@ -237,9 +225,5 @@ async function removeEmpty(dir: string): Promise<void> {
 async function makeDirectories(dir: string): Promise<void> {
   const parent = path.dirname(dir);
   if (parent !== dir && !existsSync(parent)) await makeDirectories(parent);
-  try {
-    await fs.mkdir(dir, { mode: 0o700 });
-  } catch (error) {
-    if (!isErrnoException(error, "EEXIST")) throw error;
-  }
+  await fs.mkdir(dir, { mode: 0o700 }).catch(onErrno(undefined, "EEXIST"));
 }

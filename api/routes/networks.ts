@@ -1,7 +1,7 @@
 import { abortable } from "../../lib/abort.ts";
 import { assert } from "../../lib/assert.ts";
 import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
-import { isSwarmError, noSuchObject, SwarmError } from "../../lib/errors.ts";
+import { isSwarmError, noSuchObject, SwarmError, onCode } from "../../lib/errors.ts";
 import {
   TaskState,
   type GetNetworkResponse,
@@ -167,13 +167,10 @@ async function findNetwork(request: ApiRequest, ref: string): Promise<FoundNetwo
   const control = request.modules.control();
   if (!control) return undefined;
   const { consistency, call } = request;
-  try {
-    const found = await control.getNetwork({ ref, consistency }, call);
-    return found.network ? { ...found, network: found.network } : undefined;
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return undefined;
-    throw error;
-  }
+  const found = await control
+    .getNetwork({ ref, consistency }, call)
+    .catch(onCode(undefined, "not-found"));
+  return found?.network ? { ...found, network: found.network } : undefined;
 }
 
 /** The services of a network with their tasks, for `--verbose`. A person with a label sees only theirs. */
@@ -287,13 +284,8 @@ function nameTaken(name: string, owner: string): RequestError {
 async function swarmNames(request: ApiRequest): Promise<readonly string[]> {
   const { modules } = request;
   if (!modules.control()) return modules.node.overlays().map(({ name }) => name);
-  try {
-    const own = (await listNetworks(request)).filter((one) => !isPredefined(one));
-    return own.map(({ spec }) => spec?.annotations?.name ?? "");
-  } catch (error) {
-    if (isSwarmError(error)) return [];
-    throw error;
-  }
+  const all = await listNetworks(request).catch(onCode([]));
+  return all.filter((one) => !isPredefined(one)).map(({ spec }) => spec?.annotations?.name ?? "");
 }
 
 /** Refuses a swarm network with the name of a local network, because this node would have to reject its tasks. */

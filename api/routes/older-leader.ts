@@ -1,5 +1,5 @@
 /** A leader older than 0.4.0 removes every volume without a running task, so this manager checks the request first. */
-import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, onCode } from "../../lib/errors.ts";
 import { mayExpandTo, volumeSources } from "../../model/volume-mounts.ts";
 import type { Inventory, SwarmWork, UserVolumeWork } from "../../proto/generated.ts";
 import { make } from "../../proto/codec.ts";
@@ -14,10 +14,9 @@ export async function mustBeSafeWithLeader(
   const name = volume?.name ?? "";
   const listVolumes = make("ListVolumesWork", { name, recorded: true });
   // A newer leader answers with records or refuses. An older one does not know `recorded`, and asks the nodes.
-  const parts = await ask({ kind: "listVolumes", listVolumes }).catch((error: unknown) => {
-    if (isSwarmError(error, "failed-precondition")) return [];
-    throw error;
-  });
+  const parts = await ask({ kind: "listVolumes", listVolumes }).catch(
+    onCode([], "failed-precondition"),
+  );
   if (parts.every(({ volumes }) => volumes.every(({ record }) => record))) return;
   const all = { filter: null, page: null, consistency: request.consistency };
   const { services } = await request.control().listServices(all, request.call);

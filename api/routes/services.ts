@@ -1,5 +1,5 @@
 import { assert } from "../../lib/assert.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { onCode } from "../../lib/errors.ts";
 import { containersOf } from "../../model/containers.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { make, codec } from "../../proto/codec.ts";
@@ -145,12 +145,7 @@ export async function admit(
 
 /** The service that an update refers to; null when there is none, which is reported after errors in the spec. */
 async function findStored(request: ApiRequest): Promise<Service | null> {
-  try {
-    return await findService(request, param(request, "id"));
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return null;
-    throw error;
-  }
+  return findService(request, param(request, "id")).catch(onCode(null, "not-found"));
 }
 
 async function create(request: ApiRequest): Promise<ReplyTo<"POST /services/create">> {

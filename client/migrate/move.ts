@@ -6,7 +6,7 @@ import { swarmInfo } from "../hosts/membership.ts";
 import type { Package } from "../hosts/package-choice.ts";
 import { about, until, type HostWork } from "../hosts/until.ts";
 import { assert } from "../../lib/assert.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { isSwarmError, onCode } from "../../lib/errors.ts";
 import {
   firstManagerOf,
   PRODUCT_NAMES,
@@ -167,10 +167,6 @@ export class Migration {
 
 /** False also if nothing answers. */
 async function isManager(api: Api): Promise<boolean> {
-  try {
-    return (await swarmInfo(api)).ControlAvailable;
-  } catch (error) {
-    if (isSwarmError(error, "unavailable")) return false;
-    throw error;
-  }
+  const info = await swarmInfo(api).catch(onCode(undefined, "unavailable"));
+  return info?.ControlAvailable ?? false;
 }

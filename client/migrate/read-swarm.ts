@@ -10,7 +10,7 @@ import { listNodes, swarmInfo } from "../hosts/membership.ts";
 import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Network, Node } from "../../lib/docker-api/types.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { onCode } from "../../lib/errors.ts";
 import {
   describeNetwork,
   describeService,
@@ -151,15 +151,9 @@ async function readFiles(manager: Api, kind: "configs" | "secrets"): Promise<rea
 
 /** Skep has no such services, and refuses to list them. */
 async function pluginServices(manager: Api): Promise<readonly string[]> {
-  try {
-    const filters = { runtime: ["plugin"] };
-    return (await send(manager, "GET /services", { query: { filters } })).map(
-      ({ Spec }) => Spec.Name ?? "",
-    );
-  } catch (error) {
-    if (isSwarmError(error, "invalid")) return [];
-    throw error;
-  }
+  const query = { filters: { runtime: ["plugin"] } };
+  const services = await send(manager, "GET /services", { query }).catch(onCode([], "invalid"));
+  return services.map(({ Spec }) => Spec.Name ?? "");
 }
 
 function describeNode(node: Node, destination: string): MovedNode {

@@ -1,5 +1,5 @@
 import { sleep, type Clock } from "../../lib/clock.ts";
-import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, SwarmError, onCode } from "../../lib/errors.ts";
 import { backoffMs, type Backoff } from "../../lib/retry.ts";
 import type { Random } from "../../lib/random.ts";
 import type { Call } from "../../proto/call.ts";
@@ -147,11 +147,7 @@ async function tryCatchUp(
   parent: AbortSignal,
 ): Promise<void> {
   using link = deadline(clock, limitMs, parent);
-  try {
-    await catchUp(link.signal);
-  } catch (error) {
-    if (!isSwarmError(error)) throw error;
-  }
+  await catchUp(link.signal).catch(onCode(undefined));
 }
 
 function localRead(modules: ForwardModules, wait: LeaderWait, name: Name): Unary {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { isErrnoException } from "../../lib/errno.ts";
+import { tryOr } from "../../lib/errno.ts";
 import { damaged } from "./log/storage-error.ts";
 
 /**
@@ -8,13 +8,8 @@ import { damaged } from "./log/storage-error.ts";
  * @throws SwarmError `internal` when it is not JSON
  */
 export function readJsonFile(directory: string, name: string): unknown {
-  let text: string;
-  try {
-    text = readFileSync(join(directory, name), "utf8");
-  } catch (error) {
-    if (isErrnoException(error, "ENOENT")) return undefined;
-    throw error;
-  }
+  const text = tryOr(() => readFileSync(join(directory, name), "utf8"), undefined, "ENOENT");
+  if (text === undefined) return undefined;
   try {
     return JSON.parse(text) as unknown;
   } catch (error) {

@@ -6,18 +6,15 @@
 import { readlink, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncPath } from "../../lib/durable-file.ts";
-import { isErrnoException, onErrno } from "../../lib/errno.ts";
+import { onErrno } from "../../lib/errno.ts";
 import { newId } from "../../lib/ids.ts";
 import type { Random } from "../../lib/random.ts";
 
 const LINK = "skep-id";
 
 async function readOrCreate(link: string, isEmpty: boolean, random: Random): Promise<string> {
-  try {
-    return await readlink(link);
-  } catch (error) {
-    if (!isErrnoException(error, "ENOENT")) throw error;
-  }
+  const id = await readlink(link).catch(onErrno(undefined, "ENOENT"));
+  if (id !== undefined) return id;
   await symlink(newId(random), link).catch(onErrno(undefined, "EEXIST"));
   // After a power cut, data without its id would look like a new volume.
   if (!isEmpty) await syncPath(dirname(link));

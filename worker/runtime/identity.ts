@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { isErrnoException } from "../../lib/errno.ts";
+import { tryOr } from "../../lib/errno.ts";
 import { invalid } from "../../lib/errors.ts";
 
 export interface Identity {
@@ -26,15 +26,9 @@ function idOf(text: string | undefined, subject: string): number {
 }
 
 function readLines(path: string): readonly (readonly string[])[] {
-  try {
-    return readFileSync(path, "utf8")
-      .split("\n")
-      .map((line) => line.split(":"));
-  } catch (error) {
-    // A root file system may have no accounts.
-    if (isErrnoException(error, "ENOENT", "ENOTDIR")) return [];
-    throw error;
-  }
+  // A root file system may have no accounts.
+  const text = tryOr(() => readFileSync(path, "utf8"), undefined, "ENOENT", "ENOTDIR");
+  return text?.split("\n").map((line) => line.split(":")) ?? [];
 }
 
 /** Finds the line of a colon-separated file whose name or number (third field) is `key`. */

@@ -1,7 +1,7 @@
 import { closeSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { sleep, systemClock } from "../../lib/clock.ts";
-import { isErrnoException, tryOr } from "../../lib/errno.ts";
+import { tryOr } from "../../lib/errno.ts";
 
 /** The fields of `/proc/<pid>/stat` that identify a process and its relation to others. */
 export interface ProcessStat {
@@ -231,13 +231,7 @@ export function hasStartedCommand(pid: number): boolean {
 }
 
 function send(to: number, signal: NodeJS.Signals | 0): boolean {
-  try {
-    process.kill(to, signal);
-    return true;
-  } catch (error) {
-    if (isErrnoException(error, "ESRCH", "EPERM")) return false;
-    throw error;
-  }
+  return tryOr<boolean>(() => process.kill(to, signal), false, "ESRCH", "EPERM");
 }
 
 /** Signals one process; 0 only checks for it. Returns false if it is gone or belongs to another user. */

@@ -1,6 +1,6 @@
 import type { BaseModules } from "../../../lib/base-modules.ts";
 import { deadline } from "../../../lib/deadline.ts";
-import { failedPrecondition, isSwarmError, messageOf } from "../../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, messageOf, onCode } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import { inSlices } from "../../../lib/in-slices.ts";
 import { hasFeature } from "../../../model/node-features.ts";
@@ -256,12 +256,9 @@ export class VolumeRecords implements Controller {
 
   /** Returns undefined if every attempt conflicted with other writers of the same records or tasks. */
   async #write<T>(build: (tx: Transaction) => T, occasion: Occasion): Promise<T | undefined> {
-    try {
-      return await this.#modules.store.update(build, occasion);
-    } catch (error) {
-      if (isSwarmError(error, "out-of-sequence", "not-found", "exists")) return undefined;
-      throw error;
-    }
+    return this.#modules.store
+      .update(build, occasion)
+      .catch(onCode(undefined, "out-of-sequence", "not-found", "exists"));
   }
 
   #noteTasks(tx: Transaction): readonly Task[] {

@@ -1,11 +1,10 @@
 import type Docker from "dockerode";
 import type { ContainerInspectInfo } from "dockerode";
-import { isSwarmError } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
 import type { Scope } from "../../../lib/scope.ts";
 import { OVERLAY_LABEL } from "../../../model/overlay.ts";
 import { addressesOf } from "./container-networks.ts";
-import { engineCall } from "./engine-client.ts";
+import { engineCall, engineCallIfFound } from "./engine-client.ts";
 import { ALL_SUBJECTS, type EngineEvents } from "./engine-events.ts";
 
 /** Events in which a container gets an address. */
@@ -118,12 +117,7 @@ export class AddressHolders {
   }
 
   async #inspect(id: string, signal: AbortSignal): Promise<ContainerInspectInfo | undefined> {
-    try {
-      return await engineCall(() => this.#modules.docker.getContainer(id).inspect(), signal);
-    } catch (error) {
-      if (isSwarmError(error, "not-found")) return undefined;
-      throw error;
-    }
+    return engineCallIfFound(() => this.#modules.docker.getContainer(id).inspect(), signal);
   }
 }
 

@@ -1,7 +1,6 @@
 import { onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
 import { sleep, type Clock } from "../../../lib/clock.ts";
-import { isSwarmError } from "../../../lib/errors.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { TaskAccess } from "../task-access.ts";
 import type {
@@ -17,7 +16,7 @@ import type { AddressHolder, AddressHolders } from "./address-holders.ts";
 import type { Adoption } from "./adoption.ts";
 import { DockerTaskAccess, type DockerTaskAccessModules } from "./docker-task-access.ts";
 import { ALL_SUBJECTS, type EngineEvents } from "./engine-events.ts";
-import { engineCall } from "./engine-client.ts";
+import { engineCallIfFound } from "./engine-client.ts";
 import { nativeMember } from "./native-member.ts";
 import type { OverlayNetworks } from "./overlay-networks.ts";
 
@@ -119,11 +118,10 @@ export class AttachmentController implements TaskController {
     if (this.#task.nativeNetworks.length > 0) return;
     for (const { networkId, containerId } of await this.#holders(signal)) {
       const network = this.#modules.docker.getNetwork(networkId);
-      try {
-        await engineCall(() => network.disconnect({ Container: containerId, Force: true }), signal);
-      } catch (error) {
-        if (!isSwarmError(error, "not-found")) throw error;
-      }
+      await engineCallIfFound(
+        () => network.disconnect({ Container: containerId, Force: true }),
+        signal,
+      );
     }
   }
 
@@ -147,12 +145,8 @@ export class AttachmentController implements TaskController {
   async #isAnyStopped(ids: Iterable<string>, signal: AbortSignal): Promise<boolean> {
     for (const id of ids) {
       const container = this.#modules.docker.getContainer(id);
-      try {
-        const { State } = await engineCall(() => container.inspect(), signal);
-        if (["created", "exited"].includes(State.Status)) return true;
-      } catch (error) {
-        if (!isSwarmError(error, "not-found")) throw error;
-      }
+      const found = await engineCallIfFound(() => container.inspect(), signal);
+      if (found && ["created", "exited"].includes(found.State.Status)) return true;
     }
     return false;
   }

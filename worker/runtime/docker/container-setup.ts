@@ -3,7 +3,13 @@ import type Docker from "dockerode";
 import type { ContainerCreateOptions, ContainerInspectInfo } from "dockerode";
 import { abortable } from "../../../lib/abort.ts";
 import { TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
-import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import {
+  failedPrecondition,
+  invalid,
+  isSwarmError,
+  SwarmError,
+  onCode,
+} from "../../../lib/errors.ts";
 import { imageSpan } from "../../../model/service-trace.ts";
 import { make } from "../../../proto/codec.ts";
 import { Interruption, type Mount, type Task } from "../../../proto/generated.ts";
@@ -161,12 +167,10 @@ export class ContainerSetup {
       await c.remove({ force: true, v: true });
       this.#deleted = true;
     };
-    try {
-      await this.#modules.removals.run(() => this.#view.change(drop, signal), signal);
-    } catch (error) {
-      // The container is gone, or another removal is in progress: neither needs waiting for.
-      if (!isSwarmError(error, "not-found", "exists")) throw error;
-    }
+    // The container is gone, or another removal is in progress: neither needs waiting for.
+    await this.#modules.removals
+      .run(() => this.#view.change(drop, signal), signal)
+      .catch(onCode(undefined, "not-found", "exists"));
   }
 
   /** Turns a failure of `change` into an interruption if the engine cannot run any container. */

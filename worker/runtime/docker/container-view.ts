@@ -3,7 +3,7 @@ import type { ContainerInspectInfo } from "dockerode";
 import { abortable, onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
 import { every, type Clock } from "../../../lib/clock.ts";
-import { isSwarmError, messageOf, unavailable } from "../../../lib/errors.ts";
+import { messageOf, unavailable, onCode } from "../../../lib/errors.ts";
 import { SECRET_ENV_LABEL } from "../../../lib/docker-api/labels.ts";
 import { quoteCheck, WITHHELD } from "../check-output.ts";
 import type { TaskExit } from "../runtime.ts";
@@ -128,12 +128,7 @@ export class ContainerView {
 
   /** The container's current state; null if there is none. */
   async find(signal: AbortSignal): Promise<ContainerInspectInfo | null> {
-    try {
-      return await this.inspect(signal);
-    } catch (error) {
-      if (isSwarmError(error, "not-found")) return null;
-      throw error;
-    }
+    return this.inspect(signal).catch(onCode(null, "not-found"));
   }
 
   /**

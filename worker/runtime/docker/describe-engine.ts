@@ -1,5 +1,5 @@
 import type Docker from "dockerode";
-import { isSwarmError } from "../../../lib/errors.ts";
+import { onCode } from "../../../lib/errors.ts";
 import { make } from "../../../proto/codec.ts";
 import type { EngineDescriptionPlugin, GenericResource } from "../../../proto/generated.ts";
 import type { RuntimeDescription } from "../runtime.ts";
@@ -101,12 +101,9 @@ async function managedPlugins(
   docker: Docker,
   signal: AbortSignal,
 ): Promise<readonly ManagedPlugin[]> {
-  try {
-    return await engineCall(() => docker.listPlugins(), signal);
-  } catch (error) {
-    if (isSwarmError(error, "not-found", "denied", "unimplemented")) return [];
-    throw error;
-  }
+  return engineCall(() => docker.listPlugins(), signal).catch(
+    onCode([], "not-found", "denied", "unimplemented"),
+  );
 }
 
 export async function describeEngine(

@@ -5,7 +5,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { taskIdOf } from "../../../lib/docker-api/extra-containers.ts";
 import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
-import { isSwarmError, unavailable } from "../../../lib/errors.ts";
+import { isSwarmError, unavailable, onCode } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
 import type { Logger } from "../../../lib/log.ts";
 import { Scope } from "../../../lib/scope.ts";
@@ -209,11 +209,9 @@ class DockerRuntime implements Runtime {
 
   async #remove(id: string, signal: AbortSignal): Promise<void> {
     const container = this.#modules.docker.getContainer(id);
-    try {
-      await engineCall(() => container.remove({ force: true, v: true }), signal);
-    } catch (error) {
-      if (!isSwarmError(error, "not-found", "exists")) throw error;
-    }
+    await engineCall(() => container.remove({ force: true, v: true }), signal).catch(
+      onCode(undefined, "not-found", "exists"),
+    );
   }
 }
 

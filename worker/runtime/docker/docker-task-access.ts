@@ -2,7 +2,7 @@ import type { Duplex } from "node:stream";
 import type Docker from "dockerode";
 import type { ContainerInspectInfo, ContainerStats } from "dockerode";
 import type { Clock } from "../../../lib/clock.ts";
-import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition } from "../../../lib/errors.ts";
 import type { NetworkDialer } from "../network-dialer.ts";
 import type {
   ExecRequest,
@@ -14,7 +14,7 @@ import type {
 } from "../task-access.ts";
 import type { Attachment } from "./docker-attach.ts";
 import { DockerExec } from "./docker-exec.ts";
-import { engineCall } from "./engine-client.ts";
+import { engineCall, engineCallIfFound } from "./engine-client.ts";
 
 export interface DockerTaskAccessModules {
   readonly docker: Docker;
@@ -124,12 +124,8 @@ export class DockerTaskAccess implements TaskAccess {
   }
 
   async #running(signal: AbortSignal): Promise<ContainerInspectInfo> {
-    try {
-      const found = await engineCall(() => this.#container.inspect(), signal);
-      if (found.State.Running && !found.State.Paused) return found;
-    } catch (error) {
-      if (!isSwarmError(error, "not-found")) throw error;
-    }
+    const found = await engineCallIfFound(() => this.#container.inspect(), signal);
+    if (found?.State.Running && !found.State.Paused) return found;
     throw failedPrecondition("the task does not run");
   }
 }

@@ -5,6 +5,7 @@ import {
   messageOf,
   SwarmError,
   unavailable,
+  onCode,
   type ErrorCode,
 } from "../../../lib/errors.ts";
 
@@ -105,6 +106,14 @@ export async function engineCall<T>(call: () => Promise<T>, signal: AbortSignal)
     signal.throwIfAborted();
     throw fromEngine(error);
   }
+}
+
+/** Like {@link engineCall}, but resolves to undefined if the object does not exist. */
+export function engineCallIfFound<T>(
+  call: () => Promise<T>,
+  signal: AbortSignal,
+): Promise<T | undefined> {
+  return engineCall(call, signal).catch(onCode(undefined, "not-found"));
 }
 
 /** The version of an engine, which determines what it supports. */

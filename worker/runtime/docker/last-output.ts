@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { deadline } from "../../../lib/deadline.ts";
 import { taskIdOf } from "../../../lib/docker-api/extra-containers.ts";
 import { replaceFile } from "../../../lib/durable-file.ts";
-import { isErrnoException, onErrno } from "../../../lib/errno.ts";
+import { onErrno } from "../../../lib/errno.ts";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";
 import type { LogLine, LogRead } from "../runtime.ts";
 import type { EngineModules } from "./engine-events.ts";
@@ -105,11 +105,7 @@ export class LastOutput {
   }
 
   async #load(key: string): Promise<Kept | null> {
-    try {
-      return JSON.parse(await readFile(this.#path(key), "utf8")) as Kept;
-    } catch (error) {
-      if (isErrnoException(error, "ENOENT")) return null;
-      throw error;
-    }
+    const text = await readFile(this.#path(key), "utf8").catch(onErrno(null, "ENOENT"));
+    return text === null ? null : (JSON.parse(text) as Kept);
   }
 }

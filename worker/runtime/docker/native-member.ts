@@ -1,9 +1,8 @@
 import type Docker from "dockerode";
-import { isSwarmError } from "../../../lib/errors.ts";
 import { nameOf } from "../../../model/owner.ts";
 import type { Network } from "../../../proto/generated.ts";
 import type { AddressHolder } from "./address-holders.ts";
-import { engineCall } from "./engine-client.ts";
+import { engineCallIfFound } from "./engine-client.ts";
 
 /** The container with the name or id `ref`, running or not, if it is on the native network. */
 export async function nativeMember(
@@ -12,13 +11,9 @@ export async function nativeMember(
   ref: string,
   signal: AbortSignal,
 ): Promise<AddressHolder | undefined> {
-  try {
-    const found = await engineCall(() => docker.getContainer(ref).inspect(), signal);
-    const endpoint = found.NetworkSettings.Networks[nameOf(network)];
-    const state = { names: [found.Name.replace(/^\//, "")], isRunning: found.State.Running };
-    return endpoint && { containerId: found.Id, networkId: endpoint.NetworkID, ...state };
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return undefined;
-    throw error;
-  }
+  const found = await engineCallIfFound(() => docker.getContainer(ref).inspect(), signal);
+  if (!found) return undefined;
+  const endpoint = found.NetworkSettings.Networks[nameOf(network)];
+  const state = { names: [found.Name.replace(/^\//, "")], isRunning: found.State.Running };
+  return endpoint && { containerId: found.Id, networkId: endpoint.NetworkID, ...state };
 }

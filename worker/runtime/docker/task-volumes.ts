@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import type Docker from "dockerode";
-import { isSwarmError } from "../../../lib/errors.ts";
+import { isSwarmError, onCode } from "../../../lib/errors.ts";
 import type { TemplateScope } from "../../../model/template.ts";
 import type { Task, Mount } from "../../../proto/generated.ts";
 import {
@@ -64,11 +64,9 @@ export class TaskVolumes {
   /** Removes volumes, except those that another container has started using meanwhile. */
   async remove(names: readonly string[], signal: AbortSignal): Promise<void> {
     for (const name of names)
-      try {
-        await new EngineVolumeStore(this.#docker).remove(name, signal);
-      } catch (error) {
-        if (!isSwarmError(error, "exists")) throw error;
-      }
+      await new EngineVolumeStore(this.#docker)
+        .remove(name, signal)
+        .catch(onCode(undefined, "exists"));
   }
 
   /** Creates a missing volume for the task's team, and checks whichever volume has the name then. */

@@ -1,10 +1,9 @@
 import type Docker from "dockerode";
 import type { ContainerInfo } from "dockerode";
 import { TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
-import { isSwarmError } from "../../../lib/errors.ts";
 import { boundDirectory, isAnonymousName, isOnDisk } from "../../../lib/local-volume.ts";
 import type { StoredVolume, VolumeStore } from "../node-data.ts";
-import { engineCall } from "./engine-client.ts";
+import { engineCall, engineCallIfFound } from "./engine-client.ts";
 
 function hasEnded({ State }: ContainerInfo): boolean {
   return State === "exited" || State === "dead";
@@ -66,12 +65,7 @@ export class EngineVolumeStore implements VolumeStore {
       ...ended.map(({ Id }) => this.#docker.getContainer(Id)),
       this.#docker.getVolume(name),
     ];
-    for (const object of removals)
-      try {
-        await engineCall(() => object.remove(), signal);
-      } catch (error) {
-        if (!isSwarmError(error, "not-found")) throw error;
-      }
+    for (const object of removals) await engineCallIfFound(() => object.remove(), signal);
   }
 
   async isOnlyUsedBy(name: string, taskId: string, signal: AbortSignal): Promise<boolean> {

@@ -24,11 +24,10 @@ import {
   splitTag,
 } from "../../../../lib/docker-api/image.ts";
 import { isErrnoException } from "../../../../lib/errno.ts";
-import { isSwarmError } from "../../../../lib/errors.ts";
 import { Limit } from "../../../../lib/limit.ts";
 import { make } from "../../../../proto/codec.ts";
 import type { NodeImage } from "../../../../proto/generated.ts";
-import { engineCall } from "../engine-client.ts";
+import { engineCall, engineCallIfFound } from "../engine-client.ts";
 import { contentDirs, usesContainerd, type StorageInfo } from "../storage-paths.ts";
 import type { ImageRecords } from "./image-records.ts";
 
@@ -150,12 +149,7 @@ export class EngineImages {
   }
 
   async #inspect(reference: string, signal: AbortSignal): Promise<Inspected | undefined> {
-    try {
-      return await engineCall(() => this.#modules.docker.getImage(reference).inspect(), signal);
-    } catch (error) {
-      if (isSwarmError(error, "not-found")) return undefined;
-      throw error;
-    }
+    return engineCallIfFound(() => this.#modules.docker.getImage(reference).inspect(), signal);
   }
 
   /** The image that the engine itself finds by `reference`. */

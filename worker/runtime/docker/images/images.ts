@@ -7,7 +7,7 @@ import { isSwarmError, unavailable } from "../../../../lib/errors.ts";
 import type { Logger } from "../../../../lib/log.ts";
 import type { NodeImage } from "../../../../proto/generated.ts";
 import type { FindUnneeded, ObtainImage } from "../../node-data.ts";
-import { engineCall, fromEngine } from "../engine-client.ts";
+import { engineCall, fromEngine, engineCallIfFound } from "../engine-client.ts";
 import type { EngineImages } from "./engine-images.ts";
 import type { ImageRecords } from "./image-records.ts";
 import { isPinned, PullFailures } from "./pull-rules.ts";
@@ -130,12 +130,7 @@ export class Images {
     inspect: () => Promise<ImageInspectInfo>,
     signal: AbortSignal,
   ): Promise<string | null> {
-    try {
-      return (await engineCall(inspect, signal)).Id;
-    } catch (error) {
-      if (isSwarmError(error, "not-found")) return null;
-      throw error;
-    }
+    return (await engineCallIfFound(inspect, signal))?.Id ?? null;
   }
 
   async #ask(image: string, auth: string, present: string | null, signal: AbortSignal) {
