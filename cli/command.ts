@@ -75,6 +75,18 @@ export class SwarmCommand extends Command {
     return this;
   }
 
+  /** Takes one or more operands, `NOUN [NOUN...]` in the usage, and runs `action` with all of them. */
+  actionOnNames<Flags>(
+    noun: string,
+    action: (names: readonly string[], flags: Flags) => Promise<void>,
+  ): this {
+    return this.argument(noun)
+      .argument(`[${noun}...]`)
+      .action((first: string, rest: readonly string[], flags: Flags) =>
+        action([first, ...rest], flags),
+      );
+  }
+
   /**
    * Adds a command with only a name and a description. The rest is loaded when the command runs or its help is
    * shown.

@@ -27,7 +27,7 @@ export interface LoginFlags {
 export function addPackageFlag(command: SwarmCommand): SwarmCommand {
   const about =
     "The .deb, .rpm or .tar.gz of Skep to install, or a directory of them (default: a copy of this program)";
-  return command.addOption(textFlag("package", about, "file")) as SwarmCommand;
+  return command.addOption(textFlag("package", about, "file"));
 }
 
 export function addLoginFlags(command: SwarmCommand): SwarmCommand {

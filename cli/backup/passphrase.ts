@@ -10,7 +10,7 @@ export interface PassphraseFlags {
 
 export function addPassphraseFlag(command: SwarmCommand): SwarmCommand {
   const about = "Read the passphrase from a file, - for standard input (default: ask for it)";
-  return command.addOption(textFlag("passphrase-file", about, "file")) as SwarmCommand;
+  return command.addOption(textFlag("passphrase-file", about, "file"));
 }
 
 function checked(passphrase: string): string {

@@ -62,7 +62,7 @@ function addMoveFlags(command: SwarmCommand): SwarmCommand {
     .addOption(textFlag("data-path-addr", "Interface of overlay traffic on all hosts"))
     .addOption(textFlag("journal", "The journal (default ~/.config/skep/migration.json)", "file"))
     .addOption(boolFlag("with-registry-auth", "Give the services your logins to registries"))
-    .addOption(boolFlag("y,yes", "Do not ask for confirmation")) as SwarmCommand;
+    .addOption(boolFlag("y,yes", "Do not ask for confirmation"));
 }
 
 export function addMigrateCommands(group: SwarmCommand, context: Context): void {

@@ -13,7 +13,8 @@ import {
   type ListOptions,
   type Row,
 } from "../render/listing.ts";
-import { forEachName } from "../verbs/each.ts";
+import { actionOnEach } from "../verbs/each.ts";
+import { rmCommand } from "../verbs/rm.ts";
 
 interface UpdateFlags extends QuotaRequest {
   readonly domain?: readonly string[];
@@ -67,9 +68,7 @@ function withQuotaFlags(parent: SwarmCommand, verb: string, description: string)
     .addOption(textFlag("memory", "Quota of memory, such as 8GiB, or none"))
     .addOption(textFlag("tasks", "Quota of tasks, or none"))
     .addOption(textFlag("ports", "Quota of published ports, or none"))
-    .addOption(
-      textFlag("priority", "Highest priority of the team's services, or none"),
-    ) as SwarmCommand;
+    .addOption(textFlag("priority", "Highest priority of the team's services, or none"));
 }
 
 function quotaOf({ cpus, memory, tasks, ports, priority }: QuotaRequest): QuotaRequest {
@@ -88,7 +87,7 @@ const SHARED_KINDS = ["network", "secret", "config"] as const;
 
 function addOwnerCommands(team: SwarmCommand, context: Context): void {
   const add = (verb: string, description: string): SwarmCommand =>
-    team.command(verb).description(description).argument("KIND").argument("NAME") as SwarmCommand;
+    team.command(verb).description(description).argument("KIND").argument("NAME");
   const setOwner = async (kind: string, Name: string, owner?: string): Promise<void> => {
     if (owner === "")
       throw new SwarmError("invalid", "the team is empty: name one, or use swarm team unassign");
@@ -124,7 +123,7 @@ export function addTeamCommands(team: SwarmCommand, context: Context): void {
     context.out.write(`${Name}\n`);
   });
 
-  const ls = team.command("ls").alias("list") as SwarmCommand;
+  const ls = team.command("ls").alias("list");
   addFormatFlags(ls, "Only display names")
     .description("List teams with their quotas and usage")
     .action(async (flags: ListOptions) => {
@@ -153,15 +152,12 @@ export function addTeamCommands(team: SwarmCommand, context: Context): void {
     context.out.write(`${name}\n`);
   });
 
-  const rm = team.command("rm").alias("remove") as SwarmCommand;
-  rm.description("Remove teams that own nothing, with their role bindings, tokens and receivers")
-    .argument("TEAM")
-    .argument("[TEAM...]")
-    .action(async (first: string, rest: readonly string[]) => {
-      const api = await apiOf(rm, context);
-      await forEachName([first, ...rest], context, async (name) => {
-        await send(api, "DELETE /skep/v1/teams/:name", { name });
-        context.out.write(`${name}\n`);
-      });
-    });
+  const rm = rmCommand(
+    team,
+    "Remove teams that own nothing, with their role bindings, tokens and receivers",
+  );
+  actionOnEach(rm, "TEAM", context, async (api, name) => {
+    await send(api, "DELETE /skep/v1/teams/:name", { name });
+    context.out.write(`${name}\n`);
+  });
 }

@@ -9,7 +9,7 @@ export interface ListFlags extends ListOptions {
 }
 
 export function addListFlags(command: SwarmCommand, quiet = "Only display IDs"): SwarmCommand {
-  return addFormatFlags(command.addOption(filterFlag()) as SwarmCommand, quiet);
+  return addFormatFlags(command.addOption(filterFlag()), quiet);
 }
 
 export function addFormatFlags(command: SwarmCommand, quiet: string): SwarmCommand {

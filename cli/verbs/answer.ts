@@ -15,7 +15,7 @@ export function addAnswerFlags(command: SwarmCommand, short?: "f"): SwarmCommand
   const name = short === undefined ? "format" : `${short},format`;
   return command
     .addOption(textFlag(name, "'json', or a Go template for the output"))
-    .addOption(objectOutputFlag()) as SwarmCommand;
+    .addOption(objectOutputFlag());
 }
 
 /** Prints a response of the API: formatted by `toText`, as one line of JSON, or with a template. */

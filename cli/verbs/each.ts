@@ -1,4 +1,6 @@
+import type { Api } from "../../client/api.ts";
 import { exitStatus } from "../../lib/errors.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { errorText, QuietExit } from "../exit.ts";
 
@@ -26,6 +28,19 @@ export async function forEachName<T>(
     exit ||= status;
   }
   if (exit !== 0) throw new PartialFailure(exit);
+}
+
+/** Makes `command` take one or more names, and run `work` for each as {@link forEachName} does. */
+export function actionOnEach<Flags>(
+  command: SwarmCommand,
+  noun: string,
+  context: Context,
+  work: (api: Api, name: string, flags: Flags) => Promise<void>,
+): void {
+  command.actionOnNames(noun, async (names, flags: Flags) => {
+    const api = await apiOf(command, context);
+    await forEachName(names, context, (name) => work(api, name, flags));
+  });
 }
 
 /** Like {@link forEachName}, but for all names at once. Of several exit statuses, the lowest counts. */

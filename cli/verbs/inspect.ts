@@ -1,4 +1,5 @@
-import type { SwarmCommand } from "../command.ts";
+import type { Api } from "../../client/api.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";
 import { objectOutputFlag } from "../flags/output.ts";
@@ -25,6 +26,28 @@ export function addInspectFlags(command: SwarmCommand, hasPretty: boolean): Swar
 export interface Inspected<T> {
   readonly read: (name: string) => Promise<T>;
   readonly pretty?: (object: T) => string | Promise<string>;
+}
+
+/** Adds `inspect NAME…` for objects that the server has. */
+export function addInspect<T>(
+  parent: SwarmCommand,
+  context: Context,
+  kind: string,
+  read: (api: Api, name: string) => Promise<T>,
+  pretty?: (object: T, api: Api) => string | Promise<string>,
+): void {
+  const command = parent
+    .command("inspect")
+    .description(`Display detailed information on one or more ${kind}s`);
+  addInspectFlags(command, pretty !== undefined);
+  command.actionOnNames(kind.toUpperCase(), async (names, flags: InspectFlags) => {
+    const api = await apiOf(command, context);
+    const inspected: Inspected<T> = {
+      read: (name) => read(api, name),
+      pretty: pretty && ((object) => pretty(object, api)),
+    };
+    await inspectEach(names, flags, inspected, context);
+  });
 }
 
 /** Prints the objects found: as a JSON array, with a template for each, or as text. */

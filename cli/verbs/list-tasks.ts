@@ -28,7 +28,7 @@ export interface TaskListFlags extends ListFlags {
 export function addTaskListFlags(command: SwarmCommand): SwarmCommand {
   return addListFlags(command, "Only display task IDs")
     .addOption(boolFlag("no-resolve", "Do not map IDs to Names"))
-    .addOption(boolFlag("no-trunc", "Do not truncate output")) as SwarmCommand;
+    .addOption(boolFlag("no-trunc", "Do not truncate output"));
 }
 
 export async function printTasks(

@@ -1,7 +1,7 @@
 import { send } from "../../client/api.ts";
-import { apiOf, type SwarmCommand } from "../command.ts";
+import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
-import { forEachName } from "./each.ts";
+import { actionOnEach } from "./each.ts";
 import type { RouteKey } from "../../lib/routes/table.ts";
 
 export interface Removable {
@@ -11,20 +11,15 @@ export interface Removable {
   readonly description: string;
 }
 
+export function rmCommand(parent: SwarmCommand, description: string): SwarmCommand {
+  return parent.command("rm").alias("remove").description(description);
+}
+
 /** Adds `rm NAME…` for objects that are removed by a plain DELETE. */
-export function addRm(parent: SwarmCommand, context: Context, what: Removable): SwarmCommand {
-  const command = parent
-    .command("rm")
-    .alias("remove")
-    .description(what.description)
-    .argument(what.noun)
-    .argument(`[${what.noun}...]`) as SwarmCommand;
-  command.action(async (first: string, rest: readonly string[]) => {
-    const api = await apiOf(command, context);
-    await forEachName([first, ...rest], context, async (name) => {
-      await send(api, what.route, { id: name });
-      context.out.write(`${name}\n`);
-    });
+export function addRm(parent: SwarmCommand, context: Context, what: Removable): void {
+  const command = rmCommand(parent, what.description);
+  actionOnEach(command, what.noun, context, async (api, name) => {
+    await send(api, what.route, { id: name });
+    context.out.write(`${name}\n`);
   });
-  return command;
 }

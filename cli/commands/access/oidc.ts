@@ -78,20 +78,16 @@ function addSet(parent: SwarmCommand, context: Context): void {
 }
 
 export function addOidcCommands(access: SwarmCommand, context: Context): void {
-  const oidc = access
-    .command("oidc")
-    .description("Manage the login by OpenID Connect") as SwarmCommand;
+  const oidc = access.command("oidc").description("Manage the login by OpenID Connect");
   addSet(oidc, context);
-  const show = oidc
-    .command("show")
-    .description("Show the provider, without the secret") as SwarmCommand;
+  const show = oidc.command("show").description("Show the provider, without the secret");
   show.action(async () => {
     context.out.write(providerText(await send(await apiOf(show, context), "GET /skep/v1/oidc")));
   });
   const rm = oidc
     .command("rm")
     .alias("remove")
-    .description("Remove the provider, and end its logins") as SwarmCommand;
+    .description("Remove the provider, and end its logins");
   rm.action(async () => {
     await send(await apiOf(rm, context), "DELETE /skep/v1/oidc");
     context.out.write("The identity provider is removed, and its logins have ended.\n");

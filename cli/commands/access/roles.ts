@@ -66,10 +66,7 @@ export function addRoleCommands(access: SwarmCommand, context: Context): void {
       await send(await apiOf(command, context), "DELETE /skep/v1/role-bindings", { query });
       context.out.write(`${name}\n`);
     });
-  const ls = access
-    .command("ls")
-    .alias("list")
-    .description("List the roles of users and groups") as SwarmCommand;
+  const ls = access.command("ls").alias("list").description("List the roles of users and groups");
   addFormatFlags(ls, "Only display names").action(async (flags: ListOptions) => {
     const all = await send(await apiOf(ls, context), "GET /skep/v1/role-bindings");
     context.out.write(renderListing(BINDING_LISTING, all.map(bindingRow), flags));

@@ -76,7 +76,7 @@ function addRm(command: SwarmCommand, context: Context): void {
 }
 
 export function addOffsite(offsite: SwarmCommand, context: Context): void {
-  addCopy(offsite.command("copy") as SwarmCommand, context);
+  addCopy(offsite.command("copy"), context);
   offsite.later(
     "restore",
     "Bring back a lost swarm and its data on new machines",
@@ -84,7 +84,7 @@ export function addOffsite(offsite: SwarmCommand, context: Context): void {
       (await import("./offsite-restore.ts")).addOffsiteRestore(command, context);
     },
   );
-  addRm(offsite.command("rm") as SwarmCommand, context);
-  addSet(offsite.command("set") as SwarmCommand, context);
-  addShow(offsite.command("show") as SwarmCommand, context);
+  addRm(offsite.command("rm"), context);
+  addSet(offsite.command("set"), context);
+  addShow(offsite.command("show"), context);
 }

@@ -9,7 +9,7 @@ export function addContextInspect(parent: SwarmCommand, context: Context): void 
   const command = parent
     .command("inspect")
     .description("Display detailed information on one or more contexts (default: the current one)")
-    .argument("[CONTEXT...]") as SwarmCommand;
+    .argument("[CONTEXT...]");
   addInspectFlags(command, false).action(async (given: readonly string[], flags: InspectFlags) => {
     const names = given.length === 0 ? [contextName(connectionFlags(command), context)] : given;
     const read = async (name: string): Promise<ContextObject> =>

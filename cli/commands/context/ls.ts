@@ -7,7 +7,7 @@ import { CONTEXT_LISTING, contextRows } from "../../render/context-rows.ts";
 import { renderListing, type ListOptions } from "../../render/listing.ts";
 
 export function addContextLs(parent: SwarmCommand, context: Context): void {
-  const command = parent.command("ls").alias("list").description("List contexts") as SwarmCommand;
+  const command = parent.command("ls").alias("list").description("List contexts");
   addFormatFlags(command, "Only show context names").action((flags: ListOptions) => {
     const rows = contextRows(everyContext(context), contextName(connectionFlags(command), context));
     context.out.write(renderListing(CONTEXT_LISTING, rows, flags));

@@ -6,17 +6,13 @@ import { currentContext, DEFAULT_CONTEXT } from "../../contexts/saved-context.ts
 import { removeContext, useContext } from "../../contexts/write-context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { forEachName } from "../../verbs/each.ts";
+import { rmCommand } from "../../verbs/rm.ts";
 
 export function addContextRm(parent: SwarmCommand, context: Context): void {
-  parent
-    .command("rm")
-    .alias("remove")
-    .description("Remove one or more contexts")
-    .argument("CONTEXT")
-    .argument("[CONTEXT...]")
+  rmCommand(parent, "Remove one or more contexts")
     .addOption(boolFlag("f,force", "Remove the context even if it is the one in use"))
-    .action((first: string, rest: readonly string[], flags: { readonly force?: boolean }) =>
-      forEachName([first, ...rest], context, async (name) => {
+    .actionOnNames("CONTEXT", (names, flags: { readonly force?: boolean }) =>
+      forEachName(names, context, async (name) => {
         const { configDir, out } = context;
         const isCurrent = currentContext(configDir) === name;
         if (name === DEFAULT_CONTEXT)

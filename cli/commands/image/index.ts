@@ -26,7 +26,7 @@ function addLs(parent: SwarmCommand, context: Context): void {
     .command("ls")
     .alias("list")
     .description("List images, and the nodes that have them")
-    .argument("[IMAGE]") as SwarmCommand;
+    .argument("[IMAGE]");
   addFormatFlags(command, "Only display image IDs").action(
     async (name: string | undefined, flags: ListOptions) => {
       const api = await apiOf(command, context);
@@ -48,7 +48,7 @@ function addPush(parent: SwarmCommand, context: Context): void {
     .argument("IMAGE")
     .addOption(boolFlag("from-nodes", "Take the image from a node, even if this machine has it"))
     .addOption(listFlag("node", "Copy only to this node (default: all that can run it)"))
-    .addOption(boolFlag("q,quiet", "Suppress progress output")) as SwarmCommand;
+    .addOption(boolFlag("q,quiet", "Suppress progress output"));
   command.action(async (name: string, flags: PushFlags) => {
     const api = await apiOf(command, context);
     const { ownImage } = await import("../../data/own-docker.ts");

@@ -8,21 +8,13 @@ import { addInspectFlags, inspectEach, type InspectFlags } from "../../verbs/ins
 export function addNetworkInspect(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("inspect")
-    .description("Display detailed information on one or more networks")
-    .argument("NETWORK")
-    .argument("[NETWORK...]");
+    .description("Display detailed information on one or more networks");
   addInspectFlags(command, false)
     .addOption(boolFlag("v,verbose", "Verbose output for diagnostics"))
-    .action(
-      async (
-        first: string,
-        rest: readonly string[],
-        flags: InspectFlags & { readonly verbose?: boolean },
-      ) => {
-        const api = await apiOf(command, context);
-        const read = (name: string): Promise<Network> => readNetwork(api, name, flags.verbose);
-        await inspectEach([first, ...rest], flags, { read }, context);
-        for (const name of [first, ...rest]) context.err.write(await scarcityWarnings(api, name));
-      },
-    );
+    .actionOnNames("NETWORK", async (names, flags: InspectFlags & { verbose?: boolean }) => {
+      const api = await apiOf(command, context);
+      const read = (name: string): Promise<Network> => readNetwork(api, name, flags.verbose);
+      await inspectEach(names, flags, { read }, context);
+      for (const name of names) context.err.write(await scarcityWarnings(api, name));
+    });
 }

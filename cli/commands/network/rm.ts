@@ -1,10 +1,11 @@
 import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
 import { send } from "../../../client/api.ts";
 import { readNetwork } from "../../../client/calls/networks.ts";
-import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
-import { forEachName } from "../../verbs/each.ts";
+import { actionOnEach } from "../../verbs/each.ts";
+import { rmCommand } from "../../verbs/rm.ts";
 
 const INGRESS_WARNING =
   "WARNING! Before removing the routing-mesh network, make sure all the nodes in your swarm run " +
@@ -12,33 +13,24 @@ const INGRESS_WARNING =
   "Are you sure you want to continue? [y/N] ";
 
 export function addNetworkRm(parent: SwarmCommand, context: Context): void {
-  const command = parent
-    .command("rm")
-    .alias("remove")
-    .description("Remove one or more networks")
-    .argument("NETWORK")
-    .argument("[NETWORK...]");
-  command
-    .addOption(boolFlag("f,force", "Do not error if the network does not exist"))
-    .action(async (first: string, rest: readonly string[], flags: { readonly force?: boolean }) => {
-      const api = await apiOf(command, context);
-      await forEachName([first, ...rest], context, async (name) => {
-        const network = await readNetwork(api, name).catch((error: unknown) => {
-          if (flags.force && isSwarmError(error, "not-found")) return undefined;
-          throw error;
-        });
-        if (!network) return;
-        if (network.Ingress) {
-          const answer = await context.ask(INGRESS_WARNING, context.signal);
-          if (answer === "" && !context.terminal.isInputTTY)
-            throw failedPrecondition(
-              "removing the routing-mesh network must be confirmed: answer with y, " +
-                `or in a script: echo y | swarm network rm ${name}`,
-            );
-          if (!/^y(es)?$/i.test(answer.trim())) return;
-        }
-        await send(api, "DELETE /networks/:id", { id: network.Id });
-        context.out.write(`${name}\n`);
-      });
+  const command = rmCommand(parent, "Remove one or more networks");
+  command.addOption(boolFlag("f,force", "Do not error if the network does not exist"));
+  actionOnEach(command, "NETWORK", context, async (api, name, flags: { force?: boolean }) => {
+    const network = await readNetwork(api, name).catch((error: unknown) => {
+      if (flags.force && isSwarmError(error, "not-found")) return undefined;
+      throw error;
     });
+    if (!network) return;
+    if (network.Ingress) {
+      const answer = await context.ask(INGRESS_WARNING, context.signal);
+      if (answer === "" && !context.terminal.isInputTTY)
+        throw failedPrecondition(
+          "removing the routing-mesh network must be confirmed: answer with y, " +
+            `or in a script: echo y | swarm network rm ${name}`,
+        );
+      if (!/^y(es)?$/i.test(answer.trim())) return;
+    }
+    await send(api, "DELETE /networks/:id", { id: network.Id });
+    context.out.write(`${name}\n`);
+  });
 }

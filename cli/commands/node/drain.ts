@@ -23,8 +23,6 @@ interface DrainFlags {
 
 export function addNodeDrain(command: SwarmCommand, context: Context): void {
   command
-    .argument("NODE")
-    .argument("[NODE...]")
     .addOptions(
       durationFlag("deadline", "Maximum time to wait; the drain continues afterwards"),
       forceStopFlag(),
@@ -33,9 +31,7 @@ export function addNodeDrain(command: SwarmCommand, context: Context): void {
       boolFlag("wait", "Wait until the nodes have no tasks left"),
       boolFlag("with-data", "First move the replicas that have local volumes, with their data"),
     )
-    .action((first: string, rest: readonly string[], flags: DrainFlags) =>
-      runDrain([first, ...rest], flags, command, context),
-    );
+    .actionOnNames("NODE", (names, flags: DrainFlags) => runDrain(names, flags, command, context));
 }
 
 async function runDrain(

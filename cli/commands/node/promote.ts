@@ -1,8 +1,8 @@
 import { readNode, writeNode } from "../../../client/calls/nodes.ts";
 import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
-import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { forEachName } from "../../verbs/each.ts";
+import { actionOnEach } from "../../verbs/each.ts";
 
 export function addNodePromote(parent: SwarmCommand, context: Context): void {
   const command = parent
@@ -25,17 +25,13 @@ export function changeRole(
   role: "manager" | "worker",
   done: (name: string) => string,
 ): void {
-  command.argument("NODE").argument("[NODE...]");
-  command.action(async (first: string, rest: readonly string[]) => {
-    const api = await apiOf(command, context);
-    await forEachName([first, ...rest], context, async (name) => {
-      const isChanged = await readModifyWrite(async () => {
-        const node = await readNode(api, name);
-        if (node.Spec.Role === role) return false;
-        await writeNode(api, node, { ...node.Spec, Role: role });
-        return true;
-      }, context);
-      context.out.write(`${isChanged ? done(name) : `Node ${name} is already a ${role}.`}\n`);
-    });
+  actionOnEach(command, "NODE", context, async (api, name) => {
+    const isChanged = await readModifyWrite(async () => {
+      const node = await readNode(api, name);
+      if (node.Spec.Role === role) return false;
+      await writeNode(api, node, { ...node.Spec, Role: role });
+      return true;
+    }, context);
+    context.out.write(`${isChanged ? done(name) : `Node ${name} is already a ${role}.`}\n`);
   });
 }

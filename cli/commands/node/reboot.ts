@@ -21,7 +21,7 @@ interface RebootFlags extends LoginFlags {
 
 export function addNodeReboot(command: SwarmCommand, context: Context): void {
   const limit = `Maximum time for --run, and for a node to recover (default ${TIMEOUT_MINUTES}m)`;
-  addLoginFlags(command.argument("[NODE...]") as SwarmCommand)
+  addLoginFlags(command.argument("[NODE...]"))
     .addOption(boolFlag("all", "Reboot all nodes"))
     .addOption(boolFlag("force", "Go on although a service falls below its skep.min-available"))
     .addOption(boolFlag("if-required", "Reboot only the machines whose updates require it"))

@@ -13,7 +13,7 @@ export function addNodeWhatIf(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("what-if")
     .description("Show which services would survive the loss of nodes")
-    .requiredOption("--down <node...>", "Nodes that go down") as SwarmCommand;
+    .requiredOption("--down <node...>", "Nodes that go down");
   addAnswerFlags(command).action(async ({ down, ...flags }: WhatIfFlags) => {
     const api = await apiOf(command, context);
     const ids: string[] = [];

@@ -38,7 +38,7 @@ function addAdd(parent: SwarmCommand, context: Context): void {
     .addOption(boolFlag("heartbeat", "Request the URL every minute instead of posting findings"))
     .addOption(choiceFlag("format", `One of ${FORMATS.join(", ")} (default: by the URL)`, FORMATS))
     .addOption(textFlag("ca-file", "CA of its certificate (default: the managers' CAs)", "file"))
-    .addOption(textFlag("name", "Name of the receiver")) as SwarmCommand;
+    .addOption(textFlag("name", "Name of the receiver"));
   command.action(async (given: string | undefined, flags: AddFlags) => {
     const ca = flags.caFile === undefined ? undefined : await context.readFile(flags.caFile);
     const body = {
@@ -58,7 +58,7 @@ function addLs(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("ls")
     .alias("list")
-    .description("List receivers with their last results") as SwarmCommand;
+    .description("List receivers with their last results");
   addFormatFlags(command, "Only display IDs").action(async (flags: ListOptions) => {
     const api = await apiOf(command, context);
     const all = await send(api, "GET /skep/v1/receivers");
@@ -72,7 +72,7 @@ function addTest(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("test")
     .description("Send a test message to some receivers, or to all")
-    .argument("[RECEIVER...]") as SwarmCommand;
+    .argument("[RECEIVER...]");
   command.action(async (given: readonly string[]) => {
     const api = await apiOf(command, context);
     const names =

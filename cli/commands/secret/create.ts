@@ -20,7 +20,7 @@ export function addSecretCreate(parent: SwarmCommand, context: Context, kind: Se
     .argument(kind.toUpperCase())
     .argument(kind === "secret" ? "[file|-]" : "file|-")
     .addOption(listFlag("l,label", `Labels of the ${kind}`))
-    .addOption(textFlag("template-driver", "Template driver")) as SwarmCommand;
+    .addOption(textFlag("template-driver", "Template driver"));
   if (kind === "secret") command.addOption(textFlag("d,driver", "Secret driver"));
   command.action(async (name: string, file: string | undefined, flags: CreateFlags) => {
     const body = await requestBody(name, file, flags, context);

@@ -10,7 +10,7 @@ export function addExec(parent: SwarmCommand, context: Context, noun: "SERVICE|T
   const command = parent
     .command("exec")
     .description("Run a command in a running task, wherever it runs")
-    .argument(noun) as SwarmCommand;
+    .argument(noun);
   addCommandFlags(command);
   command.addOption(textFlag("container", "Run it in this sidecar or init step (default main)"));
   if (noun !== "TASK") for (const flag of choiceFlags()) command.addOption(flag);

@@ -11,7 +11,7 @@ export function addServiceHistory(parent: SwarmCommand, context: Context): void 
   const command = parent
     .command("history")
     .description("Show the revisions of a service, and their changes")
-    .argument("SERVICE") as SwarmCommand;
+    .argument("SERVICE");
   command
     .addOption(textFlag("format", "'table', 'table TEMPLATE', 'json', or a Go template for each"))
     .addOption(listOutputFlag())

@@ -2,25 +2,20 @@ import type { Service } from "../../../lib/docker-api/service-types.ts";
 import type { Api } from "../../../client/api.ts";
 import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
 import { readService, writeService } from "../../../client/calls/services.ts";
-import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { watchService } from "../../progress/watch.ts";
 import { addDetachFlags, type RunFlags } from "../../service/flags.ts";
-import { forEachName } from "../../verbs/each.ts";
+import { actionOnEach } from "../../verbs/each.ts";
 
 /** `swarm service restart`: replaces the tasks with a rolling update of the unchanged spec. */
 export function addServiceRestart(command: SwarmCommand, context: Context): void {
-  command.argument("SERVICE").argument("[SERVICE...]");
-  addDetachFlags(command).action(
-    async (first: string, rest: readonly string[], flags: RunFlags) => {
-      const api = await apiOf(command, context);
-      await forEachName([first, ...rest], context, async (name) => {
-        const { ID } = await readModifyWrite(() => restart(api, name, context), context);
-        context.out.write(`${name}\n`);
-        if (!flags.detach) await watchService(api, ID, context, { isQuiet: flags.quiet === true });
-      });
-    },
-  );
+  addDetachFlags(command);
+  actionOnEach(command, "SERVICE", context, async (api, name, flags: RunFlags) => {
+    const { ID } = await readModifyWrite(() => restart(api, name, context), context);
+    context.out.write(`${name}\n`);
+    if (!flags.detach) await watchService(api, ID, context, { isQuiet: flags.quiet === true });
+  });
 }
 
 async function restart(api: Api, name: string, { err }: Context): Promise<Service> {

@@ -24,7 +24,7 @@ export function addServiceRollback(parent: SwarmCommand, context: Context): void
         "Revision to restore, see 'service history' (default: the previous one)",
         parseUint,
       ),
-    ) as SwarmCommand;
+    );
   addDetachFlags(command).action(async (name: string, flags: RollbackFlags) => {
     if (flags.to === 0)
       throw invalid("revisions are numbered from 1: 'swarm service history' lists them");

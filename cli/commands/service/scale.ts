@@ -8,17 +8,13 @@ import { watchService } from "../../progress/watch.ts";
 import { forEachName } from "../../verbs/each.ts";
 
 export function addServiceScale(parent: SwarmCommand, context: Context): void {
-  const command = parent
-    .command("scale")
-    .description("Scale one or multiple replicated services")
-    .argument("SERVICE=REPLICAS")
-    .argument("[SERVICE=REPLICAS...]");
+  const command = parent.command("scale").description("Scale one or multiple replicated services");
   command
     .addOption(
       boolFlag("d,detach", "Exit immediately instead of waiting for the service to converge"),
     )
-    .action(async (first: string, rest: string[], flags: { readonly detach?: boolean }) => {
-      const wanted = new Map([first, ...rest].map((text) => parseScale(text, command)));
+    .actionOnNames("SERVICE=REPLICAS", async (names, flags: { readonly detach?: boolean }) => {
+      const wanted = new Map(names.map((text) => parseScale(text, command)));
       const api = await apiOf(command, context);
       const ids: string[] = [];
       try {

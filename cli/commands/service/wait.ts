@@ -20,20 +20,18 @@ interface WaitFlags {
 
 export function addServiceWait(command: SwarmCommand, context: Context): void {
   command
-    .argument("SERVICE")
-    .argument("[SERVICE...]")
     .addOption(boolFlag("q,quiet", "Suppress progress output"))
     .addOption(durationFlag("timeout", "Maximum time to wait (default: no limit)"))
-    .action(async (first: string, rest: readonly string[], flags: WaitFlags) => {
+    .actionOnNames("SERVICE", async (names, flags: WaitFlags) => {
       const { timeout = 0 } = flags;
-      if (timeout === 0) return waitForAll([first, ...rest], flags, command, context);
+      if (timeout === 0) return waitForAll(names, flags, command, context);
       const late = new SwarmError(
         "deadline",
         "timed out before every service converged. To see what is missing: swarm ps",
       );
       using limit = deadline(context.clock, timeout / NS_PER_MS, context.signal, late);
       const limited = { ...context, signal: limit.signal };
-      await waitForAll([first, ...rest], flags, command, limited);
+      await waitForAll(names, flags, command, limited);
     });
 }
 

@@ -8,7 +8,7 @@ export function addStackCat(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("cat")
     .description("Print the Compose files that a stack was deployed from")
-    .argument("STACK") as SwarmCommand;
+    .argument("STACK");
   command.action(async (name: string) => {
     const files = await readKeptFiles(await apiOf(command, context), name);
     const texts = files.map(({ Path, Data }) => textOf(Buffer.from(Data, "base64"), Path));

@@ -8,7 +8,7 @@ export function addStackConfig(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("config")
     .description("Check Compose files, and print the services that they describe")
-    .argument("[STACK]") as SwarmCommand;
+    .argument("[STACK]");
   addSourceFlags(command).action(async (name: string | undefined, flags: StackSource) => {
     const { services, networks, secrets, configs } = await readStack(name ?? "", flags, context, {
       unnamed: "stack",

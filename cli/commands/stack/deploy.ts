@@ -10,7 +10,7 @@ export function addSourceFlags(command: SwarmCommand): SwarmCommand {
   return addReadingFlags(
     command.addOption(
       listFlag("c,compose-file", 'Path to a Compose file, or "-" to read from stdin', "strings"),
-    ) as SwarmCommand,
+    ),
   );
 }
 
@@ -69,7 +69,7 @@ export function addStackDeploy(parent: SwarmCommand, context: Context): void {
     .argument("[STACK]")
     .addOption(
       boolFlag("build", "Build images with your docker first, and send them to the nodes"),
-    ) as SwarmCommand;
+    );
   addApplyFlags(addSourceFlags(command)).action(
     (name: string | undefined, flags: StackSource & ApplyFlags) =>
       deploy(command, name ?? "", flags, context),

@@ -10,7 +10,7 @@ export function addStackDiff(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("diff")
     .description("Show what deploying a stack would change")
-    .argument("[STACK]") as SwarmCommand;
+    .argument("[STACK]");
   addSourceFlags(command).action(async (name: string | undefined, flags: StackSource) => {
     const { api, stack } = await openStack(
       command,

@@ -8,7 +8,7 @@ export function addStackLogs(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("logs")
     .description("Fetch the logs of all services in the stack")
-    .argument("STACK") as SwarmCommand;
+    .argument("STACK");
   addLogFlags(command).action(async (name: string, flags: LogFlags) => {
     const api = await apiOf(command, context);
     const { services } = await readKnownStack(api, name);

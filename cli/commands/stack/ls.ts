@@ -16,7 +16,7 @@ const STACK_LISTING: Listing = {
 
 /** `swarm stack ls`. The filter `name` is a prefix; `label` selects the stacks that have a service with it. */
 export function addStackLs(parent: SwarmCommand, context: Context): void {
-  const command = parent.command("ls").alias("list").description("List stacks") as SwarmCommand;
+  const command = parent.command("ls").alias("list").description("List stacks");
   addListFlags(command, "Only display stack names").action(async (flags: ListFlags) => {
     const { name: prefixes = [""], label = [], ...others } = groupFilters(flags.filter);
     const [unknown] = Object.keys(others);

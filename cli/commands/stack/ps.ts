@@ -9,10 +9,7 @@ import {
 } from "../../verbs/list-tasks.ts";
 
 export function addStackPs(parent: SwarmCommand, context: Context): void {
-  const command = parent
-    .command("ps")
-    .description("List the tasks in the stack")
-    .argument("STACK") as SwarmCommand;
+  const command = parent.command("ps").description("List the tasks in the stack").argument("STACK");
   addTaskListFlags(command).action(async (name: string, flags: TaskListFlags) => {
     const api = await apiOf(command, context);
     const { services } = await readKnownStack(api, name);

@@ -10,7 +10,7 @@ export function addStackServices(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("services")
     .description("List the services in the stack")
-    .argument("STACK") as SwarmCommand;
+    .argument("STACK");
   addListFlags(command).action(async (name: string, flags: ListFlags) => {
     const api = await apiOf(command, context);
     await readKnownStack(api, name);

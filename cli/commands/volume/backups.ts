@@ -23,7 +23,7 @@ import {
   type Row,
 } from "../../render/listing.ts";
 import { printable } from "../../render/printable.ts";
-import { forEachName } from "../../verbs/each.ts";
+import { actionOnEach } from "../../verbs/each.ts";
 import { send, callTo } from "../../../client/api.ts";
 import { operation } from "../../../client/calls/operation.ts";
 
@@ -98,27 +98,21 @@ export function addVolumeBackups(command: SwarmCommand, context: Context): void 
       warnOfSkipped(SkippedNodes, context);
     },
   );
-  addRm(command.command("rm") as SwarmCommand, context);
-  addSave(command.command("save") as SwarmCommand, context);
-  addVerify(command.command("verify") as SwarmCommand, context);
+  addRm(command.command("rm"), context);
+  addSave(command.command("save"), context);
+  addVerify(command.command("verify"), context);
 }
 
 function addRm(command: SwarmCommand, context: Context): void {
   command
     .description("Delete scheduled backups, or whole sets")
-    .argument("BACKUP")
-    .argument("[BACKUP...]")
-    .addOption(textFlag("node", "Delete only the files on this node"))
-    .action(async (first: string, rest: readonly string[], { node }: FileFlags) => {
-      const api = await apiOf(command, context);
-      await forEachName([first, ...rest], context, async (id) => {
-        const query = { id, node };
-        const [silent] = (await send(api, "DELETE /skep/v1/volume-backups", { query }))
-          .SkippedNodes;
-        context.out.write(`${id}\n`);
-        if (silent) context.err.write(`A file of it may be left: ${printable(silent.Reason)}\n`);
-      });
-    });
+    .addOption(textFlag("node", "Delete only the files on this node"));
+  actionOnEach(command, "BACKUP", context, async (api, id, { node }: FileFlags) => {
+    const query = { id, node };
+    const [silent] = (await send(api, "DELETE /skep/v1/volume-backups", { query })).SkippedNodes;
+    context.out.write(`${id}\n`);
+    if (silent) context.err.write(`A file of it may be left: ${printable(silent.Reason)}\n`);
+  });
 }
 
 function addSave(command: SwarmCommand, context: Context): void {

@@ -1,8 +1,9 @@
 import { removeVolume } from "../../../client/calls/inventory.ts";
-import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
-import { forEachName } from "../../verbs/each.ts";
+import { actionOnEach } from "../../verbs/each.ts";
+import { rmCommand } from "../../verbs/rm.ts";
 import { addPlaceFlags, type PlaceFlags } from "./place.ts";
 
 interface RmFlags extends PlaceFlags {
@@ -10,24 +11,12 @@ interface RmFlags extends PlaceFlags {
 }
 
 export function addVolumeRm(parent: SwarmCommand, context: Context): void {
-  const command = parent
-    .command("rm")
-    .alias("remove")
-    .description("Remove volumes that nothing uses, with their data")
-    .argument("VOLUME")
-    .argument("[VOLUME...]") as SwarmCommand;
-  addPlaceFlags(command)
-    .addOption(
-      boolFlag(
-        "f,force",
-        "Also delete data that a service needs, or drop the record of a lost copy",
-      ),
-    )
-    .action(async (first: string, rest: readonly string[], { node, runtime, force }: RmFlags) => {
-      const api = await apiOf(command, context);
-      await forEachName([first, ...rest], context, async (name) => {
-        await removeVolume(api, { name, node, runtime }, { force });
-        context.out.write(`${name}\n`);
-      });
-    });
+  const command = rmCommand(parent, "Remove volumes that nothing uses, with their data");
+  addPlaceFlags(command).addOption(
+    boolFlag("f,force", "Also delete data that a service needs, or drop the record of a lost copy"),
+  );
+  actionOnEach(command, "VOLUME", context, async (api, name, { node, runtime, force }: RmFlags) => {
+    await removeVolume(api, { name, node, runtime }, { force });
+    context.out.write(`${name}\n`);
+  });
 }
