@@ -116,16 +116,8 @@ function removeToken(tx: Transaction, ref: string, nowMs: number): void {
   tx.remove("accessToken", all.get(ref) ?? (only && !other ? only : all.resolve(ref)));
 }
 
-type TokenCall =
-  | "removeSubject"
-  | "createAccessToken"
-  | "listAccessTokens"
-  | "removeAccessToken"
-  | "touchSession"
-  | "getTokenHolder";
-
 /** The calls on tokens. None of them returns a digest, or a token that has ended. */
-export function accessTokenApi(modules: ControlModules): Pick<ControlApi, TokenCall> {
+export function accessTokenApi(modules: ControlModules) {
   const { store, random, clock } = modules;
   // A transaction does not see those in flight, so concurrent ones would pass the limits together.
   const queue = new SerialQueue({ what: "new tokens", max: WAITING_MAX });
@@ -175,5 +167,5 @@ export function accessTokenApi(modules: ControlModules): Pick<ControlApi, TokenC
         grants: token.spec.grant ? [token.spec.grant] : bound,
       };
     },
-  };
+  } satisfies Partial<ControlApi>;
 }

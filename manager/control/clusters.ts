@@ -12,7 +12,7 @@ import type {
   RootCa,
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { checkVersion, readView, type ControlModules, type Rpc } from "./context.ts";
+import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { redactCluster } from "./redact.ts";
 import { checkCluster } from "./validate/cluster.ts";
 import { CLUSTER_NAME } from "../../model/cluster-name.ts";
@@ -115,8 +115,7 @@ function readUnlockKey({ store }: ControlModules): ReadUnlockKeyResponse {
 
 export function clusterApi(modules: ControlModules) {
   return {
-    getCluster: (request, call) => getCluster(modules, request, call),
-    updateCluster: (request, call) => updateCluster(modules, request, call),
+    ...bindCalls(modules, { getCluster, updateCluster }),
     readUnlockKey: async () => readUnlockKey(modules),
   } satisfies Partial<ControlApi>;
 }

@@ -1,7 +1,7 @@
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
-import type { Config, ControlApi } from "../../proto/generated.ts";
-import { checkVersion, readView, type ControlModules, type Rpc } from "./context.ts";
+import type { Config } from "../../proto/generated.ts";
+import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { checkUnused, nameTaken, relabel } from "./secret-config-rules.ts";
 import { usersOf } from "./service-update.ts";
@@ -58,11 +58,5 @@ const removeConfig: Rpc<"removeConfig"> = async ({ store }, request, call) => {
 };
 
 export function configApi(modules: ControlModules) {
-  return {
-    getConfig: (request, call) => getConfig(modules, request, call),
-    listConfigs: (request, call) => listConfigs(modules, request, call),
-    createConfig: (request, call) => createConfig(modules, request, call),
-    updateConfig: (request, call) => updateConfig(modules, request, call),
-    removeConfig: (request, call) => removeConfig(modules, request, call),
-  } satisfies Partial<ControlApi>;
+  return bindCalls(modules, { getConfig, listConfigs, createConfig, updateConfig, removeConfig });
 }

@@ -84,6 +84,15 @@ export type Rpc<K extends keyof ControlApi> = (
   call: Call,
 ) => ReturnType<ControlApi[K]>;
 
+/** The part of the control API that `calls` implement. */
+export function bindCalls<K extends keyof ControlApi>(
+  modules: ControlModules,
+  calls: { readonly [Name in K]: Rpc<Name> },
+): Pick<ControlApi, K> {
+  const bound = Object.entries<Rpc<K>>(calls).map(([name, rpc]) => [name, rpc.bind(null, modules)]);
+  return Object.fromEntries(bound) as Pick<ControlApi, K>;
+}
+
 /** The local state, as recent as `consistency` demands. Valid until the caller next awaits. */
 export async function readView(
   { store, raft }: ControlModules,

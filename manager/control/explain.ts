@@ -4,7 +4,6 @@ import { make } from "../../proto/codec.ts";
 import {
   NodeState,
   PublishMode,
-  type ControlApi,
   type Node,
   type NodeVerdict,
   type Service,
@@ -20,7 +19,7 @@ import { Pace } from "../scheduler/pace.ts";
 import { judge, smallestChange, type NodeFit } from "../scheduler/verdict.ts";
 import { planQuota } from "../store/quota.ts";
 import { Transaction } from "../store/transaction.ts";
-import type { ControlModules, Rpc } from "./context.ts";
+import { bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
 import { forecastOptions, whatIf } from "./node-loss.ts";
 import { checkReferences } from "./service-references.ts";
@@ -204,9 +203,5 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
 
 /** The read-only calls that explain and forecast scheduling. */
 export function explainApi(modules: ControlModules) {
-  return {
-    explainTask: (request, call) => explainTask(modules, request, call),
-    planService: (request, call) => planService(modules, request, call),
-    whatIf: (request, call) => whatIf(modules, request, call),
-  } satisfies Partial<ControlApi>;
+  return bindCalls(modules, { explainTask, planService, whatIf });
 }

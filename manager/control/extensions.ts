@@ -1,8 +1,7 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
-import type { ControlApi } from "../../proto/generated.ts";
-import { readView, type ControlModules, type Rpc } from "./context.ts";
+import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { invalid } from "./validate/check.ts";
 import { requireName } from "./validate/names.ts";
@@ -46,10 +45,5 @@ const removeExtension: Rpc<"removeExtension"> = async ({ store }, request, call)
 
 /** The calls on extensions, which define additional kinds of objects. */
 export function extensionApi(modules: ControlModules) {
-  return {
-    getExtension: (request, call) => getExtension(modules, request, call),
-    listExtensions: (request, call) => listExtensions(modules, request, call),
-    createExtension: (request, call) => createExtension(modules, request, call),
-    removeExtension: (request, call) => removeExtension(modules, request, call),
-  } satisfies Partial<ControlApi>;
+  return bindCalls(modules, { getExtension, listExtensions, createExtension, removeExtension });
 }

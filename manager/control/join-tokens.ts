@@ -4,9 +4,8 @@ import { newJoinToken, tokenDigest } from "../../ca/tokens.ts";
 import { SwarmError, unavailable } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
-import type { ControlApi } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { readView, type ControlModules, type Rpc } from "./context.ts";
+import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { redactJoinToken } from "./redact.ts";
 import { forbidden, invalid } from "./validate/check.ts";
@@ -65,9 +64,5 @@ const removeJoinToken: Rpc<"removeJoinToken"> = async ({ store }, { ref }, call)
 
 /** The calls on join tokens that users create in addition to the cluster's own two. */
 export function joinTokenApi(modules: ControlModules) {
-  return {
-    createJoinToken: (request, call) => createJoinToken(modules, request, call),
-    listJoinTokens: (request, call) => listJoinTokens(modules, request, call),
-    removeJoinToken: (request, call) => removeJoinToken(modules, request, call),
-  } satisfies Partial<ControlApi>;
+  return bindCalls(modules, { createJoinToken, listJoinTokens, removeJoinToken });
 }

@@ -14,7 +14,7 @@ import {
 import { ingressOf, isOverlay, usesIngress } from "../../model/overlay.ts";
 import { networkWith, userOnNodes } from "../../model/used-subnets.ts";
 import type { StoreView } from "../store/tables.ts";
-import { readView, type ControlModules, type Rpc } from "./context.ts";
+import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { addressUsage, networkUsage } from "./network-usage.ts";
 import { usersOf } from "./service-update.ts";
@@ -181,12 +181,14 @@ const removeNetwork: Rpc<"removeNetwork"> = async ({ store }, request, call) => 
 /** The calls on networks. A network can only grow, because its tasks have addresses from its subnets. */
 export function networkApi(modules: ControlModules) {
   return {
-    getNetwork: (request, call) => getNetwork(modules, request, call),
-    listNetworks: (request, call) => listNetworks(modules, request, call),
+    ...bindCalls(modules, {
+      getNetwork,
+      listNetworks,
+      createNetwork,
+      updateNetwork,
+      removeNetwork,
+    }),
     getAddressUsage: async ({ consistency }, call) =>
       addressUsage(await readView(modules, consistency, call)),
-    createNetwork: (request, call) => createNetwork(modules, request, call),
-    updateNetwork: (request, call) => updateNetwork(modules, request, call),
-    removeNetwork: (request, call) => removeNetwork(modules, request, call),
   } satisfies Partial<ControlApi>;
 }

@@ -10,7 +10,7 @@ import {
 } from "../../proto/generated.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { StoreView } from "../store/tables.ts";
-import { checkVersion, readView, type ControlModules, type Rpc } from "./context.ts";
+import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { keepsQuorum, memberOf, withManagerStatus } from "./manager-status.ts";
 import { mustSurviveDrain } from "./node-loss.ts";
@@ -122,8 +122,7 @@ export function nodeApi(modules: ControlModules) {
   // Demotions run one at a time: each must count the managers that remain after the one before.
   const demotions = new SerialQueue({ what: "demotions", max: WAITING_DEMOTIONS_MAX });
   return {
-    getNode: (request, call) => getNode(modules, request, call),
-    listNodes: (request, call) => listNodes(modules, request, call),
+    ...bindCalls(modules, { getNode, listNodes }),
     updateNode: (request, call) =>
       isDemotion(modules, request)
         ? demotions.run(() => demote(modules, request, call))

@@ -3,7 +3,6 @@ import { make } from "../../proto/codec.ts";
 import {
   TaskMoveStatePhase,
   TaskState,
-  type ControlApi,
   type Service,
   type Task,
   type TaskMoveState,
@@ -14,7 +13,7 @@ import { hasOpenMove, isAtRest } from "../scheduler/rebalance/candidates.ts";
 import type { RebalanceMove } from "../scheduler/rebalance/choose-moves.ts";
 import { proposeMoves, writeMoves } from "../scheduler/rebalance/rebalance.ts";
 import type { StoreView } from "../store/tables.ts";
-import { readView, type ControlModules, type Rpc } from "./context.ts";
+import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 
 /** Maximum number of moves requested by one call. */
 const MOVES_MAX = 1_000;
@@ -163,8 +162,5 @@ function moveStateOfForgotten(view: StoreView, successor: Task): TaskMoveState {
 
 /** The calls that rebalance tasks across nodes. */
 export function rebalanceApi(modules: ControlModules) {
-  return {
-    rebalance: (request, call) => rebalance(modules, request, call),
-    listMoves: (request, call) => listMoves(modules, request, call),
-  } satisfies Partial<ControlApi>;
+  return bindCalls(modules, { rebalance, listMoves });
 }

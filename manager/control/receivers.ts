@@ -8,7 +8,7 @@ import { isAllowed, targetOf } from "../../model/receiver.ts";
 import { make } from "../../proto/codec.ts";
 import type { ControlApi, SetNotifyAddressRequest } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { readView, type ControlModules, type Rpc } from "./context.ts";
+import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { redactReceiver } from "./redact.ts";
 import { teamIdOf } from "./teams.ts";
 import { forbidden, invalid } from "./validate/check.ts";
@@ -120,7 +120,7 @@ const testReceiver: Rpc<"testReceiver"> = async ({ store, clock, raft }, { ref }
 /** The calls on receivers of notifications. None of them returns a URL. */
 export function receiverApi(modules: ControlModules) {
   return {
-    createReceiver: (request, call) => createReceiver(modules, request, call),
+    ...bindCalls(modules, { createReceiver, testReceiver }),
     listReceivers: async ({ consistency }, call) => {
       const view = await readView(modules, consistency, call);
       return { receivers: [...view.receiver.all()].map(redactReceiver) };
@@ -136,6 +136,5 @@ export function receiverApi(modules: ControlModules) {
       await modules.store.update((tx) => setAddress(tx, request), call);
       return {};
     },
-    testReceiver: (request, call) => testReceiver(modules, request, call),
   } satisfies Partial<ControlApi>;
 }

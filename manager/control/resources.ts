@@ -1,8 +1,8 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
-import type { ControlApi, Resource } from "../../proto/generated.ts";
-import { checkVersion, readView, type ControlModules, type Rpc } from "./context.ts";
+import type { Resource } from "../../proto/generated.ts";
+import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { invalid } from "./validate/check.ts";
 import { requireName } from "./validate/names.ts";
@@ -68,11 +68,11 @@ const removeResource: Rpc<"removeResource"> = async ({ store }, request, call) =
 
 /** The calls on resources, which are objects of the kinds defined by extensions. */
 export function resourceApi(modules: ControlModules) {
-  return {
-    getResource: (request, call) => getResource(modules, request, call),
-    listResources: (request, call) => listResources(modules, request, call),
-    createResource: (request, call) => createResource(modules, request, call),
-    updateResource: (request, call) => updateResource(modules, request, call),
-    removeResource: (request, call) => removeResource(modules, request, call),
-  } satisfies Partial<ControlApi>;
+  return bindCalls(modules, {
+    getResource,
+    listResources,
+    createResource,
+    updateResource,
+    removeResource,
+  });
 }

@@ -1,7 +1,7 @@
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
-import type { Secret, ControlApi } from "../../proto/generated.ts";
-import { checkVersion, readView, type ControlModules, type Rpc } from "./context.ts";
+import type { Secret } from "../../proto/generated.ts";
+import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { checkUnused, nameTaken, relabel } from "./secret-config-rules.ts";
 import { usersOf } from "./service-update.ts";
@@ -60,11 +60,5 @@ const removeSecret: Rpc<"removeSecret"> = async ({ store }, request, call) => {
 
 /** The calls on secrets. A secret's data is sent to tasks only, never back to a client. */
 export function secretApi(modules: ControlModules) {
-  return {
-    getSecret: (request, call) => getSecret(modules, request, call),
-    listSecrets: (request, call) => listSecrets(modules, request, call),
-    createSecret: (request, call) => createSecret(modules, request, call),
-    updateSecret: (request, call) => updateSecret(modules, request, call),
-    removeSecret: (request, call) => removeSecret(modules, request, call),
-  } satisfies Partial<ControlApi>;
+  return bindCalls(modules, { getSecret, listSecrets, createSecret, updateSecret, removeSecret });
 }

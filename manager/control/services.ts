@@ -20,7 +20,7 @@ import { askerOf } from "../store/asker.ts";
 import { chargeQuota, limitedTeam } from "../store/quota.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { checkVersion, readView, type ControlModules, type Rpc } from "./context.ts";
+import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { withServiceDefaults } from "./defaults.ts";
 import { listObjects } from "./list.ts";
 import { redactService } from "./redact.ts";
@@ -215,14 +215,11 @@ export function serviceApi(modules: ControlModules) {
   ): Promise<T> =>
     caller.team || limitedTeam(modules.store.view, spec) ? underQuota.run(write, signal) : write();
   return {
-    getService: (request, call) => getService(modules, request, call),
-    listServices: (request, call) => listServices(modules, request, call),
+    ...bindCalls(modules, { getService, listServices, steerUpdate, removeService }),
     createService: (request, call) =>
       inTurn(request.spec, call, () => createService(modules, request, call)),
     updateService: (request, call) =>
       inTurn(request.spec, call, () => updateService(modules, request, call)),
-    steerUpdate: (request, call) => steerUpdate(modules, request, call),
-    removeService: (request, call) => removeService(modules, request, call),
     listServiceStatuses: async (request) => listStatuses(modules, request),
   } satisfies Partial<ControlApi>;
 }

@@ -1,7 +1,7 @@
 import { storageOf } from "../../model/task-storage.ts";
 import { hasEnded } from "../../model/task-state.ts";
-import { TaskState, type ControlApi, type Task } from "../../proto/generated.ts";
-import { readView, type ControlModules, type Rpc } from "./context.ts";
+import { TaskState, type Task } from "../../proto/generated.ts";
+import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { redactTask } from "./redact.ts";
 
@@ -36,9 +36,5 @@ const removeTask: Rpc<"removeTask"> = async ({ store }, request, call) => {
 };
 
 export function taskApi(modules: ControlModules) {
-  return {
-    getTask: (request, call) => getTask(modules, request, call),
-    listTasks: (request, call) => listTasks(modules, request, call),
-    removeTask: (request, call) => removeTask(modules, request, call),
-  } satisfies Partial<ControlApi>;
+  return bindCalls(modules, { getTask, listTasks, removeTask });
 }

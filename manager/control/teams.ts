@@ -101,16 +101,7 @@ function grantDomains(tx: Transaction, { team: name, add, remove }: GrantDomains
   tx.update("team", { ...team, spec: make("TeamSpec", { ...team.spec, domains }) });
 }
 
-type TeamCall =
-  | "createTeam"
-  | "listTeams"
-  | "setQuota"
-  | "grantDomains"
-  | "removeTeam"
-  | "setRoleBinding"
-  | "listRoleBindings";
-
-export function teamApi(modules: ControlModules): Pick<ControlApi, TeamCall> {
+export function teamApi(modules: ControlModules) {
   const { store, random } = modules;
   return {
     createTeam: async ({ spec }, call) => {
@@ -166,5 +157,5 @@ export function teamApi(modules: ControlModules): Pick<ControlApi, TeamCall> {
     listRoleBindings: async ({ consistency }, call) => ({
       bindings: [...(await readView(modules, consistency, call)).roleBinding.all()],
     }),
-  };
+  } satisfies Partial<ControlApi>;
 }

@@ -2,9 +2,9 @@ import { isDeepStrictEqual } from "node:util";
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
-import type { ControlApi, Volume, VolumeSpec } from "../../proto/generated.ts";
+import type { Volume, VolumeSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { checkVersion, readView, type ControlModules, type Rpc } from "./context.ts";
+import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { forbidden, invalid } from "./validate/check.ts";
 import { checkVolume } from "./validate/volume.ts";
@@ -79,11 +79,5 @@ const removeVolume: Rpc<"removeVolume"> = async ({ store }, { ref, force }, call
 };
 
 export function volumeApi(modules: ControlModules) {
-  return {
-    getVolume: (request, call) => getVolume(modules, request, call),
-    listVolumes: (request, call) => listVolumes(modules, request, call),
-    createVolume: (request, call) => createVolume(modules, request, call),
-    updateVolume: (request, call) => updateVolume(modules, request, call),
-    removeVolume: (request, call) => removeVolume(modules, request, call),
-  } satisfies Partial<ControlApi>;
+  return bindCalls(modules, { getVolume, listVolumes, createVolume, updateVolume, removeVolume });
 }

@@ -1,17 +1,11 @@
 import { make } from "../../proto/codec.ts";
 import type { Call } from "../../proto/call.ts";
-import type {
-  ControlApi,
-  StoreObject,
-  WatchEvent,
-  WatchMessage,
-  WatchRequest,
-} from "../../proto/generated.ts";
+import type { StoreObject, WatchEvent, WatchMessage, WatchRequest } from "../../proto/generated.ts";
 import { KINDS, type Kind, type Objects } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreEvent } from "../store/tables.ts";
 import { toStoreObject } from "../store/transaction.ts";
-import type { ControlModules } from "./context.ts";
+import { bindCalls, type ControlModules } from "./context.ts";
 import { matcher } from "./filter.ts";
 import { withManagerStatus } from "./manager-status.ts";
 import {
@@ -44,40 +38,29 @@ function selector(store: Pick<Store, "view">, { entries }: WatchRequest): Select
   return (event) => tests.some((test) => test(event));
 }
 
-/** The object without its secret fields. */
-function present({ raft }: ControlModules, kind: Kind, object: Objects[Kind]): StoreObject {
-  switch (kind) {
-    case "secret":
-      return toStoreObject(kind, redactSecret(object as Objects["secret"]));
-    case "service":
-      return toStoreObject(kind, redactService(object as Objects["service"]));
-    case "task":
-      return toStoreObject(kind, redactTask(object as Objects["task"]));
-    case "cluster":
-      return toStoreObject(kind, redactCluster(object as Objects["cluster"]));
-    case "joinToken":
-      return toStoreObject(kind, redactJoinToken(object as Objects["joinToken"]));
-    case "identityProvider":
-      return toStoreObject(kind, { ...(object as Objects["identityProvider"]), clientSecret: "" });
-    case "offsite":
-      return toStoreObject(kind, redactOffsite(object as Objects["offsite"]));
-    case "proxy":
-      return toStoreObject(kind, redactProxy(object as Objects["proxy"]));
-    case "siteCertificate":
-      return toStoreObject(kind, {
-        ...(object as Objects["siteCertificate"]),
-        key: "",
-        order: null,
-      });
-    case "accessToken":
-      return toStoreObject(kind, redactAccessToken(object as Objects["accessToken"]));
-    case "receiver":
-      return toStoreObject(kind, redactReceiver(object as Objects["receiver"]));
-    case "node":
-      return toStoreObject(kind, withManagerStatus(object as Objects["node"], raft.status()));
-    default:
-      return toStoreObject(kind, object);
-  }
+/** For each kind with secret fields, the object without them. */
+const REDACTIONS: { readonly [K in Kind]?: (object: Objects[K]) => Objects[K] } = {
+  secret: redactSecret,
+  service: redactService,
+  task: redactTask,
+  cluster: redactCluster,
+  joinToken: redactJoinToken,
+  identityProvider: (provider) => ({ ...provider, clientSecret: "" }),
+  offsite: redactOffsite,
+  proxy: redactProxy,
+  siteCertificate: (certificate) => ({ ...certificate, key: "", order: null }),
+  accessToken: redactAccessToken,
+  receiver: redactReceiver,
+};
+
+function present<K extends Kind>(
+  { raft }: ControlModules,
+  kind: K,
+  object: Objects[K],
+): StoreObject {
+  if (kind === "node")
+    return toStoreObject("node", withManagerStatus(object as Objects["node"], raft.status()));
+  return toStoreObject(kind, REDACTIONS[kind]?.(object) ?? object);
 }
 
 function toEvent(modules: ControlModules, event: StoreEvent, old: boolean): WatchEvent {
@@ -117,7 +100,5 @@ async function* watch(
 
 /** The call that follows changes of the state. */
 export function watchApi(modules: ControlModules) {
-  return {
-    watch: (request, call) => watch(modules, request, call),
-  } satisfies Partial<ControlApi>;
+  return bindCalls(modules, { watch });
 }
