@@ -148,15 +148,18 @@ export interface Moved {
   readonly foreign: readonly string[];
 }
 
+interface DataPathChoice {
+  /** IP address for overlay traffic; empty = the advertised one. */
+  readonly dataPathAddr: string;
+  readonly interfaces?: NamedInterfaces;
+}
+
 /** `POST /swarm/init`, validated and with all defaults filled in. */
-export interface InitRequest {
+export interface InitRequest extends DataPathChoice {
   /** Port 0 = any free one. Undefined = unchanged, when forcing a new cluster. */
   readonly listen: HostPort | undefined;
   /** Port 0 = the listen port. Undefined = unchanged, when forcing a new cluster. */
   readonly advertise: HostPort | undefined;
-  /** IP address for overlay traffic; empty = the advertised one. */
-  readonly dataPathAddr: string;
-  readonly interfaces?: NamedInterfaces;
   /** UDP port for VXLAN. */
   readonly dataPathPort: number;
   /** CIDR strings; empty = the default. */
@@ -171,14 +174,11 @@ export interface InitRequest {
 }
 
 /** `POST /swarm/join`, validated. */
-export interface JoinRequest {
+export interface JoinRequest extends DataPathChoice {
   /** Port 0 = any free one. Used when the node is, or becomes, a manager. */
   readonly listen: HostPort;
   /** Undefined = the local address of the connection to the manager. */
   readonly advertise: HostPort | undefined;
-  /** IP address for overlay traffic; empty = the advertised one. */
-  readonly dataPathAddr: string;
-  readonly interfaces?: NamedInterfaces;
   /** `host[:port]` each, at least one. */
   readonly remoteAddrs: readonly string[];
   readonly joinToken: string;
@@ -186,14 +186,11 @@ export interface JoinRequest {
 }
 
 /** How to start a cluster from a backup, validated. */
-export interface RestoreRequest {
+export interface RestoreRequest extends DataPathChoice {
   /** Port 0 = any free one. */
   readonly listen: HostPort;
   /** Port 0 = the listen port. */
   readonly advertise: HostPort;
-  /** IP address for overlay traffic; empty = the advertised one. */
-  readonly dataPathAddr: string;
-  readonly interfaces?: NamedInterfaces;
   /** How long nodes have to find the manager before their tasks are replaced, milliseconds. */
   readonly nodeGraceMs: number;
   /** The repository that the backup is from, if all nodes are lost. */

@@ -1,5 +1,6 @@
 import { Server } from "@grpc/grpc-js";
 import { onAbort } from "../lib/abort.ts";
+import type { BaseModules } from "../lib/base-modules.ts";
 import { isErrnoException } from "../lib/errno.ts";
 import type { Caller } from "../proto/call.ts";
 import {
@@ -37,9 +38,7 @@ import { silenceMsOf } from "../proto/node-stream/watchdog.ts";
 import type { NodeTls } from "../proto/node-tls.ts";
 import type { RpcService, Handler, Method } from "../proto/method.ts";
 import { serve, type Incoming, type ServeHooks, type ServedCall } from "../proto/rpc-server.ts";
-import type { Clock } from "../lib/clock.ts";
 import { messageOf, unavailable } from "../lib/errors.ts";
-import type { Logger } from "../lib/log.ts";
 import { hostPortText } from "../lib/host-port.ts";
 import { NodeStreams } from "./node-streams.ts";
 
@@ -72,10 +71,8 @@ const CHANNEL_OPTIONS = {
   "grpc.max_send_message_length": 16 << 20,
 } as const;
 
-export interface ControlServerModules {
-  readonly clock: Clock;
+export interface ControlServerModules extends Pick<BaseModules, "clock" | "log"> {
   readonly tls: NodeTls;
-  readonly log: Logger;
   readonly authorize: (incoming: Incoming) => Caller;
 }
 

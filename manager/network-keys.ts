@@ -1,5 +1,4 @@
-import type { Clock } from "../lib/clock.ts";
-import type { Random } from "../lib/random.ts";
+import type { BaseModules } from "../lib/base-modules.ts";
 import { KEY_PERIOD_MS, untilNextKey, withKey } from "../model/network-keys.ts";
 import { isEncrypted, isOverlay } from "../model/overlay.ts";
 import { make } from "../proto/codec.ts";
@@ -12,10 +11,8 @@ import type { StoreView } from "./store/tables.ts";
 /** Size of the key from which nodes derive their connection keys (AES-256). */
 const KEY_BYTES = 32;
 
-export interface NetworkKeysModules {
+export interface NetworkKeysModules extends Pick<BaseModules, "clock" | "random"> {
   readonly store: Store;
-  readonly clock: Clock;
-  readonly random: Random;
 }
 
 /** Writes the keys for encrypted overlays: a new one every 12 hours, and none while there is no such overlay. */

@@ -1,6 +1,5 @@
-import type { Clock } from "../lib/clock.ts";
+import type { BaseModules } from "../lib/base-modules.ts";
 import { messageOf } from "../lib/errors.ts";
-import type { Logger } from "../lib/log.ts";
 import { ChangeKind, NodeRole } from "../proto/generated.ts";
 import type { RaftNode } from "../raft/index.ts";
 import { runController, type Controller } from "./store/controller.ts";
@@ -10,11 +9,9 @@ import type { StoreEvent, StoreView } from "./store/tables.ts";
 /** Delay before a failed role change is retried, milliseconds. */
 const RETRY_MS = 2_000;
 
-export interface RoleModules {
+export interface RoleModules extends Pick<BaseModules, "clock" | "log"> {
   readonly store: Store;
   readonly raft: Pick<RaftNode, "status" | "removeMember">;
-  readonly clock: Clock;
-  readonly log: Logger;
 }
 
 /**

@@ -4,7 +4,7 @@ import { abortable } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Caller } from "../proto/call.ts";
-import { ManagersService, type ReportResponse } from "../proto/generated.ts";
+import { ManagersService } from "../proto/generated.ts";
 import type { RaftMemberStatus } from "../raft/index.ts";
 import type { ManagerConnection } from "./ask-leader.ts";
 import { deadline } from "../lib/deadline.ts";
@@ -61,11 +61,7 @@ export function probeManagers(
   );
 }
 
-interface Timed {
-  readonly report: ReportResponse;
-  readonly clockAheadMs: number;
-  readonly clockErrorMs: number;
-}
+type Timed = NonNullable<ManagerAnswer["told"]>;
 
 /** Asks one manager. The offset of its clock follows from the times of sending and receiving on both sides. */
 async function timed(

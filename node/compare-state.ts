@@ -1,8 +1,8 @@
 /** Each manager regularly compares its state with that of the others, as etcd's corruption check does. */
 import type { ManagerAnswer } from "../api/swarm-node.ts";
-import { sleep, type Clock } from "../lib/clock.ts";
+import type { BaseModules } from "../lib/base-modules.ts";
+import { sleep } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
-import type { Logger } from "../lib/log.ts";
 import type { Manager } from "../manager/manager.ts";
 import { agreementAmong } from "../model/state-comparison.ts";
 
@@ -13,9 +13,7 @@ import { agreementAmong } from "../model/state-comparison.ts";
  */
 const PAUSE_MS = { first: 1_000, later: 60_000, outvoted: 500 };
 
-export interface CompareModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface CompareModules extends Pick<BaseModules, "clock" | "log"> {
   readonly nodeId: () => string;
   readonly manager: () => Manager | undefined;
   /** Asks all managers for the digests of their state. */

@@ -1,14 +1,12 @@
 import type { AwaitedListener } from "../api/swarm-node.ts";
-import { sleep, type Clock } from "../lib/clock.ts";
+import type { BaseModules } from "../lib/base-modules.ts";
+import { sleep } from "../lib/clock.ts";
 import { isErrnoException } from "../lib/errno.ts";
 import { splitHostPort } from "../lib/host-port.ts";
-import type { Logger } from "../lib/log.ts";
 import { ADDRESS_LOOK_MS } from "./address-keeper.ts";
 import { isAbsent } from "./host-facts.ts";
 
-export interface LateListenersModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface LateListenersModules extends Pick<BaseModules, "clock" | "log"> {
   /** Called when a listener cannot be opened although its address has appeared. */
   readonly onFailure: (error: unknown) => void;
 }

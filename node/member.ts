@@ -52,12 +52,9 @@ export interface MemberModules extends WorkerHalfModules {
   readonly onNews?: () => void;
 }
 
-export interface MemberStart extends Pick<ManagerRoleStart, "nodeGraceMs"> {
-  readonly saved: SavedMembership;
+export interface MemberStart extends Pick<ManagerRoleStart, "saved" | "unlockKey" | "nodeGraceMs"> {
   readonly material: TlsMaterial;
   readonly keys: KeyStore;
-  /** Unlocks a manager's state; null when it is not locked. */
-  readonly unlockKey: Uint8Array | null;
   /** The objects that a new cluster starts with; only for its first manager. */
   readonly bootstrap?: readonly BootstrapObject[];
   /** Where other managers are now, by node id. @default where Raft knows them */

@@ -24,7 +24,7 @@ import type {
   SessionMessage,
   VolumeAssignment,
 } from "../proto/generated.ts";
-import { runAgent } from "./agent/agent.ts";
+import { runAgent, type AgentModules } from "./agent/agent.ts";
 import { Assignments } from "./agent/assignments.ts";
 import { BindReports } from "./data/bind-reports.ts";
 import type { HostPaths } from "./data/host-paths.ts";
@@ -32,7 +32,6 @@ import { CloneMark } from "./agent/clone-mark.ts";
 import { Announcement } from "./agent/departure.ts";
 import { loadManagers, ManagerList, saveManagers } from "./agent/managers.ts";
 import { Reporter } from "./agent/reporter.ts";
-import type { AgentConnection } from "./agent/session.ts";
 import { TaskSet } from "./agent/task-set.ts";
 import { openTaskStore, type TaskStore } from "./agent/task-store.ts";
 import { WatchedTaskStore } from "./agent/watched-task-store.ts";
@@ -78,7 +77,8 @@ export interface WorkerOptions {
   readonly managers: readonly string[];
 }
 
-export interface WorkerModules extends BaseModules {
+export interface WorkerModules
+  extends BaseModules, Pick<AgentModules, "connect" | "onSession" | "onSessionEnd"> {
   /** @default no traces */
   readonly tracer?: Tracer | undefined;
   /** Runs the tasks. The caller closes it after the worker has ended. */
@@ -91,8 +91,6 @@ export interface WorkerModules extends BaseModules {
   readonly transfers?: TransferPort | undefined;
   /** @default the node keeps no backups */
   readonly backups?: BackupStore | undefined;
-  /** Opens a connection to the manager at `addr` with the node's current credentials. */
-  readonly connect: (addr: string) => AgentConnection;
   /** The roots that the node trusts now, for its description. */
   readonly tlsInfo: () => NodeTlsInfo | null;
   /** Its addresses that the machine no longer has, for its description. @default none */
@@ -108,10 +106,6 @@ export interface WorkerModules extends BaseModules {
    * the node's tasks join none of them
    */
   readonly dataPlane?: DataPlane;
-  /** Called for every session message: managers, the node's object, keys, trusted roots. */
-  readonly onSession: (message: SessionMessage) => void;
-  /** Called when a session has ended. @default none */
-  readonly onSessionEnd?: () => void;
 }
 
 const NO_DRIVERS: NodeDrivers = new Map();

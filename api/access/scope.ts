@@ -1,4 +1,5 @@
 import { assert } from "../../lib/assert.ts";
+import type { Labels } from "../../lib/docker-api/base-types.ts";
 import type { Right } from "../../lib/routes/route.ts";
 import { codec, make } from "../../proto/codec.ts";
 import type {
@@ -32,8 +33,6 @@ import { boundVolumes } from "./volumes.ts";
 import { RequestError } from "../request-error.ts";
 import { replicaOf } from "../../model/volume-mounts.ts";
 import { hasSite, sitesOf } from "../../model/sites.ts";
-
-type Labels = Readonly<Record<string, string>>;
 
 /** Creates a refusal; `why` completes a sentence whose subject is the person. */
 export type Refuse = (why: string) => Error;

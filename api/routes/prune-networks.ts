@@ -1,3 +1,4 @@
+import type { Labels } from "../../lib/docker-api/base-types.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { parseDuration, NS_PER_MS } from "../../lib/units.ts";
 import { GATEWAY_BRIDGE } from "../../model/overlay.ts";
@@ -14,8 +15,6 @@ const KEYS = ["until", "label", "label!"];
 /** Excludes the engine's predefined networks, which it does not remove. */
 const CUSTOM = new URLSearchParams({ filters: JSON.stringify({ type: ["custom"] }) });
 const NO_QUERY = new URLSearchParams();
-
-type Labels = Readonly<Record<string, string>>;
 
 /** Parses `until`, the latest creation time of networks to remove: a time, or an age. Throws 400. */
 function readUntil(text: string, nowMs: number): number {

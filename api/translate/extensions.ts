@@ -1,5 +1,6 @@
 /** Translates between `skep.` labels and the fields that lib/options/table.ts names. */
 import type { Type } from "protobufjs";
+import type { Labels } from "../../lib/docker-api/base-types.ts";
 import {
   LEFT_DIRECTORIES_LABEL,
   LEFT_VOLUMES_LABEL,
@@ -25,7 +26,6 @@ const CHARS_MAX = 512 << 10;
 const TABLES = { ServiceSpec: SERVICE_OPTIONS, ClusterSpec: SWARM_OPTIONS };
 
 type SpecName = keyof typeof TABLES;
-type Labels = Readonly<Record<string, string>>;
 type Message = Readonly<Record<string, unknown>>;
 
 /** Protobuf does not store default values. */

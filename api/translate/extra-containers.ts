@@ -1,4 +1,5 @@
 /** Translates between the labels for sidecars and init steps and their fields. */
+import type { Labels } from "../../lib/docker-api/base-types.ts";
 import {
   INIT_STEPS,
   PRE_START_LABEL,
@@ -20,8 +21,6 @@ import { containerJson } from "./container.ts";
 import { labelsJson, withOptions } from "./extensions.ts";
 import { requirementsJson } from "./resources.ts";
 import { readTaskSpec } from "./task-spec.ts";
-
-type Labels = Readonly<Record<string, string>>;
 
 const TEMPLATE_KEYS = new Set(["ContainerSpec", "Resources", "LogDriver"]);
 

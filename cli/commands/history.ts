@@ -1,3 +1,4 @@
+import type { ChangesQuery } from "../../lib/docker-api/request-types.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -27,13 +28,7 @@ const KINDS = [
 /** Number of changes shown by default. */
 const LIMIT = 100;
 
-interface HistoryFlags extends ListOptions {
-  readonly kind?: string;
-  readonly limit?: number;
-  readonly name?: string;
-  readonly since?: string;
-  readonly verify?: boolean;
-}
+type HistoryFlags = ListOptions & ChangesQuery;
 
 export function addHistory(command: SwarmCommand, context: Context): void {
   command

@@ -9,7 +9,7 @@ import type { Context } from "../context.ts";
 import { leftLines, runMove } from "./move.ts";
 import type { OwnRouteKey } from "../../lib/routes/table.ts";
 
-interface DataFlags {
+export interface DataFlags {
   readonly force?: boolean;
   readonly leaveData?: boolean;
   readonly quiet?: boolean;

@@ -7,7 +7,7 @@ import { printable } from "../render/printable.ts";
 import { dataWorkOf } from "./data-work.ts";
 import { operate } from "../../client/calls/operation.ts";
 
-interface MoveOptions {
+export interface MoveOptions {
   /** @default the suitable node with the fewest tasks */
   readonly to?: string | undefined;
   readonly overwrite?: boolean | undefined;

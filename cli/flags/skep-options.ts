@@ -1,5 +1,6 @@
 /** The flags of lib/options/table.ts, and the labels that they set. */
 import { Option, type Command } from "commander";
+import type { Labels } from "../../lib/docker-api/base-types.ts";
 import { invalid } from "../../lib/errors.ts";
 import { isSkepLabel } from "../../lib/options/labels.ts";
 import { SERVICE_OPTIONS, type OptionTable } from "../../lib/options/table.ts";
@@ -9,7 +10,6 @@ import { entriesOf } from "../../lib/docker-api/host-access.ts";
 import { SECRET_ENV_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 import { editPairs } from "../spec/edit.ts";
 
-type Labels = Readonly<Record<string, string>>;
 type FlagValues = Readonly<Record<string, string | number | boolean | readonly string[]>>;
 
 const FLAG_KINDS = {

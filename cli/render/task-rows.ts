@@ -1,3 +1,4 @@
+import type { Names } from "../../client/calls/names.ts";
 import { isWanted } from "../../client/views/swarm.ts";
 import { containerRemarks } from "../../client/views/task-containers.ts";
 import { shortId } from "../../lib/ids.ts";
@@ -6,7 +7,7 @@ import { placeOf } from "../../client/views/task-place.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { ago, capitalize } from "../../lib/ago.ts";
 import { byName } from "../../lib/by-name.ts";
-import { ellipsis, familiarImage } from "./image.ts";
+import { familiarImage, ellipsis } from "./image.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 import { formatPorts } from "../../client/views/ports.ts";
 
@@ -38,11 +39,7 @@ export const TASK_LISTING: Listing<Task> = {
 
 const ERROR_COLUMNS = 30;
 
-export interface TaskView {
-  /** Returns a service's name by ID, or the ID if it is unknown. */
-  readonly serviceName: (id: string) => string;
-  /** Returns a node's host name by ID, or the ID if it is unknown. */
-  readonly nodeName: (id: string) => string;
+export interface TaskView extends Names {
   readonly noTrunc: boolean;
   /** In a table, older tasks of a slot are marked as predecessors; elsewhere names are plain. */
   readonly isTable: boolean;

@@ -1,6 +1,5 @@
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/log.ts";
 import { stateOf } from "../../model/task-state.ts";
 import {
   ChangeKind,
@@ -34,10 +33,8 @@ const RETRIES_AT_ONCE = 100;
 /** How often the address book is compared with the store, milliseconds. */
 export const RECLAIM_PERIOD_MS = 600_000;
 
-export interface AllocatorModules {
+export interface AllocatorModules extends Pick<BaseModules, "clock" | "log"> {
   readonly store: Store;
-  readonly clock: Clock;
-  readonly log: Logger;
 }
 
 /**

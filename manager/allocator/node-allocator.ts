@@ -1,6 +1,5 @@
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/log.ts";
 import { ingressOf } from "../../model/overlay.ts";
 import { clashOf } from "../../model/used-subnets.ts";
 import type { Network, Node } from "../../proto/generated.ts";
@@ -16,10 +15,8 @@ const NODES_PER_TRANSACTION_MAX = 50;
 /** Delay before nodes are retried after a write conflict, milliseconds. */
 const RACE_WAIT_MS = 1_000;
 
-interface Modules {
+interface Modules extends Pick<BaseModules, "clock" | "log"> {
   readonly store: Store;
-  readonly clock: Clock;
-  readonly log: Logger;
 }
 
 /** Gives each node an address on the overlays that it needs. */

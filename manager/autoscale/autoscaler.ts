@@ -1,6 +1,5 @@
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { DEFAULTS } from "../../lib/defaults.ts";
-import type { Logger } from "../../lib/log.ts";
 import { Scope } from "../../lib/scope.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { countsConnections, isStopped, replicasOf } from "../../model/scale.ts";
@@ -27,10 +26,8 @@ const STEPS_MAX = 10;
 /** Services planned between two turns of the event loop, and scaled in one transaction. */
 const SLICE_MAX = 50;
 
-export interface AutoscalerModules {
+export interface AutoscalerModules extends Pick<BaseModules, "clock" | "log"> {
   readonly store: Store;
-  readonly clock: Clock;
-  readonly log: Logger;
   readonly readMetric: MetricReader;
 }
 

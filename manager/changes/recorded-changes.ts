@@ -1,10 +1,9 @@
+import type { Tree } from "../../lib/json-tree.ts";
 import { ChangeKind, type RecordedChange } from "../../proto/generated.ts";
 import { eachKind, SCHEMAS, type Kind, type Objects, type Schema } from "../store/schema.ts";
 import type { StoreEvent } from "../store/tables.ts";
 import { type Commit } from "../store/history.ts";
 import { ownerOf, type Annotated } from "../../model/owner.ts";
-
-type Tree = Readonly<Record<string, unknown>>;
 
 /** Maximum number of field names recorded for one change. */
 const FIELDS_MAX = 16;

@@ -1,6 +1,5 @@
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import type { Clock } from "../../lib/clock.ts";
-import type { Random } from "../../lib/random.ts";
 import type { Call } from "../../proto/call.ts";
 import {
   ReadConsistency,
@@ -51,11 +50,9 @@ export interface ChangeReader {
   verify(): Promise<ChangeProof>;
 }
 
-export interface ControlModules {
+export interface ControlModules extends Pick<BaseModules, "clock" | "random"> {
   readonly store: ControlStore;
   readonly raft: Pick<RaftNode, "status" | "readBarrier">;
-  readonly clock: Clock;
-  readonly random: Random;
   /** Undefined when changes are not recorded. */
   readonly changes?: ChangeReader | undefined;
   /**

@@ -1,3 +1,4 @@
+import type { Labels } from "../../lib/docker-api/base-types.ts";
 import type { ListFilter, Node, Service, Task } from "../../proto/generated.ts";
 import { leftVolumesOf } from "../../model/task-storage.ts";
 import { taskName } from "../../model/task-name.ts";
@@ -64,8 +65,6 @@ function nameOf<K extends Kind>(kind: K, object: Objects[K]): string {
   if (kind === "task") return taskName(object as Task);
   return (SCHEMAS[kind] as unknown as Schema<Objects[K]>).nameOf(object);
 }
-
-type Labels = Readonly<Record<string, string>>;
 
 function labelsOf<K extends Kind>(kind: K, object: Objects[K]): Labels {
   switch (kind) {

@@ -1,10 +1,9 @@
 import ipaddr from "ipaddr.js";
 import { onAbort } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
-import type { Random } from "../../lib/random.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -21,10 +20,8 @@ import type { Store } from "../store/store.ts";
 /** How long a container waits for an address and for its node, milliseconds; less than the client's timeout. */
 export const ATTACH_MAX_MS = 15_000;
 
-export interface AttachmentModules {
+export interface AttachmentModules extends Pick<BaseModules, "clock" | "random"> {
   readonly store: Store;
-  readonly clock: Clock;
-  readonly random: Random;
 }
 
 /**

@@ -1,8 +1,7 @@
 import { cancelled, onAbort } from "../../lib/abort.ts";
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
-import type { Random } from "../../lib/random.ts";
 import { Fanout } from "../../lib/watch.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
@@ -41,10 +40,8 @@ function withRepeats(lines: readonly LogMessage[]): readonly LogMessage[] {
   });
 }
 
-export interface LogBrokerModules {
+export interface LogBrokerModules extends Pick<BaseModules, "clock" | "random"> {
   readonly store: Store;
-  readonly clock: Clock;
-  readonly random: Random;
 }
 
 /**

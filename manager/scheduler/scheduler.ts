@@ -1,6 +1,4 @@
-import type { Clock } from "../../lib/clock.ts";
-import type { Logger } from "../../lib/log.ts";
-import type { Random } from "../../lib/random.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { isOutdated } from "../../model/volume-copies.ts";
 import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
@@ -17,11 +15,8 @@ import { defaultStrategyOf } from "./strategies/index.ts";
 
 const TRANSACTIONS_IN_FLIGHT_MAX = 8;
 
-export interface SchedulerModules {
+export interface SchedulerModules extends BaseModules {
   readonly store: Store;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
   /** Placements of external schedulers, which are checked like those of this one. */
   readonly placements?: PlacementQueue;
 }

@@ -1,7 +1,7 @@
-import { sleep, type Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
+import { sleep } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/log.ts";
 import type { Caller } from "../../proto/call.ts";
 import type { ControlApi } from "../../proto/generated.ts";
 import type { UsageHistory } from "./usage-history.ts";
@@ -9,9 +9,7 @@ import type { UsageHistory } from "./usage-history.ts";
 /** Time between two requests, and the limit for each: half of the shortest time between two points. */
 const COPY_MS = 15_000;
 
-interface FollowModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+interface FollowModules extends Pick<BaseModules, "clock" | "log"> {
   /** This manager. */
   readonly caller: Caller;
   /** Undefined unless another manager leads. */

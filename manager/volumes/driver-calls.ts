@@ -1,7 +1,6 @@
 import { abortable } from "../../lib/abort.ts";
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/log.ts";
 import type { Volume } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import {
@@ -28,9 +27,7 @@ export function retryWaitMs(times: number, isAway: boolean): number {
 /** Timeout of a call to a driver, milliseconds. */
 const CALL_TIMEOUT_MS = 15_000;
 
-export interface DriverCallsModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface DriverCallsModules extends Pick<BaseModules, "clock" | "log"> {
   readonly drivers: ControllerDrivers;
 }
 

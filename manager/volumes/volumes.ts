@@ -1,5 +1,4 @@
-import type { Clock } from "../../lib/clock.ts";
-import type { Logger } from "../../lib/log.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { Scope } from "../../lib/scope.ts";
 import { ChangeKind, type Volume } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
@@ -16,10 +15,8 @@ const VOLUMES_PER_TRANSACTION_MAX = 200;
 /** Maximum number of concurrent calls to drivers. */
 const CALLS_MAX = 32;
 
-export interface VolumesModules {
+export interface VolumesModules extends Pick<BaseModules, "clock" | "log"> {
   readonly store: Store;
-  readonly clock: Clock;
-  readonly log: Logger;
   readonly drivers: ControllerDrivers;
 }
 

@@ -1,10 +1,9 @@
 import type { Survey } from "../../api/health/notices/survey.ts";
 import { OPEN_MAX, Tracker, withoutOpen, type Ledger } from "../../api/health/notices/tracker.ts";
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import type { Notice } from "../../lib/docker-api/notify-types.ts";
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import { messageOf } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/log.ts";
 import { callWebhook, type Outcome } from "../../lib/webhook.ts";
 import { bodyOf, clipped, notificationOf, type Sender } from "../../model/notification.ts";
 import { targetOf } from "../../model/receiver.ts";
@@ -32,9 +31,7 @@ export interface Keeper {
   readonly recordsLoss?: () => boolean;
 }
 
-export interface OutboxModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface OutboxModules extends Pick<BaseModules, "clock" | "log"> {
   /** @default callWebhook */
   readonly call?: typeof callWebhook;
 }

@@ -1,7 +1,7 @@
 import { linked, type Linked } from "../../lib/abort.ts";
-import { sleep, type Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
+import { sleep } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import type { Random } from "../../lib/random.ts";
 import type { Scope } from "../../lib/scope.ts";
 import type { Caller } from "../../proto/call.ts";
 import { StandbyService } from "../../proto/generated.ts";
@@ -12,9 +12,7 @@ const ANSWER_MS_MAX = 60_000;
 /** Pause before a manager that is older than 0.4.0 is asked again. */
 const OLDER_RETRY_MS = 300_000;
 
-export interface StandbysModules {
-  readonly clock: Clock;
-  readonly random: Random;
+export interface StandbysModules extends Pick<BaseModules, "clock" | "random"> {
   readonly caller: Caller;
   readonly connect: (addr: string) => AgentConnection;
   /** The manager at `addr` says that it leads. */

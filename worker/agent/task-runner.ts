@@ -2,10 +2,10 @@ import { isDeepStrictEqual } from "node:util";
 import { abortable, linked, onAbort, type Linked } from "../../lib/abort.ts";
 import { InvariantError, unreachable } from "../../lib/assert.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
-import { sleep, type Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
+import { sleep } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/log.ts";
 import type { Tracer } from "../../lib/tracer.ts";
 import { stepSpan } from "../../model/service-trace.ts";
 import { isOnlySidecarNews } from "../../model/sidecar-news.ts";
@@ -56,7 +56,7 @@ function containerAfter(before: TaskStatus, to: Progress): TaskStatus["container
   return make("ContainerStatus", { ...before.container, containerId, pid: 0 });
 }
 
-export interface RunnerModules {
+export interface RunnerModules extends Pick<BaseModules, "clock" | "log"> {
   readonly runtime: Pick<Runtime, "controller" | "data">;
   readonly files: TaskFiles;
   /** The cluster's networks. @default none: tasks join no networks, and no other node is informed */
@@ -66,8 +66,6 @@ export interface RunnerModules {
   >;
   /** Stop grace period. @default the one in the task's spec */
   readonly graceNs?: number | undefined;
-  readonly clock: Clock;
-  readonly log: Logger;
   /** @default no traces */
   readonly tracer?: Tracer | undefined;
   /** Stores and reports a new status; resolves when it is stored. */

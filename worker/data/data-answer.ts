@@ -1,12 +1,11 @@
 import { PassThrough, type Readable, type Writable } from "node:stream";
 import { onAbort } from "../../lib/abort.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { CHUNK_BYTES, chunksOf } from "../../lib/chunks.ts";
-import type { Clock } from "../../lib/clock.ts";
 import { pinnedTo } from "../../lib/docker-api/image.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { failedPrecondition, invalid, messageOf, SwarmError } from "../../lib/errors.ts";
 import { Restic } from "../../lib/offsite/restic.ts";
-import type { Random } from "../../lib/random.ts";
 import { write } from "../../lib/stream-write.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import type {
@@ -24,10 +23,8 @@ import { freezeOutputs } from "./freeze-work.ts";
 import { listVolumes } from "./volume-list.ts";
 import { VolumeStep } from "./volume-work.ts";
 
-export interface DataModules {
+export interface DataModules extends Pick<BaseModules, "clock" | "random"> {
   readonly data: NodeData;
-  readonly clock: Clock;
-  readonly random: Random;
 }
 
 function inventory(fields: Fields<Inventory>): AccessOutput {

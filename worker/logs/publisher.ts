@@ -1,7 +1,6 @@
 import { linked, type Linked } from "../../lib/abort.ts";
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { messageOf } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/log.ts";
 import { Scope } from "../../lib/scope.ts";
 import type { Caller } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
@@ -17,11 +16,9 @@ export interface PublisherOptions {
   readonly caller: Caller;
 }
 
-export interface PublisherModules {
+export interface PublisherModules extends Pick<BaseModules, "clock" | "log"> {
   readonly broker: LogBrokerApi;
   readonly tasks: LogTasks;
-  readonly clock: Clock;
-  readonly log: Logger;
 }
 
 /**

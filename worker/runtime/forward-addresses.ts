@@ -1,13 +1,11 @@
-import { every, type Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
+import { every } from "../../lib/clock.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { messageOf } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/log.ts";
 import { ADDRESSES_PERIOD_MS } from "../network/port-addresses.ts";
 import type { ForwardedPort } from "./forward-port.ts";
 
-export interface ForwardAddressesModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface ForwardAddressesModules extends Pick<BaseModules, "clock" | "log"> {
   /** The addresses at which the port should currently be open. */
   readonly addresses: () => readonly string[];
   /** Forwards the port at one of them. */

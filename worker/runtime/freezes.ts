@@ -2,12 +2,11 @@
 import { constants, readdirSync, readFileSync } from "node:fs";
 import { copyFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { replaceFile } from "../../lib/durable-file.ts";
 import { tryOr } from "../../lib/errno.ts";
 import { invalid, messageOf, SwarmError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/log.ts";
 import { runProgram } from "../../lib/run-program.ts";
 import type { Scope } from "../../lib/scope.ts";
 import { briefDuration, NS_PER_MS } from "../../lib/units.ts";
@@ -52,9 +51,7 @@ export const systemReflinks: Reflinks = {
   },
 };
 
-export interface FreezesModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface FreezesModules extends Pick<BaseModules, "clock" | "log"> {
   readonly reflinks: Reflinks;
   /** Pauses the tasks until `signal` aborts at the latest. */
   readonly pause: (work: FreezeWork, signal: AbortSignal) => Promise<Pause>;

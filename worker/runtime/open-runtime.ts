@@ -5,7 +5,7 @@ import { hostArchitecture } from "./describe-host.ts";
 import {
   openDockerRuntime,
   type DockerRuntimeModules,
-  type ImageOptions,
+  type DockerRuntimeOptions,
 } from "./docker/docker-runtime.ts";
 import { taskFileDirOf } from "./task-files.ts";
 import { openProcessRuntime } from "./process/process-runtime.ts";
@@ -17,15 +17,12 @@ import type { NodeScope } from "../../model/task-scope.ts";
 /** The runtime chosen for a node; `auto` uses Docker if its engine answers. */
 export type RuntimeChoice = "auto" | "docker" | "process";
 
-export interface OpenRuntimeOptions {
+export interface OpenRuntimeOptions extends Pick<DockerRuntimeOptions, "images" | "limitTaskLogs"> {
   readonly choice: RuntimeChoice;
   /** Socket of the local engine, `unix:///path`. */
   readonly dockerHost: string;
   /** Private directory for the state of the runtimes; created if missing. */
   readonly dir: string;
-  readonly images: ImageOptions;
-  /** See `DockerRuntimeOptions`. */
-  readonly limitTaskLogs?: boolean | undefined;
   /** Socket of swarmd's own API, which containers get in place of the engine's; null = none. */
   readonly apiSocket: string | null;
   /** Other Unix sockets that swarmd listens on. */

@@ -1,6 +1,5 @@
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import type { Random } from "../../lib/random.ts";
 import type { NetworkReport, AccessInput, AccessOutput } from "../../proto/generated.ts";
 import type { TaskRunner } from "../agent/task-runner.ts";
 import type { NodeData } from "../runtime/node-data.ts";
@@ -24,11 +23,9 @@ export interface ExaminableNetworks {
   examine(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport>;
 }
 
-export interface AnswerModules {
+export interface AnswerModules extends Pick<BaseModules, "clock" | "random"> {
   readonly tasks: AccessibleTasks;
   readonly network: ExaminableNetworks;
-  readonly clock: Clock;
-  readonly random: Random;
   /** @default no images and no volumes */
   readonly data?: NodeData | undefined;
 }

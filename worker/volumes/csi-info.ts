@@ -1,17 +1,14 @@
 import { abortable } from "../../lib/abort.ts";
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { messageOf } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/log.ts";
 import type { CsiNodeInfo } from "../../proto/generated.ts";
 import type { NodeDriver, NodeDrivers } from "./node-driver.ts";
 
 /** Timeout for a driver's node info, for which the node's registration waits. */
 const INFO_TIMEOUT_MS = 2_000;
 
-export interface CsiInfoModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface CsiInfoModules extends Pick<BaseModules, "clock" | "log"> {
   readonly drivers: NodeDrivers;
 }
 

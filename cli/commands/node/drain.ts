@@ -5,18 +5,15 @@ import { invalid } from "../../../lib/errors.ts";
 import { setAvailability } from "../../../client/calls/availability.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { leftDataText, moveAllData } from "../../data/drain.ts";
+import { leftDataText, moveAllData, type DataFlags } from "../../data/drain.ts";
 import { forceStopFlag } from "../../flags/force-stop.ts";
 import { boolFlag, durationFlag } from "../../flags/option.ts";
 import { watchDrain } from "../../progress/drain.ts";
 import { forEachName } from "../../verbs/each.ts";
 
-interface DrainFlags {
+interface DrainFlags extends DataFlags {
   /** Nanoseconds. */
   readonly deadline?: number;
-  readonly force?: boolean;
-  readonly leaveData?: boolean;
-  readonly quiet?: boolean;
   readonly wait?: boolean;
   readonly withData?: boolean;
 }

@@ -5,18 +5,10 @@ import { failedPrecondition } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { confirm } from "../../confirm.ts";
-import { leftLines, runMove } from "../../data/move.ts";
+import { leftLines, runMove, type MoveOptions } from "../../data/move.ts";
 import { replicaNamed } from "../../data/replica-name.ts";
 import { forceStopFlag } from "../../flags/force-stop.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
-
-interface MoveFlags {
-  readonly leaveData?: boolean;
-  readonly overwrite?: boolean;
-  readonly force?: boolean;
-  readonly quiet?: boolean;
-  readonly to?: string;
-}
 
 export function addServiceMove(command: SwarmCommand, context: Context): void {
   command
@@ -31,7 +23,7 @@ export function addServiceMove(command: SwarmCommand, context: Context): void {
       boolFlag("q,quiet", "Suppress progress output"),
       textFlag("to", "Node to move it to (default: the one with the fewest tasks)", "node"),
     )
-    .action(async (name: string, flags: MoveFlags) => {
+    .action(async (name: string, flags: MoveOptions) => {
       const [api, replica] = [await apiOf(command, context), replicaNamed(name)];
       const leaveData = flags.leaveData || (await askToLeaveData(api, replica, flags, context));
       await runMove(api, replica, { ...flags, leaveData }, context);
@@ -42,7 +34,7 @@ export function addServiceMove(command: SwarmCommand, context: Context): void {
 async function askToLeaveData(
   api: Api,
   replica: Replica,
-  { to }: MoveFlags,
+  { to }: MoveOptions,
   context: Context,
 ): Promise<boolean> {
   if (!context.terminal.isInputTTY) return false;

@@ -1,9 +1,9 @@
 import { abortable, onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
-import { sleep, type Clock } from "../../../lib/clock.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
+import { sleep } from "../../../lib/clock.ts";
 import { SwarmError, unavailable } from "../../../lib/errors.ts";
 import { Condition } from "../../../lib/condition.ts";
-import type { Random } from "../../../lib/random.ts";
 import type { Call } from "../../../proto/call.ts";
 import type {
   AttachRequest,
@@ -41,10 +41,8 @@ const SLICE_NODES = 100;
  */
 const GATHER_MS_PER_NODE = 0.05;
 
-export interface NetworkMapsModules {
+export interface NetworkMapsModules extends Pick<BaseModules, "clock" | "random"> {
   readonly store: Store;
-  readonly clock: Clock;
-  readonly random: Random;
   readonly sessions: Pick<Sessions, "require">;
 }
 

@@ -1,7 +1,6 @@
+import type { BaseModules } from "../../../lib/base-modules.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { Condition } from "../../../lib/condition.ts";
-import type { Logger } from "../../../lib/log.ts";
-import type { Random } from "../../../lib/random.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
 import type { RaftCore } from "../../core/raft-core.ts";
 import type { ConfChangeStep, DropReason, Entry, Id, Status } from "../../core/types.ts";
@@ -21,10 +20,8 @@ const PROMOTE_LAG_ENTRIES = 512;
 /** Maximum number of waiting and running changes. */
 const WAITING_CHANGES_MAX = 64;
 
-export interface MembershipChangeModules {
+export interface MembershipChangeModules extends Pick<BaseModules, "random" | "log"> {
   readonly core: RaftCore;
-  readonly random: Random;
-  readonly log: Logger;
   readonly group: Group;
   /** Schedules a turn of the driver, which carries out changes to the core. */
   readonly wake: () => void;

@@ -5,9 +5,9 @@ import {
   type ChannelOptions,
   type ClientWritableStream,
 } from "@grpc/grpc-js";
-import type { Cancel, Clock } from "../../../lib/clock.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
+import type { Cancel } from "../../../lib/clock.ts";
 import type { SwarmError } from "../../../lib/errors.ts";
-import type { Random } from "../../../lib/random.ts";
 import { backoffMs, type Backoff } from "../../../lib/retry.ts";
 import { RaftTransportService } from "../../../proto/generated.ts";
 import { fromStatus } from "../../../proto/rpc-error.ts";
@@ -64,9 +64,7 @@ export interface PeerLinkOptions {
   readonly worthTrying: () => boolean;
 }
 
-export interface PeerLinkModules {
-  readonly clock: Clock;
-  readonly random: Random;
+export interface PeerLinkModules extends Pick<BaseModules, "clock" | "random"> {
   /** Called when the peer has accepted the stream. */
   readonly onOpen: () => void;
   /** Called when an open stream has ended for any reason other than {@link PeerLink.close}. */

@@ -1,10 +1,10 @@
 import type { Readable } from "node:stream";
 import type Docker from "dockerode";
 import { onAbort } from "../../../lib/abort.ts";
-import { every, sleep, type Clock } from "../../../lib/clock.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
+import { every, sleep } from "../../../lib/clock.ts";
 import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
 import { messageOf } from "../../../lib/errors.ts";
-import type { Logger } from "../../../lib/log.ts";
 import { engineCall } from "./engine-client.ts";
 
 /** Pause before reconnecting to an engine. */
@@ -66,10 +66,8 @@ async function openEvents(docker: Docker, options: Docker.GetEventsOptions): Pro
   return (await docker.getEvents(options)) as Readable;
 }
 
-export interface EngineModules {
+export interface EngineModules extends Pick<BaseModules, "clock" | "log"> {
   readonly docker: Docker;
-  readonly clock: Clock;
-  readonly log: Logger;
 }
 
 /**

@@ -12,14 +12,14 @@ import { isDeepStrictEqual } from "node:util";
 import type Docker from "dockerode";
 import type { ContainerInfo } from "dockerode";
 import { abortable, cancelled, linked, onAbort } from "../../../lib/abort.ts";
-import { sleep, type Cancel, type Clock } from "../../../lib/clock.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
+import { sleep, type Cancel } from "../../../lib/clock.ts";
 import { Condition } from "../../../lib/condition.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { CONTAINER_LABEL } from "../../../lib/docker-api/extra-containers.ts";
 import { TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
 import { replaceFile } from "../../../lib/durable-file.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
-import type { Logger } from "../../../lib/log.ts";
 import type { Scope } from "../../../lib/scope.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import type { FreezeWork } from "../../../proto/generated.ts";
@@ -31,10 +31,8 @@ const RETRY_MS = 1_000;
 /** How long a swarmd that stops waits for the engine. After that, the watchdog takes over. */
 const CLOSE_MS_MAX = 3_000;
 
-export interface PausesModules {
+export interface PausesModules extends Pick<BaseModules, "clock" | "log"> {
   readonly docker: Docker;
-  readonly clock: Clock;
-  readonly log: Logger;
   readonly events: Pick<EngineEvents, "subscribe">;
   /** Starts the watchdog for a note. */
   readonly watchdog: (note: string, limitMs: number) => Promise<Cancel>;

@@ -1,10 +1,10 @@
 import { closeSync, fstatSync, openSync, realpathSync, statSync, watch } from "node:fs";
 import type { BigIntStats, FSWatcher } from "node:fs";
 import { dirname } from "node:path";
-import { every, type Cancel, type Clock } from "../../../lib/clock.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
+import { every, type Cancel } from "../../../lib/clock.ts";
 import { tryOr } from "../../../lib/errno.ts";
 import { messageOf } from "../../../lib/errors.ts";
-import type { Logger } from "../../../lib/log.ts";
 import { runProgram } from "../../../lib/run-program.ts";
 import { COVERED, type Cover } from "./covers.ts";
 import type { Isolation } from "./isolation.ts";
@@ -16,9 +16,7 @@ const CHECK_PERIOD_MS = 1_000;
 /** Timeout for a mount, milliseconds. */
 const MOUNT_TIMEOUT_MS = 10_000;
 
-export interface CoverModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface CoverModules extends Pick<BaseModules, "clock" | "log"> {
   readonly table: Pick<ProcessTable, "pid" | "isAlive">;
   readonly isolation: Pick<Isolation, "covers" | "enterMounter">;
 }

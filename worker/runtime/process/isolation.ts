@@ -176,13 +176,7 @@ const WRAPPER = [
   'code=$?; echo "$code" >&3; exit "$code"',
 ].join("\n");
 
-export interface PlainProgram {
-  readonly command: readonly string[];
-  readonly env: Readonly<Record<string, string>>;
-  readonly cwd: string;
-  /** Options of prlimit. */
-  readonly ulimits: readonly string[];
-}
+export type PlainProgram = Pick<ProcessPlan, "command" | "env" | "cwd" | "ulimits">;
 
 /** The command line that starts a program without a sandbox, as the user that swarmd runs as. */
 export function plainStart(

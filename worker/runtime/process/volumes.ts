@@ -35,12 +35,10 @@ interface VolumeRequest {
 }
 
 /** An existing volume: a directory, or options for a file system to mount. */
-export interface Volume {
+export interface Volume extends VolumeRecord {
   readonly name: string;
   /** Directory with its data; empty if the options name a file system. */
   readonly path: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly options: Readonly<Record<string, string>>;
 }
 
 /**

@@ -1,10 +1,10 @@
 import { statfs } from "node:fs/promises";
 import type Docker from "dockerode";
-import { readClocks, sleep, type Clock } from "../../../../lib/clock.ts";
+import type { BaseModules } from "../../../../lib/base-modules.ts";
+import { readClocks, sleep } from "../../../../lib/clock.ts";
 import { deadline } from "../../../../lib/deadline.ts";
 import { isCopyTag } from "../../../../lib/docker-api/image.ts";
 import { isSwarmError } from "../../../../lib/errors.ts";
-import type { Logger } from "../../../../lib/log.ts";
 import { make } from "../../../../proto/codec.ts";
 import type { FindUnneeded } from "../../node-data.ts";
 import { Timeline } from "../../../../lib/timeline.ts";
@@ -20,10 +20,8 @@ const REMOVALS_PER_ROUND = 20;
 /** How long the leader may take to say which images are needed. */
 const ASK_TIMEOUT_MS = 10_000;
 
-export interface CollectorModules {
+export interface CollectorModules extends Pick<BaseModules, "clock" | "log"> {
   readonly docker: Docker;
-  readonly clock: Clock;
-  readonly log: Logger;
   readonly records: ImageRecords;
   readonly unneeded: FindUnneeded;
   /** Percentage of the engine's disk that is in use; null if unknown. */

@@ -1,10 +1,9 @@
 import type Docker from "dockerode";
 import type { ImageInspectInfo } from "dockerode";
 import { abortable, cancelled } from "../../../../lib/abort.ts";
-import type { Clock } from "../../../../lib/clock.ts";
+import type { BaseModules } from "../../../../lib/base-modules.ts";
 import { pinnedId } from "../../../../lib/docker-api/image.ts";
 import { isSwarmError, unavailable } from "../../../../lib/errors.ts";
-import type { Logger } from "../../../../lib/log.ts";
 import type { NodeImage } from "../../../../proto/generated.ts";
 import type { FindUnneeded, ObtainImage } from "../../node-data.ts";
 import { engineCall, fromEngine, engineCallIfFound } from "../engine-client.ts";
@@ -18,11 +17,9 @@ export interface ImagesOptions {
   readonly preferLocal: boolean;
 }
 
-export interface ImagesModules {
+export interface ImagesModules extends Pick<BaseModules, "clock" | "log"> {
   readonly docker: Docker;
   readonly engine: EngineImages;
-  readonly clock: Clock;
-  readonly log: Logger;
   readonly records: ImageRecords;
 }
 
