@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { chmod, lstat, mkdir, unlink } from "node:fs/promises";
 import http from "node:http";
 import https from "node:https";
@@ -45,16 +46,6 @@ export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || (isIP(host) === 4 && host.startsWith("127."));
 }
 
-function bound(server: http.Server, target: { path: string } | { host: string; port: number }) {
-  return new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(target, () => {
-      server.removeListener("error", reject);
-      resolve();
-    });
-  });
-}
-
 /** Whether a process accepts connections on the socket at `path`. */
 function answers(path: string): Promise<boolean> {
   return new Promise((resolve) => {
@@ -75,7 +66,7 @@ async function makeDirectoryOf(path: string): Promise<void> {
 async function listenUnix(server: http.Server, path: string): Promise<void> {
   await makeDirectoryOf(path);
   try {
-    await bound(server, { path });
+    await once(server.listen({ path }), "listening");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
     if (!(await lstat(path)).isSocket())
@@ -84,13 +75,13 @@ async function listenUnix(server: http.Server, path: string): Promise<void> {
       throw new SwarmError("exists", `another swarmd already answers on ${path}`, { cause: error });
     // Left behind by a process that was killed.
     await unlink(path);
-    await bound(server, { path });
+    await once(server.listen({ path }), "listening");
   }
   await chmod(path, SOCKET_MODE);
 }
 
 async function listenTcp(server: http.Server, host: string, port: number): Promise<string> {
-  await bound(server, { host, port });
+  await once(server.listen({ host, port }), "listening");
   const address = server.address();
   const actual = address !== null && typeof address === "object" ? address.port : port;
   return `tcp://${hostPortText({ host, port: actual })}`;

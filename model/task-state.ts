@@ -44,6 +44,10 @@ export function isCompleted(task: Task): boolean {
   return stateOf(task) === TaskState.COMPLETE && task.desiredState === TaskState.COMPLETE;
 }
 
+export function hasFailed(task: Task): boolean {
+  return stateOf(task) === TaskState.FAILED || stateOf(task) === TaskState.REJECTED;
+}
+
 /** Whether the task ended by itself, successfully or not, rather than on request. */
 export function endedByItself(task: Task): boolean {
   const state = stateOf(task);

@@ -1,7 +1,7 @@
 /** Asks the engines and the registries for the images of a swarm's services. It changes nothing. */
 import { send, ifFound, type Api } from "../api.ts";
 import { listImages } from "../calls/inventory.ts";
-import { registryHeaders, type RegistryLogins } from "../calls/pin-image.ts";
+import { registryHeaders, imageOf, type RegistryLogins } from "../calls/pin-image.ts";
 import { forEach } from "../hosts/each.ts";
 import { about } from "../hosts/until.ts";
 import {
@@ -17,8 +17,6 @@ import { isSwarmError } from "../../lib/errors.ts";
 import type { ImageFacts, ImageOnHost } from "./core/images.ts";
 import type { MovedService } from "./core/snapshot.ts";
 import type { InspectedImage } from "../../lib/docker-api/engine-types.ts";
-
-const imageOf = ({ TaskTemplate }: ServiceSpec): string => TaskTemplate.ContainerSpec?.Image ?? "";
 
 /** Undefined if the engine does not have it. */
 export async function inspectImage(

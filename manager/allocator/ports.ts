@@ -1,4 +1,5 @@
 import { DYNAMIC_PORT_MAX, DYNAMIC_PORT_MIN } from "../../lib/host-port.ts";
+import { addTo, deleteFrom } from "../../lib/multimap.ts";
 import {
   PublishMode,
   type PortConfig,
@@ -28,19 +29,11 @@ export class PortSpace {
       .map(({ protocol, publishedPort }) => key(protocol, publishedPort));
     if (keys.length === 0) return;
     this.#held.set(service.id, keys);
-    for (const port of keys) {
-      const owners = this.#owners.get(port);
-      if (owners) owners.add(service.id);
-      else this.#owners.set(port, new Set([service.id]));
-    }
+    for (const port of keys) addTo(this.#owners, port, service.id);
   }
 
   release(serviceId: string): void {
-    for (const port of this.#held.get(serviceId) ?? []) {
-      const owners = this.#owners.get(port);
-      owners?.delete(serviceId);
-      if (owners?.size === 0) this.#owners.delete(port);
-    }
+    for (const port of this.#held.get(serviceId) ?? []) deleteFrom(this.#owners, port, serviceId);
     this.#held.delete(serviceId);
   }
 

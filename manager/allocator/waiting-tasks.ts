@@ -1,3 +1,5 @@
+import { addTo, deleteFrom } from "../../lib/multimap.ts";
+
 const NOBODY: ReadonlySet<string> = new Set();
 
 /** Tasks that wait for the allocator, grouped by what they wait for and ordered by how long they have waited. */
@@ -9,19 +11,13 @@ export class WaitingTasks {
   put(taskId: string, reason: string | undefined): void {
     const before = this.#reasons.get(taskId);
     if (before === reason) return;
-    if (before !== undefined) {
-      const tasks = this.#tasks.get(before);
-      tasks?.delete(taskId);
-      if (tasks?.size === 0) this.#tasks.delete(before);
-    }
+    if (before !== undefined) deleteFrom(this.#tasks, before, taskId);
     if (reason === undefined) {
       this.#reasons.delete(taskId);
       return;
     }
     this.#reasons.set(taskId, reason);
-    const tasks = this.#tasks.get(reason);
-    if (tasks) tasks.add(taskId);
-    else this.#tasks.set(reason, new Set([taskId]));
+    addTo(this.#tasks, reason, taskId);
   }
 
   of(reason: string): Iterable<string> {

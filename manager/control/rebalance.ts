@@ -1,4 +1,5 @@
 import { nameOf } from "../../model/owner.ts";
+import { isMoving } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TaskMoveStatePhase,
@@ -9,7 +10,7 @@ import {
 } from "../../proto/generated.ts";
 import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import { Pace } from "../scheduler/pace.ts";
-import { hasOpenMove, isAtRest } from "../scheduler/rebalance/candidates.ts";
+import { isAtRest } from "../scheduler/rebalance/candidates.ts";
 import type { RebalanceMove } from "../scheduler/rebalance/choose-moves.ts";
 import { proposeMoves, writeMoves } from "../scheduler/rebalance/rebalance.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -41,7 +42,7 @@ function checkNamed(view: StoreView, services: readonly Service[]): void {
         `service ${name} is being updated, or its update is paused: finish that first`,
       );
     for (const task of view.task.by("service", id))
-      if (hasOpenMove(task) && task.desiredState <= TaskState.RUNNING)
+      if (isMoving(task) && task.desiredState <= TaskState.RUNNING)
         throw failedPrecondition(`tasks of service ${name} are already being moved`);
   }
 }
@@ -132,7 +133,7 @@ function moveStateOf(view: StoreView, task: Task, successor: Task | undefined): 
   };
   const say = (phase: TaskMoveStatePhase, reason = "") =>
     make("TaskMoveState", { ...fields, phase, reason });
-  if (!hasOpenMove(task)) return say(TaskMoveStatePhase.GIVEN_UP, task.moveRefusal?.reason ?? "");
+  if (!isMoving(task)) return say(TaskMoveStatePhase.GIVEN_UP, task.moveRefusal?.reason ?? "");
   if (task.desiredState > TaskState.RUNNING) return ended(say, successor);
   if (!successor) return say(TaskMoveStatePhase.WAITING);
   return say(TaskMoveStatePhase.STARTING, successor.status?.err || successor.status?.message);

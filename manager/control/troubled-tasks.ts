@@ -2,7 +2,14 @@ import type { Clock } from "../../lib/clock.ts";
 import { SLOTS_SHOWN_MAX } from "../../lib/docker-api/extensions.ts";
 import { inSlices } from "../../lib/in-slices.ts";
 import { leftDirectoriesOf, leftVolumesOf } from "../../model/task-storage.ts";
-import { hasEnded, isLost, isUnready, isWanted, stateOf } from "../../model/task-state.ts";
+import {
+  hasEnded,
+  isLost,
+  isUnready,
+  isWanted,
+  stateOf,
+  hasFailed,
+} from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -17,10 +24,6 @@ type Cause =
   | "options"
   | "sidecar"
   | "restarted";
-
-function hasFailed(task: Task): boolean {
-  return stateOf(task) === TaskState.FAILED || stateOf(task) === TaskState.REJECTED;
-}
 
 /** Why the slot with these tasks needs attention; undefined if it does not. */
 function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {

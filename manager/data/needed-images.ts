@@ -1,11 +1,9 @@
 import { isCopyTag, listedName, splitTag } from "../../lib/docker-api/image.ts";
+import { shortId } from "../../lib/ids.ts";
 import { codec } from "../../proto/codec.ts";
 import type { NodeImage, TaskSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { imagesOf } from "../../model/containers.ts";
-
-/** Digits of an id in the tag of a copy. */
-const SHORT_ID_LENGTH = 12;
 
 /** The images of all services, of what they can be rolled back to, and of all tasks. */
 function referencesIn(view: StoreView): readonly string[] {
@@ -28,7 +26,7 @@ function mayMean(reference: string, { id, configId, tags }: NodeImage): boolean 
   const ids = [id, configId, ...copies.map(([, tag]) => tag)]
     .filter((one) => one !== "")
     .map((one) => one.replace(/^(?:sha256:|skep-)/, ""));
-  if (ids.some((digits) => reference.includes(digits.slice(0, SHORT_ID_LENGTH)))) return true;
+  if (ids.some((digits) => reference.includes(shortId(digits)))) return true;
   if (ids.some((digits) => digits.startsWith(reference.replace("sha256:", "")))) return true;
   if (reference.includes("@")) return false;
   const name = listedName(reference);

@@ -1,3 +1,4 @@
+import { groupBy } from "../../lib/group-by.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { isDrained } from "../../model/task-state.ts";
 import type { Binding } from "../../model/volume-binding.ts";
@@ -322,13 +323,7 @@ export async function forecastLoss(
 }
 
 function grouped(tasks: readonly Task[]): Iterable<readonly Task[]> {
-  const groups = new Map<string, Task[]>();
-  for (const task of tasks) {
-    const group = groups.get(groupKey(task));
-    if (group) group.push(task);
-    else groups.set(groupKey(task), [task]);
-  }
-  return groups.values();
+  return groupBy(tasks, groupKey).values();
 }
 
 function unplaced(task: Task, volumeNodeId: string): Task {

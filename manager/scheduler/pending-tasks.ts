@@ -1,3 +1,4 @@
+import { deleteFrom } from "../../lib/multimap.ts";
 import type { Task } from "../../proto/generated.ts";
 import { volumeGroup } from "./node-info.ts";
 import type { NodeSet, Opening } from "./node-set.ts";
@@ -85,9 +86,7 @@ export class PendingTasks {
   remove(task: Task): void {
     if (task.nodeId !== "") {
       this.#givenReady.delete(task.id);
-      const waiting = this.#givenWaiting.get(task.nodeId);
-      waiting?.delete(task.id);
-      if (waiting?.size === 0) this.#givenWaiting.delete(task.nodeId);
+      deleteFrom(this.#givenWaiting, task.nodeId, task.id);
     }
     const group = this.#groupOf(task);
     if (group?.tasks.delete(task.id)) this.dropIfEmpty(group);
@@ -140,9 +139,7 @@ export class PendingTasks {
 
   dropIfEmpty(group: Group): void {
     if (group.tasks.size > 0) return;
-    const groups = this.#groups.get(group.serviceId);
-    groups?.delete(group.key);
-    if (groups?.size === 0) this.#groups.delete(group.serviceId);
+    deleteFrom(this.#groups, group.serviceId, group.key);
     this.#ready.delete(group);
     this.#blocked.delete(group);
   }

@@ -1,3 +1,4 @@
+import { groupBy } from "../../lib/group-by.ts";
 import type { Node, PlacementPreference } from "../../proto/generated.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { IndexHeap } from "./strategies/heap.ts";
@@ -25,14 +26,7 @@ export function withPreferences(
   const [first, ...rest] = preferences;
   if (!first) return open(nodes, group);
   const labelOf = labelReader(first.spreadDescriptor);
-  const values = new Map<string, NodeInfo[]>();
-  for (const info of nodes) {
-    const value = labelOf(info.node);
-    const members = values.get(value);
-    if (members) members.push(info);
-    else values.set(value, [info]);
-  }
-  const members = [...values.values()];
+  const members = [...groupBy(nodes, ({ node }) => labelOf(node)).values()];
   const pickers = members.map((each) => withPreferences(rest, open, each, group));
   const tasks = Int32Array.from(members, (each) =>
     each.reduce((sum, node) => sum + node.countOf(group.serviceId), 0),

@@ -1,4 +1,5 @@
 import type { ErrorCode, ErrorDetails } from "../../lib/errors.ts";
+import { addTo, deleteFrom } from "../../lib/multimap.ts";
 
 /** Why a change was refused, as data: the same on every manager. */
 export interface Refusal {
@@ -18,18 +19,6 @@ export interface Claims {
 
 function taken(lease: string, holder: string): Refusal {
   return { code: "exists", message: `${lease} is already held by ${holder}` };
-}
-
-function add(sets: Map<string, Set<string>>, key: string, owner: string): void {
-  const set = sets.get(key);
-  if (set) set.add(owner);
-  else sets.set(key, new Set([owner]));
-}
-
-function drop(sets: Map<string, Set<string>>, key: string, owner: string): void {
-  const set = sets.get(key);
-  set?.delete(owner);
-  if (set?.size === 0) sets.delete(key);
 }
 
 /**
@@ -71,14 +60,14 @@ export class ClaimTable {
 
   take(claims: Claims): void {
     for (const lease of claims.leases) this.#holders.set(lease, claims.owner);
-    for (const lease of claims.shared) add(this.#sharers, lease, claims.owner);
-    for (const target of claims.references) add(this.#referrers, target, claims.owner);
+    for (const lease of claims.shared) addTo(this.#sharers, lease, claims.owner);
+    for (const target of claims.references) addTo(this.#referrers, target, claims.owner);
   }
 
   release(claims: Claims): void {
     for (const lease of claims.leases)
       if (this.#holders.get(lease) === claims.owner) this.#holders.delete(lease);
-    for (const lease of claims.shared) drop(this.#sharers, lease, claims.owner);
-    for (const target of claims.references) drop(this.#referrers, target, claims.owner);
+    for (const lease of claims.shared) deleteFrom(this.#sharers, lease, claims.owner);
+    for (const target of claims.references) deleteFrom(this.#referrers, target, claims.owner);
   }
 }

@@ -1,6 +1,7 @@
 import { shortId } from "../../lib/ids.ts";
 import { assert } from "../../lib/assert.ts";
 import { invalid, noSuchObject } from "../../lib/errors.ts";
+import { deleteFrom } from "../../lib/multimap.ts";
 import { RowSet, type Found, type Row } from "./row-set.ts";
 import type { IndexRule, Schema } from "./schema.ts";
 
@@ -149,7 +150,7 @@ export class Table<T extends Identified> implements TableView<T> {
     const row = this.#byId.get(id);
     assert(row, `${this.#kind} ${id} is in the table`);
     for (const { keysOf, sets } of this.#all)
-      for (const key of keysOf(row.object)) drop(sets, key, row);
+      for (const key of keysOf(row.object)) deleteFrom(sets, key, row);
     this.#byId.delete(id);
     return row.object;
   }
@@ -161,7 +162,7 @@ const NONE: readonly string[] = [];
 function reindex<T>({ keysOf, sets }: Index<T>, row: Row<T>, old: T): void {
   const before = keysOf(old);
   const after = keysOf(row.object);
-  for (const key of before) if (!after.includes(key)) drop(sets, key, row);
+  for (const key of before) if (!after.includes(key)) deleteFrom(sets, key, row);
   for (const key of after) if (!before.includes(key)) add(sets, key, row);
 }
 
@@ -169,10 +170,4 @@ function add<T>(sets: Map<string, RowSet<T>>, key: string, row: Row<T>): void {
   const set = sets.get(key);
   if (set) set.add(row);
   else sets.set(key, new RowSet(row));
-}
-
-function drop<T>(sets: Map<string, RowSet<T>>, key: string, row: Row<T>): void {
-  const set = sets.get(key);
-  set?.delete(row);
-  if (set?.size === 0) sets.delete(key);
 }

@@ -1,7 +1,7 @@
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { inSlices } from "../../lib/in-slices.ts";
 import { ownerOf } from "../../model/owner.ts";
-import { stateOf } from "../../model/task-state.ts";
+import { stateOf, hasFailed } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import {
   ChangeKind,
@@ -42,8 +42,6 @@ interface Measured {
 }
 
 const runs = (task: Task | undefined): boolean => !!task && stateOf(task) === TaskState.RUNNING;
-const hasFailed = (task: Task): boolean =>
-  stateOf(task) === TaskState.FAILED || stateOf(task) === TaskState.REJECTED;
 
 /** Recent resource usage of the swarm, each node and each service. Kept in memory: the leader records it, and followers copy it. */
 export class UsageHistory {

@@ -1,3 +1,4 @@
+import { deleteFrom } from "../../lib/multimap.ts";
 import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 
@@ -40,10 +41,6 @@ export class VolumeUsers {
   }
 
   #remove(task: Task): void {
-    for (const { id } of task.volumes) {
-      const tasks = this.#users.get(id);
-      tasks?.delete(task.id);
-      if (tasks?.size === 0) this.#users.delete(id);
-    }
+    for (const { id } of task.volumes) deleteFrom(this.#users, id, task.id);
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock } from "../../lib/clock.ts";
+import { firstOf } from "../../lib/first-of.ts";
 import { inSlices } from "../../lib/in-slices.ts";
 import type { ClusterCounts } from "../../manager/cluster-counts.ts";
 import { addressUsage, HeldAddresses } from "../../manager/control/network-usage.ts";
@@ -146,7 +147,7 @@ async function countAll({ store, clock }: ClusterFacts, signal: AbortSignal): Pr
   );
   const held = new HeldAddresses();
   const services = new Map<string, CountedService>();
-  for (const service of first(SERVICES_MAX, store.view.service.all()))
+  for (const service of firstOf(store.view.service.all(), SERVICES_MAX))
     services.set(service.id, { service, tally: new TaskTally(service) });
   const node = (id: string): Node | undefined => store.view.node.get(id);
   await inSlices(
@@ -221,7 +222,7 @@ function updateStateOf(service: Service): string | undefined {
 function addressFamilies(view: StoreView, held: HeldAddresses): readonly Family[] {
   held.addOthers(view);
   const { networks, pools } = addressUsage(view, held);
-  const ofNetworks = [...first(NETWORKS_MAX, networks)].flatMap(({ name, subnets }) =>
+  const ofNetworks = firstOf(networks, NETWORKS_MAX).flatMap(({ name, subnets }) =>
     subnets.flatMap((usage) => samplesOfSubnet(usage, { network: name })),
   );
   return [
@@ -247,12 +248,4 @@ function samplesOfSubnet(
     value,
     labels: { ...labels, subnet, state },
   }));
-}
-
-function* first<T>(count: number, items: Iterable<T>): Iterable<T> {
-  let left = count;
-  for (const item of items) {
-    if (left-- <= 0) return;
-    yield item;
-  }
 }

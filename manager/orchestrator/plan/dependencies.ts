@@ -1,3 +1,4 @@
+import { addTo, deleteFrom } from "../../../lib/multimap.ts";
 import type { Unmet } from "../../../model/dependencies.ts";
 import { ServiceDependencyCondition, type Service } from "../../../proto/generated.ts";
 
@@ -26,19 +27,12 @@ export class Dependents {
     const names = (service.spec?.dependsOn ?? []).map((d) => d.serviceName.toLowerCase());
     if (names.length === 0) return;
     this.#namesOf.set(service.id, names);
-    for (const name of names) {
-      const ids = this.#byName.get(name);
-      if (ids) ids.add(service.id);
-      else this.#byName.set(name, new Set([service.id]));
-    }
+    for (const name of names) addTo(this.#byName, name, service.id);
   }
 
   remove(serviceId: string): void {
-    for (const name of this.#namesOf.get(serviceId) ?? []) {
-      const ids = this.#byName.get(name);
-      ids?.delete(serviceId);
-      if (ids?.size === 0) this.#byName.delete(name);
-    }
+    for (const name of this.#namesOf.get(serviceId) ?? [])
+      deleteFrom(this.#byName, name, serviceId);
     this.#namesOf.delete(serviceId);
   }
 

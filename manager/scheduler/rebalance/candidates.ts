@@ -1,6 +1,7 @@
 import { linkedServices } from "../../../model/linked-services.ts";
 import { isBoundToData } from "../../../model/priority.ts";
 import { startsFirst } from "../../../model/stop-rule.ts";
+import { isMoving } from "../../../model/task-state.ts";
 import { TaskState, UpdateStatusState, type Service, type Task } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
@@ -18,11 +19,6 @@ export function isAtRest({ spec, updateStatus, pendingDelete }: Service): boolea
   );
 }
 
-/** Whether the task has a requested move that is neither finished nor refused. */
-export function hasOpenMove({ move, moveRefusal }: Task): boolean {
-  return move !== null && move.requestedAtMs !== moveRefusal?.requestedAtMs;
-}
-
 /** Whether a task may be moved now: it runs, leaves no data behind, may overlap with its successor, its service is stable, and nothing is about to end it. */
 export function isMovable(task: Task, service: Service): boolean {
   return (
@@ -31,7 +27,7 @@ export function isMovable(task: Task, service: Service): boolean {
     task.slot !== 0 &&
     !isBoundToData(task.spec) &&
     startsFirst(service, "rebalance", task) &&
-    !hasOpenMove(task) &&
+    !isMoving(task) &&
     isAtRest(service)
   );
 }
@@ -49,7 +45,7 @@ export function movableTasks(
   const movable: Task[] = [];
   for (const task of view.task.by("service", service.id)) {
     if (task.desiredState > TaskState.RUNNING) continue;
-    if (hasOpenMove(task)) return [];
+    if (isMoving(task)) return [];
     if (isMovable(task, service) && isCurrent(task)) movable.push(asMadeNow(task, service));
   }
   return movable;

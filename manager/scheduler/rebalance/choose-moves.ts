@@ -1,3 +1,4 @@
+import { groupBy } from "../../../lib/group-by.ts";
 import { isLastChoice } from "../../../model/conditions.ts";
 import type { PlacementStrategy, Task } from "../../../proto/generated.ts";
 import { NodeInfo } from "../node-info.ts";
@@ -64,13 +65,7 @@ export function* chooseMoves(
 }
 
 function byNode(tasks: readonly Task[]): Movable {
-  const movable: Movable = new Map();
-  for (const task of tasks) {
-    const here = movable.get(task.nodeId);
-    if (here) here.push(task);
-    else movable.set(task.nodeId, [task]);
-  }
-  return movable;
+  return groupBy(tasks, ({ nodeId }) => nodeId);
 }
 
 /** The nodes during the moves, when both the old and the new task use resources. */
