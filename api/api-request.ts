@@ -84,7 +84,6 @@ export class ApiRequest {
     this.person = received.person;
   }
 
-  /** Caller and signal for calls to the control API. */
   get call(): Call {
     if (this.#call) return this.#call;
     const { name, role, team } = this.person;

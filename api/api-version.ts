@@ -116,7 +116,6 @@ export function splitVersion(
   return { version, path: match[2] ?? "/" };
 }
 
-/** The response to an unknown path or method. */
 export function pageNotFound(): RequestError {
   return new RequestError(404, "page not found", { reason: "unknown-request" });
 }

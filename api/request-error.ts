@@ -25,7 +25,6 @@ export class RequestError extends Error {
   }
 }
 
-/** The most common refusal: 400. */
 export function badRequest(message: string, details?: ErrorDetails): RequestError {
   return new RequestError(400, message, details);
 }

@@ -90,7 +90,6 @@ const HANDLERS: Required<Handlers> = {
   ...proxyRoutes,
 };
 
-/** The row of the route table that a request is for. */
 export interface Found extends Route {
   readonly key: OwnRouteKey;
   readonly params: ApiRequest["params"];
@@ -110,7 +109,6 @@ for (const key of Object.keys(OWN_ROUTES) as OwnRouteKey[]) {
   router.on(method as findMyWay.HTTPMethod, path, () => {}, { ...route, key, handle });
 }
 
-/** Finds the route for a method and a path without version and query. */
 export function findRoute(method: string, path: string): Found | undefined {
   const found = router.find(method as findMyWay.HTTPMethod, path);
   return found ? { params: found.params, ...(found.store as Omit<Found, "params">) } : undefined;

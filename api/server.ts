@@ -88,7 +88,6 @@ interface Running {
   keptPeer?: string;
 }
 
-/** The running HTTP API, created by {@link openApiServer}. */
 export class ApiServer {
   readonly loopback: Loopback;
   readonly #modules: ApiModules;

@@ -16,7 +16,6 @@ export interface BootstrapOptions {
   readonly root?: SigningRoot;
 }
 
-/** The initial certificates and CA state of a new cluster. */
 export interface Bootstrap {
   /** The first manager's certificate and key, and the trusted root. */
   readonly material: TlsMaterial;

@@ -8,7 +8,6 @@ export const REJOIN =
 /** Key of `details` that distinguishes this refusal from temporary ones. */
 const REMOVED = "removed";
 
-/** The refusal of a node with a valid certificate that was removed from the cluster. */
 export function removedNodeError(nodeId: string): SwarmError {
   const text =
     `node ${nodeId} was removed from the swarm: leave it ("swarm leave --force"), ` +
@@ -16,7 +15,6 @@ export function removedNodeError(nodeId: string): SwarmError {
   return new SwarmError("unauthenticated", text, { details: { [REMOVED]: nodeId } });
 }
 
-/** Whether `error` is a manager's answer that the calling node was removed for good. */
 export function isRemovedNodeError(error: unknown): boolean {
   return isSwarmError(error, "unauthenticated") && error.details[REMOVED] !== undefined;
 }

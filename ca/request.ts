@@ -32,7 +32,6 @@ const CALL_DEADLINE_MS = 5_000;
 const STATUS_ATTEMPTS_MAX = 20;
 const STATUS_BACKOFF: Backoff = { firstMs: 200, maxMs: 5_000, factor: 2 };
 
-/** Clock and random source for retries. */
 export type WaitModules = Pick<BaseModules, "clock" | "random">;
 
 export interface CaConnection extends Disposable {

@@ -35,7 +35,6 @@ export interface SigningRoot {
   readonly key: string;
 }
 
-/** Clock and random source for making certificates. */
 export type CaModules = Pick<BaseModules, "clock" | "random">;
 
 /** Parses all certificates of a PEM bundle, in order. Throws `invalid` when there is none or one is malformed. */

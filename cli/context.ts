@@ -40,7 +40,6 @@ export interface Context {
   readonly clock: Clock;
   /** Loaded only when it is needed, which is rare. */
   readonly random: () => Promise<Random>;
-  /** Default socket and state directory. */
   readonly paths: DefaultPaths;
   /** Directory of the user's saved contexts. */
   readonly configDir: string;

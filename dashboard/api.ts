@@ -58,7 +58,6 @@ async function readLocal<T>(asked: Call, signal: AbortSignal): Promise<T> {
   return JSON.parse(jsonWithoutBidi(await (await fetchCall(call, signal)).text())) as T;
 }
 
-/** The API for following the swarm. */
 export function pageApi(signal: AbortSignal): FollowModules["api"] {
   return {
     request: (call) => readLocal(call, signal),

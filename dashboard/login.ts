@@ -1,4 +1,3 @@
-/** Logging in and out. */
 import {
   ACTIVITY_INTERVAL_MS,
   CALLBACK_PATH,

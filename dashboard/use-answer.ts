@@ -4,7 +4,6 @@ import type { Input } from "../client/api.ts";
 import type { RouteKey, ResponseOf } from "../lib/routes/table.ts";
 import { messageOf } from "../lib/errors.ts";
 
-/** The server's latest response. */
 export interface Answer<T> {
   readonly value: T | undefined;
   /** The error of the last request; empty if it succeeded. */

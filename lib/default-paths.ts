@@ -1,9 +1,7 @@
 import path from "node:path";
 
-/** The default state directory and socket of a swarmd. */
 export interface DefaultPaths {
   readonly stateDir: string;
-  /** Unix socket of the HTTP API. */
   readonly socket: string;
 }
 

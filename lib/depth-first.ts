@@ -1,4 +1,3 @@
-/** The result of a depth-first search. */
 export interface Search<T> {
   /** The reached nodes in post-order: each after its successors. The order within a cycle is undefined. */
   readonly order: readonly T[];

@@ -126,7 +126,6 @@ export function onCode<const T>(fallback: T, ...codes: ErrorCode[]): (error: unk
   };
 }
 
-/** Whether `error` is a {@link SwarmError} with one of `reasons`. */
 export function hasReason(error: unknown, ...reasons: ErrorReason[]): error is SwarmError {
   return isSwarmError(error) && reasons.some((reason) => reason === error.details.reason);
 }

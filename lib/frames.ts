@@ -93,5 +93,4 @@ export const EXEC_FRAMES = {
   knownLayers: 9,
 } as const;
 
-/** Maximum payload size on such a stream. */
 export const EXEC_PAYLOAD_BYTES_MAX = 1 << 20;

@@ -1,4 +1,3 @@
-/** The highest port of TCP and UDP. */
 export const PORT_MAX = 65_535;
 
 /** Range of ports for services that request no specific one, the same as SwarmKit's. */

@@ -21,7 +21,6 @@ const TEXTS: Readonly<Record<string, (name: string, owner: string, reason: strin
   "starts-empty": (name, owner) => `${owner} will start elsewhere without its volume ${name}`,
 };
 
-/** Describes the data that a move or a drain leaves on a node. */
 export function leftDataText({ Kind, Name, Service, Slot, Reason }: LeftData): string {
   const owner = Slot === 0 ? Service : `${Service}.${Slot}`;
   return TEXTS[Kind]?.(Name, owner, Reason) ?? `${Name} stays on its node`;

@@ -5,7 +5,6 @@ import { isErrnoException } from "./errno.ts";
 /** Size at which the log file is rotated. */
 export const LOG_FILE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Interval between checks of its size. */
 export const LOG_FILE_CHECK_MS = 60_000;
 
 /**

@@ -24,7 +24,6 @@ export interface BackupOrigin {
   readonly isCurrent: boolean;
 }
 
-/** The description and contents of a backup. */
 export interface BackupSummary extends BackupOrigin {
   /** Number of objects of each kind: node, service, task … */
   readonly objects: Readonly<Record<string, number>>;

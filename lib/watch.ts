@@ -7,7 +7,6 @@ const WATCH_BUFFER_MAX = 65_536;
 /** Items buffered from now on. A subscriber that may stop before reading them must dispose it (`using`). */
 export interface Watch<T> extends AsyncIterable<T>, Disposable {}
 
-/** A subscription to a {@link Fanout}, with a bounded buffer. */
 class Subscription<T> implements AsyncIterableIterator<T>, Watch<T> {
   #buffer: T[] = [];
   #head = 0;

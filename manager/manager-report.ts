@@ -16,7 +16,6 @@ import { KINDS } from "./store/schema.ts";
 import type { Store } from "./store/store.ts";
 
 export interface OwnNode {
-  /** Version of swarmd. */
   readonly version: string;
   readonly disk: () => Promise<DiskReport>;
   /** Starts a new cluster from the local manager's state. Returns immediately. */

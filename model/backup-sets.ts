@@ -8,7 +8,6 @@ export function setOf({ id, setVolumes }: StoredBackup): string {
   return name && setVolumes.length > 0 ? setIdOf(name) : id;
 }
 
-/** The name of the volume that was backed up. */
 export function volumeOf({ id }: StoredBackup): string {
   return parseBackupId(id)?.volume ?? "";
 }

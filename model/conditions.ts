@@ -36,7 +36,6 @@ export function isAboutRuntime({ type }: NodeCondition): boolean {
   return type === "Runtime";
 }
 
-/** Whether the node has last reported that its Docker Engine does not work. */
 export function hasEngineFailed(node: Node | undefined): boolean {
   return conditionsOf(node).some(isAboutRuntime);
 }

@@ -31,7 +31,6 @@ import { isJob } from "./workload.ts";
 /** A deployment updates its services one after the other, and a migration may fail before it has reached the last. */
 const DEPLOYMENT_MS = 60_000;
 
-/** The part of the store that is needed to evaluate dependencies. */
 export interface DependencyView {
   readonly service: { named(name: string): Iterable<Service> };
   readonly task: { by(index: "service", key: string): Iterable<Task> };

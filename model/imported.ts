@@ -1,4 +1,3 @@
-/** Services imported from another swarm. */
 import type { Service } from "../proto/generated.ts";
 
 /** The node that ran a slot of the service in the source swarm; empty if unknown. */

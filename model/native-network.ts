@@ -26,7 +26,6 @@ export function isOnLan({ spec }: Network): boolean {
   return ["macvlan", "ipvlan"].includes(spec?.driver?.name ?? "");
 }
 
-/** The message that explains why a process cannot use a native network. */
 export function refusalOfProcess({ spec }: Network): string {
   const name = spec?.annotations?.name ?? "";
   return (

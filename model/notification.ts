@@ -10,7 +10,6 @@ const FINDINGS_BYTES_MAX = 11_000;
 /** Longest line of the text, so that one finding always fits. */
 const LINE_CHARS_MAX = 700;
 
-/** Longest host name of the sender. */
 const SENDER_CHARS_MAX = 64;
 
 export type Sender = Pick<Notification, "ClusterID" | "Manager">;

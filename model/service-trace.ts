@@ -16,7 +16,6 @@ import { hasEnded, stateOf } from "./task-state.ts";
 /** When something began and ended, milliseconds since the Unix epoch. */
 export type Times = Pick<Span, "startMs" | "endMs">;
 
-/** The attributes of a request's span. */
 export interface AnsweredRequest {
   readonly method: string;
   /** The path with the names of its parameters. */

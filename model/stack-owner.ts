@@ -6,7 +6,6 @@ import { labelOf, ownerOf, type Annotated } from "./owner.ts";
 export const STACK_KINDS = ["service", "network", "secret", "config"] as const;
 export type StackKind = (typeof STACK_KINDS)[number];
 
-/** Number of objects that a refusal names. */
 const HOLDERS_NAMED = 3;
 
 /** The stack that an object enters when `spec` replaces `stored`; empty if none. */

@@ -33,7 +33,6 @@ export interface UpdateOptions {
   readonly deadlineMs: number;
 }
 
-/** Whether the service is being rolled back to its previous specification. */
 export function isRollback(service: Service): boolean {
   return service.updateStatus?.state === UpdateStatusState.ROLLBACK_STARTED;
 }

@@ -73,7 +73,6 @@ export interface ScheduleModules extends BaseModules {
   ) => Promise<BackupSummary>;
 }
 
-/** Writes backups into a directory on a schedule while this node is a manager. */
 export class BackupSchedule {
   readonly #options: ScheduleOptions;
   readonly #modules: ScheduleModules;

@@ -24,7 +24,6 @@ function operatingSystem(): string {
   return `${os.type()} ${os.release()}`;
 }
 
-/** Collects facts about this machine, and merges in the caller's. */
 export function hostFacts(
   told: Pick<HostInfo, "hostname" | "version" | "labels" | "runtimes" | "stateDir">,
 ): HostInfo {

@@ -149,7 +149,6 @@ function address(value: string): string {
   return value;
 }
 
-/** Shortest interval between two backups. */
 const BACKUP_EVERY_LEAST_MS = 60_000;
 
 function backupTime(value: string): number {

@@ -26,7 +26,6 @@ const TO_OBJECT = {
   oneofs: true,
 } as const;
 
-/** Encodes and decodes one type of message. */
 export interface Codec<T> {
   encode(message: T): Buffer;
   /** The result has every key; its `bytes` fields share memory with `bytes`. Throws on malformed input. */

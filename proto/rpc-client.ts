@@ -154,7 +154,6 @@ export class RpcConnection {
     this.#client = new Client(options.addr, options.credentials, channelOptions(options));
   }
 
-  /** The typed API of a generated service over this connection. */
   api<Api>(service: RpcService<Api>): Api {
     const api: Record<string, unknown> = {};
     for (const [key, method] of Object.entries(service.methods)) api[key] = this.#bind(method);

@@ -76,7 +76,6 @@ export interface StateMachine {
   restore(index: number, chunks: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
-/** The end of a member's log, and its commit index. */
 export interface LogEnd {
   /** Term of the last durable entry. */
   readonly term: number;

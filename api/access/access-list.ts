@@ -4,7 +4,6 @@ import type { Role } from "../../lib/routes/route.ts";
 import { linesOf } from "../../lib/text-file.ts";
 import { ROLES, type Person } from "./person.ts";
 
-/** Largest number of entries in one file. */
 const PEOPLE_MAX = 10_000;
 const FIELDS = ["cn", "ou", "token", "name", "label"];
 const FIELD = /^([a-z]+)=(?:"([^"]*)"|([^\s"]+))(?:\s+|$)/;

@@ -26,7 +26,6 @@ import { checkScope } from "./scope.ts";
 import { digestOf, findHolder, TOKEN_PREFIX } from "./tokens.ts";
 import { exceedsLabel, rightFor } from "./rights.ts";
 
-/** Number of admins named in a refusal. */
 const ADMINS_NAMED = 3;
 
 const listOf = (value: string | readonly string[] | undefined): readonly string[] =>
@@ -79,7 +78,6 @@ function unlisted(certificate: Credentials["certificate"]): Person {
 /** Returns the holder of some credentials with their current rights, acting for `team`. Throws 401 or 403. */
 type Identify = (team: string) => Promise<Person>;
 
-/** Identifies the person who makes a request and checks their rights. */
 export class Authorizer {
   readonly #file: AccessFile | undefined;
   readonly #modules: ApiModules;

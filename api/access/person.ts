@@ -14,7 +14,6 @@ export interface NodeLogin {
   readonly tokenDigest?: string;
 }
 
-/** The user who makes a request. */
 export interface Person {
   /** Name from the certificate or token; used in the record of changes. */
   readonly name: string;
@@ -44,7 +43,6 @@ export const LOCAL: Person = {
   nodeLogin: { isLocal: true },
 };
 
-/** Whether `person` has at least `role`. */
 export function hasRole({ role }: Person, wanted: Role): boolean {
   return ROLES.indexOf(role) >= ROLES.indexOf(wanted);
 }

@@ -36,7 +36,6 @@ const CALL_LIMIT_MS = 10_000;
 const METADATA_MS = 5 * 60_000;
 /** Simultaneous exchanges of codes at the provider. Anybody can cause one. */
 const EXCHANGES_MAX = 64;
-/** Groups that a refusal names. */
 const GROUPS_NAMED = 10;
 
 const RECENT = { consistency: ReadConsistency.RECENT } as const;

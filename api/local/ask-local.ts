@@ -107,7 +107,6 @@ export async function* streamLocal(
   }
 }
 
-/** Returns `reply` to the client unchanged. */
 export function passOn({ status, body }: LocalReply): Reply<never> {
   // The engine's JSON is trusted to be what Docker documents.
   return body === undefined

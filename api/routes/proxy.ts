@@ -6,7 +6,6 @@ import { empty, json, type Handlers } from "../route.ts";
 import { some } from "../translate/common.ts";
 import { timeOf } from "../translate/data.ts";
 
-/** What to do about each problem. */
 const REMEDIES: Readonly<Record<string, string>> = {
   "proxy-failing": "swarm service ps skep-proxy",
   "site-dns-wrong":

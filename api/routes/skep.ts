@@ -7,7 +7,6 @@ import { readImported } from "../translate/service.ts";
 import { findService, readSpec, admit } from "./services.ts";
 import { whatIf } from "./what-if.ts";
 
-/** Operations that Docker does not have. */
 export const skepRoutes = {
   "GET /skep/v1/openapi.json": () => json(OPENAPI),
 

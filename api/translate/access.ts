@@ -17,18 +17,15 @@ const PURPOSES: Readonly<Record<TokenPurpose, Json.AccessToken["Purpose"]>> = {
   [TokenPurpose.CERTIFICATE]: "certificate",
 };
 
-/** A role and where it holds. */
 export function grantJson({ role, team }: RoleGrant): Json.Grant {
   return { Role: role as Role, Team: some(team) };
 }
 
-/** An element of `GET /skep/v1/role-bindings`. */
 export function bindingJson({ spec }: RoleBinding): Json.RoleBinding {
   const [, User, Group] = /^(?:user:(.*)|group:(.*))$/s.exec(spec?.subject ?? "") ?? [];
   return { User, Group, ...grantJson(spec?.grant ?? make("RoleGrant")) };
 }
 
-/** An element of `GET /skep/v1/tokens`. */
 export function accessTokenJson({ id, meta, spec, expiresAtMs }: AccessToken): Json.AccessToken {
   const { user, purpose, groups, grant, parentId } = spec ?? make("AccessTokenSpec");
   return {

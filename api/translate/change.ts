@@ -11,7 +11,6 @@ export function askerJson(asker: Asker | null): Skep.Origin {
   };
 }
 
-/** One change of `GET /skep/v1/changes`. */
 export function changeJson(change: RecordedChange): Skep.Change {
   return {
     Version: change.version,
@@ -25,7 +24,6 @@ export function changeJson(change: RecordedChange): Skep.Change {
   };
 }
 
-/** The result of checking the record. */
 export function proofJson(proof: ChangeProof): Skep.ChangeProof {
   return {
     Lines: proof.lines,

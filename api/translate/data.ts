@@ -42,7 +42,6 @@ export function timeOf(atMs: number): string | undefined {
   return atMs > 0 ? new Date(atMs).toISOString() : undefined;
 }
 
-/** An entry of `GET /skep/v1/images/kept`. */
 export function keptImageJson(kept: KeptImage): Json.KeptImage {
   return {
     Image: kept.id,
@@ -53,7 +52,6 @@ export function keptImageJson(kept: KeptImage): Json.KeptImage {
   };
 }
 
-/** An entry of `GET /skep/v1/images`. */
 export function nodeImageJson(image: NodeImage): Json.NodeImage {
   return {
     NodeID: image.nodeId,
@@ -83,7 +81,6 @@ function recordJson(record: VolumeCopy): Partial<Json.NodeVolume> {
   };
 }
 
-/** An entry of `GET /skep/v1/volumes`. */
 export function nodeVolumeJson({ volume, users, record, ...found }: NodeVolume): Json.NodeVolume {
   return {
     NodeID: found.nodeId,
@@ -126,7 +123,6 @@ export function progressJson(progress: WorkProgress): Json.WorkProgress {
 
 const PHASES = ["waiting", "running", "succeeded", "failed"];
 
-/** A backup, restore or recovery. */
 export function dataOperationJson(operation: DataOperation): Json.DataOperation {
   const { step, stepSubject, stepNode, stepSinceMs, untilMs, stopped } = operation;
   return {
@@ -166,7 +162,6 @@ export function movesPlanJson({ moves, left }: MovesPlan): Json.MovesPlan {
   };
 }
 
-/** The nodes that are missing from the lists. */
 export function skippedJson(parts: readonly Inventory[]): readonly Json.SkippedNode[] {
   return parts
     .flatMap(({ unasked }) => unasked)

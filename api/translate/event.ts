@@ -158,7 +158,6 @@ export function localEventText(text: string, version: ApiVersion | undefined): s
   return printEvent(withoutDropped(version, "event", event), time);
 }
 
-/** An event of the swarm as `/events` prints it. */
 export function eventText({ type, action, id, attributes }: SwarmEvent, timeMs: number): string {
   const event: Docker.SwarmEvent = {
     Type: type,

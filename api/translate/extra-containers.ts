@@ -71,7 +71,6 @@ function extraJson(extra: ExtraContainer): ExtraJson {
   };
 }
 
-/** The labels for the sidecars and init steps of `task`. */
 export function extraContainerLabels(task: TaskSpec | null): Labels {
   const sidecars = (task?.sidecars ?? []).map((one) => ({ Name: one.name, ...extraJson(one) }));
   const steps = (task?.preStart ?? []).map(extraJson);

@@ -9,7 +9,6 @@ import type {
 import { some } from "./common.ts";
 import { TASK_STATES } from "./task-states.ts";
 
-/** `GET /skep/v1/tasks/{id}/why`. */
 export function verdictsJson(answer: ExplainTaskResponse): Skep.TaskVerdicts {
   return {
     TaskID: answer.taskId,
@@ -41,7 +40,6 @@ function shareJson({ nodeId, hostname, tasks }: NodeShare): Skep.ServicePlan["Pl
   return { NodeID: nodeId, Hostname: hostname, Tasks: tasks };
 }
 
-/** `POST /skep/v1/services/plan`. */
 export function planJson(answer: PlanServiceResponse): Skep.ServicePlan {
   return {
     Placements: answer.placements.map(shareJson),
@@ -65,7 +63,6 @@ export function planJson(answer: PlanServiceResponse): Skep.ServicePlan {
   };
 }
 
-/** `GET /skep/v1/nodes/what-if`. */
 export function whatIfJson(answer: WhatIfResponse): Skep.NodeLoss {
   return {
     KeepsQuorum: answer.keepsQuorum,

@@ -11,7 +11,6 @@ const LEVELS = new Names<FindingLevel>("Level", {
   mended: FindingLevel.MENDED,
 });
 
-/** The state of a node's networks, with findings as in `swarm doctor`. */
 export function networkReportJson({ findings, well, peers }: NetworkReport): Skep.NetworkReport {
   return {
     Findings: findings.map(({ level, cause, evidence, next }): Finding => ({

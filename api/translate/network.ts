@@ -34,7 +34,6 @@ function ipamDriverOptions(
   return isOverlay(network) ? { ...options, "com.docker.network.ipam.serial": "true" } : options;
 }
 
-/** A cluster network as an element of `GET /networks`. */
 export function networkJson(network: Network): Docker.Network {
   const { spec } = network;
   const ipam = network.ipam ?? spec?.ipam ?? null;
@@ -91,7 +90,6 @@ function containersJson({ spec }: Network, bridge: LocalNetwork): Docker.Network
   return { ...bridge.Containers, [spec?.ingress ? `${name}-sbox` : `lb-${name}`]: node };
 }
 
-/** A cluster network as `GET /networks/{id}` prints it. */
 export function networkDetailsJson(
   network: Network,
   { subnets, peers, bridge, services }: NetworkDetails,
@@ -169,7 +167,6 @@ export function readIpamConfig(json: JsonObject): IpamConfig {
   };
 }
 
-/** Reads the body of `POST /networks/create`. */
 export function readNetworkSpec(json: JsonObject): NetworkSpec {
   return make("NetworkSpec", {
     annotations: { name: json.text("Name"), labels: json.map("Labels") },

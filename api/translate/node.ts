@@ -154,7 +154,6 @@ export function lostAddressJson({
   };
 }
 
-/** A node as `GET /nodes/{id}` prints it. */
 export function nodeJson(node: Node): Docker.Node {
   const { spec, status } = node;
   return {

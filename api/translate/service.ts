@@ -154,7 +154,6 @@ export function serviceJson(service: Service, counts?: ServiceTaskCounts): Docke
   };
 }
 
-/** Reads `Imported` of `POST /services/create`. */
 export function readImported(json: JsonObject | undefined): Imported | null {
   if (!json) return null;
   return {

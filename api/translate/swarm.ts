@@ -35,7 +35,6 @@ export function clusterInfoJson(cluster: Cluster): Docker.Cluster {
   };
 }
 
-/** The cluster as `GET /swarm` prints it. */
 export function swarmJson(cluster: Cluster): Docker.Cluster {
   const tokens = cluster.rootCa?.joinTokens;
   return {

@@ -85,7 +85,6 @@ function specJson(spec: VolumeSpec): Docker.ClusterVolumeSpec {
   };
 }
 
-/** A cluster volume as `GET /volumes/{name}` prints it. */
 export function volumeJson(volume: Volume): Docker.Volume {
   const { spec, volumeInfo: info } = volume;
   return {
@@ -144,7 +143,6 @@ function readSpec(json: JsonObject, common: Pick<VolumeSpec, "annotations" | "dr
   });
 }
 
-/** Reads the body of `POST /volumes/create` for a cluster volume. */
 export function readVolumeSpec(json: JsonObject): VolumeSpec {
   return readSpec(json.object("ClusterVolumeSpec") ?? new JsonObject({}), {
     annotations: make("Annotations", { name: json.text("Name"), labels: json.map("Labels") }),

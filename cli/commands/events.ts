@@ -19,7 +19,6 @@ interface EventFlags extends OutputOptions {
   readonly until?: string;
 }
 
-/** `swarm events`: prints the events of the swarm and of the queried node's Docker Engine. */
 export function addEvents(command: SwarmCommand, context: Context): void {
   command
     .addOptions(

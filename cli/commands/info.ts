@@ -6,7 +6,6 @@ import type { Context } from "../context.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.ts";
 import { send } from "../../client/api.ts";
 
-/** `swarm info`: prints what this node knows about its swarm. */
 export function addInfo(command: SwarmCommand, context: Context): void {
   addAnswerFlags(command, "f").action(async (flags: AnswerFlags) => {
     const api = await apiOf(command, context);

@@ -5,7 +5,6 @@ import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag } from "../flags/option.ts";
 
-/** `swarm unlock-key`: prints the unlock key of an autolocked swarm, and rotates it on request. */
 export function addUnlockKey(command: SwarmCommand, context: Context): void {
   command
     .addOption(boolFlag("q,quiet", "Only display token"))

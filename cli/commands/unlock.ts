@@ -3,7 +3,6 @@ import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { send } from "../../client/api.ts";
 
-/** `swarm unlock`: unlocks a locked manager with the key. */
 export function addUnlock(command: SwarmCommand, context: Context): void {
   command.action(async () => {
     const api = await apiOf(command, context);

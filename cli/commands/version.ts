@@ -10,7 +10,6 @@ import { send } from "../../client/api.ts";
 /** Node's names of architectures → those of docker's versions. */
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", ia32: "386" };
 
-/** `swarm version`: the versions of this program and of the swarmd that it talks to. */
 export function addVersion(command: SwarmCommand, context: Context): void {
   addAnswerFlags(command, "f").action(async (flags: AnswerFlags) => {
     const client = {

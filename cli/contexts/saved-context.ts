@@ -12,7 +12,6 @@ export interface SavedContext {
   readonly host: string;
   readonly description?: string;
   readonly certificates?: CertificateFiles;
-  /** The team that commands act for. */
   readonly team?: string | undefined;
   /** Other managers, in case `host` does not answer. */
   readonly fallbacks?: readonly string[];

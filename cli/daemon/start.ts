@@ -16,7 +16,6 @@ const POLL_PERIOD_MS = 50;
 /** Deadline for a swarmd to exit after it was told to stop. */
 const STOP_DEADLINE_MS = 10_000;
 
-/** Length of the part of the log that is shown after a failure. */
 const LOG_TAIL_LINES = 10;
 
 /** Maximum length of a unix socket's path on Linux. */

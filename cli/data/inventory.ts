@@ -5,7 +5,6 @@ import { printable } from "../render/printable.ts";
 /** Maximum number of missing nodes to name; the rest are counted. */
 const NAMED_MAX = 5;
 
-/** Says which nodes are missing from a list. */
 export function warnOfSkipped(unasked: readonly SkippedNode[], { err }: Context): void {
   for (const { Reason } of unasked.slice(0, NAMED_MAX))
     err.write(`The list is incomplete: ${printable(Reason)}\n`);

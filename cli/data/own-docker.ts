@@ -14,7 +14,6 @@ interface Inspected {
   readonly RootFS: { readonly Layers?: readonly string[] };
 }
 
-/** Whether the user's `docker` reaches an engine. */
 export async function hasOwnEngine({ env, signal }: Context): Promise<boolean> {
   const ran = await tryProgram(["docker", "version"], { env, signal }).catch(() => undefined);
   return ran?.code === 0;

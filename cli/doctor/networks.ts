@@ -6,7 +6,6 @@ import type { NetworkReport } from "../../lib/docker-api/skep-types.ts";
 import { renderTable } from "../render/table.ts";
 import { diagnosisOf, lost, type NodeDiagnosis } from "../../client/views/network-diagnosis.ts";
 
-/** Nodes that are examined at once. */
 const AT_ONCE = 8;
 
 export interface Examined {

@@ -108,12 +108,10 @@ function commandOrFields(text: string, keys: Keys): readonly ContainerFields[] {
   return [fields];
 }
 
-/** Parses the value of `--pre-start`. */
 export function parseStep(text: string): readonly ContainerFields[] {
   return commandOrFields(text, STEP_FIELDS);
 }
 
-/** Parses the value of `--post-start` or `--pre-stop`. */
 export function parseHook(text: string): readonly ContainerFields[] {
   return commandOrFields(text, HOOK_FIELDS);
 }

@@ -3,7 +3,6 @@ import { invalid, SwarmError } from "../../lib/errors.ts";
 
 /** A local port that is forwarded to a port of a task. */
 export interface Forward {
-  /** Address to listen on. */
   readonly host: string;
   /** 0 means any free port. */
   readonly local: number;

@@ -107,7 +107,6 @@ export function choiceFlag(name: string, description: string, choices: readonly 
   return new Option(spelled(name, "string"), description).choices(choices).argParser(parse);
 }
 
-/** Parses a non-negative decimal integer. */
 export function parseUint(text: string): number {
   const value = /^\d+$/.test(text) ? uint64Of(Number(text)) : undefined;
   if (value === undefined) throw new Error("use a whole number, 0 or more");

@@ -7,14 +7,12 @@ import { choiceFlag } from "./option.ts";
 /** Flags that also choose an output format. */
 const OTHER_FORMATS = ["format", "pretty", "quiet"];
 
-/** `-o` for commands that print tables. */
 export function listOutputFlag(): Option {
   const description =
     "Print the API's objects as 'json' or 'yaml', or the table with more columns ('wide')";
   return outputFlag(description, ["json", "yaml", "wide"]);
 }
 
-/** `-o` for commands that print objects or one answer. */
 export function objectOutputFlag(): Option {
   return outputFlag("Print 'json' or 'yaml'", ["json", "yaml"]);
 }

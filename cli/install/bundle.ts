@@ -98,7 +98,6 @@ export function movePrograms(bundle: string): void {
   }
 }
 
-/** Removes a directory with its content, if it exists. */
 export function removeTree(directory: string): void {
   fs.rmSync(directory, { recursive: true, force: true });
 }

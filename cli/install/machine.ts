@@ -23,7 +23,6 @@ export interface MachineOptions {
   readonly isDryRun: boolean;
 }
 
-/** What the steps need besides files. */
 export interface MachineModules extends Pick<Context, "runTool"> {
   readonly print: (line: string) => void;
   /** Whether a swarmd answers on the system's socket. */
@@ -237,7 +236,6 @@ export function removeBundle(options: MachineOptions, modules: MachineModules): 
   removeTree(bundle);
 }
 
-/** Prints a line for each file. */
 export function printSteps(
   steps: readonly FileStep[],
   { root }: MachineOptions,

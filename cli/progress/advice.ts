@@ -10,7 +10,6 @@ import { portLines } from "../render/forecast-text.ts";
 import type { Snapshot } from "../../client/progress/snapshot.ts";
 import type { Trouble } from "../../client/progress/trouble.ts";
 
-/** Number of lines of a failed task's output that are shown. */
 const OUTPUT_LINES = 5;
 
 /** Lines that show the end of a task's output, or say why it cannot be shown. */

@@ -1,7 +1,6 @@
 /** How a command prints its result. The flag sets `output`, `prepareOutput` the rest. */
 export interface OutputOptions {
   readonly output?: "json" | "yaml" | "wide";
-  /** Whether the output is a terminal that shows colours. */
   readonly isColoured?: boolean;
   /** Present with `-o yaml`, because the library is loaded only then. */
   readonly toYaml?: (value: unknown) => string;

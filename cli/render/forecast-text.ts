@@ -9,7 +9,6 @@ import type {
 import { printable, printableLines } from "./printable.ts";
 import { renderTable } from "./table.ts";
 
-/** Limit for the number of ports that are listed. */
 const PORTS_MAX = 10;
 
 function state({ State, Message, Err, WaitsFor }: TaskVerdicts): string {
@@ -76,7 +75,6 @@ function nodeVerdict(verdicts: TaskVerdicts): string {
   return `The task does not fit on ${Hostname}:\n${lines.join("")}It would if you: ${way}\n`;
 }
 
-/** `--plan` of `swarm service create` and `update`. */
 export function planText(plan: ServicePlan): string {
   const { Kept, Replaced, Removed, Waiting, Explanation } = plan;
   const changes = [
@@ -101,7 +99,6 @@ export function planText(plan: ServicePlan): string {
   return `${changes}\n${table}${order}${waiting}${empty}\nNothing was changed.\n`;
 }
 
-/** `swarm node what-if`. */
 export function whatIfText({ Services, KeepsQuorum, Unreached = [] }: NodeLoss): string {
   const cuts = Unreached.map(
     ({ Hostname, Addr, From }) =>

@@ -4,7 +4,6 @@ import type { Node } from "../../lib/docker-api/types.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { block, field, pairs, type Line } from "./lines.ts";
 
-/** `node inspect --pretty`. */
 export function nodeText(node: Node): string {
   const { Description: about, ManagerStatus: manager, Status: status } = node;
   const lines: readonly Line[] = [

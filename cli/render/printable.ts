@@ -12,7 +12,6 @@ export function printable(text: string): string {
   );
 }
 
-/** {@link printable} for text of several lines. */
 export function printableLines(text: string): string {
   return text.split("\n").map(printable).join("\n");
 }

@@ -5,7 +5,6 @@ export interface ClientVersion {
   readonly NodeVersion: string;
   readonly Os: string;
   readonly Arch: string;
-  /** The name of the current context. */
   readonly Context: string;
 }
 

@@ -9,7 +9,6 @@ import type { Task } from "../../lib/docker-api/types.ts";
 import { textFlag, uintFlag } from "../flags/option.ts";
 import { chooseTask } from "../../client/views/choose-task.ts";
 
-/** Flags that select a task when a service is named. */
 export interface ChoiceFlags {
   readonly task?: string;
   readonly slot?: number;
@@ -39,7 +38,6 @@ export async function findTarget(
   );
 }
 
-/** Finds the task that `name`, a service or a task, and the flags refer to. */
 export async function findTask(api: Api, name: string, flags: ChoiceFlags): Promise<Task> {
   const target = await findTarget(api, name);
   if ("task" in target) {

@@ -24,7 +24,6 @@ export async function oldKeyAdvice(api: Api, old: string): Promise<string> {
   );
 }
 
-/** A paragraph that explains how to use the key. */
 export function unlockAdvice(key: string): string {
   return (
     "To unlock a swarm manager after it restarts, run the `swarm unlock`\n" +

@@ -44,7 +44,6 @@ export interface Command extends ExecMode {
   readonly dir: string;
 }
 
-/** A command for a running task. */
 export interface TaskCommand extends Command {
   readonly taskId: string;
   /** A sidecar or init step. @default the main container */

@@ -8,7 +8,6 @@ import { listVolumes } from "./inventory.ts";
 /** Maximum number of volumes to list per node; the rest are counted. */
 const NAMED_MAX = 20;
 
-/** What the records say about the data on a node. */
 export interface NodeData {
   /** The copies that hold or may hold the latest data, those that services need first. */
   readonly copies: readonly NodeVolume[];

@@ -3,7 +3,6 @@ import { send, ifFound, type Api } from "../api.ts";
 
 type Kind = "configs" | "networks" | "secrets" | "services";
 
-/** Removes an object unless it is gone already. */
 export async function removeIfThere(api: Api, kind: Kind, ref: string): Promise<void> {
   await ifFound(send(api, `DELETE /${kind}/:id`, { id: ref }));
 }

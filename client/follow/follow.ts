@@ -24,7 +24,6 @@ export const WITHOUT_EVENTS_MS = 15_000;
 const UNWELL_MS = 15_000;
 const WELL_MS = 60_000;
 
-/** What is known of the swarm. */
 export interface Followed {
   /** Undefined until the first refresh. */
   readonly swarm?: Swarm;

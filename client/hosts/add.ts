@@ -1,4 +1,3 @@
-/** Adds machines to a swarm. */
 import type { Api } from "../api.ts";
 import { DEFAULTS } from "../../lib/defaults.ts";
 import type { Labels } from "../../lib/docker-api/types.ts";

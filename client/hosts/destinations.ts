@@ -12,7 +12,6 @@ export interface Logins {
   readonly named: Readonly<Record<string, string>>;
   /** The user for all other nodes; undefined leaves it to ssh. */
   readonly user: string | undefined;
-  /** The addresses of this machine. */
   readonly ownAddresses: readonly string[];
 }
 

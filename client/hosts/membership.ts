@@ -7,7 +7,6 @@ import { failedPrecondition, messageOf } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { until, type HostWork } from "./until.ts";
 
-/** The port of managers. */
 export const MANAGER_PORT = 2377;
 
 /** Lifetime of the token with which one node joins. */

@@ -23,7 +23,6 @@ export interface Progress {
   readonly turn?: Turn | undefined;
 }
 
-/** Reads and writes the label. */
 export class RebootJournal {
   readonly #manager: Requests;
   /** The label as this run has last seen it. */

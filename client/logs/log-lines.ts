@@ -1,6 +1,5 @@
 import { parseLogLine } from "./line.ts";
 
-/** Maximum number of log lines kept. */
 export const LINES_MAX = 2_000;
 
 const HEADER_BYTES = 8;

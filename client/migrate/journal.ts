@@ -20,7 +20,6 @@ export type Route = (typeof ROUTES)[number];
 
 export type Phase = (typeof PHASES)[number];
 
-/** The flags that apply to the whole migration. */
 export interface MoveSettings {
   readonly dockerSocket: boolean;
   readonly dataPathAddr: string;

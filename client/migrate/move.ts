@@ -86,7 +86,6 @@ export class Migration {
       : { product: this.source, manager: this.last };
   }
 
-  /** The same move with another signal. */
   withSignal(signal: AbortSignal): Migration {
     return new Migration(this.#record, this.#journal, this.work.withSignal(signal));
   }
@@ -122,7 +121,6 @@ export class Migration {
     return this.api(this.last, this.source);
   }
 
-  /** A manager of the new swarm. */
   newManager(): Promise<Api> {
     return this.managerOf(this.target);
   }

@@ -75,7 +75,6 @@ async function readHost(
   return { hostname, volumes: (Volumes ?? []).map(({ Name }) => Name), containers, attached };
 }
 
-/** The anonymous volumes of a service's container. */
 export function anonymousMounts({
   Labels,
   Mounts,

@@ -1,4 +1,3 @@
-/** Resumes a migration from its journal. */
 import { parseSshHost, sshHostText } from "../transport/endpoint.ts";
 import { refuseObstacles } from "../hosts/prerequisites.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
@@ -24,7 +23,6 @@ export function towardsSkep(record: MoveRecord): MoveRecord | undefined {
   return isWhole ? { ...record, route: "restore-skep", phase: "finish" } : undefined;
 }
 
-/** The SSH options given when a migration is resumed. */
 export interface NewLogins {
   /** Destinations by host name. */
   readonly named: ReadonlyMap<string, string>;

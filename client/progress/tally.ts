@@ -13,7 +13,6 @@ import {
   type Tally,
 } from "./snapshot.ts";
 
-/** Measures the progress of the service according to its mode. */
 export function tally(snapshot: Snapshot, failures: Failures): Tally {
   const mode = snapshot.service.Spec.Mode;
   if (mode?.Global) return tallyGlobal(snapshot, failures);

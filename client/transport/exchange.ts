@@ -9,7 +9,6 @@ import { refused, unreachable } from "./errors.ts";
 import { ERROR_HEADER, LEADERLESS_HEADER, TEAM_HEADER } from "../../lib/docker-api/extensions.ts";
 import type { Call, ApiStreams } from "../api.ts";
 
-/** Limit for the part of an error response that is read. */
 const ERROR_BYTES_MAX = 64 * 1024;
 
 /** Options for a connection that becomes a stream: each side can end its direction and keep reading. */

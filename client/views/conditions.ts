@@ -1,4 +1,3 @@
-/** Node conditions as readable text. */
 import type { Node, NodeCondition } from "../../lib/docker-api/types.ts";
 import { conditionText } from "../../lib/node-conditions.ts";
 import { nodeVersion } from "./node-versions.ts";
@@ -16,7 +15,6 @@ export function reportsConditions(node: Node): boolean {
   return node.Status.State === "ready" && !SILENT_VERSION.test(nodeVersion(node));
 }
 
-/** A condition in one line, with its evidence. */
 export function conditionLine({ Reason, Subject, Detail }: NodeCondition): string {
   return `${conditionText(Reason, Subject)}${Detail ? `: ${Detail}` : ""}`;
 }

@@ -2,7 +2,6 @@ import type { Node } from "../../lib/docker-api/types.ts";
 import { VERSION_LABEL } from "../../lib/docker-api/extensions.ts";
 import { groupBy } from "../../lib/group-by.ts";
 
-/** Number of nodes that a message names for one version. */
 const NAMED_MAX = 3;
 
 /** The version of Skep on a node; empty if the answering swarmd does not know it. */

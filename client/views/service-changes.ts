@@ -113,7 +113,6 @@ function readable(whole: ServiceSpec, networkNames: ReadonlyMap<string, string>)
   };
 }
 
-/** The fields that writing `wanted` over `present` changes. */
 export function serviceChanges(
   present: ServiceSpec,
   wanted: ServiceSpec,

@@ -55,7 +55,6 @@ function* differences(before: unknown, after: unknown, path: string): Iterable<F
     };
 }
 
-/** Lists the differences between two specs. */
 export function specChanges(before: object, after: object): readonly FieldChange[] {
   return [...differences(before, after, "")];
 }

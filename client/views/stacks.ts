@@ -17,7 +17,6 @@ import {
   type Swarm,
 } from "./swarm.ts";
 
-/** A service of a stack. */
 export interface Member extends Count {
   /** The whole name, and the one within the stack. */
   readonly name: string;

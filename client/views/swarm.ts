@@ -6,7 +6,6 @@ import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { NodeLoad } from "../../lib/docker-api/skep-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 
-/** A snapshot of the swarm's lists. */
 export interface Swarm {
   readonly nodes: readonly Node[];
   readonly services: readonly Service[];
@@ -92,7 +91,6 @@ export function tasksByNode(tasks: readonly Task[]): ReadonlyMap<string, readonl
   return groupBy(placed, ({ NodeID }) => NodeID ?? "");
 }
 
-/** The numbers of running and desired tasks of a service. */
 export interface Count {
   readonly running: number;
   readonly goal: number;

@@ -131,7 +131,6 @@ function lifetimeOf(values: Values): number {
   return days * DAY_NS;
 }
 
-/** Gives a user a role, and shows their invitation. */
 export function invite(teams: readonly Team[]): Action {
   return {
     label: "Invite",

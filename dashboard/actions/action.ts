@@ -16,7 +16,6 @@ export interface Field {
   readonly isOptional?: boolean;
 }
 
-/** The value of the field with that name. */
 export type Values = (name: string) => string;
 
 /** The context of a running action. Its signal aborts when the user cancels it. */

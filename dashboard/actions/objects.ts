@@ -1,4 +1,3 @@
-/** Secrets, configs and networks. */
 import { containerSpecs } from "../../client/views/containers.ts";
 import { withReplaced } from "../../client/calls/edit-service.ts";
 import { usesObject } from "../../client/views/inventory.ts";

@@ -1,4 +1,3 @@
-/** A piece of a finding's next step. */
 export interface AdvicePart {
   readonly text: string;
   readonly isCommand: boolean;

@@ -3,7 +3,6 @@ import { invalid } from "../../lib/errors.ts";
 
 export type Pairs = ReadonlyMap<string, string>;
 
-/** What an edit has done. */
 export interface PairChanges {
   readonly set: readonly (readonly [string, string])[];
   readonly removed: readonly string[];

@@ -39,7 +39,6 @@ function SmallestChange({
   return <>{text !== "" && <p class="help">Smallest change that helps: {text}</p>}</>;
 }
 
-/** Lines of a failed task's output. */
 const OUTPUT_LINES = 3;
 
 /** The last output of a task that failed, read once: in a crash loop, the next one says the same. */
@@ -78,7 +77,6 @@ function LastOutput({ task }: { readonly task: string }): JSX.Element {
   );
 }
 
-/** Something that is wrong, with its evidence and the next command. */
 export function FindingCard({
   finding,
   actions = [],
@@ -111,7 +109,6 @@ export function FindingCard({
   );
 }
 
-/** What is wrong now, with evidence and next commands. */
 export function Findings({ findings, swarm }: Pick<View, "findings" | "swarm">): JSX.Element {
   const [isAll, setAll] = useState(false);
   const shown = isAll ? findings : findings.slice(0, SHOWN);

@@ -112,7 +112,6 @@ function Calendar({ jobs, now }: { jobs: readonly Job[]; now: number }): JSX.Ele
   );
 }
 
-/** A job with its last result, and a button that runs it. */
 function JobCard({ job, now }: { readonly job: Job; readonly now: number }): JSX.Element {
   const { name, service, schedule, runs } = job;
   const [last] = runs;

@@ -53,7 +53,6 @@ function JoinTokens({ changes }: { readonly changes: number }): JSX.Element {
   );
 }
 
-/** All nodes, and the tokens with which further ones may join. */
 export function NodesScreen({ swarm, changes, now }: View): JSX.Element {
   const { may } = usePage();
   const [only, setOnly] = useState("");
@@ -107,7 +106,6 @@ export function NodesScreen({ swarm, changes, now }: View): JSX.Element {
   );
 }
 
-/** A node: what is wrong, what its tasks use, and which they are. */
 export function NodeScreen({ id, ...view }: View & { readonly id: string }): JSX.Element {
   const { swarm, findings, now } = view;
   const usage = useUsage(now, { kind: "nodes", id });

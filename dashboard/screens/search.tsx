@@ -32,7 +32,6 @@ function useOthers(asksNodes: boolean): Others {
   return others;
 }
 
-/** One search box for every screen, object and action. */
 export function Search({ swarm, onClose }: { swarm: Swarm; onClose: () => void }): JSX.Element {
   const { may, begin, caller } = usePage();
   const others = useOthers(swarm.nodes.length <= ASKED_NODES_MAX);

@@ -43,7 +43,6 @@ const COLUMNS: readonly Column<Site>[] = [
   { title: "Problem", cell: ({ Problem }) => Problem && `${Problem.Text}. Next: ${Problem.Next}` },
 ];
 
-/** The URLs that the swarm's proxy serves. */
 export function SitesScreen({ now }: View): JSX.Element {
   const { value, error } = useAnswer("GET /skep/v1/sites", {}, Math.floor(now / REFRESH_MS));
   return (

@@ -106,7 +106,6 @@ export function StacksScreen({ swarm, findings }: View): JSX.Element {
   );
 }
 
-/** One stack: what is wrong in it, its rollouts and its services. */
 export function StackScreen({ name, ...view }: View & { readonly name: string }): JSX.Element {
   const { swarm, findings, now } = view;
   const stack = stacksOf(swarm).find((one) => one.name === name);

@@ -86,7 +86,6 @@ const TOKEN_COLUMNS: readonly Column<AccessToken>[] = [
   tools((token) => [revokeToken(token)]),
 ];
 
-/** The quota of the team that the user acts for. */
 export function TeamQuota({ name, ...view }: View & { readonly name: string }): JSX.Element {
   const { value = [], error } = useAnswer("GET /skep/v1/teams", {}, useRefreshKey(view));
   const team = value.find(({ Name }) => Name === name);

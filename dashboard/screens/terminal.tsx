@@ -61,7 +61,6 @@ function textOf(end: EndMessage): string {
   return end.exit === 0 ? "The shell has ended." : `The shell has ended with status ${end.exit}.`;
 }
 
-/** Focuses an element that has just appeared. */
 function focus(element: HTMLElement | null): void {
   element?.focus();
 }

@@ -42,7 +42,6 @@ export function sendJson(response: ServerResponse, body: object, status = 200): 
   response.writeHead(status, { "Content-Type": "application/json" }).end(JSON.stringify(body));
 }
 
-/** Answers the requests with which the page logs in. */
 export class LoginHandler {
   readonly #logins: Logins;
   readonly #clock: Pick<Clock, "after">;

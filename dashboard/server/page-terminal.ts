@@ -14,7 +14,6 @@ export function endTerminal(socket: WebSocket, message: EndMessage): void {
   socket.close();
 }
 
-/** Whether `value` is a whole number from 1. */
 export function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) > 0;
 }

@@ -86,7 +86,6 @@ export class DashboardServer {
     this.#answer(request, response).catch((error: unknown) => refuse(response, error));
   }
 
-  /** Answers a browser's request for a WebSocket. */
   upgrade(request: http.IncomingMessage, connection: Duplex, head: Buffer): void {
     // It closes after an error, which is all that matters.
     connection.on("error", () => {});

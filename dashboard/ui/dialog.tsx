@@ -5,7 +5,6 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 export function Dialog(props: {
   readonly label: string;
   readonly class?: string;
-  /** Called for Escape. */
   readonly onClose: () => void;
   readonly children: ComponentChildren;
 }): JSX.Element {

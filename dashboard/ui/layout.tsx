@@ -2,7 +2,6 @@ import type { ComponentChildren, JSX } from "preact";
 import type { Action } from "../actions/action.ts";
 import { usePage } from "../page-context.ts";
 
-/** A button for each action that the user's role allows. */
 export function Actions({ of }: { readonly of: readonly Action[] }): JSX.Element {
   const { may, begin } = usePage();
   return (
@@ -81,7 +80,6 @@ export function Facts(props: {
   );
 }
 
-/** A field that filters the list below it. */
 export function Filter(props: {
   readonly label: string;
   readonly value: string;

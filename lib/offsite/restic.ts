@@ -22,7 +22,6 @@ const OUTPUT_CHARS_MAX = 64 << 20;
 /** How many snapshots one command line names. */
 const IDS_AT_ONCE = 500;
 
-/** How many of restic's last lines an error quotes. */
 const LINES_QUOTED = 3;
 
 /** Restic repeats a failed request for a quarter of an hour. Calls that transfer little are ended earlier. */

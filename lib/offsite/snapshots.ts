@@ -30,7 +30,6 @@ export interface Writer {
   readonly sinceMs: number;
 }
 
-/** A snapshot of the swarm's state. */
 export interface StateSnapshot extends Snapshot, Writer {
   readonly takenAtMs: number;
 }

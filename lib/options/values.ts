@@ -1,4 +1,3 @@
-/** The value types of options. */
 import { entriesOf } from "../docker-api/host-access.ts";
 import { invalid } from "../errors.ts";
 import { formatDuration, parseDuration } from "../units.ts";

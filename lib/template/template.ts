@@ -11,7 +11,6 @@ import {
 } from "./parse.ts";
 import { entriesOf, formatValue, isTruthy, readField, scalarText } from "./value.ts";
 
-/** A compiled template: takes the data, returns the text. */
 export type Template = (data: unknown) => string;
 
 export interface TemplateOptions {

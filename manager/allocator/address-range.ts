@@ -3,7 +3,6 @@ import { capacityOf, isGiven, type AddressSpace } from "../../model/address-spac
 /** Size of the blocks whose used addresses are counted, so that the search skips full blocks. */
 const BLOCK = 256;
 
-/** Tracks which object holds which address of one subnet. */
 export class AddressRange {
   readonly space: AddressSpace;
   readonly capacity: number;

@@ -19,7 +19,6 @@ interface Modules extends Pick<BaseModules, "clock" | "log"> {
   readonly store: Store;
 }
 
-/** Gives each node an address on the overlays that it needs. */
 export class NodeAllocator {
   readonly #ledger: Ledger;
   readonly #modules: Modules;

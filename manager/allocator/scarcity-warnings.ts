@@ -6,7 +6,6 @@ import type { SubnetUsage } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { AddressBook } from "./address-book.ts";
 
-/** Logs that addresses or subnets are running out. */
 export class ScarcityWarnings {
   /** Networks and pools that were scarce at the last check. */
   #warnedOf: ReadonlySet<string> = new Set();

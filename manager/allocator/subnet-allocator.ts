@@ -8,7 +8,6 @@ import { missingSubnets, planNetwork, vxlanIdsOf } from "./plan-network.ts";
 /** Why a network of a new cluster has no subnet yet. Resolves itself. */
 const NO_NODE_DESCRIBED = "no node has reported yet which addresses it uses";
 
-/** Assigns subnets and VXLAN ids to overlays. */
 export class SubnetAllocator {
   readonly #ledger: Ledger;
   readonly #log: Logger;

@@ -55,7 +55,6 @@ export class Autoscaler implements Controller {
   readonly #samples: Samples;
   readonly #connections: Connections;
   readonly #metrics: Metrics;
-  /** The latest plan of each autoscaled service. */
   readonly #plans = new Map<string, ScalePlan | undefined>();
   /** Services whose connections are counted. */
   readonly #counted = new Set<string>();

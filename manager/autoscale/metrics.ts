@@ -2,7 +2,6 @@ import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { askMetric, type MetricModules } from "../metric/ask-metric.ts";
 
-/** Metrics that are read at the same time. */
 const AT_ONCE_MAX = 20;
 
 /** The latest values of the metrics that services are scaled by, by URL. */

@@ -21,7 +21,6 @@ const WAITING_LINES_MAX = 10_000;
 const NOTED_COMMITS_MAX = 1_000;
 /** How long lines are batched before a write, so that writing a line does not compete with its change for the CPU. */
 const COLLECT_MS = 100;
-/** Lines written at once. */
 const BATCH_LINES = 1_000;
 /** Delay before a failed write is retried, milliseconds. */
 const RETRY_MS = 5_000;

@@ -16,7 +16,6 @@ type Test<T> = (object: T) => boolean;
 
 const COMMON = ["ids", "idPrefixes", "names", "namePrefixes", "labels"] as const;
 
-/** The filters that each kind supports. */
 const KNOWN: { readonly [K in Kind]: readonly FilterKey[] } = {
   node: [...COMMON, "nodeLabels", "roles", "memberships"],
   service: [...COMMON, "runtimes", "modes"],

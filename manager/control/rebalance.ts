@@ -161,7 +161,6 @@ function moveStateOfForgotten(view: StoreView, successor: Task): TaskMoveState {
   });
 }
 
-/** The calls that rebalance tasks across nodes. */
 export function rebalanceApi(modules: ControlModules) {
   return bindCalls(modules, { rebalance, listMoves });
 }

@@ -5,7 +5,6 @@ import { forbidden, invalid } from "./validate/check.ts";
 
 /** Maximum number of replicas of a service, and of completions of a job. */
 export const REPLICAS_MAX = 200_000;
-/** Maximum total number of tasks of all services. */
 export const TASKS_MAX = 500_000;
 export const SERVICES_MAX = 50_000;
 

@@ -1,4 +1,3 @@
-/** Teams and role bindings. */
 import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 import { QUOTA_RESOURCES } from "../../lib/docker-api/quotas.ts";
 import { SwarmError } from "../../lib/errors.ts";
@@ -24,7 +23,6 @@ const DOMAINS_MAX = 100;
 const TEAM_NAME = /^[a-z][a-z0-9-]{0,31}$/;
 const SUBJECT = /^(?:user|group):\P{C}{1,256}$/u;
 const OWNED_KINDS = ["service", "network", "secret", "config", "volume"] as const;
-/** Objects that a refusal names. */
 const NAMED_MAX = 5;
 
 /** The id of the team with exactly this name; empty for the whole swarm. Throws `not-found`. */

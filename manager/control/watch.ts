@@ -98,7 +98,6 @@ async function* watch(
   }
 }
 
-/** The call that follows changes of the state. */
 export function watchApi(modules: ControlModules) {
   return bindCalls(modules, { watch });
 }

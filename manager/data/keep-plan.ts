@@ -12,7 +12,6 @@ import {
 } from "../../proto/generated.ts";
 import { isRunnableOn } from "./image-sources.ts";
 
-/** Number of nodes on which it is kept. */
 export const COPIES_KEPT = 2;
 
 /** The answers of some nodes about one reference. */

@@ -7,7 +7,6 @@ import type { Leases } from "./leases.ts";
 import type { NodeCalls } from "./node-calls.ts";
 import type { VolumeRecords } from "./records/volume-records.ts";
 
-/** What all operations of one leadership share. */
 export interface DataModules extends BaseModules {
   readonly store: Store;
   readonly nodes: NodeCalls;

@@ -98,7 +98,6 @@ export class NodeCalls {
     }
   }
 
-  /** The outputs of work on a node. */
   outputs(
     { nodeId, work }: End,
     signal: AbortSignal,

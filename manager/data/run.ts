@@ -29,7 +29,6 @@ import { mergeVariables } from "../../model/secret-env.ts";
 
 /** How long the task may wait for a node. Pulling its image is not limited. */
 const PLACE_WAIT_MS = 30_000;
-/** The longest name of a service. */
 const NAME_CHARS_MAX = 63;
 const SUFFIX_CHARS = 6;
 /** A process has no input that a client could attach to. Its task runs this, and the command runs beside it. */

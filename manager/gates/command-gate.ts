@@ -9,7 +9,6 @@ import type { StoreView } from "../store/tables.ts";
 import { runCommand, type CommandModules } from "../../proto/run-command.ts";
 import { closed, OPEN, unknown, type Judgement } from "./judgement.ts";
 
-/** How long the command of a gate may run. */
 const COMMAND_LIMIT_MS = 30_000;
 
 export interface CommandGateModules extends CommandModules {

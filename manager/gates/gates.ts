@@ -14,7 +14,6 @@ import { judgeCommand, type CommandGateModules } from "./command-gate.ts";
 import { OPEN, type Judgement } from "./judgement.ts";
 import { judgeMetric } from "./metric-gate.ts";
 
-/** Delay before undecided gates are checked again. */
 export const GATES_PAUSE_MS = 10_000;
 
 /** Maximum number of releases whose gates are checked concurrently. The others wait. */

@@ -13,7 +13,6 @@ import type { StoreView } from "../store/tables.ts";
 import { orderOf } from "../../model/newest-task.ts";
 import { stateOf } from "../../model/task-state.ts";
 
-/** The nodes and tasks whose logs a selector asks for. */
 export interface Targets {
   readonly nodeIds: ReadonlySet<string>;
   /** Ids of tasks that are not placed on a node yet. */

@@ -1,7 +1,6 @@
 import { SwarmError, unavailable } from "../../lib/errors.ts";
 import { fetchFailure, replyText } from "../../lib/reply.ts";
 
-/** Largest reply of a monitoring system. */
 const REPLY_BYTES_MAX = 64 << 10;
 
 /**

@@ -33,7 +33,6 @@ const TASKS_PER_REST_MS = 100;
 /** Smaller services do not rest. */
 const REST_TASKS_MIN = 2_000;
 
-/** Plans one service from its slots and records the changes in `draft`. */
 type ServicePlan = (
   ctx: ServiceContext,
   slots: ServiceSlots,

@@ -32,7 +32,6 @@ function keepsOthers({
   return remembersNodes(old) && !remembersNodes(service);
 }
 
-/** Removes finished tasks that are no longer needed. */
 class TaskReaper implements Controller {
   readonly name = "task-reaper";
   readonly kinds = ["cluster", "service", "task", "node"] as const;

@@ -65,7 +65,6 @@ export const NO_FACTS: ClusterFacts = {
 
 const GROUP = "group:";
 
-/** Looks the facts up in the current state of `store`. */
 export function factsOf(store: Pick<Store, "view">): ClusterFacts {
   return {
     isMember: (nodeId) => store.view.node.get(nodeId) !== undefined,

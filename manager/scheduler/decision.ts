@@ -25,7 +25,6 @@ const DECISIONS_PER_TRANSACTION_MAX = 128;
 /** Size in bytes at which a transaction is full, well below what the store refuses. */
 const TRANSACTION_BYTES_TARGET = 1 << 20;
 
-/** Collects the decisions of one transaction. */
 export class DecisionBatch {
   #decisions: Decision[] = [];
   #bytes = 0;
@@ -74,7 +73,6 @@ export function schedulerOf(task: Task): string {
   return task.spec?.placement?.scheduler ?? "";
 }
 
-/** The error of a task that waits for an external scheduler. */
 export function waitingForScheduler(task: Task): string {
   return `waiting for the scheduler "${schedulerOf(task)}"`;
 }

@@ -29,7 +29,6 @@ export interface Forecast {
   readonly victims?: readonly Task[];
 }
 
-/** The effect of a change on a service's tasks. */
 export interface ServiceForecast extends Forecast {
   readonly kept: number;
   readonly replaced: number;

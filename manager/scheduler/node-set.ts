@@ -22,7 +22,6 @@ export interface Placement {
 /** Why a waiting task may now fit on a node: the node itself changed, or it has more room. */
 export type Opening = "node" | "room";
 
-/** The scheduler's state of all nodes. */
 export class NodeSet {
   readonly #nodes = new Map<string, NodeInfo>();
   #openings = new Map<string, Opening>();

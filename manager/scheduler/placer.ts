@@ -88,7 +88,6 @@ export class Placer {
     return this.#deciding.has(taskId);
   }
 
-  /** Removes a task that no longer exists. */
   remove(task: Task): void {
     this.nodes.forget(task);
     this.#pending.remove(task);

@@ -8,7 +8,6 @@ export interface Lack extends Shortage {
   readonly filter: string;
 }
 
-/** The results of all filters for one node. */
 export interface NodeFit {
   readonly info: NodeInfo;
   /** Empty exactly if the task fits. */

@@ -5,7 +5,6 @@ import { deleteFrom } from "../../lib/multimap.ts";
 import { RowSet, type Found, type Row } from "./row-set.ts";
 import type { IndexRule, Schema } from "./schema.ts";
 
-/** The fields that all objects have. */
 export interface Identified {
   readonly id: string;
   readonly meta: { readonly version: { readonly index: number } | null } | null;

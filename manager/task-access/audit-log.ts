@@ -8,7 +8,6 @@ const FILE_BYTES_MAX = 4 << 20;
 const OLD_FILES_MAX = 4;
 /** Maximum number of entries waiting to be written. */
 const WAITING_ENTRIES_MAX = 1024;
-/** Commands are cut to this many characters. */
 const COMMAND_CHARS_MAX = 1024;
 
 /** One line of the audit log. Never contains transferred data or values of environment variables. */

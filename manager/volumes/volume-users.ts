@@ -8,7 +8,6 @@ function holdsVolumes({ nodeId, status }: Task): boolean {
   return nodeId !== "" && state >= TaskState.ASSIGNED && state < TaskState.COMPLETE;
 }
 
-/** Tracks which nodes have tasks that use which volumes, from the events of the store. */
 export class VolumeUsers {
   readonly #users = new Map<string, Map<string, string>>();
 

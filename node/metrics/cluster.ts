@@ -125,7 +125,6 @@ export function totalFamilies(view: StoreView | undefined): readonly Family[] {
   );
 }
 
-/** The result of one pass over all tasks. */
 interface TaskTotals {
   readonly states: ReadonlyMap<number, number>;
   readonly waiting: ReadonlyMap<string, number>;
@@ -218,7 +217,6 @@ function updateStateOf(service: Service): string | undefined {
   return SETTLED.has(state) ? undefined : labelsOf(state).state;
 }
 
-/** Usage of the networks' subnets and of the address pools. */
 function addressFamilies(view: StoreView, held: HeldAddresses): readonly Family[] {
   held.addOthers(view);
   const { networks, pools } = addressUsage(view, held);

@@ -17,7 +17,6 @@ const RETRY_MS = { first: 10_000, max: 60_000, askedMax: 600_000 };
 /** A notice is given up when it has been refused so often in a message of its own. */
 const REFUSALS_MAX = 3;
 
-/** Longest text of a finding that is stored and sent. */
 const TEXT_CHARS_MAX = 300;
 
 /** The outcome of a request made since the last save, if any: its error, or empty on success. */

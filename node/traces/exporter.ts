@@ -29,7 +29,6 @@ const ANSWER_MS = 10_000;
 /** How long a stopping swarmd tries to send the last spans. */
 const LAST_MS = 1_000;
 
-/** Largest reply that is read. */
 const REPLY_BYTES_MAX = 64 << 10;
 /** Length of a trace's id, bytes. */
 const TRACE_BYTES = 16;
@@ -42,7 +41,6 @@ export interface ExporterModules extends BaseModules {
   readonly hostname: string;
 }
 
-/** Numbers of spans since the start. */
 export interface SpanCounts {
   readonly sent: number;
   readonly dropped: number;

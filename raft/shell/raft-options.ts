@@ -102,7 +102,6 @@ export async function newIdentity(
   return { clusterId, nodeId, id: ticket.id, peers };
 }
 
-/** Creates the host of a member that is reached through `port`. */
 export async function openHost(
   identity: { readonly id: number; readonly addr: string },
   options: RaftOptions,

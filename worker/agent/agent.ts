@@ -33,7 +33,6 @@ export interface AgentModules extends Omit<SessionModules, "onMessage" | "onSpre
   readonly onTlsUpdate: (listener: () => void) => () => void;
   /** @default a refusal as a clone is not remembered */
   readonly cloneMark?: Pick<CloneMark, "isSet" | "set">;
-  /** Called when the list of managers changed. */
   readonly onManagers: (addrs: readonly string[]) => void;
 }
 

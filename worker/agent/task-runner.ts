@@ -34,7 +34,6 @@ import {
 } from "./task-machine.ts";
 import type { StoredTask } from "./task-store.ts";
 
-/** Delay before a failed step is retried. */
 const STEP_RETRY_MS = 1_000;
 /** Interval between warnings about a step that keeps failing: there may be a thousand such tasks. */
 const STEP_WARN_PERIOD_MS = 60_000;

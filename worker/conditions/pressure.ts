@@ -64,7 +64,6 @@ export function diskPressure(
   ];
 }
 
-/** The same for the memory. */
 export function memoryPressure(
   memory: Supply,
   before: readonly Observation[],

@@ -1,4 +1,3 @@
-/** Monitors the machine's disks and memory. */
 import { access, constants, open, readFile, realpath, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import { abortable } from "../../lib/abort.ts";
@@ -20,7 +19,6 @@ const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
 /** A file system that does not respond for this long counts as failed. */
 const DISK_TIMEOUT_MS = 30_000;
 
-/** Source of a machine's disk and memory statistics. */
 export interface Machine {
   /**
    * The file system of a directory. Rejects with the system's error, `EROFS` if it is read-only.

@@ -19,7 +19,6 @@ async function* listing(store: BackupStore, service: string): AsyncIterable<Acce
   }
 }
 
-/** Handles the leader's requests for the backups on this node. */
 export async function* backupOutputs(
   work: BackupFileWork,
   store: BackupStore | undefined,

@@ -108,7 +108,6 @@ export interface TaskExit {
  */
 export type BeforeStop = (reason: string) => Promise<void>;
 
-/** Facts about a running or finished task for users and other nodes. */
 export interface TaskFacts {
   /** Id of the container; empty for a process. */
   readonly containerId: string;
@@ -202,7 +201,6 @@ export interface TaskController {
   taskAccess(container?: string): TaskAccess;
 }
 
-/** The health of a runtime's dependencies other than swarmd. */
 export interface RuntimeHealth {
   /** Why it cannot run new tasks; undefined if it can. */
   readonly trouble: Observation | undefined;

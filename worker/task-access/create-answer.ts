@@ -9,7 +9,6 @@ import { accessOf, type Answer, type AnswerModules } from "./answer.ts";
 import { DialAnswer } from "./dial-answer.ts";
 import { ExecAnswer } from "./exec-answer.ts";
 
-/** Shortest interval between samples. */
 const PERIOD_MS_MIN = 100;
 const UNKNOWN = -1;
 

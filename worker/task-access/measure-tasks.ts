@@ -7,7 +7,6 @@ import type { TaskUsage } from "../runtime/task-access.ts";
 export const MEASURED_MAX = 200;
 const AT_ONCE_MAX = 8;
 
-/** The resource usage of a node's running tasks. */
 export interface MeasuredTasks {
   readonly measured: readonly { readonly task: Task; readonly usage: TaskUsage }[];
   /** Running tasks beyond the limit, or whose runtime gave no answer before the signal aborted. */

@@ -21,7 +21,6 @@ export function nextVolumeStep(place: VolumePlace, isWanted: boolean): VolumeSte
   }
 }
 
-/** The state after a successful call to the driver. */
 export function volumePlaceAfter(step: Exclude<VolumeStep, "report" | "none">): VolumePlace {
   switch (step) {
     case "stage":

@@ -36,7 +36,6 @@ function addInvite(access: SwarmCommand, context: Context): void {
     });
 }
 
-/** `swarm access invite`, `grant`, `revoke` and `ls`. */
 export function addRoleCommands(access: SwarmCommand, context: Context): void {
   addInvite(access, context);
   access

@@ -5,7 +5,6 @@ import { examineNetworks, peersText, type Examined } from "../../doctor/networks
 import { boolFlag } from "../../flags/option.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answer.ts";
 
-/** `swarm network doctor`: compares the networks of nodes with what they should be. */
 export function addNetworkDoctor(command: SwarmCommand, context: Context): void {
   command.argument("[NODE]");
   addAnswerFlags(command)

@@ -5,7 +5,6 @@ import { openStack } from "../../stack/open-stack.ts";
 import type { StackSource } from "../../stack/read-stack.ts";
 import { addSourceFlags } from "./deploy.ts";
 
-/** `swarm stack diff`: what `stack deploy` would change. */
 export function addStackDiff(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("diff")

@@ -1,7 +1,6 @@
 import { LIST_NAMES, matching, tasksOf } from "./lists.ts";
 import type { Entry, Known, List, ListName, Lists, Subject } from "./lists.ts";
 
-/** Maximum length of a filter. */
 const FILTER_MAX = 64;
 
 /** Lines that PgUp and PgDn move by. */
@@ -33,7 +32,6 @@ interface Choice {
 export interface State {
   /** The stack of open views; the last one is shown. */
   readonly views: readonly View[];
-  /** The focused list. */
   readonly focus: ListName;
   readonly chosen: Readonly<Partial<Record<ListName | "tasks", Choice>>>;
   /** Whether keys are added to the filter. */
@@ -92,7 +90,6 @@ export function chosenEntry(state: State, shown: Shown): Entry | undefined {
   return entries[chosenIndex(state.chosen[choiceName(state)], entries)];
 }
 
-/** The lines of a log that match its filter. */
 export function logLines({
   lines = [],
   filter,

@@ -1,4 +1,3 @@
-/** The migration plan. */
 import type { Obstacle } from "../../hosts/prerequisites.ts";
 import { DEFAULTS } from "../../../lib/defaults.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";

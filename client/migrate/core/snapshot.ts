@@ -119,7 +119,6 @@ export function dataOf({ TaskTemplate }: ServiceSpec): readonly string[] {
   });
 }
 
-/** Whether the service has such data. */
 export function hasData({ spec }: MovedService): boolean {
   return dataOf(spec).length > 0;
 }

@@ -100,7 +100,6 @@ function withoutEmpty(value: unknown): unknown {
   return entries.length === 0 ? undefined : Object.fromEntries(entries);
 }
 
-/** Whether two objects of the API are equivalent. */
 export function isSame(a: object, b: object): boolean {
   return isDeepStrictEqual(withoutEmpty(a), withoutEmpty(b));
 }

@@ -28,7 +28,6 @@ const REFERENCE = new RegExp(`^(?:${HOST}/)?${PART}(?:/${PART})*(?:${TAG})?(?:${
 const IMAGE_ID = /^[a-f0-9]{64}$/;
 const REFERENCE_LENGTH_MAX = 1024;
 
-/** Checks that `image` is a reference that a registry could resolve. */
 function checkImage(image: string): void {
   if (image === "") throw invalid("ContainerSpec: image reference must be provided");
   if (image.length > REFERENCE_LENGTH_MAX || IMAGE_ID.test(image) || !REFERENCE.test(image))
@@ -74,7 +73,6 @@ function checkHealth(health: HealthConfig | null): void {
 
 type Noun = "secret" | "config";
 
-/** The common fields of references to secrets and configs. */
 interface FileReference {
   readonly id: string;
   readonly name: string;

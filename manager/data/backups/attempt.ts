@@ -12,7 +12,6 @@ import type { Transaction } from "../../store/transaction.ts";
 import type { Client } from "../modules.ts";
 import type { OperationTable } from "./operation-table.ts";
 
-/** How much of an error or a warning is stored. */
 export const TEXT_CHARS_MAX = 1_000;
 
 /** How long a transfer may make no progress. */

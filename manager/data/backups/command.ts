@@ -14,7 +14,6 @@ import {
 } from "../../../proto/generated.ts";
 import { replicaName } from "../replicas.ts";
 
-/** How much of a failed command's output is shown. */
 const OUTPUT_CHARS_MAX = 1_000;
 /** The exit codes of a program that cannot be executed, and of one that does not exist. */
 const NOT_STARTED: readonly number[] = [126, 127];

@@ -58,7 +58,6 @@ interface Follower extends Extras {
   readonly settle: (failure: Failure | undefined) => void;
 }
 
-/** The operations of one leadership. */
 export class Operations {
   readonly table: OperationTable;
   readonly #modules: DataModules;

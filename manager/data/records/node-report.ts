@@ -33,7 +33,6 @@ import type { CopyDraft } from "./copy-draft.ts";
 import { claimed, leave, type Moment } from "./task-use.ts";
 import { TEAM_ID_LABEL } from "../../../model/volume-access.ts";
 
-/** Maximum number of records changed in one transaction. */
 export const RECORD_CHANGES_MAX = 250;
 
 export interface NodeReport {

@@ -21,7 +21,6 @@ export class Dependents {
   readonly #byName = new Map<string, Set<string>>();
   readonly #namesOf = new Map<string, readonly string[]>();
 
-  /** Records the current dependencies of `service`. */
   put(service: Service): void {
     this.remove(service.id);
     const names = (service.spec?.dependsOn ?? []).map((d) => d.serviceName.toLowerCase());

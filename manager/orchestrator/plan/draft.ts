@@ -65,7 +65,6 @@ export class Draft {
     return this.#updates.values();
   }
 
-  /** Stored tasks to remove. */
   get removals(): Iterable<Task> {
     return this.#removals.values();
   }
@@ -75,7 +74,6 @@ export class Draft {
     return this.#services.values();
   }
 
-  /** Services to remove. */
   get goneServices(): Iterable<Service> {
     return this.#goneServices.values();
   }
@@ -176,7 +174,6 @@ export class Draft {
     this.#touched.clear();
   }
 
-  /** Removes a stored task. */
   remove(task: Task): void {
     this.#updates.delete(task.id);
     this.#removals.set(task.id, task);

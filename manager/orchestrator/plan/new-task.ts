@@ -22,7 +22,6 @@ export interface Place {
   readonly nodeId: string;
 }
 
-/** The source of a new task's fields. */
 export interface TaskSource {
   readonly service: Service;
   /** Provides the default log driver. */

@@ -18,7 +18,6 @@ export const START_TOLERANCE_MS = 60_000;
 /** Maximum number of concurrent runs of one job. The next run waits until one ends, or is skipped. */
 export const CONCURRENT_RUNS_MAX = 10;
 
-/** The next step of a scheduled job. */
 export interface SchedulePlan {
   /** The service with its next run started; undefined = no run starts now. */
   readonly begun: Service | undefined;

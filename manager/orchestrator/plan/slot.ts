@@ -67,7 +67,6 @@ export function slotAt(slots: Slots, rule: SlotRule, key: SlotKey): Slot {
   return slots.get(key) ?? emptySlot(rule.placeOf(key));
 }
 
-/** Sorts `tasks` into slots. */
 export function groupTasks(tasks: Iterable<Task>, rule: SlotRule): Map<SlotKey, Slot> {
   const groups = new Map<SlotKey, Slot & { wanted: Task[]; past: Task[] }>();
   for (const task of tasks) {

@@ -27,7 +27,6 @@ import {
 } from "./update-verdict.ts";
 import { type SteadyGroup } from "./slot.ts";
 
-/** Progress of an update, read from the tasks. */
 export interface UpdateProgress {
   /** Slots that were outdated when the update began. */
   readonly total: number;
@@ -145,7 +144,6 @@ function isTakingOver({ wanted, past }: Slot): boolean {
   );
 }
 
-/** Sums up the results of the slots. */
 class Tally implements UpdateProgress {
   readonly waiting = new WaitingSlots();
   readonly failures: UpdateFailure[] = [];

@@ -39,7 +39,6 @@ export interface PlanOfUpdate {
   readonly turnAt?: number;
 }
 
-/** The result of one slot's task. */
 export interface SlotVerdict {
   /** When the task ran or failed; undefined if it has done neither. */
   readonly doneAt?: number;

@@ -27,7 +27,6 @@ export function pendingTask(task: Task): PendingTask {
   });
 }
 
-/** A node as external schedulers see it. */
 export function nodeOffer(info: NodeInfo): NodeOffer {
   const { node } = info;
   const { description, spec, status } = node;

@@ -136,7 +136,6 @@ function* take(dirty: Set<string>, message: Draft): Iterable<string> {
   }
 }
 
-/** A message that is being built. */
 class Draft {
   readonly #tasks: PendingTask[] = [];
   readonly #nodes: NodeOffer[] = [];

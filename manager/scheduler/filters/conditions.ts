@@ -33,7 +33,6 @@ function conditionFilter(type: ConditionType, { name, needed, refusal }: Words):
   };
 }
 
-/** One filter for each type of condition that can refuse tasks. */
 export const conditionFilters: readonly Filter[] = [
   conditionFilter("Disk", { name: "disk", needed: "writable", refusal: "disk not writable" }),
   conditionFilter("Runtime", {

@@ -2,7 +2,6 @@ import { attributeOf, textCheck } from "../../../model/constraint.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter, type Shortage } from "./filter.ts";
 
-/** Accepts nodes that meet the placement constraints. */
 export const constraintFilter: Filter = {
   name: "constraints",
   about: "node",

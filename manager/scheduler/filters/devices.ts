@@ -1,7 +1,6 @@
 import { devicesOf, missingDevices } from "../../../model/devices.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
-/** Accepts nodes that report every device the task needs. */
 export const deviceFilter: Filter = {
   name: "devices",
   about: "node",

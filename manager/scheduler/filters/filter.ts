@@ -33,7 +33,6 @@ export interface Filter {
   explain(count: number): string;
 }
 
-/** The name of a node in messages. */
 export const nameOf = ({ id, node }: NodeInfo): string => node.description?.hostname || id;
 
 /** `1 node`, `5 nodes`. */

@@ -24,7 +24,6 @@ function reports(node: Node, type: string): boolean {
 /** Network drivers that every engine has, or that the agents implement. */
 const OWN_NETWORK_DRIVERS = new Set(["", "overlay", "bridge", "host", "null", "macvlan", "ipvlan"]);
 
-/** A plugin that a task needs. */
 interface Plugin {
   readonly type: string;
   readonly name: string;

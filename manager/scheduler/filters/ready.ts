@@ -7,7 +7,6 @@ const WORDS: Readonly<Record<NodeAvailability, string>> = {
   [NodeAvailability.DRAIN]: "drained",
 };
 
-/** Accepts nodes that are up and active. */
 export const readyFilter: Filter = {
   name: "ready",
   about: "node",

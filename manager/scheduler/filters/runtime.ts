@@ -9,7 +9,6 @@ export function runtimeOf(task: Task): string | undefined {
   return runtime === "process" ? "process" : undefined;
 }
 
-/** Accepts nodes that offer the runtime of the task. */
 export const runtimeFilter: Filter = {
   name: "runtime",
   about: "node",

@@ -39,7 +39,6 @@ const LEADERSHIP_LOST = portError(
   "leadership was lost before the change was confirmed: whether it took effect is unknown",
 );
 
-/** Tracks this node's proposals until they are applied. */
 export class Proposals {
   readonly #hooks: ProposalHooks;
   readonly #maxEntryBytes: number;

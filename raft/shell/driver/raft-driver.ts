@@ -337,7 +337,6 @@ export class RaftDriver {
     this.#tellEnd({ kind: "stopped" });
   }
 
-  /** Sends the last message to the host. */
   #tellEnd(message: FromDriver): void {
     if (this.#endTold) return;
     this.#endTold = true;

@@ -14,7 +14,6 @@ export interface StatusModules {
   readonly post: (message: FromDriver) => void;
 }
 
-/** Reports the member's status to the host when it has changed. */
 export class StatusReport {
   readonly #modules: StatusModules;
   #last: RaftStatus | undefined;
@@ -36,7 +35,6 @@ export class StatusReport {
     return this.#last?.leading ?? 0;
   }
 
-  /** Records that this node was removed from the group. */
   removed(): void {
     this.#removed = true;
     this.publish();

@@ -1,7 +1,6 @@
 import { Condition } from "../../../lib/condition.ts";
 import type { RaftStatus } from "../../index.ts";
 
-/** Holds the newest status for readers and watchers. */
 export class StatusBoard {
   #status: RaftStatus;
   #version = 0;

@@ -1,6 +1,5 @@
 import { assert } from "../../../lib/assert.ts";
 
-/** Size of a number written by {@link writeUint53}. */
 export const UINT53_BYTES = 8;
 
 /** Writes a non-negative safe integer as 8 bytes, big-endian, so that byte order equals numeric order. */

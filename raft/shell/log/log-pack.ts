@@ -7,7 +7,6 @@ import { entryBytes } from "./log-window.ts";
 
 export type LogDatabase = Level<Uint8Array, Uint8Array>;
 
-/** One operation of an atomic batch. */
 export type LogOperation =
   | { readonly type: "put"; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly type: "del"; readonly key: Uint8Array };

@@ -9,7 +9,6 @@ import { NO_MEMBERSHIP } from "../membership.ts";
 import { FileSnapshotStore } from "../snapshots/file-snapshot-store.ts";
 import { encodeSnapshot } from "../snapshots/snapshot-store.ts";
 
-/** The member whose state is created. */
 export interface Seed {
   readonly clusterId: string;
   readonly nodeId: string;

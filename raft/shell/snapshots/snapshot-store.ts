@@ -33,7 +33,6 @@ export interface SnapshotStore {
   prune(keep: readonly SnapshotKey[]): Promise<void>;
 }
 
-/** Size of the pieces in which snapshots are stored and sent. */
 export const SNAPSHOT_CHUNK_BYTES = 256 * 1024;
 
 /** A complete snapshot, with everything that a member needs to start from it. */

@@ -104,7 +104,6 @@ function writeMessage(sink: Sink, message: PeerMessage, snapshot: Uint8Array | n
   if (snapshot) writeBytes(sink, SNAPSHOT_FIELD, snapshot);
 }
 
-/** Encodes a RaftExchangeRequest with a frame of these messages. */
 export function encodeMessages(messages: readonly PeerMessage[]): Buffer {
   const parts = messages.map((message) => {
     const snapshot = metaBytes(message.snapshot);

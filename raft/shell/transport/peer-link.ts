@@ -48,7 +48,6 @@ const CHANNEL_OPTIONS = {
   "grpc.enable_http_proxy": 0,
 } as const;
 
-/** Channel settings of all connections between Raft ports. */
 export function channelOptions(pingTimeoutMs: number): ChannelOptions {
   return { ...CHANNEL_OPTIONS, "grpc.keepalive_timeout_ms": pingTimeoutMs };
 }

@@ -16,7 +16,6 @@ const MORE = 128;
 /** A varint of ten bytes holds 64 bits. */
 const VARINT_BYTES_MAX = 10;
 
-/** Size of a non-negative safe integer as a varint. */
 export function varintBytes(value: number): number {
   let count = 1;
   for (let rest = value; rest >= MORE; rest = Math.floor(rest / MORE)) count++;

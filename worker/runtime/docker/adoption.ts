@@ -3,7 +3,6 @@ import { Condition } from "../../../lib/condition.ts";
 import { isRetryable } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
 
-/** Pause between two attempts. */
 const RETRY_MS = 1_000;
 
 /**

@@ -106,7 +106,6 @@ export interface DockerRuntimeModules {
 
 type SharedModules = DockerModules & DockerRuntimeModules & { readonly adoption: Adoption };
 
-/** Runs tasks as containers of the local Docker Engine. */
 class DockerRuntime implements Runtime {
   readonly data: NodeData;
   readonly health: EngineHealth;

@@ -49,7 +49,6 @@ function memoryBytes({ memory_stats: memory }: ContainerStats): number {
   return Math.max(0, (memory.usage ?? 0) - cache);
 }
 
-/** Access to a task that runs as a container of the local engine. */
 export class DockerTaskAccess implements TaskAccess {
   readonly #container: Docker.Container;
   readonly #modules: DockerTaskAccessModules;

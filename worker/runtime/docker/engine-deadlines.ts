@@ -1,4 +1,3 @@
-/** The deadline of every request to the engine. */
 import type Docker from "dockerode";
 import { deadline } from "../../../lib/deadline.ts";
 import type { Clock } from "../../../lib/clock.ts";

@@ -7,7 +7,6 @@ import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts"
 import { messageOf } from "../../../lib/errors.ts";
 import { engineCall } from "./engine-client.ts";
 
-/** Pause before reconnecting to an engine. */
 const RECONNECT_MS = 500;
 /** A new connection replays the events of this period, so that none is missed in between. */
 const REPLAY_SECONDS = 5;

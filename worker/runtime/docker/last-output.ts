@@ -9,7 +9,6 @@ import type { LogLine, LogRead } from "../runtime.ts";
 import type { EngineModules } from "./engine-events.ts";
 import { readEngineLog } from "./engine-log.ts";
 
-/** Maximum lines kept per task. */
 export const KEPT_LINES_MAX = 100;
 /** A longer line is cut. */
 export const KEPT_LINE_BYTES_MAX = 2_048;
@@ -89,7 +88,6 @@ export class LastOutput {
     throw new SwarmError("not-found", text);
   }
 
-  /** Deletes a task's saved lines. */
   async remove(key: string): Promise<void> {
     await rm(this.#path(key), { force: true });
   }

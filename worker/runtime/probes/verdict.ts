@@ -16,7 +16,6 @@ const STABLE_PASSES = 30;
 /** The reason of a lasting failure is updated once in this many probes, because each change is a write to the store. */
 const REASON_PROBES = 10;
 
-/** A probe with its defaults applied. */
 export interface ProbePlan extends ProbeTarget {
   /** `readiness probe tcp:80` */
   readonly name: string;

@@ -5,7 +5,6 @@ import { cdiEdits, readCdi, type CdiHook } from "../cdi.ts";
 import { taskDevices, type DeviceNode } from "../devices.ts";
 import type { MountEntry } from "./mount-plan.ts";
 
-/** The devices of a process, with their variables, mounts and groups. */
 export interface DevicePlan {
   readonly nodes: readonly DeviceNode[];
   readonly mounts: readonly MountEntry[];

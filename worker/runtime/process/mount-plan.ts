@@ -41,7 +41,6 @@ export function pathInRoot(root: string, path: string): string {
   return join(root, at);
 }
 
-/** One line of an fstab, as input for mount(8). */
 export interface MountEntry {
   readonly source: string;
   /** Path inside the task, also used in messages. */

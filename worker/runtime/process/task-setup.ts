@@ -27,7 +27,6 @@ export function hiddenKey(taskId: string): string {
   return `${taskId}/own`;
 }
 
-/** The parts that a sandboxed task is set up from. */
 export interface SetupModules {
   readonly dir: string;
   readonly sandbox: Sandbox;

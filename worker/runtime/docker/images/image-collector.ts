@@ -13,7 +13,6 @@ import { storagePaths, type StorageInfo } from "../storage-paths.ts";
 import { candidates, type Candidate, type CollectionRules } from "./collection.ts";
 import type { ImageRecords } from "./image-records.ts";
 
-/** Interval between rounds. */
 const PERIOD_MS = 300_000;
 /** Maximum images removed per round, because removals keep the engine's disk busy. */
 const REMOVALS_PER_ROUND = 20;

@@ -2,7 +2,6 @@ import type { SwarmError } from "../../../../lib/errors.ts";
 
 /** Pause after a failed pull; doubled by each further failure. */
 const BACKOFF_FIRST_MS = 5_000;
-/** The longest pause. */
 const BACKOFF_MAX_MS = 60_000;
 /** Maximum number of images whose failed pulls are remembered; the oldest is forgotten first. */
 const FAILURES_MAX = 512;
