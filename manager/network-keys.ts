@@ -17,7 +17,6 @@ export interface NetworkKeysModules extends Pick<BaseModules, "clock" | "random"
 
 /** Writes the keys for encrypted overlays: a new one every 12 hours, and none while there is no such overlay. */
 class NetworkKeys implements Controller {
-  readonly name = "network keys";
   readonly kinds = ["cluster", "network"] as const;
   readonly #modules: NetworkKeysModules;
   /** The newest key, and the monotonic time when the next is due. The key's own time is ahead if any clock ever was. */

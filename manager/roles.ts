@@ -21,7 +21,6 @@ export interface RoleModules extends Pick<BaseModules, "clock" | "log"> {
  * removed as well.
  */
 class RoleReconciler implements Controller {
-  readonly name = "roles";
   readonly kinds = ["node"] as const;
   readonly #modules: RoleModules;
   readonly #dirty = new Set<string>();

@@ -31,7 +31,6 @@ function hasRenewed({ certificate }: Node, { rootRotation }: RootCa): boolean {
  * the last one stopped. A node that is down delays the end until it returns or is removed.
  */
 class RootRotation implements Controller {
-  readonly name = "root rotation";
   readonly kinds = ["cluster"] as const;
   readonly #modules: RootRotationModules;
   #nextRoundMs = 0;

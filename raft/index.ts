@@ -159,8 +159,6 @@ export interface RaftNode {
     readonly intervalEntries: number | undefined;
     readonly keepEntries: number | undefined;
   }): void;
-  /** Encrypts all further writes with a new data key. Old records disappear with compaction. */
-  rotateDataKey(): void;
   /** Stops the member; a leader transfers leadership first. Everything acknowledged is durable. */
   stop(): Promise<void>;
   /**

@@ -46,7 +46,6 @@ export interface AllocatorModules extends Pick<BaseModules, "clock" | "log"> {
  * records only serve to find free ports and addresses quickly.
  */
 class Allocator implements Controller {
-  readonly name = "allocator";
   readonly kinds = ["network", "service", "task", "node"] as const;
   readonly #modules: AllocatorModules;
   readonly #ports = new PortSpace();

@@ -49,7 +49,6 @@ const isScaledByLoad = ({ spec }: Service): boolean =>
  * before it changes anything.
  */
 export class Autoscaler implements Controller {
-  readonly name = "autoscaler";
   readonly kinds = ["service"] as const;
   readonly #modules: AutoscalerModules;
   readonly #samples: Samples;

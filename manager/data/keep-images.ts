@@ -77,7 +77,6 @@ export class ImageKeeper {
     const scope = new Scope(signal);
     let roundAtMs = clock.monotonic() + ROUND_MS;
     const controller: Controller = {
-      name: "keptImages",
       kinds: ["service"],
       init: () => {},
       // Examined at once, because the next build may delete an image that has only its own name.

@@ -37,7 +37,6 @@ export class LeaseSet implements Disposable {
  * is, and the service is removed. A locked copy of a volume is unlocked in the same way. Only a pinned hold stays.
  */
 export class Leases implements Controller {
-  readonly name = "data-leases";
   readonly kinds = ["service", "volumeCopy"] as const;
   readonly #store: Store;
   readonly #taken = new Set<string>();

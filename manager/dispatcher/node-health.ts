@@ -121,7 +121,6 @@ function hasAwaitedData(view: StoreView, node: Node): boolean {
  * those without a session.
  */
 export class NodeHealth implements Controller {
-  readonly name = "node-health";
   readonly kinds = ["node", "service", "cluster"] as const;
   readonly #modules: DispatcherModules;
   readonly #presence: Presence;

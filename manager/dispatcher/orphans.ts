@@ -22,7 +22,6 @@ const FAILED_JOIN_MS = 5 * 60_000;
  * clock that is set forward would end the tasks of a node that has only just gone down.
  */
 export class Orphans implements Controller {
-  readonly name = "orphans";
   readonly kinds = ["node"] as const;
   readonly #modules: DispatcherModules;
   readonly #times: DispatcherTimes;

@@ -39,7 +39,6 @@ function isAnswered({ gateReport: report }: Service, question: number): boolean 
  * what follows.
  */
 class Gates implements Controller {
-  readonly name = "gates";
   readonly kinds = ["service"] as const;
   readonly #modules: GateModules;
   readonly #scope: Scope;

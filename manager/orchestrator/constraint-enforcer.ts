@@ -13,7 +13,6 @@ const ENFORCE_SLICE_NODES_MAX = 50;
 
 /** Rejects tasks that no longer fit their node or volume after it has changed. */
 class ConstraintEnforcer implements Controller {
-  readonly name = "constraint-enforcer";
   readonly kinds = ["node", "volume"] as const;
   readonly #modules: Modules;
   readonly #dirty = new WorkQueue<"node" | "volume">();

@@ -35,7 +35,6 @@ function record(tx: Transaction, task: Task): void {
 
 /** Notes where tasks write to directories, for the time when the tasks are gone, or a share is mounted nowhere. */
 class DirectoryRecords implements Controller {
-  readonly name = "directory-records";
   readonly kinds = ["task", "node"] as const;
   readonly #modules: Modules;
   readonly #dirty = new WorkQueue<true>();

@@ -13,7 +13,6 @@ import { WorkQueue } from "./work-queue.ts";
 
 /** Starts the runs of scheduled jobs. The controllers of jobs do the rest. */
 class Schedules implements Controller {
-  readonly name = "schedules";
   readonly kinds = ["service", "task"] as const;
   readonly #modules: Modules;
   readonly #dirty = new WorkQueue<true>();

@@ -42,8 +42,6 @@ type ServicePlan = (
 
 /** The differences between the controllers for replicated services, global services and jobs. */
 export interface ServiceMode {
-  /** Name of the loop in logs and metrics. */
-  readonly name: string;
   /** Value of `spec.mode` of the services it controls. */
   readonly mode: NonNullable<NonNullable<Service["spec"]>["mode"]>;
   /** Whether each node matters to every service, not only to those with tasks on it. */
@@ -81,10 +79,6 @@ export class ServiceController implements Controller {
     this.#modules = modules;
     this.#node = (id) => modules.store.view.node.get(id);
     this.#timeline = new Timeline(readClocks(modules.clock));
-  }
-
-  get name(): string {
-    return this.#mode.name;
   }
 
   init(view: StoreView): void {

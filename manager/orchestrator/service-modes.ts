@@ -7,7 +7,6 @@ import { BY_NUMBER, BY_NODE } from "./plan/slot.ts";
 import { ServiceController, type ServiceMode } from "./service-controller.ts";
 
 const REPLICATED: ServiceMode = {
-  name: "replicated",
   mode: "replicated",
   perNode: false,
   slotRule: BY_NUMBER,
@@ -24,7 +23,6 @@ export function runReplicated(modules: Modules, signal: AbortSignal): Promise<vo
 }
 
 const GLOBAL: ServiceMode = {
-  name: "global",
   mode: "global",
   perNode: true,
   slotRule: BY_NODE,
@@ -38,7 +36,6 @@ export function runGlobal(modules: Modules, signal: AbortSignal): Promise<void> 
 }
 
 const REPLICATED_JOB: ServiceMode = {
-  name: "replicated-job",
   mode: "replicatedJob",
   perNode: false,
   slotRule: BY_NUMBER,
@@ -47,7 +44,6 @@ const REPLICATED_JOB: ServiceMode = {
 };
 
 const GLOBAL_JOB: ServiceMode = {
-  name: "global-job",
   mode: "globalJob",
   perNode: true,
   slotRule: BY_NODE,

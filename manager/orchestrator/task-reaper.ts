@@ -33,7 +33,6 @@ function keepsOthers({
 }
 
 class TaskReaper implements Controller {
-  readonly name = "task-reaper";
   readonly kinds = ["cluster", "service", "task", "node"] as const;
   readonly #modules: Modules;
   /** One task of each slot to check, by slot; tasks without a service by their id. */

@@ -27,7 +27,6 @@ export interface SchedulerModules extends BaseModules {
  * event.
  */
 class Scheduler implements Controller {
-  readonly name = "scheduler";
   readonly kinds = ["node", "service", "task", "volume", "volumeCopy"] as const;
   readonly #modules: SchedulerModules;
   readonly #placer: Placer;

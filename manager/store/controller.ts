@@ -10,8 +10,6 @@ import type { StoreEvent, StoreView } from "./tables.ts";
  * `act` runs afterwards, plans on the current view and writes through `store.update`.
  */
 export interface Controller {
-  /** Name of the loop in logs and metrics. */
-  readonly name: string;
   /** The kinds of objects it watches. Events of other kinds neither mark nor wake it. */
   readonly kinds: readonly Kind[];
   /**

@@ -35,7 +35,6 @@ const keyOf = (volumeId: string, call: DriverCall): string =>
  * leader continues where this one stopped. For each volume and node, only one call is in progress at a time.
  */
 class Volumes implements Controller {
-  readonly name = "volumes";
   readonly kinds = ["task", "volume", "node"] as const;
   readonly #modules: VolumesModules;
   readonly #calls: Scope;

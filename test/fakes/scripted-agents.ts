@@ -35,7 +35,6 @@ const BATCH_MAX = 200;
  * `runController`.
  */
 export class ScriptedAgents implements Controller {
-  readonly name = "scripted-agents";
   readonly kinds = ["task", "node"] as const;
   readonly #store: Store;
   readonly #clock: Clock;

@@ -81,7 +81,6 @@ export class Operations {
     try {
       await runController(
         {
-          name: "data-operations",
           kinds: ["dataOperation"],
           init: (_, wake) => (this.#wake = wake),
           mark: () => {},

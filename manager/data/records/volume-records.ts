@@ -40,7 +40,6 @@ interface Modules extends BaseModules {
 
 /** Keeps the records of local volumes, from what tasks do and what nodes report. */
 export class VolumeRecords implements Controller {
-  readonly name = "volume-records";
   readonly kinds = ["task", "node", "service"] as const;
   readonly #modules: Modules;
   readonly #life: AbortSignal;

@@ -42,7 +42,6 @@ interface History {
  * of leader does not allow more.
  */
 class Rebalancer implements Controller {
-  readonly name = "rebalancer";
   readonly kinds = ["node", "cluster"] as const;
   readonly #modules: { readonly store: Store; readonly clock: Clock };
   readonly #timeline: Timeline;

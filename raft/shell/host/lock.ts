@@ -46,15 +46,6 @@ export class Lock {
     if (fresh) this.#use(keys);
   }
 
-  /** See `RaftNode.rotateDataKey`. */
-  rotate(): void {
-    const { random } = this.#modules;
-    const { keys } = openKeyring(this.#stateDir, this.#kek, random);
-    const next = [...keys, nextKey(keys, random)];
-    saveKeyring(this.#stateDir, next, this.#kek, random);
-    this.#use(next);
-  }
-
   #use(keys: readonly DataKey[]): void {
     this.cipher.use(keys);
     this.#modules.port.post({ kind: "keys", keys });

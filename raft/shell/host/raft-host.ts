@@ -24,7 +24,7 @@ import { PendingCalls } from "./pending-calls.ts";
 import { StatusBoard } from "./status-board.ts";
 
 export interface HostModules extends Omit<ApplierModules, "confirm"> {
-  readonly lock: Pick<Lock, "set" | "rotate">;
+  readonly lock: Pick<Lock, "set">;
   readonly log: Logger;
 }
 
@@ -146,10 +146,6 @@ export class RaftHost implements RaftNode {
 
   setLock(kek: Uint8Array | null): void {
     this.#modules.lock.set(kek);
-  }
-
-  rotateDataKey(): void {
-    this.#modules.lock.rotate();
   }
 
   closed(): Promise<void> {

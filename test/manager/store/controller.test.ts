@@ -17,7 +17,6 @@ describe("controller", () => {
     let acted: () => void = () => {};
     const next = () => new Promise<void>((resolve) => (acted = resolve));
     const controller: Controller = {
-      name: "test",
       kinds: ["node"],
       init: () => void dirty.push("init"),
       mark: (event) => void dirty.push(event.object.id),
@@ -48,7 +47,6 @@ describe("controller", () => {
     const abort = new AbortController();
     let calls = 0;
     const controller: Controller = {
-      name: "test",
       kinds: ["node"],
       init: () => {},
       mark: () => {},

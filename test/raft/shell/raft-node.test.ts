@@ -214,7 +214,6 @@ describe("a Raft group", () => {
     member.node.setLock(null);
     await member.node.stop();
     await group.restart(member);
-    member.node.rotateDataKey();
     await group.propose("the last");
     await group.agree([...lines, "one more", "the last"]);
   });
@@ -228,7 +227,9 @@ describe("a Raft group", () => {
       JSON.parse(await readFile(path, "utf8")).keys.map(({ id }: { id: number }) => id);
     const lines = [...numbered(40)];
     for (const line of lines.slice(0, 20)) await group.propose(line);
-    member.node.rotateDataKey();
+    // Locking adds a data key, which stays when the directory is unlocked.
+    member.node.setLock(Buffer.alloc(32, 7));
+    member.node.setLock(null);
     assert.deepEqual(await keyIds(), [1, 2]);
     for (const line of lines.slice(20)) await group.propose(line);
     // A member that is stopped early still has a snapshot or entries under the old key.

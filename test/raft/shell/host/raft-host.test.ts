@@ -23,7 +23,7 @@ describe("a Raft member that stops", () => {
           restore: () => assert.fail("there is no snapshot"),
         },
         snapshots: {} as SnapshotStore,
-        lock: { set: () => {}, rotate: () => {} },
+        lock: { set: () => {} },
         clock: new SimClock(),
         log: silentLog,
         defer: (task) => task(),
