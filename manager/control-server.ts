@@ -15,21 +15,9 @@ import {
   ReachBrokerService,
   ReachService,
   SchedulingService,
-  type ControlApi,
-  type DispatcherApi,
-  type LogBrokerApi,
-  type LogsApi,
-  type ManagersApi,
-  type MembershipApi,
-  type NetworkMapsApi,
-  type NodeCaApi,
-  type ReachApi,
-  type ReachBrokerApi,
-  type SchedulingApi,
   NodeStreamService,
   StandbyService,
   type NodeStreamApi,
-  type StandbyApi,
 } from "../proto/generated.ts";
 import { Listener } from "../proto/listener.ts";
 import { LocalConnection, type LocalPeer } from "../proto/local-connection.ts";
@@ -42,20 +30,26 @@ import { messageOf, unavailable } from "../lib/errors.ts";
 import { hostPortText } from "../lib/host-port.ts";
 import { NodeStreams } from "./node-streams.ts";
 
-export interface ManagerApis {
-  readonly control: ControlApi;
-  readonly dispatcher: DispatcherApi;
-  readonly standby: StandbyApi;
-  readonly networkMaps: NetworkMapsApi;
-  readonly nodeCa: NodeCaApi;
-  readonly membership: MembershipApi;
-  readonly managers: ManagersApi;
-  readonly logs: LogsApi;
-  readonly logBroker: LogBrokerApi;
-  readonly taskAccess: ReachApi;
-  readonly accessBroker: ReachBrokerApi;
-  readonly scheduling: SchedulingApi;
-}
+const SERVICES = {
+  control: ControlService,
+  dispatcher: DispatcherService,
+  standby: StandbyService,
+  networkMaps: NetworkMapsService,
+  nodeCa: NodeCaService,
+  membership: MembershipService,
+  managers: ManagersService,
+  logs: LogsService,
+  logBroker: LogBrokerService,
+  taskAccess: ReachService,
+  accessBroker: ReachBrokerService,
+  scheduling: SchedulingService,
+};
+
+type ApiOf<Service> = Service extends RpcService<infer Api> ? Api : never;
+
+export type ManagerApis = {
+  readonly [Name in keyof typeof SERVICES]: ApiOf<(typeof SERVICES)[Name]>;
+};
 
 /** How long calls in progress may continue when the server stops, milliseconds. */
 const STOP_GRACE_MS = 2_000;
@@ -102,18 +96,7 @@ export class ControlServer {
       this.#server.createConnectionInjector(modules.tls.server("optional")),
     );
     this.#modules = modules;
-    this.#add(ControlService, "control");
-    this.#add(DispatcherService, "dispatcher");
-    this.#add(StandbyService, "standby");
-    this.#add(NetworkMapsService, "networkMaps");
-    this.#add(NodeCaService, "nodeCa");
-    this.#add(MembershipService, "membership");
-    this.#add(ManagersService, "managers");
-    this.#add(LogsService, "logs");
-    this.#add(LogBrokerService, "logBroker");
-    this.#add(ReachService, "taskAccess");
-    this.#add(ReachBrokerService, "accessBroker");
-    this.#add(SchedulingService, "scheduling");
+    for (const name of Object.keys(SERVICES) as (keyof ManagerApis)[]) this.#add(name);
     this.#addNodeStream(options.timeoutFactor);
   }
 
@@ -165,7 +148,8 @@ export class ControlServer {
     this.#listener.disconnectAll();
   }
 
-  #add<Api extends object>(service: RpcService<Api>, name: keyof ManagerApis): void {
+  #add(name: keyof ManagerApis): void {
+    const service: RpcService<object> = SERVICES[name];
     const lazy: Record<string, unknown> = {};
     for (const [method, definition] of Object.entries(service.methods)) {
       lazy[method] = (request: unknown, call: unknown): unknown => {
@@ -178,7 +162,7 @@ export class ControlServer {
       };
       this.#methods.set(definition.path, [definition, lazy[method] as Handler]);
     }
-    serve(this.#server, service, lazy as Api, this.#hooks());
+    serve(this.#server, service, lazy, this.#hooks());
     this.#services.set(service, lazy);
   }
 

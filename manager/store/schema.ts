@@ -7,8 +7,6 @@ import { configIds, networkIds, secretIds } from "../../model/workload.ts";
 import {
   PublishMode,
   TaskState,
-  type Cluster,
-  type Config,
   type Extension,
   type JoinToken,
   type Network,
@@ -17,51 +15,28 @@ import {
   type KeptImage,
   type Directory,
   type DataOperation,
-  type Offsite,
   type Proxy,
   type SiteCertificate,
   type Receiver,
   type Resource,
-  type Secret,
   type Service,
   type Task,
   type Volume,
   type VolumeCopy,
   type AccessToken,
-  type IdentityProvider,
   type RoleBinding,
-  type Team,
+  type StoreObject,
 } from "../../proto/generated.ts";
 import { isOnNode, isUnready } from "../../model/task-state.ts";
 import { machineGroupOf } from "../../model/linked-services.ts";
 import { sitesOf } from "../../model/sites.ts";
 
 /** Every kind of object, by the name of its table. */
-export interface Objects {
-  node: Node;
-  service: Service;
-  task: Task;
-  network: Network;
-  cluster: Cluster;
-  secret: Secret;
-  config: Config;
-  volume: Volume;
-  extension: Extension;
-  resource: Resource;
-  joinToken: JoinToken;
-  volumeCopy: VolumeCopy;
-  receiver: Receiver;
-  keptImage: KeptImage;
-  directory: Directory;
-  dataOperation: DataOperation;
-  offsite: Offsite;
-  proxy: Proxy;
-  siteCertificate: SiteCertificate;
-  identityProvider: IdentityProvider;
-  team: Team;
-  roleBinding: RoleBinding;
-  accessToken: AccessToken;
-}
+export type Objects = {
+  [K in NonNullable<StoreObject["object"]>]: Extract<StoreObject, Record<K, unknown>>[K] & {
+    readonly id: string;
+  };
+};
 
 export type Kind = keyof Objects;
 
