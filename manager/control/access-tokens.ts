@@ -1,6 +1,6 @@
 /** Tokens of people and programs. Managers store and exchange only their digests. */
 import { ACTIVITY_INTERVAL_MS, SESSION_IDLE_MS } from "../../lib/dashboard-login.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { SerialQueue } from "../../lib/serial-queue.ts";
 import { isValid, PROVIDER_USER_PREFIX, subjectsOf } from "../../model/access.ts";
@@ -16,7 +16,6 @@ import type { Transaction } from "../store/transaction.ts";
 import { readView, type ControlModules } from "./context.ts";
 import { redactAccessToken } from "./redact.ts";
 import { checkGrant, setBinding, teamIdOf } from "./teams.ts";
-import { invalid } from "./validate/check.ts";
 
 const TOKENS_MAX = 10_000;
 /** Valid tokens of one user and purpose, so that nobody can lock others out. */

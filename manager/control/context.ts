@@ -1,5 +1,5 @@
 import type { BaseModules } from "../../lib/base-modules.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { SwarmError, invalid } from "../../lib/errors.ts";
 import type { Call } from "../../proto/call.ts";
 import {
   ReadConsistency,
@@ -17,7 +17,6 @@ import type { RaftNode } from "../../raft/index.ts";
 import type { Store } from "../store/store.ts";
 import { versionOf, type Identified } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
-import { invalid } from "./validate/check.ts";
 import { DOCKER_TEXTS } from "../../model/docker-texts.ts";
 
 export type ControlStore = Pick<

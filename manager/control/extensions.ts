@@ -1,9 +1,8 @@
-import { SwarmError } from "../../lib/errors.ts";
+import { SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
 import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
-import { invalid } from "./validate/check.ts";
 import { requireName } from "./validate/names.ts";
 
 const getExtension: Rpc<"getExtension"> = async (modules, request, call) => {

@@ -1,10 +1,9 @@
-import { SwarmError } from "../../lib/errors.ts";
+import { SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
 import type { Resource } from "../../proto/generated.ts";
 import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
-import { invalid } from "./validate/check.ts";
 import { requireName } from "./validate/names.ts";
 
 const getResource: Rpc<"getResource"> = async (modules, request, call) => {

@@ -1,8 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { SwarmError } from "../../lib/errors.ts";
+import { SwarmError, invalid } from "../../lib/errors.ts";
 import type { Annotations, Service } from "../../proto/generated.ts";
 import type { Users } from "./service-update.ts";
-import { invalid } from "./validate/check.ts";
 
 type Noun = "secret" | "config";
 

@@ -1,6 +1,6 @@
 import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 import { QUOTA_RESOURCES } from "../../lib/docker-api/quotas.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { isSiteName } from "../../lib/options/sites.ts";
 import { ownerOf } from "../../model/owner.ts";
@@ -15,7 +15,6 @@ import { usageByTeam } from "../store/quota.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { readView, type ControlModules } from "./context.ts";
-import { invalid } from "./validate/check.ts";
 
 const TEAMS_MAX = 1_000;
 const BINDINGS_MAX = 10_000;

@@ -8,13 +8,12 @@ import { nearServices, withAffinities } from "./affinities.ts";
 import { chooseVolumes } from "./cluster-mounts.ts";
 import { claimGeneric } from "./generic-resources.ts";
 import { groupKey, type NodeInfo } from "./node-info.ts";
-import type { NodeSet } from "./node-set.ts";
+import type { NodeSet, Placement } from "./node-set.ts";
 import { Pipeline, type Explanation } from "./pipeline.ts";
 import { withPreferences } from "./preferences.ts";
 import { strategyOf } from "./strategies/index.ts";
 import type { Picker } from "./strategies/strategy.ts";
 import { clusterMounts } from "../../model/workload.ts";
-import { type Placement } from "./node-set.ts";
 
 /** The nodes that other nodes cannot reach over overlays. Usually no node reports any, which is quick to check. */
 function cutOffAmong(nodes: NodeSet): ReadonlyMap<string, unknown> {

@@ -6,7 +6,7 @@ import { startElection } from "./election.ts";
 import { forgetLeader } from "./follower.ts";
 import { peerUnreachable, snapshotReported } from "./leader.ts";
 import { applyConfChange } from "./membership.ts";
-import type { Message } from "./message.ts";
+import type { Message, Ready } from "./message.ts";
 import { propose } from "./propose.ts";
 import { askRead } from "./reads.ts";
 import { ReadyMaker } from "./ready.ts";
@@ -28,7 +28,6 @@ import type {
   Status,
   StepResult,
 } from "./types.ts";
-import { type Ready } from "./message.ts";
 
 /**
  * The Raft state machine of one member: synchronous and deterministic, without clock, randomness, disk or network.

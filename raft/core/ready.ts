@@ -1,6 +1,5 @@
 import { entriesBytes } from "./entry-size.ts";
-import { APPEND_THREAD, APPLY_THREAD, type Ready } from "./message.ts";
-import type { Message } from "./message.ts";
+import { APPEND_THREAD, APPLY_THREAD, type Ready, type Message } from "./message.ts";
 import { broadcastHeartbeat, flushBroadcast } from "./replication.ts";
 import type { RaftState } from "./state.ts";
 import { stepMessage } from "./step.ts";

@@ -2,8 +2,7 @@ import { assert } from "../../lib/assert.ts";
 import type { Config } from "./config.ts";
 import { Lease } from "./lease.ts";
 import { RaftLog } from "./log.ts";
-import { newMessage } from "./message.ts";
-import type { Message, MessageType, MutableMessage } from "./message.ts";
+import { newMessage, type Message, type MessageType, type MutableMessage } from "./message.ts";
 import { ReadQueue } from "./read-queue.ts";
 import { Tracker } from "./tracker.ts";
 import type {

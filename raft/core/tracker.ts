@@ -1,9 +1,7 @@
 import { assert } from "../../lib/assert.ts";
 import { allVoters, EMPTY_CONF_STATE } from "./conf-change.ts";
-import { Progress } from "./progress.ts";
-import type { WindowLimits } from "./progress.ts";
-import { quorumReached, voteResult } from "./quorum.ts";
-import type { Acknowledgements, VoteResult } from "./quorum.ts";
+import { Progress, type WindowLimits } from "./progress.ts";
+import { quorumReached, voteResult, type Acknowledgements, type VoteResult } from "./quorum.ts";
 import type { ConfState, Id } from "./types.ts";
 
 const NOBODY: ReadonlySet<Id> = new Set();

@@ -1,6 +1,6 @@
 import ipaddr from "ipaddr.js";
 import { DEFAULTS } from "../../../lib/defaults.ts";
-import { SwarmError } from "../../../lib/errors.ts";
+import { SwarmError, invalid } from "../../../lib/errors.ts";
 import { parseSubnet } from "../../../lib/subnet.ts";
 import type { IpamConfig, NetworkSpec } from "../../../proto/generated.ts";
 import {
@@ -11,7 +11,6 @@ import {
 } from "../../../model/address-space.ts";
 import { isOverlayDriver, MTU_OPTION } from "../../../model/overlay.ts";
 import { VXLAN_IDS } from "../../store/schema.ts";
-import { invalid } from "./check.ts";
 import { checkDnsName } from "./names.ts";
 import { checkNumbers } from "./numbers.ts";
 

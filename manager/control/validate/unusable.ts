@@ -1,8 +1,7 @@
 import { nextRunAt, type Schedule } from "../../../lib/cron.ts";
-import { messageOf } from "../../../lib/errors.ts";
+import { messageOf, invalid } from "../../../lib/errors.ts";
 import { allOf } from "../../../model/workload.ts";
 import { MountType, type ServiceSpec } from "../../../proto/generated.ts";
-import { invalid } from "./check.ts";
 
 /** Schedules have no year, so the search for a run can begin at any time. */
 const ANY_TIME_MS = Date.UTC(2024, 0);

@@ -11,8 +11,7 @@ import {
   type NodeLookup,
 } from "../../../model/task-state.ts";
 import { TaskState, VolumeWait } from "../../../proto/generated.ts";
-import type { Slot, Slots } from "./slot.ts";
-import { type Steady, type SteadyGroup } from "./slot.ts";
+import type { Slot, Slots, Steady, SteadyGroup } from "./slot.ts";
 
 /** Slots of a service, with the steady ones grouped, so that a plan checks each group only once. */
 export interface SortedSlots {

@@ -11,7 +11,7 @@ import {
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { isLeaving, type ServiceContext } from "./service-context.ts";
-import type { Slot } from "./slot.ts";
+import type { Slot, SteadyGroup } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
 import { predecessorIn } from "./stops.ts";
 import type { UpdateOptions } from "../../../model/update-options.ts";
@@ -25,7 +25,6 @@ import {
   type UpdateFailure,
   type SlotVerdict,
 } from "./update-verdict.ts";
-import { type SteadyGroup } from "./slot.ts";
 
 export interface UpdateProgress {
   /** Slots that were outdated when the update began. */
