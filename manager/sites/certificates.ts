@@ -45,7 +45,6 @@ function recordOf({ siteCertificate }: StoreView, id: string): SiteCertificate {
 }
 
 class Certificates implements Controller {
-  readonly name = "certificates";
   readonly kinds = ["proxy", "siteCertificate"] as const;
   readonly #modules: CertificateModules;
   readonly #scope: Scope;

@@ -91,7 +91,6 @@ function liveProxies(view: StoreView): readonly Task[] {
 }
 
 class ProxyUpdates implements Controller {
-  readonly name = "proxies";
   readonly kinds = ["proxy", "service", "siteCertificate", "task", "node"] as const;
   readonly #modules: UpdateModules;
   readonly #scope: Scope;

@@ -33,7 +33,7 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   })),
   { page: "docs/addresses.md", test: "test/docker/lab/addresses.test.ts" },
   { page: "docs/tunnels.md", test: "test/docker/lab/tunnels.test.ts" },
-  // sites.test.ts beside it covers the labels and the other certificates.
+  // sites.test.ts beside it runs the first two, and covers the labels.
   { page: "docs/https.md", test: "test/docker/lab/sites/floating.test.ts" },
   { page: "docs/own-proxy.md", test: "test/docker/lab/proxies.test.ts" },
   ...["networks", "processes", "scheduler"].map((name) => ({

@@ -5,8 +5,12 @@ import { useLab } from "../../../lab/lab.ts";
 import { skipWhere } from "../../../skip-where.ts";
 import { until } from "../../../system/until.ts";
 import { IMAGE } from "../../busybox-image.ts";
+import { blockWith } from "../../../docs/blocks.ts";
+import { assertHasExcerpt } from "../../../docs/example.ts";
 
 const NAME = "shop.example.com";
+const PAGE = "docs/https.md";
+const EXAMPLE = blockWith(PAGE, "--https web=shop");
 /** Of a certificate. It is renewed after two thirds of that. */
 const LIFETIME_S = 120;
 
@@ -72,12 +76,12 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
     await host.copy([join(import.meta.dirname, "server.mjs")], "/root/shop");
     await resolveTo(`${lab.site.lan.address(outside.index)} ${NAME}`);
     await run(
-      `swarm proxy enable --acme-directory ${pebble.directory} --acme-ca pebble.crt --email ops@example.com`,
+      `${blockWith(PAGE, "--email").text} --acme-directory ${pebble.directory} --acme-ca pebble.crt`,
     );
   });
 
   it("does not ask the authority while DNS is wrong, and says so", async () => {
-    const up = `cd /root/shop; swarm up --resolve-image never --https web=${NAME}:8000`;
+    const up = `cd /root/shop; ${EXAMPLE.text} --resolve-image never`;
     const { code, out } = await lab.member("m1").host.try(up);
     assert.equal(code, 1);
     assert.match(
@@ -185,7 +189,7 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
   });
 
   it("changes nothing when the stack is deployed again without --https", async () => {
-    await run("swarm up --resolve-image never");
+    assertHasExcerpt(await run("swarm up --resolve-image never"), EXAMPLE.output!);
     assert.match(await run("swarm up --resolve-image never --plan"), /Nothing would change/);
     assert.match(await sites(), new RegExp(`^https://${NAME} ready`, "m"));
   });
