@@ -22,6 +22,8 @@ import {
 import { withOfferedGpus } from "./keys.ts";
 import { mergeSpec } from "./merge-spec.ts";
 import type { StackObjects } from "./stack-objects.ts";
+import { CREATE_PATHS_LABEL } from "../../lib/docker-api/labels.ts";
+import { withGivenSites } from "./sites.ts";
 
 /** Where an edit began. */
 export interface StackEdit {
@@ -187,10 +189,10 @@ function driftOf(spec: ServiceSpec, wanted: ServiceSpec): readonly string[] {
   const known = JSON.stringify(wanted, (_, value: unknown) =>
     typeof value === "string" ? describePlaceholders(value) : value,
   );
-  // A placeholder in a key hides the whole map or list. The API sets the team's label.
+  // A placeholder in a key hides the whole map or list. The API sets the team's label, and a deployment that of the paths.
   const unknown = fieldsOf(JSON.parse(known) as ServiceSpec);
   const fields = fieldsOf(spec);
-  const skipped = new Set([...unknown, "Labels.skep.team"]);
+  const skipped = new Set([...unknown, "Labels.skep.team", `Labels.${CREATE_PATHS_LABEL}`]);
   const parentOf = (field: string): string => field.split(".", 1).join();
   const parents = new Set(fields.filter((field) => placeholdersIn(field).length > 0).map(parentOf));
   return fields.filter((field) => !skipped.has(field) && !parents.has(parentOf(field)));
@@ -244,7 +246,7 @@ export async function applyEdit(
     }
     if (!old || !now) return [wanted];
     const spec = mergeSpec(old, wanted, now);
-    const drift = driftOf(spec, wanted).join(", ");
+    const drift = driftOf(spec, withGivenSites(wanted, now, undefined)).join(", ");
     if (drift) onWarning(`Service ${Name} keeps changes made outside the files: ${drift}.`);
     hasDrift ||= drift !== "";
     return [spec];
