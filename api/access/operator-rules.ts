@@ -210,7 +210,7 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
   PlacementPreference: { any: "spreadDescriptor" },
   Platform: { any: "architecture os" },
   PrivilegesCredentialSpec: { any: "file registry config" },
-  Probe: { any: "target intervalNs timeoutNs retries startPeriodNs headers" },
+  Probe: { any: "target intervalNs timeoutNs retries startPeriodNs headers forSites" },
   Release: { any: "steps gateCommand gateMetric deadlineNs" },
   ReleaseStep: { any: "perCent pauseNs wait" },
   ReplicatedJobMode: { any: "maxConcurrent totalCompletions" },

@@ -82,9 +82,9 @@ function toMount(mount: Mount, scope: TemplateScope): MountSettings {
 
 /** Lets the engine create the bind source if the task's label lists it. */
 function withCreation(mount: Mount, scope: TemplateScope): Mount {
+  if (mount.type !== Type.BIND) return mount;
   const { Labels } = scope["Service"] as { readonly Labels?: Readonly<Record<string, string>> };
-  if (mount.type !== Type.BIND || !createdPaths(Labels, MAY_CREATE_LABEL).includes(mount.source))
-    return mount;
+  if (!createdPaths(Labels, MAY_CREATE_LABEL).includes(mount.source)) return mount;
   return { ...mount, bind: make("MountBindOptions", { ...mount.bind, createMountpoint: true }) };
 }
 
