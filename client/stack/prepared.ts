@@ -89,7 +89,7 @@ export function inTheWayOf(
   );
 }
 
-/** A container without the secrets and configs that are still to be made, and without the variables from them. */
+/** A container without the secrets and configs that are still to be made, and without the settings that name them. */
 function withoutNewFiles(spec: ServiceSpec): ServiceSpec {
   const { Secrets = [], Configs = [], Privileges } = spec.TaskTemplate.ContainerSpec ?? {};
   const missing = new Set(
@@ -102,10 +102,12 @@ function withoutNewFiles(spec: ServiceSpec): ServiceSpec {
     Secrets: Secrets.filter(({ SecretID }) => SecretID !== ""),
     Configs: Configs.filter(({ ConfigID }) => ConfigID !== ""),
   });
-  const variables = entriesOf(spec.Labels?.["skep.secret-env"]);
-  if (variables.length === 0) return existing;
+  const Labels = { ...spec.Labels };
+  const variables = entriesOf(Labels["skep.secret-env"]);
   const known = variables.filter((entry) => !missing.has(entry.slice(entry.indexOf("=") + 1)));
-  return { ...existing, Labels: { ...spec.Labels, "skep.secret-env": known.join(",") } };
+  if (variables.length > 0) Labels["skep.secret-env"] = known.join(",");
+  if (missing.has(Labels["skep.https.certificate"] ?? "")) delete Labels["skep.https.certificate"];
+  return { ...existing, Labels };
 }
 
 /**
