@@ -3733,6 +3733,10 @@ export const descriptor = JSON.parse(`{
         "problem": {
          "type": "SiteProblem",
          "id": 8
+        },
+        "lacksOnlyTask": {
+         "type": "bool",
+         "id": 9
         }
        }
       },

@@ -2078,6 +2078,8 @@ export interface SiteState {
   /** 0 without a certificate. */
   readonly expiresAtMs: number;
   readonly problem: SiteProblem | null;
+  /** The proxies have it, but its service has no ready task. */
+  readonly lacksOnlyTask: boolean;
 }
 
 export interface GetProxyResponse {

@@ -6,14 +6,17 @@ import type { Check } from "./check.ts";
 export const sites: Check = ({ sites: all = [] }) => {
   const findings = new Map<string, KnownFinding>();
   for (const { URL, ServiceID, ServiceName, State, Problem } of all) {
-    const key = `${ServiceID} ${Problem?.Code}`;
-    if (!Problem || findings.get(key)?.Level === "broken") continue;
+    if (!Problem) continue;
+    const key = `${ServiceID} ${Problem.Code}`;
+    const earlier = findings.get(key);
+    const cause = `${URL} ${State === "failing" ? "is not served" : "needs attention"}`;
+    const evidence = earlier?.Evidence.includes(Problem.Text) ? "" : Problem.Text;
     findings.set(key, {
       Code: Problem.Code as FindingCode,
-      Level: State === "failing" ? "broken" : "warning",
+      Level: State === "failing" ? "broken" : (earlier?.Level ?? "warning"),
       Subject: { Kind: "service", ID: ServiceID, Name: ServiceName },
-      Cause: `${URL} ${State === "failing" ? "is not served" : "needs attention"}`,
-      Evidence: Problem.Text,
+      Cause: [earlier?.Cause, cause].filter(Boolean).join(", "),
+      Evidence: [earlier?.Evidence, evidence].filter(Boolean).join("; "),
       Next: Problem.Next,
     });
   }

@@ -14,22 +14,25 @@ const REMEDIES: Readonly<Record<string, string>> = {
     "open port 80 of that node in your firewall, and see whether it has a proxy: swarm service ps skep-proxy",
   "site-certificate-failed": "mend the cause. To try again at once: swarm proxy enable",
   "site-certificate-expiring":
-    "give the service a secret with a new certificate, or see why none is ordered: swarm doctor",
+    "if it is your own, give the service a secret with a new one. Otherwise see the leader's clock and log",
 };
 
-function stateOf({ isServed, problem }: SiteState): Site["State"] {
+function stateOf({ isServed, lacksOnlyTask, problem }: SiteState): Site["State"] {
   if (isServed) return problem ? "warning" : "ready";
-  return problem ? "failing" : "pending";
+  return problem && !lacksOnlyTask ? "failing" : "pending";
 }
 
 function siteJson(site: SiteState): Site {
   const { problem } = site;
+  const State = stateOf(site);
+  const awaited = site.lacksOnlyTask ? "a ready task" : "its certificate";
   return {
     URL: `https://${site.name}${site.path}`,
     ServiceID: site.serviceId,
     ServiceName: site.serviceName,
     Port: some(site.port),
-    State: stateOf(site),
+    State,
+    WaitsFor: State === "pending" ? awaited : undefined,
     ExpiresAt: timeOf(site.expiresAtMs),
     Problem: problem
       ? { Code: problem.code, Text: problem.text, Next: REMEDIES[problem.code] ?? "" }

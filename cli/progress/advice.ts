@@ -102,10 +102,12 @@ export async function adviceOn(
     ];
   }
   const output = await lastOutput(api, task);
+  const sites = Spec.Labels?.["skep.https"];
   const back = PreviousSpec ? `, or roll back: swarm service rollback ${name}` : "";
   return [
     text,
     ...output,
+    ...(task.NotReady && sites ? [`Check that it listens at the port of its site ${sites}`] : []),
     `Full output: swarm service logs ${name}. Change the service: swarm service update ${name}${back}`,
   ];
 }

@@ -40,7 +40,11 @@ const COLUMNS: readonly Column<Site>[] = [
     class: "minor",
     cell: ({ ExpiresAt }) => ExpiresAt?.split("T")[0],
   },
-  { title: "Problem", cell: ({ Problem }) => Problem && `${Problem.Text}. Next: ${Problem.Next}` },
+  {
+    title: "Problem",
+    cell: ({ Problem, WaitsFor }) =>
+      Problem ? `${Problem.Text}. Next: ${Problem.Next}` : WaitsFor && `It waits for ${WaitsFor}`,
+  },
 ];
 
 export function SitesScreen({ now }: View): JSX.Element {

@@ -38,6 +38,8 @@ export interface Site {
   readonly Port?: number;
   /** `ready`: it is served. `warning`: it is, but has a problem. `failing`: it is not, because of one. `pending`: it waits for its certificate or its tasks. */
   readonly State: "ready" | "warning" | "failing" | "pending";
+  /** While it is pending. */
+  readonly WaitsFor?: "a ready task" | "its certificate";
   readonly ExpiresAt?: string;
   readonly Problem?: SiteProblem;
 }

@@ -35,7 +35,9 @@ export function parseSite(text: string): Site {
   if (!(port >= 1 && port <= PORT_MAX))
     refuse(`"${text}" is not a name with the service's port: write it like shop.example.com:8000`);
   if (!isSiteName(name))
-    refuse(`"${name}" is not a DNS name with a dot. Wildcards and IP addresses cannot be served`);
+    refuse(
+      `"${name}" is not a DNS name with a dot. Wildcards and IP addresses cannot be served. Write it without a final dot, and other letters than a to z in Punycode`,
+    );
   if (path.length > PATH_CHARS_MAX || !PATH.test(path))
     refuse(`"${given}" is not a path such as /api: use letters, digits, "-", "_", "." and "~"`);
   return { name, path, port };

@@ -15,6 +15,8 @@ import { checkReferences } from "./service-references.ts";
 import { firstSpecVersion, isProven, updatedService } from "./service-update.ts";
 import { forbidden, invalid } from "./validate/check.ts";
 import { checkService } from "./validate/service.ts";
+import { nodeFits } from "../../model/constraint.ts";
+import { nameOf } from "../../model/owner.ts";
 
 function checkedSpec(spec: ProxySpec): ProxySpec {
   const { email, acmeDirectory, acmeRoots } = spec;
@@ -43,6 +45,11 @@ function deploy(
     );
   const wanted = checkService(proxyService(request, stored?.spec ?? null), stored?.spec);
   const spec = checkReferences(view, raft.status(), wanted, stored?.id ?? "");
+  const { constraints } = request;
+  if (![...view.node.all()].some((node) => nodeFits(node, constraints)))
+    throw forbidden(
+      `no node meets ${constraints.join(" and ")}, so no site would be served. Label a node first: swarm node update --label-add`,
+    );
   if (stored) {
     const options = { nowMs: clock.now(), registryAuthFromPrevious: false };
     tx.update(
@@ -68,8 +75,11 @@ function disable(tx: Transaction): void {
   const proxy = proxyOf(view);
   if (!proxy) throw forbidden("the proxy is not enabled");
   const users = [...view.service.by("network", proxy.networkId)];
-  const user = users.find(({ id }) => id !== proxy.serviceId)?.spec?.annotations?.name;
-  if (user) throw forbidden(`service ${user} uses the proxy: remove its label skep.https first`);
+  const user = users.find(({ id }) => id !== proxy.serviceId);
+  if (user)
+    throw forbidden(
+      `service ${nameOf(user)} uses the proxy, and swarm proxy ls lists all that do: remove its label skep.https first, or run swarm up --https SERVICE=`,
+    );
   const isDraining = [...view.task.by("network", proxy.networkId)].some(
     (task) =>
       task.serviceId !== proxy.serviceId && isWanted(task) && view.service.get(task.serviceId),

@@ -54,7 +54,7 @@ function checkClaims(view: StoreView, spec: ServiceSpec, selfId: string): void {
   const foreign = foreignSite({ id: selfId, spec }, holdersOf);
   if (foreign)
     throw forbidden(
-      `the name ${foreign.name} has another owner, and all its paths must have the same`,
+      `the name ${foreign.name} has another owner, and all its paths must have the same. An admin sees it in swarm proxy ls`,
     );
   for (const site of sitesOf(spec)) {
     const other = holdersOf(site.name).find((one) => one.id !== selfId && hasSite(one.spec, site));

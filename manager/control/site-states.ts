@@ -48,7 +48,7 @@ function problemOf(
     ? expiresAtMs - nowMs < OWN_WARNING_MS
     : nowMs > (renewAtMs + expiresAtMs) / 2;
   if (record?.error && !isOwn && !record.reach) {
-    const text = `${record.error}. The next attempt is at ${timeText(record.retryAtMs)}`;
+    const text = `the certificate authority has issued nothing: ${record.error}. The next attempt is at ${timeText(record.retryAtMs)}`;
     return { code: "site-certificate-failed", text: withExpiry(text) };
   }
   if (record?.reach && !(isOwn && isLate))
@@ -76,6 +76,7 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
       serviceId: service.id,
       serviceName: service.spec?.annotations?.name ?? "",
       isServed: isLoaded && isAnswered(view, service),
+      lacksOnlyTask: isLoaded && !isAnswered(view, service),
       expiresAtMs,
       problem,
     }));

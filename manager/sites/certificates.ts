@@ -18,6 +18,7 @@ import { CHALLENGE_PATH, thumbprintOf } from "./caddy-config.ts";
 import { blocksOrder, reachProblem, type CallName } from "./name-check.ts";
 import { dueAt, failed, issued } from "./renewal.ts";
 import { hostsOf, NAMES_MAX, proxyOf, type EnabledProxy, type Host } from "../store/site-lookup.ts";
+import { serves } from "../../model/task-state.ts";
 
 const AT_ONCE_MAX = 4;
 
@@ -51,6 +52,7 @@ class Certificates implements Controller {
   readonly #busy = new Set<string>();
   /** When each name was last called, by the monotonic clock. */
   readonly #calledAt = new Map<string, number>();
+  #proxyCount = 0;
   #wake: () => void = () => {};
 
   constructor(modules: CertificateModules, scope: Scope) {
@@ -69,6 +71,12 @@ class Certificates implements Controller {
     const { store, clock } = this.#modules;
     const proxy = proxyOf(store.view);
     if (!proxy) return undefined;
+    // A name may have led to a proxy that is gone, as after a drain.
+    const running = [...store.view.task.by("service", proxy.serviceId)].filter((task) =>
+      serves(task, (id) => store.view.node.get(id)),
+    );
+    if (running.length < this.#proxyCount) this.#calledAt.clear();
+    this.#proxyCount = running.length;
     let waitMs = CHECK_MS;
     // The name that has waited longest goes first. Otherwise a few that do not answer would take every turn.
     const turnOf = ({ name }: Host): number => this.#calledAt.get(name) ?? -1;

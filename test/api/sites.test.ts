@@ -150,6 +150,30 @@ describe("the sites of services", function () {
     assert.match(await cli("proxy ls"), /own.example.com +own:80 .* its certificate expires on/);
   });
 
+  it("take a certificate from a secret that the same deployment creates or replaces", async () => {
+    const compose = `services:
+  web:
+    image: "web:1"
+    secrets: [tls]
+    deploy: { labels: { skep.https: "file.example.net:80", skep.https.certificate: tls } }
+secrets: { tls: { file: ./tls.pem } }`;
+    for (const secret of ["file_tls", "file_tls.2"]) {
+      const { chain, key } = await serverCertificate("file.example.net");
+      const files = { "/srv/file/compose.yaml": compose, "/srv/file/tls.pem": chain + key };
+      await cli("up -d --resolve-image never -f /srv/file/compose.yaml", files);
+      const { Labels, TaskTemplate } = (await readService(swarm.admin, "file_web")).Spec;
+      assert.deepEqual(
+        [Labels!["skep.https.certificate"], TaskTemplate.ContainerSpec!.Secrets![0]!.SecretName],
+        ["tls", secret],
+      );
+    }
+  });
+
+  it("keep their proxies if a new constraint fits no node", async () => {
+    const body = { Image: "caddy:2", Constraints: ["node.labels.egde==true"] };
+    await assert.rejects(send(swarm.admin, "POST /skep/v1/proxy", { body }), /no node meets/);
+  });
+
   it("are remembered by a stack that got them with --https", async () => {
     const files = { "/srv/app/compose.yaml": 'services: { web: { image: "web:1" } }' };
     const up = (flags = "") =>

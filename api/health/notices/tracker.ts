@@ -45,6 +45,13 @@ function keyOf({ Code, Subject: { Kind, ID, Name } }: Finding): string {
   return `${Code} ${Kind} ${ID || Name}`;
 }
 
+/** A site shows only its worst problem, so one that has given way to another is not resolved. */
+function isHidden(told: Finding, { findings }: Survey): boolean {
+  const isOfSite = ({ Code, Subject }: Finding): boolean =>
+    /^(site|proxy)-/.test(Code) && Subject.ID === told.Subject.ID;
+  return isOfSite(told) && findings.some((one) => isOfSite(one) && one.Level === "broken");
+}
+
 /** The ledger in which the findings of `notices` count as not reported. */
 export function withoutOpen({ open, queue }: Ledger, notices: readonly Notice[]): Ledger {
   const keys = new Set(notices.filter(({ State }) => State === "new").map(keyOf));
@@ -83,7 +90,7 @@ export class Tracker {
     for (const key of new Set([...open.keys(), ...this.#courses.keys()])) {
       if (present.has(key)) continue;
       const told = open.get(key);
-      if (told && !survey.isChecked(told)) continue;
+      if (told && (!survey.isChecked(told) || isHidden(told, survey))) continue;
       const course = this.#missed(key, elapsedMs);
       if (!told && course.goneMs >= FORGET_MS) this.#courses.delete(key);
       if (!told || course.goneMs < course.quietMs || queue.length >= QUEUE_MAX) continue;

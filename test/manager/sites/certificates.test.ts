@@ -13,8 +13,9 @@ import { withSiteParts } from "../../../model/sites.ts";
 import { make } from "../../../proto/codec.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
-import { aService } from "../../fakes/objects.ts";
+import { aNode, aService, aTask } from "../../fakes/objects.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
+import { TaskState } from "../../../proto/generated.ts";
 
 const NAME = "shop.example.com";
 const MINUTE_MS = 60_000;
@@ -144,6 +145,25 @@ describe("the certificates of sites", () => {
       await after(0, "it is issued", () => record()?.chain);
       assert.equal(record()?.reach, null);
     });
+
+  it("are checked again when a proxy is gone", async () => {
+    const running = { state: TaskState.RUNNING };
+    const task = aTask("t", null, {
+      serviceId: "proxy",
+      nodeId: "n",
+      desiredState: running.state,
+      status: make("TaskStatus", running),
+    });
+    await store.update((tx) => {
+      tx.create("node", aNode("n"));
+      tx.create("task", task);
+    });
+    await lead();
+    await eventually("it is issued", () => Boolean(record()?.chain));
+    answers = [{ ...RIGHT, result: "none" }];
+    await store.update((tx) => tx.remove("task", tx.view.task.get(task.id)!));
+    await after(0, "that is noted", () => record()?.reach);
+  });
 
   it("are ordered while one of the name's addresses is down", async () => {
     answers = [RIGHT, { address: "10.0.0.2", result: "none" }];
