@@ -120,7 +120,7 @@ function plannedOf({ members, copied, left }: Group): PlannedMove {
   return { replicas, volumes: copied.map(({ name }) => name), leavesData: left.length > 0 };
 }
 
-/** The group's volumes, if they cannot be moved; otherwise none. */
+/** What stays if the group cannot be moved: its volumes, or else its replicas. */
 function blockedOf(modules: DataModules, group: Group, source: Node): readonly LeftData[] {
   try {
     mustBeMovable(modules, group);
@@ -128,6 +128,8 @@ function blockedOf(modules: DataModules, group: Group, source: Node): readonly L
     return [];
   } catch (error) {
     if (!isSwarmError(error)) throw error;
+    if (group.copied.length === 0)
+      return group.members.map((member) => leftOf(member, "waits-for-machine", member.name));
     return group.members.flatMap((member) =>
       group.copied
         .filter((volume) => member.volumes.has(volumeKey(volume)))
@@ -170,10 +172,11 @@ function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
     if (grouped.has(resident.name)) continue;
     const group = groupOf(resident, contents);
     for (const { name } of group.members) grouped.add(name);
-    const blocked = group.copied.length > 0 ? blockedOf(modules, group, node) : [];
-    left.push(...blocked, ...group.left);
     const isTied = group.members.some((one) => machineOf(one) !== "" && one.tasks.length > 0);
-    if ((group.copied.length > 0 || isTied) && blocked.length === 0) moves.push(plannedOf(group));
+    const isMoved = group.copied.length > 0 || isTied;
+    const blocked = isMoved ? blockedOf(modules, group, node) : [];
+    left.push(...blocked, ...group.left);
+    if (isMoved && blocked.length === 0) moves.push(plannedOf(group));
   }
   const used = new Set(residents.flatMap(({ volumes }) => [...volumes.keys()]));
   for (const [key, found] of listed)

@@ -383,6 +383,14 @@ describe("a move", () => {
       assert.deepEqual(await plan(), ["move db,hub"]);
       await cluster.move({ service: "db" });
       assert.deepEqual(["db", "hub"].map(homeOf), ["node2", "node2"]);
+      await cluster.harness.store.update((tx) =>
+        tx.remove("service", tx.view.service.resolve("db")),
+      );
+      await cluster.harness.setAvailability("node1", NodeAvailability.PAUSE);
+      assert.deepEqual(await plan({ node: "node2" }), [
+        "unused data",
+        "waits-for-machine hub.1 hub",
+      ]);
     });
 
     it("is not part of a plain drain, whose plan lists the replicas that lose their volumes", async () => {
