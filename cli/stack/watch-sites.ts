@@ -28,14 +28,16 @@ export async function watchSites(
   const isPending = ({ State }: Site): boolean => State === "pending";
   const endMs = clock.monotonic() + WAIT_MS;
   let sites = await read();
-  if (sites.some(isPending)) err.write("Waiting for certificates\n");
+  if (sites.some(isPending)) err.write("Waiting for the sites\n");
   while (sites.some(isPending) && clock.monotonic() < endMs) {
     await sleep(clock, POLL_MS, signal);
     sites = await read();
   }
-  for (const { URL, State, Problem } of sites) {
+  for (const { URL, State, WaitsFor, Problem } of sites) {
     const problem = Problem ? `: ${Problem.Text}. Next: ${Problem.Next}` : "";
-    out.write(`${URL} ${State}${printable(problem)}\n`);
+    out.write(
+      `${URL} ${State}${WaitsFor ? `, it waits for ${WaitsFor}` : ""}${printable(problem)}\n`,
+    );
   }
   if (sites.every(({ State }) => State === "ready" || State === "warning")) return;
   err.write(

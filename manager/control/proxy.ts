@@ -2,9 +2,9 @@
 import { createCsr } from "../../ca/csr.ts";
 import { createRoot, normalizePem } from "../../ca/root.ts";
 import { newId } from "../../lib/ids.ts";
-import { isWanted } from "../../model/task-state.ts";
+import { isSchedulable, isWanted } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
-import type { ControlApi, Proxy, ProxySpec, SetProxyRequest } from "../../proto/generated.ts";
+import type { ControlApi, Node, Proxy, ProxySpec, SetProxyRequest } from "../../proto/generated.ts";
 import { PROXY_NAME, proxyService } from "./proxy-service.ts";
 import { siteStates } from "./site-states.ts";
 import { proxyOf } from "../store/site-lookup.ts";
@@ -46,9 +46,10 @@ function deploy(
   const wanted = checkService(proxyService(request, stored?.spec ?? null), stored?.spec);
   const spec = checkReferences(view, raft.status(), wanted, stored?.id ?? "");
   const { constraints } = request;
-  if (![...view.node.all()].some((node) => nodeFits(node, constraints)))
+  const fits = (node: Node): boolean => isSchedulable(node) && nodeFits(node, constraints);
+  if (constraints.length > 0 && ![...view.node.all()].some(fits))
     throw forbidden(
-      `no node meets ${constraints.join(" and ")}, so no site would be served. Label a node first: swarm node update --label-add`,
+      `no active node meets ${constraints.join(" and ")}, so no site would be served. Label a node first: swarm node update --label-add`,
     );
   if (stored) {
     const options = { nowMs: clock.now(), registryAuthFromPrevious: false };

@@ -171,7 +171,10 @@ secrets: { tls: { file: ./tls.pem } }`;
 
   it("keep their proxies if a new constraint fits no node", async () => {
     const body = { Image: "caddy:2", Constraints: ["node.labels.egde==true"] };
-    await assert.rejects(send(swarm.admin, "POST /skep/v1/proxy", { body }), /no node meets/);
+    await assert.rejects(
+      send(swarm.admin, "POST /skep/v1/proxy", { body }),
+      /no active node meets/,
+    );
   });
 
   it("are remembered by a stack that got them with --https", async () => {
