@@ -25,7 +25,7 @@ import { stackWorkOf } from "./stack-work.ts";
 import { watchSites } from "./watch-sites.ts";
 import { watchStack } from "./watch-stack.ts";
 import { confirmImageVolumes, noteImageVolumes } from "./image-volumes.ts";
-import { copyEngineVolumes } from "./engine-volumes.ts";
+import { copyEngineVolumes, volumesToCopy } from "./engine-volumes.ts";
 
 /** How a stack is deployed; the flags of `stack deploy` and `apply`. */
 export interface ApplyFlags {
@@ -96,6 +96,7 @@ export async function applyStack(
   asking?: Confirm,
 ): Promise<void> {
   const isChange = await explainMode(api, stack, flags, context);
+  const copied = stack.compose ? await volumesToCopy(api, stack, context) : [];
   const confirm = asking ?? (isChange ? confirmation(stack.name, flags, context) : undefined);
   const work = stackWorkOf(api, context);
   const logins = flags.withRegistryAuth ? await readLogins(context) : undefined;
@@ -124,9 +125,9 @@ export async function applyStack(
     ...options,
     planned,
     beforeWrites: async (prepared) => {
-      if (stack.compose && !flags.yes) await confirmImageVolumes(api, prepared, context);
+      if (stack.compose) await confirmImageVolumes(api, prepared, flags, context);
       await copyDirectories(api, prepared, context);
-      if (stack.compose) await copyEngineVolumes(api, prepared, context);
+      await copyEngineVolumes(api, copied, prepared, context);
     },
   });
   await noteUnpinned(api, stack, context);

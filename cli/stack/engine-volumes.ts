@@ -7,6 +7,12 @@ import { failedPrecondition } from "../../lib/errors.ts";
 import { runProgram, startProgram, tryProgram } from "../../lib/run-program.ts";
 import type { Context } from "../context.ts";
 import { fillVolume, knownVolumes } from "./data-directories.ts";
+import { listServices } from "../../client/calls/services.ts";
+import { mountsIn } from "../../client/compose/keys/edit.ts";
+import type { Stack } from "../../client/compose/load.ts";
+import { stackFilters } from "../../client/stack/stack-objects.ts";
+import { isLocalVolumeMount } from "../../lib/local-volume.ts";
+import { printable } from "../render/printable.ts";
 
 const CLEAN_UP_LIMIT_MS = 10_000;
 
@@ -36,25 +42,49 @@ async function* archiveOf(volume: string, { env, signal }: Context): AsyncIterab
   }
 }
 
-/** Before a stack's first deployment. On a node, the swarm knows these volumes and uses them where they are. */
+/**
+ * Says what becomes of this machine's volumes that the stack mounts for the first time, and returns those to copy.
+ * On a node, the swarm knows them and uses them where they are.
+ */
+export async function volumesToCopy(
+  api: Api,
+  { name, services, compose }: Stack,
+  { env, signal, err }: Context,
+): Promise<readonly string[]> {
+  const live = await listServices(api, stackFilters(name), false);
+  const inUse = new Set(live.flatMap(({ Spec }) => localVolumes(Spec)));
+  const wanted = services
+    .flatMap(mountsIn)
+    .filter((mount) => isLocalVolumeMount(mount) && !mount.VolumeOptions?.DriverConfig?.Options)
+    .map(({ Source = "" }) => Source)
+    .filter(
+      (volume) => !inUse.has(volume) && !compose?.directories.some((one) => one.volume === volume),
+    );
+  if (wanted.length === 0) return [];
+  const command = ["docker", "volume", "ls", "--quiet", "--filter=driver=local"];
+  // A machine without Docker has no volumes.
+  const listed = await tryProgram(command, { env, signal }).catch(() => undefined);
+  const say = (text: string): void => err.write(`${printable(text)}\n`);
+  if (listed && listed.code !== 0)
+    say(
+      `Warning: no volume is copied from this machine, whose engine lists none: ${listed.messages}`,
+    );
+  const found = listed?.out.split("\n").filter((volume) => wanted.includes(volume)) ?? [];
+  const known = found.length > 0 ? await knownVolumes(api) : [];
+  return found.filter((volume) => {
+    const copy = known.find(({ Name }) => Name === volume);
+    if (copy) say(`The volume ${volume} is used as it is on node ${copy.Node ?? copy.NodeID}`);
+    else say(`The volume ${volume} of this machine is copied into the swarm, once`);
+    return !copy;
+  });
+}
+
 export async function copyEngineVolumes(
   api: Api,
+  names: readonly string[],
   prepared: Prepared,
   context: Context,
 ): Promise<void> {
-  const { stack, present, services } = prepared;
-  const mounted = new Set(services.flatMap(({ spec }) => localVolumes(spec)));
-  if (present.services.length > 0 || mounted.size === 0) return;
-  const filter = `--filter=label=com.docker.compose.project=${stack.name}`;
-  const { env, signal } = context;
-  const listed = await tryProgram(["docker", "volume", "ls", "--quiet", filter], { env, signal })
-    // A machine without Docker has no volumes.
-    .catch(() => undefined);
-  const found = listed?.out.split("\n").filter((name) => mounted.has(name)) ?? [];
-  if (found.length === 0) return;
-  const known = new Set((await knownVolumes(api)).map(({ Name }) => Name));
-  for (const name of found.filter((one) => !known.has(one))) {
-    context.err.write(`The volume ${name} of this machine is copied into the swarm, once\n`);
+  for (const name of names)
     await fillVolume(api, { name, bytes: archiveOf(name, context) }, prepared, context);
-  }
 }

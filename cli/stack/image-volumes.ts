@@ -21,26 +21,40 @@ async function imageVolumes(api: Api, stack: string): Promise<readonly ImageVolu
   const wanted = await listTasks(api, { ...stackFilters(stack), "desired-state": ["running"] });
   const tasks = wanted.filter(({ Status }) => Status.State === "running");
   if (tasks.length === 0) return [];
-  const { Volumes } = await send(api, "GET /skep/v1/volumes");
-  const byId = new Map(tasks.map((task) => [task.ID, task]));
+  const { Volumes, SkippedNodes } = await send(api, "GET /skep/v1/volumes");
   const services = await send(api, "GET /services", { query: { filters: stackFilters(stack) } });
-  return Volumes.flatMap(({ Mount, IsEmpty }) => {
-    const service = services.find(({ ID }) => ID === byId.get(Mount?.TaskID ?? "")?.ServiceID);
-    if (!service || !Mount) return [];
-    const advice = `the image of ${service.Spec.Name} declares a volume at ${Mount.Target}, which ends with its task. To keep such data, add ${Mount.Target} to the service's volumes`;
-    return { serviceId: service.ID, hasData: !IsEmpty, advice: printable(advice) };
+  const mounted = Volumes.filter(({ Mount }) => Mount);
+  return tasks.flatMap(({ ID, NodeID, ServiceID: serviceId = "" }) => {
+    const name = services.find((one) => one.ID === serviceId)?.Spec.Name;
+    const skipped = SkippedNodes.find((one) => one.NodeID === NodeID && !one.IsOlder);
+    if (skipped) {
+      const advice = `${name} may have a volume that ends with its task, but ${skipped.Reason}`;
+      return { serviceId, hasData: true, advice };
+    }
+    return mounted
+      .filter(({ Mount }) => Mount?.TaskID === ID)
+      .map(({ Mount, IsEmpty }) => {
+        const advice = `the image of ${name} declares a volume at ${Mount?.Target}, which ends with its task. To keep such data, add that path to the service's volumes`;
+        return { serviceId, hasData: !IsEmpty, advice };
+      });
   });
 }
 
-export async function noteImageVolumes(api: Api, stack: string, { err }: Context): Promise<void> {
-  for (const advice of new Set((await imageVolumes(api, stack)).map((one) => one.advice)))
-    err.write(`Warning: ${advice}\n`);
+function warn(volumes: readonly ImageVolume[], { err }: Context): void {
+  for (const advice of new Set(volumes.map((one) => one.advice)))
+    err.write(`Warning: ${printable(advice)}\n`);
+}
+
+/** Only advice, so it never fails a deployment that has succeeded. */
+export async function noteImageVolumes(api: Api, stack: string, context: Context): Promise<void> {
+  warn(await imageVolumes(api, stack).catch(() => []), context);
 }
 
 /** Asks before a deployment changes a service that has files in such a volume. */
 export async function confirmImageVolumes(
   api: Api,
   { stack, services }: Prepared,
+  { yes }: { readonly yes?: boolean },
   context: Context,
 ): Promise<void> {
   const changed = services.flatMap(({ service, changes }) =>
@@ -51,8 +65,8 @@ export async function confirmImageVolumes(
     ({ serviceId, hasData }) => hasData && changed.includes(serviceId),
   );
   if (lost.length === 0) return;
-  for (const advice of new Set(lost.map((one) => one.advice)))
-    context.err.write(`Warning: ${advice}\n`);
+  warn(lost, context);
   context.err.write("A new task starts without the files that are there now: save them first.\n");
-  if (!(await confirm("Deploy anyway?", "--yes", context))) throw cancelled("nothing was deployed");
+  if (!yes && !(await confirm("Deploy anyway?", "--yes", context)))
+    throw cancelled("nothing was deployed");
 }
