@@ -78,7 +78,11 @@ export const openAuthority: OpenAuthority = async ({ spec, accountKey }, signal)
     const challenge = authorization?.challenges.find(({ type }) => type === "http-01");
     if (order.status === "pending" && challenge) {
       if (challenge.status === "pending" && authorization?.status === "pending")
-        await client.completeChallenge(challenge);
+        await client.completeChallenge(challenge).catch(async (error: unknown) => {
+          // Some servers call a challenge pending while they check it, and refuse it once they have.
+          const [latest] = await client.getAuthorizations(order);
+          if (latest?.status === "pending") throw error;
+        });
       return { kind: "waiting" };
     }
     const { detail } = (challenge?.error ?? order.error ?? {}) as { readonly detail?: string };
