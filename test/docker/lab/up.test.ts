@@ -187,7 +187,8 @@ volumes: { rows: }`,
       "/root/image/Dockerfile",
       `FROM ${IMAGE}\nVOLUME /state\nENTRYPOINT ["false"]\nCMD ["sleep", "999"]`,
     );
-    const up = (version: number) => `${there} V=${version} swarm --team web up`;
+    const up = (version: number) => `${there} V=${version} swarm --team art up`;
+    await host().run("swarm team create art");
     assert.match(await host().run(up(1)), /declares a volume at \/state/);
     await host().run("swarm service exec image_app touch /state/row");
     const { code, out } = await host().try(up(2));
