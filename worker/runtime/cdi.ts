@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join } from "node:path";
-import { parse as parseYaml } from "yaml";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 
 /** Directories with specifications of the Container Device Interface, by default; later ones take precedence. */
@@ -83,6 +83,11 @@ function textOf(path: string): string {
   // Reading a pipe would block swarmd.
   if (!statSync(path).isFile()) throw new Error(`${path} is no file`);
   return readFileSync(path, "utf8");
+}
+
+/** The parser is loaded on demand, as most nodes have no such file. */
+function parseYaml(text: string): CdiSpec | null {
+  return createRequire(import.meta.url)("yaml").parse(text);
 }
 
 function parse(path: string, text: string): CdiSpec | null {

@@ -1,5 +1,4 @@
 import { existsSync, readFileSync } from "node:fs";
-import { make } from "../../proto/codec.ts";
 import type { DnsConfig, ProcessSpec } from "../../proto/generated.ts";
 import type { TaskInterface } from "./runtime.ts";
 
@@ -61,10 +60,8 @@ function overlayResolvConf(dnsConfig: DnsConfig | null, node: string): string {
   const asked = dnsConfig?.options ?? [];
   const said = asked.length > 0 ? asked : optionsOf(node).filter((option) => !isNdots(option));
   const options = said.some(isNdots) ? said : [...said, `${NDOTS}0`];
-  return resolvConf(
-    make("DnsConfig", { ...dnsConfig, nameservers: [ENGINE_RESOLVER], options }),
-    node,
-  );
+  const search = dnsConfig?.search ?? [];
+  return resolvConf({ nameservers: [ENGINE_RESOLVER], search, options }, node);
 }
 
 /**
