@@ -11,6 +11,7 @@ import { hasSwarmdFlags, runWithSwarmdFlags } from "./node-flags.ts";
 import { clusterSuite } from "./cluster/suite.ts";
 import { containersSuite } from "./containers/suite.ts";
 import { dataSuite } from "./data.ts";
+import { footprintSuite } from "./footprint.ts";
 import { httpsSuite } from "./https.ts";
 import { parseCommandLine } from "./options.ts";
 import { metricsSuite } from "./metrics.ts";
@@ -53,6 +54,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["stacks", stacksSuite],
   ["parsers", parsersSuite],
   ["startup", startupSuite],
+  ["footprint", footprintSuite],
   ["traces", tracesSuite],
   ["page", pageSuite],
   ["moving", movingSuite],

@@ -18,7 +18,7 @@ export interface BenchOptions {
   readonly minutes: number;
   /** Directory for CPU profiles of that suite; empty for none. */
   readonly profile: string;
-  /** The built checkout whose swarmd the suite `failover` measures; empty for this one. */
+  /** The built checkout whose swarmd the suites `failover` and `footprint` measure; empty for this one. */
   readonly checkout: string;
 }
 
