@@ -1,6 +1,7 @@
 import { isErrnoException } from "../lib/errno.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
 import type { Context } from "./context.ts";
+import { withSourceLines } from "../lib/source-lines.ts";
 
 /** Ends the command with an exit status and without a message: everything has been printed already. */
 export class QuietExit extends Error {
@@ -31,6 +32,6 @@ export function errorText(error: unknown, env: Context["env"]): string {
   if (!isBug(error)) return messageOf(error);
   const what = "this is a bug in swarm, not a mistake in your command";
   return env["SWARM_DEBUG"]
-    ? `${what}:\n${error.stack}`
+    ? `${what}:\n${withSourceLines(error.stack ?? "")}`
     : `${what}. SWARM_DEBUG=1 shows where it is`;
 }

@@ -1,4 +1,5 @@
 import { once, setMaxListeners } from "node:events";
+import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import type { Interface } from "node:readline/promises";
@@ -112,10 +113,8 @@ const context: Context = {
   random: async () => (await import("../lib/random.ts")).systemRandom,
   paths: defaultPaths({ ...user, home, env: process.env }),
   configDir: join(process.env["XDG_CONFIG_HOME"] || join(home, ".config"), "skep"),
-  systemSocket: async () => {
-    const { existsSync } = await import("node:fs");
-    return user.uid !== 0 && existsSync(SYSTEM_SOCKET) ? SYSTEM_SOCKET : undefined;
-  },
+  systemSocket: async () =>
+    user.uid !== 0 && existsSync(SYSTEM_SOCKET) ? SYSTEM_SOCKET : undefined,
   signal: interrupt.signal,
   readFile: (path) => readFile(path, interrupt.signal),
   openFile: openInput,

@@ -1,36 +1,34 @@
+/**
+ * Gives stack traces of the built programs their source lines, and only when one is shown. Node.js's own support reads
+ * the whole map at every start, and maps every stack that is read: grpc-js reads one for each failed call.
+ */
 import { readFileSync } from "node:fs";
 import { SourceMap } from "node:module";
-import { fileURLToPath } from "node:url";
+import { resolve } from "node:path";
 
-/** The place in a frame of a built module. */
-const PLACE = /(file:\/\/[^\s:]{1,4096}\.js):(\d+):(\d+)/g;
-
-/** The directory of the built modules. An error's message may quote anything, so no other file is read. */
-const OWN_DIR = new URL(".", import.meta.url).href;
+/** The rest of a frame in a built file, after its directory. */
+const PLACE = /^([\w.-]+\.js):(\d+):(\d+)/;
 
 const maps = new Map<string, SourceMap>();
 
-/** `stack` with the source lines for the frames of modules in `dir`. The first use of a module takes up to a second. */
-export function withSourceLines(stack: string, dir: string = OWN_DIR): string {
-  return stack.replace(PLACE, (place, module: string, line: string, column: string) => {
-    try {
-      const url = new URL(`${module}.map`);
-      if (!url.href.startsWith(dir)) return place;
-      const map = maps.get(url.pathname) ?? new SourceMap(JSON.parse(readFileSync(url, "utf8")));
-      maps.set(url.pathname, map);
-      const found = map.findOrigin(Number(line), Number(column));
-      if (!("fileName" in found)) return place;
-      return `${fileURLToPath(new URL(found.fileName, url))}:${found.lineNumber}:${found.columnNumber}`;
-    } catch {
-      return place; // the error that is being logged matters more
-    }
-  });
+function withSourceLine(rest: string, dir: string): string {
+  const [place = "", name, line, column] = PLACE.exec(rest) ?? [];
+  try {
+    const file = `${dir}/${name}.map`;
+    const map = maps.get(file) ?? new SourceMap(JSON.parse(readFileSync(file, "utf8")));
+    maps.set(file, map);
+    const found = map.findOrigin(Number(line), Number(column));
+    if ("fileName" in found)
+      return `${resolve(dir, found.fileName)}:${found.lineNumber}:${found.columnNumber}${rest.slice(place.length)}`;
+  } catch {
+    // The error that is being shown matters more.
+  }
+  return `${dir}/${rest}`;
 }
 
-/**
- * Leaves the mapping of stacks to the log, which does it for errors only. Node.js maps every stack that is read, and
- * grpc-js reads one for each failed call: that would stall a manager just when its leader is lost.
- */
-export function mapOnlyLoggedErrors(): void {
-  if (import.meta.url.endsWith(".js")) process.setSourceMapsEnabled(false);
+/** The first use takes up to a second. An error's message may quote anything, so only maps beside the program are read. */
+export function withSourceLines(stack: string): string {
+  const dir = import.meta.dirname;
+  const [first = "", ...frames] = stack.split(`${dir}/`);
+  return first + frames.map((rest) => withSourceLine(rest, dir)).join("");
 }

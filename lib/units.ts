@@ -20,7 +20,7 @@ export function parseDuration(text: string): number {
   if (text === "0") return 0;
   const sign = text.startsWith("-") ? -1 : 1;
   const body = text.replace(/^[+-]/, "");
-  const part = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)/y;
+  const part = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|ms|s|m|h)/y;
   let total = 0;
   let end = 0;
   for (let match = part.exec(body); match; match = part.exec(body)) {

@@ -44,7 +44,7 @@ export function inert(text: string): string {
       // Schemes of URLs, and emoji codes.
       .replaceAll(/:(?=\S)/g, "∶")
       // Bare domains and addresses become links too.
-      .replaceAll(/(?<=\S)[.。](?=[^\s\d.()"',;])|(?<=www)\.(?=\d)/gi, "[.]")
+      .replaceAll(/(?<=\S)[.\u3002](?=[^\s\d.()"',;])|(?<=www)\.(?=\d)/gi, "[.]")
       .replaceAll(/(?<=\d\.\d{1,3}\.\d{1,3})\.(?=\d)/g, "[.]")
   );
 }

@@ -8,7 +8,6 @@ import { exitStatus, messageOf } from "../lib/errors.ts";
 import { lingerAdvice } from "../lib/advice.ts";
 import { openLog, type Logger } from "../lib/log.ts";
 import { LOG_FILE_CHECK_MS, rotateLogFile } from "../lib/log-file.ts";
-import { mapOnlyLoggedErrors } from "../lib/source-lines.ts";
 import { buildVersion } from "../lib/version.ts";
 import { systemRandom } from "../lib/random.ts";
 import { Departure } from "../proto/generated.ts";
@@ -131,7 +130,6 @@ command.addCommand(raftCommand(paths.stateDir, systemClock));
 command.addCommand(verifyBackupCommand(systemClock));
 command.command("engine-stopped <dir> [containers...]", { hidden: true }).action(reportEngineStop);
 process.on("uncaughtException", (error) => fail(openLog({}), error));
-mapOnlyLoggedErrors();
 command.parseAsync(process.argv).catch((error: unknown) => {
   process.stderr.write(`swarmd: ${messageOf(error)}\n`);
   process.exitCode = exitStatus(error);

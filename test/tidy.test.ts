@@ -220,6 +220,8 @@ describe("the source tree", () => {
       /^tools\/(?!demo\/)/,
       /^docs\/examples\//,
       /-thread\.ts$/,
+      // The build injects it.
+      /^lib\/map-uncaught\.ts$/,
       /\/(?:launch|fabric|socket|stack)-entry\.ts$/,
       /^tools\/demo\/(?:counter|replica)\.ts$/,
       // In-memory versions of what is on disk, for simulations.

@@ -1,4 +1,5 @@
 /** Builds `dist/` (docs/decisions/0008-bundles.md). tsc checks the types, not this script. */
+import { isAscii } from "node:buffer";
 import { execFile } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
@@ -7,7 +8,7 @@ import { build, type BuildOptions, type Metafile } from "esbuild";
 import { SWARMD_NODE_FLAGS } from "../lib/node-flags.ts";
 import { buildMetadata } from "./build-metadata.ts";
 import { noticesOf } from "./notices.ts";
-import { commandStarter, starter, type Command } from "./starter.ts";
+import { commandStarter, type Command } from "./starter.ts";
 
 const ROOT = path.join(import.meta.dirname, "..");
 const DIST = path.join(ROOT, "dist");
@@ -38,28 +39,38 @@ const FOR_NODE: BuildOptions = {
 /** Bundles into `dist/<folder>`. */
 async function bundle(folder: string, options: BuildOptions): Promise<Metafile> {
   const { metafile } = await build({
+    format: "esm",
     ...options,
     absWorkingDir: ROOT,
     outdir: path.join(DIST, folder),
     bundle: true,
-    format: "esm",
     metafile: true,
     logLevel: "warning",
   });
   return metafile;
 }
 
-/** Builds `<folder>/main.ts` and its `helpers`. They share their modules, and each loads only those that it needs. */
+/** Builds `<folder>/main.ts` and its `helpers`, each into one file. A module in it runs when it is first imported. */
 async function buildProgram(
   folder: string,
   command: Command,
   helpers: readonly string[] = [],
 ): Promise<Metafile> {
+  const entries = helpers.map((file) => [path.basename(file, ".ts"), file]);
   const metafile = await bundle(folder, {
     ...FOR_NODE,
-    entryPoints: [`${folder}/main.ts`, ...helpers],
-    entryNames: "[name].bundle",
-    splitting: true,
+    entryPoints: { "main.bundle": `${folder}/main.ts`, ...Object.fromEntries(entries) },
+    // In one ES module, all packages would be loaded at the start.
+    format: "cjs",
+    define: {
+      ...FOR_NODE.define,
+      "import.meta.dirname": "__dirname",
+      "import.meta.filename": "__filename",
+      "import.meta.url": "__url",
+    },
+    // A directive counts only at the beginning of the file.
+    banner: { js: '"use strict";const __url=require("node:url").pathToFileURL(__filename).href;' },
+    inject: ["lib/map-uncaught.ts"],
     // Comments and indentation are a fifth of the code, and stack traces name the sources. Names stay.
     minifyWhitespace: true,
     // Node.js prints the built line of an uncaught error.
@@ -67,10 +78,13 @@ async function buildProgram(
     sourcemap: "linked",
     sourcesContent: false,
   });
+  // V8 keeps the source of a script, with two bytes for each character unless all are ASCII.
+  for (const file of Object.keys(metafile.outputs).filter((one) => one.endsWith(".js")))
+    if (!isAscii(fs.readFileSync(path.join(ROOT, file))))
+      throw new Error(`${file} is not ASCII: use \\u escapes in regular expressions`);
   const main = commandStarter("./main.bundle.js", command);
   fs.writeFileSync(path.join(DIST, folder, "main.js"), main, { mode: 0o755 });
-  for (const name of helpers.map((helper) => path.basename(helper, ".ts")))
-    fs.writeFileSync(path.join(DIST, folder, `${name}.js`), starter(`./${name}.bundle.js`));
+  fs.writeFileSync(path.join(DIST, folder, "package.json"), '{ "type": "commonjs" }\n');
   return metafile;
 }
 

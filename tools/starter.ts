@@ -12,14 +12,6 @@ export interface Command {
 }
 
 /**
- * The text of a file that runs `module` with source maps. Node.js applies them only to modules that it loads after they
- * are turned on, and only in that thread.
- */
-export function starter(module: string): string {
-  return `process.setSourceMapsEnabled(true);\nimport(${JSON.stringify(module)});\n`;
-}
-
-/**
  * The first lines of an executable file. `env` passes flags only with `-S`, which BusyBox (Alpine Linux) lacks, so a
  * shell passes them: the second line is a command to the shell, and a string and a comment to Node.js.
  */
@@ -29,7 +21,7 @@ function interpreterLines(flags: readonly string[]): string {
 }
 
 /**
- * The text of an executable {@link starter} that first checks the version of Node.js, because an older one would report
+ * The text of an executable file that runs `module`. It first checks the version of Node.js, because an older one would report
  * syntax errors in `module`. Node.js 10 can parse it.
  */
 export function commandStarter(module: string, { name, flags }: Command): string {
@@ -45,5 +37,6 @@ if (!isNewEnough) {
     process.versions.node + ": see https://nodejs.org");
   process.exit(1);
 }
-${starter(module)}`;
+require(${JSON.stringify(module)});
+`;
 }

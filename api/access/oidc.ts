@@ -3,12 +3,15 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import https from "node:https";
-import * as openid from "openid-client";
+import type * as Openid from "openid-client";
 import { CALLBACK_PATH } from "../../lib/dashboard-login.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { PROVIDER_USER_PREFIX } from "../../model/access.ts";
 import type { IdentityProviderSpec } from "../../proto/generated.ts";
 import { badRequest, RequestError } from "../request-error.ts";
+
+/** Set by {@link OidcClient.discover}. The package is only an ES module, which the built program cannot require. */
+let openid: typeof Openid;
 
 const REQUEST_SECONDS = 10;
 const RESPONSE_BYTES_MAX = 1 << 20;
@@ -36,7 +39,7 @@ export interface ProviderUser {
 type Claims = Readonly<Record<string, unknown>>;
 
 /** Node's own `fetch` cannot be given a CA. This one follows no redirects. */
-function fetchTrusting(ca: string | undefined): openid.CustomFetch {
+function fetchTrusting(ca: string | undefined): Openid.CustomFetch {
   return async (url, { method, headers, body, signal }) => {
     const request = https.request(url, { method, headers, signal, ca, agent: false });
     // After the response has begun, it reports errors too.
@@ -104,7 +107,7 @@ function nameOf(nameClaim: string, token: Claims, info: Claims): string | undefi
  * RFC 6749 has the ID and the secret form-encoded within Basic, but Google, GitLab and Gitea do not decode them. The library
  * even encodes `-`, `_` and `.`. Unreserved characters mean the same with and without decoding, so they stay as they are.
  */
-function basicAuth(secret: string): openid.ClientAuth {
+function basicAuth(secret: string): Openid.ClientAuth {
   return (_server, { client_id: clientId }, _body, headers) => {
     const pair = [clientId, secret].map(encodeURIComponent).join(":");
     headers.set("authorization", `Basic ${Buffer.from(pair).toString("base64")}`);
@@ -114,17 +117,18 @@ function basicAuth(secret: string): openid.ClientAuth {
 /** A provider whose metadata has been read. */
 export class OidcClient {
   readonly #spec: IdentityProviderSpec;
-  readonly #config: openid.Configuration;
+  readonly #config: Openid.Configuration;
 
-  private constructor(spec: IdentityProviderSpec, config: openid.Configuration) {
+  private constructor(spec: IdentityProviderSpec, config: Openid.Configuration) {
     this.#spec = spec;
     this.#config = config;
   }
 
   /** Throws 503 if the provider does not answer as the issuer. */
   static async discover(spec: IdentityProviderSpec, secret: string): Promise<OidcClient> {
+    openid = await import("openid-client");
     // Basic is the default of OpenID Connect Discovery 1.0, section 3.
-    const authenticate: openid.ClientAuth = (server, ...rest) => {
+    const authenticate: Openid.ClientAuth = (server, ...rest) => {
       const offersBasic =
         server.token_endpoint_auth_methods_supported?.includes("client_secret_basic") ?? true;
       const isBasic = spec.clientAuth === "" ? offersBasic : spec.clientAuth === "basic";

@@ -96,4 +96,5 @@ async function main(job: StackJob): Promise<void> {
   }
 }
 
-await main(workerData as StackJob);
+// A failure ends the thread with an error.
+void main(workerData as StackJob);

@@ -4,6 +4,7 @@ import type { TlsMaterial } from "../../../proto/node-tls.ts";
 import type { CommittedEntry, LogEnd, RaftMember, RaftStatus } from "../../index.ts";
 import type { DataKey } from "../keys/data-cipher.ts";
 import type { SnapshotContent, SnapshotKey } from "../snapshots/snapshot-store.ts";
+import { withSourceLines } from "../../../lib/source-lines.ts";
 
 /** A SwarmError as plain data, which survives structured cloning. */
 export interface PortError {
@@ -16,7 +17,7 @@ export interface PortError {
 
 export function toPortError(error: unknown): PortError {
   if (!(error instanceof SwarmError)) {
-    const stack = error instanceof Error ? error.stack : undefined;
+    const stack = error instanceof Error ? withSourceLines(error.stack ?? "") : undefined;
     return { ...portError("internal", messageOf(error)), ...(stack && { stack }) };
   }
   const { code, message, details } = error;

@@ -4,7 +4,6 @@ import { systemClock } from "../../../lib/clock.ts";
 import { openLog, type LogLevel } from "../../../lib/log.ts";
 import { systemRandom } from "../../../lib/random.ts";
 import { assert } from "../../../lib/assert.ts";
-import { mapOnlyLoggedErrors } from "../../../lib/source-lines.ts";
 import { BoundMember, type MemberOptions } from "../bound-member.ts";
 import { toPortError, type DriverPort, type FromDriver, type ToDriver } from "../driver/port.ts";
 import type { MemberIdentity } from "../member-file.ts";
@@ -24,7 +23,6 @@ function tell(message: FromThread): void {
 }
 
 async function main({ options, logLevel }: ThreadData): Promise<void> {
-  mapOnlyLoggedErrors();
   const destination = { write: (line: string) => tell({ kind: "log", line }) };
   const modules = {
     clock: systemClock,

@@ -13,7 +13,7 @@ import { openLog } from "../../../lib/log.ts";
 import { errorsFileOf } from "../keeper.ts";
 import { systemRandom as random } from "../../../lib/random.ts";
 import { ENGINE_MAX_MS } from "./driver.ts";
-import { openFabricProcess } from "./fabric-process.ts";
+import { openFabricProcess, type FabricProcess } from "./fabric-process.ts";
 import { serveRequest } from "./fabric-server.ts";
 import { CALL_PREFIX, SOCKET_NAME } from "./protocol.ts";
 
@@ -47,31 +47,46 @@ every(
   () => void rotateLogFile(errorsFileOf(process.execPath, dir), process.stderr.fd),
 );
 const options = { dir, file: flags.namespace, userNamespace: Number(flags["user-namespace"]) };
-const fabric = await openFabricProcess(options, { clock, random, log, exit }).catch(
-  (error: unknown) => {
-    log.error(
-      { reason: messageOf(error) },
-      "the network namespace of the overlays cannot be opened",
-    );
-    process.exit(1);
-  },
-);
-
-const server = createServer({ requestTimeout: 0 }, (request, response) => {
-  requests.lastMs = clock.monotonic();
-  const kind = request.url === `${CALL_PREFIX}wait` ? "waiting" : "open";
-  requests[kind]++;
-  response.once("close", () => {
-    requests[kind]--;
-    if (isExiting) exitWhenDone();
-  });
-  void serveRequest(request, response, fabric);
+const server = createServer({ requestTimeout: 0 });
+let fabric: FabricProcess;
+void openFabricProcess(options, { clock, random, log, exit }).then(serve, (error: unknown) => {
+  log.error({ reason: messageOf(error) }, "the network namespace of the overlays cannot be opened");
+  process.exit(1);
 });
-if (isActivated) server.listen({ fd: ACTIVATED_FD });
-else {
-  rmSync(join(dir, SOCKET_NAME), { force: true });
-  // The path of a socket is limited to 107 bytes, which that of the directory may exceed.
-  server.listen(`/proc/self/fd/${openSync(dir, "r")}/${SOCKET_NAME}`);
+
+function serve(opened: FabricProcess): void {
+  fabric = opened;
+  server.on("request", (request, response) => {
+    requests.lastMs = clock.monotonic();
+    const kind = request.url === `${CALL_PREFIX}wait` ? "waiting" : "open";
+    requests[kind]++;
+    response.once("close", () => {
+      requests[kind]--;
+      if (isExiting) exitWhenDone();
+    });
+    void serveRequest(request, response, fabric);
+  });
+  if (isActivated) server.listen({ fd: ACTIVATED_FD });
+  else {
+    rmSync(join(dir, SOCKET_NAME), { force: true });
+    // The path of a socket is limited to 107 bytes, which that of the directory may exceed.
+    server.listen(`/proc/self/fd/${openSync(dir, "r")}/${SOCKET_NAME}`);
+  }
+
+  process.on("exit", () => fabric.save());
+  for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, exit);
+  every(clock, CHECK_MS, () => {
+    exitIfUnneeded().catch((error: unknown) =>
+      log.warn({ reason: messageOf(error) }, "the overlays' namespace cannot be checked"),
+    );
+  });
+  every(clock, ENGINE_MAX_MS, () => {
+    fabric.driver
+      .sweep()
+      .catch((error: unknown) =>
+        log.warn({ reason: messageOf(error) }, "the links of ended containers cannot be deleted"),
+      );
+  });
 }
 
 function exit(): void {
@@ -87,21 +102,6 @@ function exitWhenDone(): void {
   if (requests.open === 0)
     void fabric.driver.settled().then(() => requests.open === 0 && process.exit(0));
 }
-
-process.on("exit", () => fabric.save());
-for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, exit);
-every(clock, CHECK_MS, () => {
-  exitIfUnneeded().catch((error: unknown) =>
-    log.warn({ reason: messageOf(error) }, "the overlays' namespace cannot be checked"),
-  );
-});
-every(clock, ENGINE_MAX_MS, () => {
-  fabric.driver
-    .sweep()
-    .catch((error: unknown) =>
-      log.warn({ reason: messageOf(error) }, "the links of ended containers cannot be deleted"),
-    );
-});
 
 /** A missing directory means the node is gone. If the keeper is gone, the next process creates a new fabric. */
 async function exitIfUnneeded(): Promise<void> {

@@ -18,7 +18,7 @@ const CLIENT_VARIABLE = "DOCKER_HOST";
  */
 export async function openEngineClient(dockerHost: string): Promise<Docker> {
   // Loaded on demand, as it is by far the largest dependency.
-  const { default: Client } = await import("dockerode");
+  const { Client } = await import("./dockerode.ts");
   const url = new URL(dockerHost);
   const previous = process.env[CLIENT_VARIABLE];
   delete process.env[CLIENT_VARIABLE];
