@@ -8,25 +8,17 @@ import type { Tools } from "../tools.ts";
 const MTU = 65_000;
 /** The fabric's routing table for packets with {@link TO_HOST_MARK}. */
 const TO_HOST_TABLE = 83;
+const SETTINGS = "/proc/sys/net";
 
 /** A required setting of a namespace. */
 interface Fact {
   readonly part: KernelPart;
   readonly name: string;
-  /** Whether the output of {@link SHOW} contains it. */
+  /** Whether the output of {@link show} contains it. */
   readonly holds: (shown: string) => boolean;
   /** Shell command that applies it. */
   readonly fix: string;
 }
-
-/** Prints a namespace's current values of these settings; its arguments are the link's device and the settings. */
-const SHOW = String.raw`
-  device=$1; shift
-  ip -o link show dev $device; ip -o address show up dev $device
-  for version in 4 6; do
-    { ip -$version route show table all dev $device; ip -$version rule show; } | sed "s/^/ip -$version /"
-  done
-  cd /proc/sys/net && grep -H . "$@"; true`;
 
 /** Keeps the link between the host's namespace and the fabric, the fabric's routes to it, and forwarding on both sides. */
 export class Uplink implements ComparingReconciler {
@@ -73,7 +65,7 @@ export class Uplink implements ComparingReconciler {
     const differences: Difference[] = [];
     for (const [tools, device, facts] of sides) {
       const settings = facts.flatMap(({ part, name }) => (part === "setting" ? name : []));
-      const shown = await tools.run("sh", ["-c", SHOW, "sh", device, ...settings]);
+      const shown = await show(tools, device, families, settings);
       const missing = facts.filter(({ holds }) => !holds(shown));
       differences.push(
         ...missing.map(({ part, name }) => ({ part, name, expected: name, actual: "" })),
@@ -86,18 +78,39 @@ export class Uplink implements ComparingReconciler {
   }
 }
 
+/**
+ * A namespace's settings, and its link's addresses, routes and rules after the command for their IP version, such as
+ * `ip -4`. What does not exist makes the programs fail, and is left out.
+ */
+async function show(
+  tools: Tools,
+  device: string,
+  families: readonly Family[],
+  settings: readonly string[],
+): Promise<string> {
+  // The order matters: after `link show`, the `address show` of a batch prints no addresses of a named device.
+  const batch = `address show up dev ${device}
+    link show dev ${device}
+    route show table all dev ${device}
+    rule show\n`;
+  const files = settings.map((path) => `${SETTINGS}/${path}`);
+  let { out: shown } = await tools.try("grep", ["-H", ".", ...files]);
+  for (const family of families) {
+    const version = family === IPV4 ? "-4" : "-6";
+    const { out } = await tools.try("ip", [version, "-oneline", "-force", "-batch", "-"], batch);
+    shown += out.replaceAll(/^(?=.)/gm, `ip ${version} `);
+  }
+  return shown;
+}
+
 function has(part: KernelPart, name: string, pattern: string, fix: string): Fact {
   const expression = new RegExp(pattern, "m");
   return { part, name, holds: (shown) => expression.test(shown), fix };
 }
 
 function setting(path: string, value: number, before = ""): Fact {
-  return has(
-    "setting",
-    path,
-    `^${path}:${value}$`,
-    `${before}echo ${value} >/proc/sys/net/${path}`,
-  );
+  const file = `${SETTINGS}/${path}`;
+  return has("setting", path, `^${file}:${value}$`, `${before}echo ${value} >${file}`);
 }
 
 function address(device: string, ip: string): Fact {
