@@ -41,6 +41,13 @@ export interface OverlayPaths {
   readonly lostAddresses?: ReadonlyMap<string, string>;
 }
 
+/**
+ * - `look` changes nothing
+ * - `repair` reports the differences before and after a repair
+ * - `routine` takes the place of the next periodic comparison, and reports what that could not repair
+ */
+export type InspectionKind = "look" | "repair" | "routine";
+
 /** Entries that other programs had changed, found and repaired in one pass. */
 export interface Mending {
   readonly atMs: number;
@@ -110,8 +117,8 @@ export interface DataPlane {
   /** Monotonic time of the last packet from another node at this overlay address; 0 = never. */
   heardAt(address: string): number;
   readonly probe: SendProbes;
-  /** Compares the node's whole configuration with the maps, and repairs it if asked to. */
-  inspect(isRepair: boolean): Promise<Inspection>;
+  /** Compares the node's whole configuration with the maps. */
+  inspect(kind: InspectionKind): Promise<Inspection>;
   /**
    * How a task that has its addresses joins its networks. `maps` contains each of these networks, with this node as
    * a member.

@@ -10,7 +10,7 @@ import {
   type SilentPeer,
 } from "../../../proto/generated.ts";
 import type { Observation } from "../../conditions/damper.ts";
-import type { DataPlane, OverlayPaths } from "../data-plane.ts";
+import type { DataPlane, InspectionKind, OverlayPaths } from "../data-plane.ts";
 import { diagnoseNetworks } from "./diagnose.ts";
 import { LastingFaults } from "./lasting-faults.ts";
 import { measurePaths, WAIT_MS } from "./measure-paths.ts";
@@ -115,7 +115,7 @@ export class NetworkDoctor {
 
   /** Examines everything, and first repairs what the node can repair, if `isRepair`. */
   examine(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport> {
-    return this.#turns.run(() => this.#examine(isRepair, signal));
+    return this.#turns.run(() => this.#examine(isRepair ? "repair" : "look", signal));
   }
 
   /** Whether to check in every round. A program that changed Skep's rules may have changed the engine's too. */
@@ -138,16 +138,16 @@ export class NetworkDoctor {
       this.#note([]);
       return;
     }
-    const { findings } = await this.examine(false, signal);
+    const { findings } = await this.#turns.run(() => this.#examine("routine", signal));
     const causes = findings.map(({ cause }) => cause).join("; ");
     if (causes !== this.#told && causes !== "")
       this.#modules.log.warn({ causes }, "this node's networks have faults");
     this.#told = causes;
   }
 
-  async #examine(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport> {
+  async #examine(kind: InspectionKind, signal: AbortSignal): Promise<NetworkReport> {
     const { plane, clock } = this.#modules;
-    const inspection = await plane.inspect(isRepair);
+    const inspection = await plane.inspect(kind);
     signal.throwIfAborted();
     const overlays = plane.paths();
     const mute = await this.#muteAddresses(overlays, signal);

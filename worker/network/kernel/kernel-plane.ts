@@ -11,7 +11,7 @@ import { SerialQueue } from "../../../lib/serial-queue.ts";
 import { isEncrypted } from "../../../model/overlay.ts";
 import type { EncryptionKey, NodeNetworking, Task } from "../../../proto/generated.ts";
 import type { TaskNetwork } from "../../runtime/runtime.ts";
-import type { DataPlane, Inspection, NetworkCounts, OverlayPaths } from "../data-plane.ts";
+import type { DataPlane, Inspection, InspectionKind, NetworkCounts, OverlayPaths } from "../data-plane.ts";
 import { sendProbes, type SendProbes } from "../doctor/probe.ts";
 import { Fabric } from "../fabric/fabric.ts";
 import type { Overlay, OverlayDelta, OverlayMaps } from "../overlays.ts";
@@ -104,6 +104,8 @@ export class KernelPlane implements DataPlane {
   readonly #closing = new AbortController();
   /** The current maps were once fully applied, so any difference is an external change. */
   #wasApplied = false;
+  /** Whether the last comparison found differences. */
+  #hasRepaired = false;
   /** Whether the host was checked for the layout of version 0.2.0. */
   #isUpgraded = false;
   /** Whether the kernel is known to have overlay state. */
@@ -219,13 +221,15 @@ export class KernelPlane implements DataPlane {
     return answers;
   }
 
-  inspect(isRepair: boolean): Promise<Inspection> {
+  inspect(kind: InspectionKind): Promise<Inspection> {
     return this.#turns.run(async () => {
       const { inUse } = this.#copies;
-      const found = await compareAll(this.#parts, inUse);
       this.#restsUntil.clear();
-      if (isRepair) await this.#reconcile();
-      const left = isRepair ? await compareAll(this.#parts, inUse) : found;
+      if (kind === "routine" && !this.#closing.signal.aborted) await this.#reconcile();
+      const isKnownWell = kind === "routine" && this.#state === "applied" && !this.#hasRepaired;
+      const found = isKnownWell ? [] : await compareAll(this.#parts, inUse);
+      if (kind === "repair") await this.#reconcile();
+      const left = kind === "repair" ? await compareAll(this.#parts, inUse) : found;
       if (await this.#checkTasks()) {
         await sleep(this.#modules.clock, LOST_AFTER_MS + 1, NEVER);
         await this.#checkTasks();
@@ -341,6 +345,7 @@ export class KernelPlane implements DataPlane {
       ...(hasPaused ? [() => resumeClients(tools)] : []),
     ];
     failures.push(...(await attempt([...repairs, ...last])));
+    this.#hasRepaired = names.length > 0;
     if (this.#wasApplied && names.length > 0) {
       this.#repairs.add(names, clock.monotonic());
       const fields = { entries: names.slice(0, NAMED_MAX), count: names.length };
