@@ -114,7 +114,7 @@ export interface DataPlane {
   review(): void;
   /** The overlays in use here; empty on a node without overlays. */
   paths(): readonly OverlayPaths[];
-  /** Monotonic time of the last packet from another node at this overlay address; 0 = never. */
+  /** Monotonic time of the last packet from another node at this overlay address; 0 = never. Current only while probes are lost. */
   heardAt(address: string): number;
   readonly probe: SendProbes;
   /** Compares the node's whole configuration with the maps. */

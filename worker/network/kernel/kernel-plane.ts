@@ -50,6 +50,8 @@ const RETRY_MS = 1_000;
  * changes of all networks are applied one after the other: one that keeps failing must not block the others.
  */
 const SYNC_MAX_MS = 5_000;
+/** For how long after a lost probe it matters which nodes are heard, milliseconds: longer than a path takes to recover. */
+const LISTENING_MS = 60_000;
 const WAITING_MAX = 100;
 
 const NEVER = new AbortController().signal;
@@ -121,6 +123,7 @@ export class KernelPlane implements DataPlane {
   #failures: readonly string[] = [];
   /** When other nodes were last heard, by address. */
   #heard: ReadonlyMap<string, number> = new Map();
+  #lostProbeAt = -Infinity;
   #isEnginePrivate: Promise<boolean> | undefined;
 
   constructor(options: KernelPlaneOptions, modules: KernelPlaneModules) {
@@ -210,6 +213,8 @@ export class KernelPlane implements DataPlane {
     if (!this.#parts || probes.length === 0) return probes.map(() => undefined);
     const socket = await this.#parts.fabric.probeSocket();
     const answers = await sendProbes(probes, waitMs, { ...this.#modules, socket }, signal);
+    if (answers.includes(undefined)) this.#lostProbeAt = clock.monotonic();
+    if (clock.monotonic() - this.#lostProbeAt > LISTENING_MS) return answers;
     const peers = this.paths().flatMap((overlay) =>
       [...overlay.peers.values()].map(({ address }) => address),
     );
