@@ -52,12 +52,18 @@ function publishedPorts({ endpoint }: Task): readonly PortConfig[] {
   );
 }
 
-async function untilPublishing(tasks: RunningTasks, signal: AbortSignal): Promise<void> {
-  const publishes = ({ task }: RunningTask): boolean => publishedPorts(task).length > 0;
-  if (tasks.runners().some(publishes)) return;
+/** Returns when a task with published ports has neither ended nor been seen to listen. */
+async function untilUnchecked(
+  tasks: RunningTasks,
+  listens: (taskId: string) => boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  const isUnchecked = ({ task, status }: RunningTask): boolean =>
+    status.state <= TaskState.RUNNING && publishedPorts(task).length > 0 && !listens(task.id);
+  if (tasks.runners().some(isUnchecked)) return;
   let release = (): void => {};
   const found = new Promise<void>((resolve) => {
-    release = tasks.onTask((one) => publishes(one) && resolve());
+    release = tasks.onTask((one) => isUnchecked(one) && resolve());
   });
   await abortable(found, signal).finally(release);
 }
@@ -87,8 +93,9 @@ export async function watchListening(
   /** Findings by task; the task checked last comes last. */
   const found = new Map<string, ReadonlyMap<string, string>>();
   let reported: ReadonlyMap<string, string> = new Map();
+  const listens = (taskId: string): boolean => found.get(taskId)?.size === 0;
   for (;;) {
-    if (found.size === 0) await untilPublishing(running, signal);
+    if (reported.size === 0) await untilUnchecked(running, listens, signal);
     await sleep(clock, LOOK_MS, signal);
     const tasks = new Map(
       running

@@ -67,8 +67,13 @@ describe("a published port that no program listens on", () => {
     await clock.advance(1_000);
     assert.deepEqual(troubles.list(), []);
 
+    looks = 0;
+    await clock.advance(60_000);
+    assert.equal(looks, 0, "nor does one whose tasks all listen");
+
     listening.clear();
     running = [{ task: { ...task, id: "t2" }, status }];
+    for (const listener of listeners) listener(running[0]!);
     await clock.advance(1_000);
     assert.equal(troubles.size, 1);
     running = [];
