@@ -1,9 +1,11 @@
-import { access, constants, open, readFile, realpath, stat, statfs } from "node:fs/promises";
+import { access, constants, open, realpath, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import { abortable } from "../../lib/abort.ts";
+import { BoundedMap } from "../../lib/bounded-map.ts";
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { messageOf } from "../../lib/errors.ts";
+import { textOf } from "../runtime/proc.ts";
 import type { Observation } from "./damper.ts";
 import type { NodeConditions } from "./node-conditions.ts";
 import { diskPressure, memoryPressure, type DiskState, type Supply } from "./pressure.ts";
@@ -29,10 +31,17 @@ export interface Machine {
   memory(): Promise<Supply | undefined>;
 }
 
+/** By device and directory. Finding one takes a call for each directory above, and each call wakes two threads. */
+const mountPoints = new BoundedMap<string, string>(100);
+
 async function mountPointOf(path: string): Promise<string> {
+  const { dev } = await stat(path);
+  const key = `${dev} ${path}`;
+  const known = mountPoints.get(key);
+  if (known !== undefined) return known;
   let point = await realpath(path);
-  const { dev } = await stat(point);
   while (point !== "/" && (await stat(dirname(point))).dev === dev) point = dirname(point);
+  mountPoints.set(key, point);
   return point;
 }
 
@@ -57,12 +66,12 @@ export const thisMachine: Machine = {
       inodes: { free: ffree, total: files },
     };
   },
-  async memory() {
-    const text = await readFile("/proc/meminfo", "latin1").catch(() => "");
+  memory() {
+    const text = textOf("/proc/meminfo");
     const bytes = (name: string): number =>
       Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(text)?.[1]) * 1024;
     const supply = { free: bytes("MemAvailable"), total: bytes("MemTotal") };
-    return Number.isNaN(supply.free + supply.total) ? undefined : supply;
+    return Promise.resolve(Number.isNaN(supply.free + supply.total) ? undefined : supply);
   },
 };
 
