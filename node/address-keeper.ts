@@ -203,11 +203,10 @@ export class AddressKeeper {
   ): Promise<SavedMembership> {
     const host = hostAddresses();
     // Only a manager that answers counts: while a tunnel is down, its addresses are routed through another interface.
-    const ways = needsDetection(saved, host) ? [...new Set(managers)].map(localAddressTowards) : [];
-    const detected = await abortable(
-      Promise.any(ways).catch(() => ""),
-      signal,
-    );
+    const detect = (): Promise<string> =>
+      Promise.any([...new Set(managers)].map(localAddressTowards)).catch(() => "");
+    const detected = needsDetection(saved, host) ? await abortable(detect(), signal) : "";
+    signal.throwIfAborted();
     const now = followed(saved, host, detected);
     if (now !== saved)
       this.#modules.log.info(
