@@ -157,6 +157,19 @@ describe("a node's network doctor, on two hosts", () => {
     for (const host of HOSTS) await isWell(host);
   });
 
+  it("repairs changes in its periodic examination, which replaces a comparison", async () => {
+    const { plane } = fixture.host(0);
+    const before = await plane.call("mended", undefined);
+    await fixture.inFabric(0, "ip", "rule", "del", "pref", "10");
+    // This data plane never compares by itself.
+    await plane.call("watch", undefined);
+    await eventually(
+      "it is repaired",
+      async () => (await plane.call("mended", undefined)) > before,
+    );
+    await isWell(0);
+  });
+
   it("finds the path MTU over a narrower link, and suggests the command to adapt to it", async () => {
     // The port also takes a VLAN tag of four bytes. A switch that filters packets would fragment them.
     const filter = "/proc/sys/net/bridge/bridge-nf-call-iptables";

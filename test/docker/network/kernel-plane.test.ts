@@ -465,6 +465,9 @@ describe("the kernel's data plane, on three hosts", () => {
         [inFabric, "ip link set ovvx4097 address 02:00:00:00:00:01"],
         [inFabric, `ip neigh del ${red.address(21)} dev ovvx4097`],
         [inFabric, "ip rule del pref 10"],
+        [inFabric, "ip route del default table 83"],
+        [inFabric, "ip address flush dev uplink"],
+        [onHost, "sysctl net.ipv4.ip_forward=0"],
         [inFabric, "nft flush chain ip skep filter-forward"],
       ] as const;
       const published = {

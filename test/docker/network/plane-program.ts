@@ -27,6 +27,7 @@ const BLOCKED_MS = 3_000;
 
 let plane: KernelPlane | undefined;
 let doctor: NetworkDoctor | undefined;
+let rounds: Promise<void> | undefined;
 let client: FabricClient | undefined;
 let maps: OverlayMaps = new Map();
 
@@ -95,9 +96,9 @@ const calls = {
     doctor = new NetworkDoctor({ nodeId, roundMs: DOCTOR_ROUND_MS }, { ...modules, plane });
   },
 
-  /** Starts the rounds of the doctor. */
+  /** Starts the rounds of the doctor, unless they run. */
   watch(): void {
-    void doctor?.run(new AbortController().signal);
+    rounds ??= doctor?.run(new AbortController().signal);
   },
 
   examine({ isRepair }: { readonly isRepair: boolean }): Promise<NetworkReport> {

@@ -11,7 +11,13 @@ import { SerialQueue } from "../../../lib/serial-queue.ts";
 import { isEncrypted } from "../../../model/overlay.ts";
 import type { EncryptionKey, NodeNetworking, Task } from "../../../proto/generated.ts";
 import type { TaskNetwork } from "../../runtime/runtime.ts";
-import type { DataPlane, Inspection, InspectionKind, NetworkCounts, OverlayPaths } from "../data-plane.ts";
+import type {
+  DataPlane,
+  Inspection,
+  InspectionKind,
+  NetworkCounts,
+  OverlayPaths,
+} from "../data-plane.ts";
 import { sendProbes, type SendProbes } from "../doctor/probe.ts";
 import { Fabric } from "../fabric/fabric.ts";
 import type { Overlay, OverlayDelta, OverlayMaps } from "../overlays.ts";

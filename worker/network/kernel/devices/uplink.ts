@@ -9,12 +9,13 @@ const MTU = 65_000;
 /** The fabric's routing table for packets with {@link TO_HOST_MARK}. */
 const TO_HOST_TABLE = 83;
 const SETTINGS = "/proc/sys/net";
+const BATCH = ["-oneline", "-force", "-batch", "-"];
 
 /** A required setting of a namespace. */
 interface Fact {
   readonly part: KernelPart;
   readonly name: string;
-  /** Whether the output of {@link show} contains it. */
+  /** Whether the namespace's listings contain it. */
   readonly holds: (shown: string) => boolean;
   /** Shell command that applies it. */
   readonly fix: string;
@@ -59,13 +60,12 @@ export class Uplink implements ComparingReconciler {
     const hasIpv6 = [...all.values()].some(({ ipv6 }) => ipv6 !== "");
     const families = hasIpv6 ? [IPV4, IPV6] : [IPV4];
     const sides = [
-      [this.#host, HOST_END.device, hostFacts(families, this.#fabricFile)],
-      [this.#fabric, FABRIC_END.device, fabricFacts(families)],
+      [this.#host, hostFacts(families, this.#fabricFile), showHost],
+      [this.#fabric, fabricFacts(families), showFabric],
     ] as const;
     const differences: Difference[] = [];
-    for (const [tools, device, facts] of sides) {
-      const settings = facts.flatMap(({ part, name }) => (part === "setting" ? name : []));
-      const shown = await show(tools, device, families, settings);
+    for (const [tools, facts, show] of sides) {
+      const shown = (await showSettings(tools, facts)) + (await show(tools, families));
       const missing = facts.filter(({ holds }) => !holds(shown));
       differences.push(
         ...missing.map(({ part, name }) => ({ part, name, expected: name, actual: "" })),
@@ -78,26 +78,29 @@ export class Uplink implements ComparingReconciler {
   }
 }
 
-/**
- * A namespace's settings, and its link's addresses, routes and rules after the command for their IP version, such as
- * `ip -4`. What does not exist makes the programs fail, and is left out.
- */
-async function show(
-  tools: Tools,
-  device: string,
-  families: readonly Family[],
-  settings: readonly string[],
-): Promise<string> {
-  // The order matters: after `link show`, the `address show` of a batch prints no addresses of a named device.
-  const batch = `address show up dev ${device}
-    link show dev ${device}
-    route show table all dev ${device}
-    rule show\n`;
-  const files = settings.map((path) => `${SETTINGS}/${path}`);
-  let { out: shown } = await tools.try("grep", ["-H", ".", ...files]);
+/** In all listings, what does not exist makes the program fail, and is left out. */
+async function showSettings(tools: Tools, facts: readonly Fact[]): Promise<string> {
+  const files = facts.flatMap(({ part, name }) =>
+    part === "setting" ? `${SETTINGS}/${name}` : [],
+  );
+  return (await tools.try("grep", ["-H", ".", ...files])).out;
+}
+
+async function showHost(tools: Tools): Promise<string> {
+  const { device } = HOST_END;
+  // The order matters: after `link show`, a batch prints no addresses of a named device.
+  const batch = `address show up dev ${device}\nlink show dev ${device}\n`;
+  return (await tools.try("ip", BATCH, batch)).out;
+}
+
+/** Each line begins with the command for its IP version, such as `ip -4`. */
+async function showFabric(tools: Tools, families: readonly Family[]): Promise<string> {
+  const { device } = FABRIC_END;
+  const batch = `address show up dev ${device}\nroute show table all dev ${device}\nrule show\n`;
+  let shown = "";
   for (const family of families) {
     const version = family === IPV4 ? "-4" : "-6";
-    const { out } = await tools.try("ip", [version, "-oneline", "-force", "-batch", "-"], batch);
+    const { out } = await tools.try("ip", [version, ...BATCH], batch);
     shown += out.replaceAll(/^(?=.)/gm, `ip ${version} `);
   }
   return shown;
