@@ -137,12 +137,12 @@ const calls = {
 
   /** Why the node's networks are incomplete; empty if they are not. */
   async failure(): Promise<string> {
-    return (await opened().inspect(false)).failure;
+    return (await opened().inspect("look")).failure;
   },
 
   /** The names of the entries that were repaired lately. */
   async repairs(): Promise<readonly string[]> {
-    return (await opened().inspect(false)).mendings.flatMap(({ names }) => names);
+    return (await opened().inspect("look")).mendings.flatMap(({ names }) => names);
   },
 
   lostTasks(): readonly string[] {
