@@ -265,7 +265,7 @@ describe("the OpenAPI document and a real swarmd", () => {
     await call("POST /skep/v1/teams/:name/quota", { ref: "limited", body: { cpus: "1.5" } });
     await call("POST /skep/v1/teams/:name/domains", { ref: "limited", body: { Add: ["a.test"] } });
     await call("POST /skep/v1/proxy", {
-      body: { Image: "caddy:2", Constraints: ["node.id==none"] },
+      body: { Image: "caddy:2", Constraints: ["node.role==manager"] },
     });
     await call("GET /skep/v1/proxy");
     await call("GET /skep/v1/sites");
