@@ -73,6 +73,7 @@ async function buildProgram(
     inject: ["lib/map-uncaught.ts"],
     // Comments and indentation are a fifth of the code, and stack traces name the sources. Names stay.
     minifyWhitespace: true,
+    minifySyntax: true,
     // Node.js prints the built line of an uncaught error.
     lineLimit: 200,
     sourcemap: "linked",
