@@ -8,7 +8,7 @@ import { hiddenValue, placeholdersIn, unknownValue } from "../../client/compose/
 import { ProblemsError } from "../../client/compose/problems.ts";
 import { sidecarsIn } from "../../client/views/containers.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import { IMAGE_LABEL, imageLabel } from "../../client/compose/service.ts";
+import { imageLabel } from "../../client/compose/service.ts";
 import type { Fallback } from "../../client/compose/source-files.ts";
 import type { StackEdit } from "../../client/stack/edit.ts";
 import { readRevision } from "../../client/stack/kept-files.ts";
@@ -18,6 +18,7 @@ import { failedPrecondition } from "../../lib/errors.ts";
 import { badRequest } from "../request-error.ts";
 import type { Decoded } from "../route-input.ts";
 import { readStack, variablesOf } from "./read-stack.ts";
+import { IMAGE_LABEL } from "../../lib/docker-api/labels.ts";
 
 type Body = Decoded<StackRequest>;
 /** The image label of each deployed service. */

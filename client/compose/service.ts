@@ -16,11 +16,7 @@ import { NAMESPACE_LABEL, serviceNameOf } from "./objects.ts";
 import { pick } from "./present.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
-
-/** Label that keeps the image as the file names it; the spec may have it with its digest. */
-export const IMAGE_LABEL = "com.docker.stack.image";
-/** Label that lists the services that a service waits for. */
-export const DEPENDS_LABEL = "skep.depends-on";
+import { DEPENDS_LABEL, IMAGE_LABEL } from "../../lib/docker-api/labels.ts";
 
 /** {@link IMAGE_LABEL} for any container of a service. */
 export function imageLabel(container: string): string {

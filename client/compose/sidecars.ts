@@ -19,7 +19,7 @@ import { joinedBy } from "./owners.ts";
 import { filled, pick } from "./present.ts";
 import type { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
-import { DEPENDS_LABEL, IMAGE_LABEL } from "./service.ts";
+import { DEPENDS_LABEL, IMAGE_LABEL } from "../../lib/docker-api/labels.ts";
 
 /** A service of the files, read as if it ran by itself. */
 export interface ReadService {

@@ -1,6 +1,6 @@
 import type { FieldChange } from "../../lib/docker-api/stack-types.ts";
 import { isTree } from "../../lib/json-tree.ts";
-import { IMAGE_LABEL } from "../compose/service.ts";
+import { IMAGE_LABEL } from "../../lib/docker-api/labels.ts";
 import type {
   ConfigReference,
   Mount,

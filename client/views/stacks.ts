@@ -3,7 +3,7 @@ import { newestTasks } from "../progress/snapshot.ts";
 import { byName } from "../../lib/by-name.ts";
 import { releaseText } from "./rollout.ts";
 import { inOrder } from "../stack/order.ts";
-import { NAMESPACE_LABEL } from "../compose/objects.ts";
+import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
 import type { DependencyStatus, Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import {
@@ -131,7 +131,7 @@ export function stacksOf(swarm: Swarm): readonly Stack[] {
   const { services, tasks } = swarm;
   const byService = tasksByService(tasks);
   const tasksOf: TasksOf = ({ ID }) => byService.get(ID) ?? [];
-  const groups = groupBy(services, ({ Spec }) => Spec.Labels?.[NAMESPACE_LABEL] ?? "");
+  const groups = groupBy(services, ({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? "");
   groups.delete("");
   return [...groups]
     .map(([name, own]) => {
@@ -149,5 +149,5 @@ export function stacksOf(swarm: Swarm): readonly Stack[] {
 
 /** The stack that the service belongs to; empty if none. */
 export function stackOf({ Spec }: Service): string {
-  return Spec.Labels?.[NAMESPACE_LABEL] ?? "";
+  return Spec.Labels?.[STACK_LABEL] ?? "";
 }

@@ -16,6 +16,12 @@ export const SHARED_LABEL = "skep.shared";
 /** The label with the name of the stack that an object belongs to. */
 export const STACK_LABEL = "com.docker.stack.namespace";
 
+/** Label that keeps the image as the file names it; the spec may have it with its digest. */
+export const IMAGE_LABEL = "com.docker.stack.image";
+
+/** Label that lists the services that a service waits for. */
+export const DEPENDS_LABEL = "skep.depends-on";
+
 /** The label of a task whose volumes have other options than its spec. Its value has their names, separated by commas. */
 export const OUTDATED_VOLUMES_LABEL = "skep.outdated-volumes";
 
