@@ -123,7 +123,16 @@ function addNewNode(backup: Backup, certificate: Certificate): readonly Change[]
     const spec = make("ClusterSpec", { ...cluster.spec, volumePolicy: VolumePolicy.WAIT });
     return { kind: "cluster", action: "update", object: { ...cluster, spec }, expected: 0 };
   });
-  return [{ kind: "node", action: "create", object }, ...waiting];
+  return [{ kind: "node", action: "create", object }, ...waiting, ...doubtNodes(backup)];
+}
+
+/** The restore replaces the nodes that are not ready, and may ask before the new leader has missed them. */
+function doubtNodes({ tables }: Backup): readonly Change[] {
+  const ready = [...tables.view.node.all()].filter((one) => one.status?.state === NodeState.READY);
+  return ready.map((node) => {
+    const status = make("NodeStatus", { ...node.status, state: NodeState.UNKNOWN });
+    return { kind: "node", action: "update", object: { ...node, status }, expected: 0 };
+  });
 }
 
 /** The restored swarm writes to the off-site repository under a name of its own; see lib/offsite/snapshots.ts. */

@@ -6,6 +6,7 @@ import {
   DataOperationPhase as Phase,
   MountType,
   NodeRole,
+  NodeState,
   TaskState,
 } from "../../../proto/generated.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
@@ -46,6 +47,17 @@ describe("the state of a restored cluster", () => {
     assert.deepEqual([node?.role, node?.spec?.desiredRole], [NodeRole.MANAGER, NodeRole.MANAGER]);
     assert.equal(node?.meta?.version?.index, index);
     assert.deepEqual(tables.view.node.get("n2"), aNode("n2"));
+  });
+
+  it("has no ready node if it comes from an off-site copy, even before a leader has looked", () => {
+    const tables = tablesWith({});
+    const states = () => [...tables.view.node.all()].map(({ status }) => status?.state);
+    assert.deepEqual(states(), [NodeState.READY, NodeState.READY]);
+    restoreTables(
+      { origin: ORIGIN, tables },
+      { certificate: { ...certificate, cn: "n3" }, timeMs: 7, offsite: make("OffsiteSpec") },
+    );
+    assert.deepEqual(states(), Array(3).fill(NodeState.UNKNOWN));
   });
 
   it("does not repeat an operation on volumes that was under way", () => {
