@@ -146,8 +146,8 @@ export function itCanBeReached(subject: () => AccessSubject): void {
       return processes.map((row) => row[titles.indexOf("CMD")] ?? "");
     };
     await eventually(async () => (await commands()).includes("sleep 1234"));
-    // The program and its descendants, without the wrappers around it.
-    const [program, ...others] = await commands();
+    // The program and its descendants, without the wrappers around it. Docker lists them by process ID, and IDs wrap around.
+    const [program, ...others] = (await commands()).toSorted();
     assert.match(program ?? "", /^sh -c i=0; while .* done sleep 1234; true$/);
     assert.deepEqual(others, ["sleep 1234"]);
     const before = await task.taskAccess().usage(signal);
