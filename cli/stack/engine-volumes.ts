@@ -13,6 +13,7 @@ import type { Stack } from "../../client/compose/load.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { isLocalVolumeMount } from "../../lib/local-volume.ts";
 import { printable } from "../render/printable.ts";
+import { onErrno } from "../../lib/errno.ts";
 
 const CLEAN_UP_LIMIT_MS = 10_000;
 
@@ -63,7 +64,7 @@ export async function volumesToCopy(
   if (wanted.length === 0) return [];
   const command = ["docker", "volume", "ls", "--quiet", "--filter=driver=local"];
   // A machine without Docker has no volumes.
-  const listed = await tryProgram(command, { env, signal }).catch(() => undefined);
+  const listed = await tryProgram(command, { env, signal }).catch(onErrno(undefined, "ENOENT"));
   const say = (text: string): void => err.write(`${printable(text)}\n`);
   if (listed && listed.code !== 0)
     say(
