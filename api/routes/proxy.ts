@@ -12,7 +12,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
     "point the name at the nodes, and open their port 80. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
   "site-port-closed":
     "open port 80 of that node in your firewall, and see whether it has a proxy: swarm service ps skep-proxy",
-  "site-certificate-failed": "mend the cause. To try again at once: swarm proxy enable",
+  "site-certificate-failed": "fix the cause. To try again at once: swarm proxy enable",
   "site-certificate-expiring":
     "if it is your own, give the service a secret with a new one. Otherwise see the leader's clock and log",
 };

@@ -73,7 +73,7 @@ export function plainFiles(archive: AsyncIterable<Uint8Array>): AsyncIterable<Ui
     if (type === "file" || type === "directory" || type === "fifo") return header;
     if (type !== "link") return refuse(name, "is a device, or of an unknown kind: ask an admin");
     const target = inside(linkname ?? "");
-    if (kinds.has(target)) refuse(name, "is a hard link to something that is no file");
+    if (kinds.has(target)) refuse(name, "is a hard link to something that is not a file");
     return { ...header, linkname: target };
   };
   return repack(Readable.from(archive, { objectMode: false }), {

@@ -27,7 +27,7 @@ function isAnswered(view: StoreView, { id, spec }: Service): boolean {
   return servingTasks(view, id).some(fits);
 }
 
-/** The problem to mend first; null if there is none. */
+/** The problem to fix first; null if there is none. */
 function problemOf(
   view: StoreView,
   { name, certificate, isOwn }: Host,

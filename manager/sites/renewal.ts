@@ -24,7 +24,7 @@ export function dueAt(
   const isCurrent = chain !== "" && issuer === spec.acmeDirectory && !order;
   // It was issued while the clock was far ahead, and the clock has been corrected since.
   const isMistimed = renewAtMs > expiresAtMs && expiresAtMs > nowMs;
-  // An admin who sets the proxy again has probably mended something. Another manager's clock may have been ahead then.
+  // An admin who sets the proxy again has probably fixed something. Another manager's clock may have been ahead then.
   const isRetried = failedAtMs < setAtMs && setAtMs <= nowMs;
   return Math.max(isCurrent && !isMistimed ? renewAtMs : 0, isRetried ? 0 : record.retryAtMs);
 }

@@ -81,7 +81,7 @@ export function readCdi(dirs: readonly string[]): CdiSpecs {
 
 function textOf(path: string): string {
   // Reading a pipe would block swarmd.
-  if (!statSync(path).isFile()) throw new Error(`${path} is no file`);
+  if (!statSync(path).isFile()) throw new Error(`${path} is not a file`);
   return readFileSync(path, "utf8");
 }
 

@@ -10,7 +10,7 @@ function findingsOf(Code: string, ...names: readonly string[]) {
     ServiceID: "web",
     ServiceName: "web",
     State: "failing",
-    Problem: { Code, Text: `${name} fails`, Next: "mend it" },
+    Problem: { Code, Text: `${name} fails`, Next: "fix it" },
   }));
   return sites({ sites: all } as unknown as Facts)!.findings;
 }
