@@ -13,6 +13,7 @@ import { aNode, aService } from "../../test/fakes/objects.ts";
 import { watchLoop, type LoopDelay } from "../loop-delay.ts";
 import { resultOf, type CaseResult } from "../report.ts";
 import { openSingleManager, type SingleManager } from "../single-manager.ts";
+import { inBatches } from "../store/tasks.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
 import { runSimulatedAgent } from "./simulated-agent.ts";
 
@@ -65,9 +66,7 @@ export async function orchestratorSuite(
 ): Promise<readonly CaseResult[]> {
   const { directory, signal } = modules;
   await using manager = await openSingleManager(directory, signal);
-  await manager.store.update((tx) => {
-    for (let i = 0; i < AGENTS; i++) tx.create("node", aNode(`node${i}`));
-  });
+  await inBatches(manager.store, AGENTS, (tx, i) => tx.create("node", aNode(`node${i}`)));
   const ended = new AbortController();
   setMaxListeners(0, ended.signal);
   const running = lead(manager, ended.signal);
