@@ -13,7 +13,7 @@ import { aNode } from "../../test/fakes/objects.ts";
 const HEARTBEAT_MS = 4000;
 
 /**
- * An agent that only exchanges messages: tasks start and stop as soon as they are told to. Ends when `signal`
+ * An agent that only exchanges messages: tasks are prepared, started and stopped as soon as they are told to. Ends when `signal`
  * aborts.
  */
 export async function runSimulatedAgent(
@@ -51,8 +51,8 @@ function reportsOn({ changes }: AssignmentsMessage): readonly Report[] {
     if (!task || action === AssignmentChangeAction.REMOVE) return [];
     const wanted = task.desiredState;
     const state = task.status?.state ?? TaskState.NEW;
-    const next = wanted > TaskState.RUNNING ? TaskState.SHUTDOWN : TaskState.RUNNING;
-    if (state >= next || wanted < TaskState.RUNNING) return [];
+    const next = wanted > TaskState.RUNNING ? TaskState.SHUTDOWN : wanted;
+    if (state >= next) return [];
     return [{ taskId: task.id, status: make("TaskStatus", { state: next }) }];
   });
 }
