@@ -15,7 +15,7 @@ interface NodeEvent {
 }
 
 /** Collects the hollow nodes that are declared down, and prints why, until it is disposed. */
-function watchDown(
+export function watchDown(
   { socketPath, client }: Manager,
   say: (line: string) => void,
 ): Disposable & { readonly ids: ReadonlySet<string> } {

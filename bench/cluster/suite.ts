@@ -4,7 +4,7 @@ import { residentMb } from "../resident.ts";
 import { wantsAny, type BenchModules, type BenchOptions } from "../suite.ts";
 import { isBuilt } from "../writes/skep-daemon.ts";
 import { churn } from "./churn.ts";
-import { freezeLeader, killLeader, loseNodes, restartManagers } from "./failures.ts";
+import { freezeLeader, killLeader, loseNodes, restartManagers, watchDown } from "./failures.ts";
 import { HollowNodes } from "./hollow-nodes.ts";
 import { Managers } from "./managers.ts";
 import { figure, measure, usageResults, type Cluster } from "./meter.ts";
@@ -56,12 +56,14 @@ async function starting(
   work: () => Promise<void>,
 ): Promise<readonly CaseResult[]> {
   const leader = await cluster.managers.leader();
+  using down = watchDown(leader, cluster.modules.say);
   let latencies: readonly CaseResult[] = [];
   const usage = await measure(cluster, name, async () => {
     latencies = await probing({ name, probes: EVERYDAY }, leader, cluster.modules, work);
   });
   return [
     figure(name, tasks / usage.main, "tasks a second of main thread", "higher"),
+    figure(`${name}/down`, down.ids.size, "nodes"),
     ...usageResults(name, usage),
     ...latencies,
     figure(`${name}/memory`, residentMb(leader.process.pid ?? 0), "MB"),
