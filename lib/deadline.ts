@@ -10,10 +10,13 @@ export function deadline(
   clock: Pick<Clock, "after">,
   ms: number,
   parent: AbortSignal,
-  late: unknown = new SwarmError("deadline", `no answer within ${ms / 1_000} s`),
+  late?: unknown,
 ): Linked {
   const link = linked(parent);
-  const cancel = clock.after(ms, () => link.abort(late));
+  // Few deadlines pass, and an error's stack costs more than the rest of this function.
+  const cancel = clock.after(ms, () =>
+    link.abort(late ?? new SwarmError("deadline", `no answer within ${ms / 1_000} s`)),
+  );
   return {
     signal: link.signal,
     abort: (reason) => link.abort(reason),
