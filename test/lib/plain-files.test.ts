@@ -75,7 +75,7 @@ describe("a member's archive", () => {
     ["a file in place of a link", [link, { name: "l" }], /twice/],
     ["a hard link to the node", [{ name: "h", type: "link", linkname: "/etc/shadow" }], /outside/],
     ["a hard link through a link", [link, { name: "h", type: "link", linkname: "l/x" }], /both/],
-    ["a hard link to a link", [link, { name: "h", type: "link", linkname: "l" }], /no file/],
+    ["a hard link to a link", [link, { name: "h", type: "link", linkname: "l" }], /not a file/],
     ["a sparse file", [{ name: "f", pax: { "GNU.sparse.name": "db" } }], /sparse/],
     ["a device", [{ name: "d", type: "block-device" }], /device/],
     ["a size that its header cannot hold", [{ name: "f", pax: { size: 8 ** 11 } }], /8 GiB/],
