@@ -6,7 +6,8 @@ import type { Caller } from "../proto/call.ts";
 import type { NodeTlsInfo } from "../proto/generated.ts";
 import type { TlsMaterial } from "../proto/node-tls.ts";
 import { isIssuedBy } from "./chain.ts";
-import { issuerNamesOf, ROLE_UNITS, type CertifiedRole, type LeafSubject } from "./leaf.ts";
+import { issuerNamesOf } from "../lib/der.ts";
+import { ROLE_UNITS, type CertifiedRole, type LeafSubject } from "./leaf.ts";
 import { parseBundle } from "./root.ts";
 
 export interface NodeIdentity extends LeafSubject {

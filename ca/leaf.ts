@@ -1,15 +1,13 @@
-import { assert } from "../lib/assert.ts";
 import { NS_PER_MS } from "../lib/units.ts";
-import { createHash, X509Certificate, type KeyObject } from "node:crypto";
+import { X509Certificate, type KeyObject } from "node:crypto";
 import { isIP } from "node:net";
 import ipaddr from "ipaddr.js";
 import type { Caller } from "../proto/call.ts";
 import { NodeRole } from "../proto/generated.ts";
 import { verifyCsr } from "./csr.ts";
-import { element, fieldsOf, oid, pem, sequence, TAG, time } from "../lib/der.ts";
+import { element, issuerNamesOf, oid, sequence, TAG, type IssuerNames } from "../lib/der.ts";
 import { BACKDATE_MS, normalizePem, type CaModules, type SigningRoot } from "./root.ts";
-import { algorithmFor, signed } from "./signature.ts";
-import { newSerial, parseCaKey } from "./x509.ts";
+import { extension, issuerKeyId, parseCaKey, signCertificate, subjectKeyId } from "./x509.ts";
 import { DEFAULTS } from "../lib/defaults.ts";
 
 export type CertifiedRole = Exclude<Caller["role"], "none">;
@@ -74,33 +72,9 @@ export function openIssuer({ certificate, key, intermediates }: LeafIssuer): Ope
   };
 }
 
-/** How a CA is named in the certificates that it signs. */
-interface IssuerNames {
-  /** Its subject, DER. */
-  readonly name: Buffer;
-  /** SPKI, DER. */
-  readonly publicKey: Buffer;
-}
-
-/** The subject and key of `ca`, byte for byte as in its certificate. */
-export function issuerNamesOf(ca: X509Certificate): IssuerNames {
-  const [body] = fieldsOf(ca.raw);
-  const fields = fieldsOf(body?.whole ?? ca.raw).filter(({ tag }) => tag === TAG.sequence);
-  const [_algorithm, _issuer, _validity, subject, key] = fields;
-  assert(subject && key, "a certificate that OpenSSL has read has a subject and a key");
-  return { name: subject.whole, publicKey: key.whole };
-}
-
-const VERSION_3 = element(TAG.explicit, element(TAG.integer, Uint8Array.of(2)));
-const CRITICAL = element(TAG.boolean, Uint8Array.of(0xff));
-/** The tag numbers of `dNSName` and `iPAddress` among the alternative names, and of `extensions` in a certificate. */
+/** The tag numbers of `dNSName` and `iPAddress` among the alternative names. */
 const DNS_NAME = 2;
 const IP_ADDRESS = 7;
-const EXTENSIONS = 3;
-
-function extension(id: string, value: Buffer, isCritical = false): Buffer {
-  return sequence(oid(id), ...(isCritical ? [CRITICAL] : []), element(TAG.octets, value));
-}
 
 /** Not a CA; digital signature and key encipherment (RFC 5280 §4.2.1). */
 const USAGES: readonly Buffer[] = [
@@ -127,13 +101,6 @@ function nameOf(subject: LeafSubject | ServerSubject): Buffer {
   );
 }
 
-/** The SHA-1 of a key's bits, by which certificates refer to it (RFC 5280 §4.2.1.2). */
-function keyId(publicKey: Buffer): Buffer {
-  const [_algorithm, key] = fieldsOf(publicKey);
-  assert(key, "a key that OpenSSL has read has its bits");
-  return createHash("sha1").update(key.content.subarray(1)).digest();
-}
-
 function alternativeNames(subject: LeafSubject | ServerSubject): readonly Buffer[] {
   const dns = (name: string): Buffer => element(TAG.implicit + DNS_NAME, Buffer.from(name));
   const ip = (text: string): Buffer =>
@@ -148,17 +115,17 @@ function extensionsOf(
   subject: LeafSubject | ServerSubject,
   key: Buffer,
   issuer: OpenIssuer,
-): Buffer {
-  return sequence(
+): readonly Buffer[] {
+  return [
     ...USAGES,
     extension(
       "2.5.29.37",
       "hosts" in subject ? sequence(TLS_SERVER) : sequence(TLS_SERVER, TLS_CLIENT),
     ),
     extension("2.5.29.17", sequence(...alternativeNames(subject))),
-    extension("2.5.29.14", element(TAG.octets, keyId(key))),
-    extension("2.5.29.35", sequence(element(TAG.implicit, keyId(issuer.publicKey)))),
-  );
+    subjectKeyId(key),
+    issuerKeyId(issuer.publicKey),
+  ];
 }
 
 /**
@@ -175,15 +142,12 @@ export async function signLeaf(
 ): Promise<string> {
   const publicKey = await verifyCsr(csr);
   const now = clock.now();
-  const body = sequence(
-    VERSION_3,
-    element(TAG.integer, Buffer.from(newSerial(random), "hex")),
-    algorithmFor(issuer.key),
-    issuer.name,
-    sequence(time(now - BACKDATE_MS), time(Math.min(now + expiryMs, issuer.notAfterMs))),
-    nameOf(subject),
+  const content = {
+    name: nameOf(subject),
     publicKey,
-    element(TAG.explicit + EXTENSIONS, extensionsOf(subject, publicKey, issuer)),
-  );
-  return pem("CERTIFICATE", await signed(body, issuer.key)) + issuer.intermediates;
+    notBeforeMs: now - BACKDATE_MS,
+    notAfterMs: Math.min(now + expiryMs, issuer.notAfterMs),
+    extensions: extensionsOf(subject, publicKey, issuer),
+  };
+  return (await signCertificate(content, issuer, random)) + issuer.intermediates;
 }

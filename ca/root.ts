@@ -1,16 +1,16 @@
-import { createHash, X509Certificate } from "node:crypto";
+import { createHash, generateKeyPair, X509Certificate } from "node:crypto";
+import { promisify } from "node:util";
 import type { BaseModules } from "../lib/base-modules.ts";
+import { element, issuerNamesOf, oid, sequence, TAG } from "../lib/der.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
 import {
-  exportKey,
+  extension,
   isKeyAccepted,
-  newKeyPair,
-  newSerial,
+  issuerKeyId,
+  parseCaKey,
   parseKey,
-  SIGNATURE_HASH,
-  signingKey,
-  wholeSecond,
-  x509,
+  signCertificate,
+  subjectKeyId,
 } from "./x509.ts";
 
 const ROOT_NAME = "swarm-ca";
@@ -87,35 +87,32 @@ export function parseSigningRoot({ certificate, key }: SigningRoot): SigningRoot
   return { certificate: root.toString(), key };
 }
 
-function caExtensions(): x509.Extension[] {
-  return [
-    new x509.BasicConstraintsExtension(true, undefined, true),
-    new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
-  ];
-}
+/** A CA; signs certificates and revocation lists (RFC 5280 §4.2.1). */
+const CA_USAGES: readonly Buffer[] = [
+  extension("2.5.29.19", sequence(element(TAG.boolean, Uint8Array.of(0xff))), true),
+  extension("2.5.29.15", element(TAG.bits, Uint8Array.of(1, 0b0000_0110)), true),
+];
 
 /** Makes a new self-signed root with an ECDSA P-256 key, valid for 20 years. */
 export async function createRoot(
   { clock, random }: CaModules,
-  name = ROOT_NAME,
+  commonName = ROOT_NAME,
 ): Promise<SigningRoot> {
-  const keys = await newKeyPair();
+  const keys = await promisify(generateKeyPair)("ec", { namedCurve: "prime256v1" });
+  const publicKey = keys.publicKey.export({ type: "spki", format: "der" });
+  const attribute = sequence(oid("2.5.4.3"), element(TAG.printable, Buffer.from(commonName)));
+  const name = sequence(element(TAG.set, attribute));
   const now = clock.now();
-  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    serialNumber: newSerial(random),
-    name: [{ CN: [name] }],
-    notBefore: wholeSecond(now - ROOT_BACKDATE_MS),
-    notAfter: wholeSecond(now + ROOT_VALIDITY_MS),
-    signingAlgorithm: { name: "ECDSA", hash: SIGNATURE_HASH },
-    keys,
-    extensions: [
-      ...caExtensions(),
-      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
-    ],
-  });
+  const content = {
+    name,
+    publicKey,
+    notBeforeMs: now - ROOT_BACKDATE_MS,
+    notAfterMs: now + ROOT_VALIDITY_MS,
+    extensions: [...CA_USAGES, subjectKeyId(publicKey)],
+  };
   return {
-    certificate: normalizePem(certificate.toString("pem")),
-    key: await exportKey(keys.privateKey),
+    certificate: await signCertificate(content, { name, key: keys.privateKey }, random),
+    key: keys.privateKey.export({ type: "pkcs8", format: "pem" }).toString(),
   };
 }
 
@@ -129,21 +126,15 @@ export async function crossSign(
   next: string,
   { random }: Pick<CaModules, "random">,
 ): Promise<string> {
-  const issuer = new x509.X509Certificate(current.certificate);
-  const subject = new x509.X509Certificate(next);
-  const certificate = await x509.X509CertificateGenerator.create({
-    serialNumber: newSerial(random),
-    subject: subject.subjectName,
-    issuer: issuer.subjectName,
-    notBefore: issuer.notBefore,
-    notAfter: new Date(Math.min(subject.notAfter.getTime(), issuer.notAfter.getTime())),
-    publicKey: subject.publicKey,
-    signingKey: await signingKey(current.key),
-    extensions: [
-      ...caExtensions(),
-      await x509.SubjectKeyIdentifierExtension.create(subject.publicKey),
-      await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey),
-    ],
-  });
-  return normalizePem(certificate.toString("pem"));
+  const currentRoot = new X509Certificate(current.certificate);
+  const nextRoot = new X509Certificate(next);
+  const issuer = issuerNamesOf(currentRoot);
+  const subject = issuerNamesOf(nextRoot);
+  const content = {
+    ...subject,
+    notBeforeMs: Date.parse(currentRoot.validFrom),
+    notAfterMs: Math.min(Date.parse(nextRoot.validTo), Date.parse(currentRoot.validTo)),
+    extensions: [...CA_USAGES, subjectKeyId(subject.publicKey), issuerKeyId(issuer.publicKey)],
+  };
+  return signCertificate(content, { ...issuer, key: parseCaKey(current.key) }, random);
 }

@@ -1,63 +1,32 @@
-// Must be imported first: the library finds its parsers through decorator metadata.
-import "reflect-metadata";
-import { createPrivateKey, webcrypto, type KeyObject } from "node:crypto";
-import * as x509 from "@peculiar/x509";
+import { createHash, createPrivateKey, type KeyObject } from "node:crypto";
 import { assert } from "../lib/assert.ts";
+import { element, fieldsOf, oid, pem, sequence, TAG, time } from "../lib/der.ts";
 import { invalid, messageOf } from "../lib/errors.ts";
 import type { Random } from "../lib/random.ts";
-
-x509.cryptoProvider.set(webcrypto);
-
-export { x509 };
+import { algorithmFor, signed } from "./signature.ts";
 
 export const SIGNATURE_HASH = "SHA-256";
 
-const EC_CURVES: Readonly<Record<string, string>> = {
-  prime256v1: "P-256",
-  secp384r1: "P-384",
-  secp521r1: "P-521",
-};
+const EC_CURVES: readonly string[] = ["prime256v1", "secp384r1", "secp521r1"];
 const RSA_BITS_MIN = 2048;
 const SERIAL_BYTES = 16;
 
-/**
- * The kind of a key if it is accepted from others (NIST curves, and RSA with at least 2048 bits); otherwise null.
- */
-function algorithmOf(key: KeyObject): { name: string; namedCurve?: string; hash?: string } | null {
-  const details = key.asymmetricKeyDetails;
-  if (key.asymmetricKeyType === "ec") {
-    const namedCurve = EC_CURVES[details?.namedCurve ?? ""];
-    return namedCurve === undefined ? null : { name: "ECDSA", namedCurve };
-  }
-  if (key.asymmetricKeyType === "rsa" && (details?.modulusLength ?? 0) >= RSA_BITS_MIN) {
-    return { name: "RSASSA-PKCS1-v1_5", hash: SIGNATURE_HASH };
-  }
-  return null;
-}
+const VERSION_3 = element(TAG.explicit, element(TAG.integer, Uint8Array.of(2)));
+const CRITICAL = element(TAG.boolean, Uint8Array.of(0xff));
+/** The tag number of `extensions` in a certificate. */
+const EXTENSIONS = 3;
 
 /** Whether the cluster accepts the kind and strength of a public or private key. */
 export function isKeyAccepted(key: KeyObject): boolean {
-  return algorithmOf(key) !== null;
-}
-
-/** Makes a new ECDSA P-256 key pair. */
-export function newKeyPair(): Promise<webcrypto.CryptoKeyPair> {
-  const algorithm = { name: "ECDSA", namedCurve: "P-256" };
-  return webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
-}
-
-/** A private key as PKCS#8 in PEM. */
-export async function exportKey(key: webcrypto.CryptoKey): Promise<string> {
-  const der = Buffer.from(await webcrypto.subtle.exportKey("pkcs8", key));
-  return createPrivateKey({ key: der, format: "der", type: "pkcs8" })
-    .export({ type: "pkcs8", format: "pem" })
-    .toString();
+  const { namedCurve = "", modulusLength = 0 } = key.asymmetricKeyDetails ?? {};
+  if (key.asymmetricKeyType === "ec") return EC_CURVES.includes(namedCurve);
+  return key.asymmetricKeyType === "rsa" && modulusLength >= RSA_BITS_MIN;
 }
 
 /** Parses a private key in PEM, PKCS#8 or traditional. Throws `invalid` when it is malformed. */
-export function parseKey(pem: string): KeyObject {
+export function parseKey(text: string): KeyObject {
   try {
-    return createPrivateKey(pem);
+    return createPrivateKey(text);
   } catch (error) {
     // The parser's message describes only the format error, never key bytes.
     throw invalid(`the private key is unreadable: ${messageOf(error)}`);
@@ -65,19 +34,10 @@ export function parseKey(pem: string): KeyObject {
 }
 
 /** Parses a CA's key. Throws `invalid` when its kind or strength is not accepted. */
-export function parseCaKey(pem: string): KeyObject {
-  const key = parseKey(pem);
+export function parseCaKey(text: string): KeyObject {
+  const key = parseKey(text);
   if (isKeyAccepted(key)) return key;
   throw invalid("the CA key must be ECDSA on P-256, P-384 or P-521, or RSA of 2048 bits or more");
-}
-
-/** Like {@link parseCaKey}, for the X.509 library. */
-export async function signingKey(pem: string): Promise<webcrypto.CryptoKey> {
-  const key = parseCaKey(pem);
-  const algorithm = algorithmOf(key);
-  assert(algorithm, "an accepted key has an algorithm");
-  const der = key.export({ type: "pkcs8", format: "der" });
-  return webcrypto.subtle.importKey("pkcs8", der, algorithm, false, ["sign"]);
 }
 
 /** A random serial number: 127 bits, positive, hexadecimal (RFC 5280 §4.1.2.2). */
@@ -87,7 +47,49 @@ export function newSerial(random: Random): string {
   return bytes.toString("hex");
 }
 
-/** X.509 times have whole seconds. */
-export function wholeSecond(ms: number): Date {
-  return new Date(Math.floor(ms / 1000) * 1000);
+export function extension(id: string, value: Buffer, isCritical = false): Buffer {
+  return sequence(oid(id), ...(isCritical ? [CRITICAL] : []), element(TAG.octets, value));
+}
+
+/** The SHA-1 of a key's bits, by which certificates refer to it (RFC 5280 §4.2.1.2). */
+function keyId(publicKey: Buffer): Buffer {
+  const [_algorithm, key] = fieldsOf(publicKey);
+  assert(key, "a key that OpenSSL has read has its bits");
+  return createHash("sha1").update(key.content.subarray(1)).digest();
+}
+
+export function subjectKeyId(publicKey: Buffer): Buffer {
+  return extension("2.5.29.14", element(TAG.octets, keyId(publicKey)));
+}
+
+export function issuerKeyId(publicKey: Buffer): Buffer {
+  return extension("2.5.29.35", sequence(element(TAG.implicit, keyId(publicKey))));
+}
+
+/** What a certificate says about its subject. All buffers are DER. */
+export interface CertificateContent {
+  readonly name: Buffer;
+  readonly publicKey: Buffer;
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+  readonly extensions: readonly Buffer[];
+}
+
+/** Returns the certificate as normalized PEM. */
+export async function signCertificate(
+  content: CertificateContent,
+  issuer: { readonly name: Buffer; readonly key: KeyObject },
+  random: Random,
+): Promise<string> {
+  const body = sequence(
+    VERSION_3,
+    element(TAG.integer, Buffer.from(newSerial(random), "hex")),
+    algorithmFor(issuer.key),
+    issuer.name,
+    sequence(time(content.notBeforeMs), time(content.notAfterMs)),
+    content.name,
+    content.publicKey,
+    element(TAG.explicit + EXTENSIONS, sequence(...content.extensions)),
+  );
+  return pem("CERTIFICATE", await signed(body, issuer.key));
 }

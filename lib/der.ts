@@ -1,4 +1,6 @@
-/** The part of DER (X.690) that node certificates and their requests need. Signatures and keys are left to OpenSSL. */
+/** The part of DER (X.690) that certificates and their requests need. Signatures and keys are left to OpenSSL. */
+import type { X509Certificate } from "node:crypto";
+import { assert } from "./assert.ts";
 
 /** Identifier octets. */
 export const TAG = {
@@ -9,6 +11,7 @@ export const TAG = {
   null: 0x05,
   oid: 0x06,
   utf8: 0x0c,
+  printable: 0x13,
   utcTime: 0x17,
   generalizedTime: 0x18,
   sequence: 0x30,
@@ -94,4 +97,21 @@ export function fieldsOf(bytes: Buffer): readonly Element[] {
 export function pem(label: string, der: Buffer): string {
   const lines = der.toString("base64").replace(/.{1,64}/g, "$&\n");
   return `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`;
+}
+
+/** How a CA is named in the certificates that it signs. */
+export interface IssuerNames {
+  /** Its subject, DER. */
+  readonly name: Buffer;
+  /** SPKI, DER. */
+  readonly publicKey: Buffer;
+}
+
+/** The subject and key of `ca`, byte for byte as in its certificate. */
+export function issuerNamesOf(ca: X509Certificate): IssuerNames {
+  const [body] = fieldsOf(ca.raw);
+  const fields = fieldsOf(body?.whole ?? ca.raw).filter(({ tag }) => tag === TAG.sequence);
+  const [_algorithm, _issuer, _validity, subject, key] = fields;
+  assert(subject && key, "a certificate that OpenSSL has read has a subject and a key");
+  return { name: subject.whole, publicKey: key.whole };
 }

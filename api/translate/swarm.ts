@@ -1,6 +1,6 @@
-import "reflect-metadata";
-import { X509Certificate } from "@peculiar/x509";
+import { X509Certificate } from "node:crypto";
 import { DEFAULTS } from "../../lib/defaults.ts";
+import { issuerNamesOf } from "../../lib/der.ts";
 import type { Cluster, RootCa } from "../../proto/generated.ts";
 import { base64, metaJson, type Docker } from "./common.ts";
 import { swarmSpecJson } from "./swarm-spec.ts";
@@ -12,11 +12,11 @@ import { swarmSpecJson } from "./swarm-spec.ts";
 function tlsInfoJson(rootCa: RootCa | null): Docker.TlsInfo {
   if (!rootCa?.caCert) return {};
   const next = rootCa.rootRotation?.caCert ?? "";
-  const issuer = new X509Certificate(next || rootCa.caCert);
+  const issuer = issuerNamesOf(new X509Certificate(next || rootCa.caCert));
   return {
     TrustRoot: rootCa.caCert + next,
-    CertIssuerSubject: base64(new Uint8Array(issuer.subjectName.toArrayBuffer())),
-    CertIssuerPublicKey: base64(new Uint8Array(issuer.publicKey.rawData)),
+    CertIssuerSubject: base64(issuer.name),
+    CertIssuerPublicKey: base64(issuer.publicKey),
   };
 }
 

@@ -1,7 +1,8 @@
-import { exportKey, newKeyPair, newSerial, x509 } from "../../ca/x509.ts";
+import { newSerial } from "../../ca/x509.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { systemRandom } from "../../lib/random.ts";
 import type { TlsMaterial } from "../../proto/node-tls.ts";
+import { exportKey, newKeyPair, x509 } from "../../test/ca/library.ts";
 
 /** A name that every such certificate has, whatever its addresses. */
 export const CERTIFIED_NAME = "bench";

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { createCsr, verifyCsr } from "../../ca/csr.ts";
 import { certificateExpiryMs, openIssuer, signLeaf } from "../../ca/leaf.ts";
 import { crossSign, createRoot, parseBundle } from "../../ca/root.ts";
-import { exportKey, x509 } from "../../ca/x509.ts";
+import { exportKey, x509 } from "./library.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { systemRandom } from "../../lib/random.ts";
@@ -56,6 +56,27 @@ describe("node certificate", () => {
     assert.equal(more.length, 0);
     assert.equal(intermediate?.toString(), cross);
     assert.ok(leaf?.verify(intermediate.publicKey));
+  });
+
+  it("has roots and intermediates with the name and extensions that another implementation writes", async () => {
+    const current = await createRoot(MODULES);
+    const next = await createRoot(MODULES);
+    const issuer = new x509.X509Certificate(current.certificate);
+    const cross = new x509.X509Certificate(await crossSign(current, next.certificate, MODULES));
+    const name = new x509.Name([{ CN: ["swarm-ca"] }]);
+    assert.deepEqual(issuer.subjectName.toArrayBuffer(), name.toArrayBuffer());
+    const { keyCertSign, cRLSign } = x509.KeyUsageFlags;
+    for (const made of [issuer, cross]) {
+      assert.ok(await made.verify({ publicKey: issuer.publicKey }));
+      const expected = [
+        new x509.BasicConstraintsExtension(true, undefined, true),
+        new x509.KeyUsagesExtension(keyCertSign | cRLSign, true),
+        await x509.SubjectKeyIdentifierExtension.create(made.publicKey),
+      ];
+      for (const one of expected) assert.ok(made.getExtension(one.type)?.equal(one), one.type);
+    }
+    const authority = await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey);
+    assert.ok(cross.getExtension(authority.type)?.equal(authority));
   });
 
   it("and its CSR can be parsed by another implementation, with any year", async () => {

@@ -6,7 +6,7 @@ import { anonymousCall, connectCa } from "../../ca/request.ts";
 import { createRoot } from "../../ca/root.ts";
 import { beginRotation, finishRotation, markForRotation, planRotation } from "../../ca/rotation.ts";
 import { digestOfToken, isPinned } from "../../ca/tokens.ts";
-import { exportKey, x509 } from "../../ca/x509.ts";
+import { exportKey, x509 } from "./library.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { silentLog } from "../../lib/log.ts";
