@@ -56,6 +56,7 @@ export function certificateExpiryMs(configuredNs: number): number {
 
 export interface OpenIssuer extends IssuerNames {
   readonly key: KeyObject;
+  readonly keyIdExtension: Buffer;
   readonly notAfterMs: number;
   /** Normalized PEM, or empty. */
   readonly intermediates: string;
@@ -67,6 +68,7 @@ export function openIssuer({ certificate, key, intermediates }: LeafIssuer): Ope
   return {
     ...issuerNamesOf(root),
     key: parseCaKey(key),
+    keyIdExtension: issuerKeyId(root),
     notAfterMs: Date.parse(root.validTo),
     intermediates: intermediates === "" ? "" : normalizePem(intermediates),
   };
@@ -124,7 +126,7 @@ function extensionsOf(
     ),
     extension("2.5.29.17", sequence(...alternativeNames(subject))),
     subjectKeyId(key),
-    issuerKeyId(issuer.publicKey),
+    issuer.keyIdExtension,
   ];
 }
 

@@ -129,12 +129,11 @@ export async function crossSign(
   const currentRoot = new X509Certificate(current.certificate);
   const nextRoot = new X509Certificate(next);
   const issuer = issuerNamesOf(currentRoot);
-  const subject = issuerNamesOf(nextRoot);
   const content = {
-    ...subject,
+    ...issuerNamesOf(nextRoot),
     notBeforeMs: Date.parse(currentRoot.validFrom),
     notAfterMs: Math.min(Date.parse(nextRoot.validTo), Date.parse(currentRoot.validTo)),
-    extensions: [...CA_USAGES, subjectKeyId(subject.publicKey), issuerKeyId(issuer.publicKey)],
+    extensions: [...CA_USAGES, subjectKeyId(nextRoot), issuerKeyId(currentRoot)],
   };
   return signCertificate(content, { ...issuer, key: parseCaKey(current.key) }, random);
 }

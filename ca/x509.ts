@@ -1,6 +1,6 @@
-import { createHash, createPrivateKey, type KeyObject } from "node:crypto";
+import { createHash, createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { assert } from "../lib/assert.ts";
-import { element, fieldsOf, oid, pem, sequence, TAG, time } from "../lib/der.ts";
+import { element, fieldsOf, issuerNamesOf, oid, pem, sequence, TAG, time } from "../lib/der.ts";
 import { invalid, messageOf } from "../lib/errors.ts";
 import type { Random } from "../lib/random.ts";
 import { algorithmFor, signed } from "./signature.ts";
@@ -58,12 +58,23 @@ function keyId(publicKey: Buffer): Buffer {
   return createHash("sha1").update(key.content.subarray(1)).digest();
 }
 
-export function subjectKeyId(publicKey: Buffer): Buffer {
-  return extension("2.5.29.14", element(TAG.octets, keyId(publicKey)));
+/** The identifier that `ca` states for its key, if any. It need not be the SHA-1, and OpenSSL accepts no other. */
+function caKeyId(ca: X509Certificate): Buffer {
+  const body = fieldsOf(fieldsOf(ca.raw)[0]?.whole ?? ca.raw);
+  const list = body.find(({ tag }) => tag === TAG.explicit + EXTENSIONS)?.content ?? sequence();
+  const extensions = fieldsOf(list).map(({ whole }) => fieldsOf(whole));
+  const value = extensions.find(([id]) => id?.whole.equals(oid("2.5.29.14")))?.at(-1);
+  const stated = value && fieldsOf(sequence(value.content))[0]?.content;
+  return stated ?? keyId(issuerNamesOf(ca).publicKey);
 }
 
-export function issuerKeyId(publicKey: Buffer): Buffer {
-  return extension("2.5.29.35", sequence(element(TAG.implicit, keyId(publicKey))));
+export function subjectKeyId(keyOrCa: Buffer | X509Certificate): Buffer {
+  const id = Buffer.isBuffer(keyOrCa) ? keyId(keyOrCa) : caKeyId(keyOrCa);
+  return extension("2.5.29.14", element(TAG.octets, id));
+}
+
+export function issuerKeyId(ca: X509Certificate): Buffer {
+  return extension("2.5.29.35", sequence(element(TAG.implicit, caKeyId(ca))));
 }
 
 /** What a certificate says about its subject. All buffers are DER. */

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { createPublicKey, KeyObject, webcrypto, X509Certificate } from "node:crypto";
 import fc from "fast-check";
+import { verifyChain } from "../../ca/chain.ts";
 import { createCsr, verifyCsr } from "../../ca/csr.ts";
 import { certificateExpiryMs, openIssuer, signLeaf } from "../../ca/leaf.ts";
 import { crossSign, createRoot, parseBundle } from "../../ca/root.ts";
-import { exportKey, x509 } from "./library.ts";
+import { exportKey, newKeyPair, x509 } from "./library.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { systemRandom } from "../../lib/random.ts";
@@ -56,6 +57,30 @@ describe("node certificate", () => {
     assert.equal(more.length, 0);
     assert.equal(intermediate?.toString(), cross);
     assert.ok(leaf?.verify(intermediate.publicKey));
+  });
+
+  it("leads to both roots of a rotation, whatever identifier a user's root states for its key", async () => {
+    const own = await createRoot(MODULES);
+    const { csr } = await createCsr();
+    for (const stated of [[], [new x509.SubjectKeyIdentifierExtension("0102030405060708")]]) {
+      const keys = await newKeyPair();
+      const made = await x509.X509CertificateGenerator.createSelfSigned({
+        name: "CN=theirs",
+        keys,
+        extensions: [new x509.BasicConstraintsExtension(true), ...stated],
+      });
+      const theirs = { certificate: made.toString("pem"), key: await exportKey(keys.privateKey) };
+      for (const [current, next] of [
+        [own, theirs],
+        [theirs, own],
+      ] as const) {
+        const intermediates = await crossSign(current, next.certificate, MODULES);
+        const issuer = openIssuer({ ...next, intermediates });
+        const chain = await signLeaf(csr, SUBJECT, issuer, HOUR_MS, MODULES);
+        for (const { certificate } of [current, next])
+          assert.doesNotThrow(() => verifyChain(chain, parseBundle(certificate)));
+      }
+    }
   });
 
   it("has roots and intermediates with the name and extensions that another implementation writes", async () => {
