@@ -3,16 +3,22 @@ import { SwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { NodeConditions } from "../../../worker/conditions/node-conditions.ts";
-import { NOTHING_FOUND, type DataPlane } from "../../../worker/network/data-plane.ts";
+import {
+  NOTHING_FOUND,
+  type DataPlane,
+  type InspectionKind,
+} from "../../../worker/network/data-plane.ts";
 import { NetworkDoctor } from "../../../worker/network/doctor/network-doctor.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 
 const OVERLAY = { networkId: "n", network: "red", address: "10.0.1.1", peers: new Map() };
+const MISSING = { part: "rule", name: "table ip skep", expected: "a table", actual: "" };
 
 describe("the conditions of a node's networks", () => {
   let clock: SimClock;
   let conditions: NodeConditions;
   let host: { lost: readonly string[]; mended: number; examinations: number; hangs: boolean };
+  let isUndone: boolean;
   let stop: () => Promise<unknown>;
   const reasons = () => conditions.list.map(({ reason }) => reason);
 
@@ -20,16 +26,18 @@ describe("the conditions of a node's networks", () => {
     clock = new SimClock();
     conditions = new NodeConditions({ clock, log: silentLog });
     host = { lost: [], mended: 0, examinations: 0, hangs: false };
+    isUndone = false;
     const plane = {
       counts: host,
       portTroubles: { list: () => [] },
       paths: () => [OVERLAY],
       probe: (probes: readonly unknown[]) => Promise.resolve(probes.map(() => 1)),
-      inspect() {
+      inspect(kind: InspectionKind) {
         host.examinations++;
         if (host.hangs) return Promise.reject(new SwarmError("deadline", "nft hangs"));
         const facts = { lostEngineTables: host.lost, conntrack: null };
-        return Promise.resolve({ ...NOTHING_FOUND, hosts: [{ place: "the host", facts }] });
+        const left = isUndone && kind === "look" ? [MISSING] : [];
+        return Promise.resolve({ ...NOTHING_FOUND, left, hosts: [{ place: "the host", facts }] });
       },
     } as unknown as DataPlane;
     const doctor = new NetworkDoctor(
@@ -58,6 +66,18 @@ describe("the conditions of a node's networks", () => {
     await clock.advance(20_000);
     assert.deepEqual(reasons(), ["firewall-rules-lost"]);
     host.lost = [];
+    await clock.advance(10_000);
+    assert.deepEqual(reasons(), []);
+  });
+
+  it("last while another program undoes every repair", async () => {
+    isUndone = true;
+    for (let round = 1; round <= 13; round++) {
+      host.mended++;
+      await clock.advance(10_000);
+      if (round >= 4) assert.deepEqual(reasons(), ["network-misconfigured"], `round ${round}`);
+    }
+    isUndone = false;
     await clock.advance(10_000);
     assert.deepEqual(reasons(), []);
   });

@@ -138,7 +138,9 @@ export class NetworkDoctor {
       this.#note([]);
       return;
     }
-    const { findings } = await this.#turns.run(() => this.#examine("routine", signal));
+    // Right after a repair all is well, even if another program keeps undoing it.
+    const kind = this.#isInDoubt() ? "look" : "routine";
+    const { findings } = await this.#turns.run(() => this.#examine(kind, signal));
     const causes = findings.map(({ cause }) => cause).join("; ");
     if (causes !== this.#told && causes !== "")
       this.#modules.log.warn({ causes }, "this node's networks have faults");
