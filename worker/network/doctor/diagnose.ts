@@ -291,7 +291,7 @@ function meddlers({ inspection, nowMs }: NetworkFacts): Checked {
       FindingLevel.WARNING,
       `another program keeps changing ${shortened(name)}`,
       `swarmd has repaired it ${count} times within an hour`,
-      "journalctl -u swarmd -g 'others had changed'",
+      "journalctl -u swarmd -g 'another program changed'",
     ),
   );
   const well = `changes by others (repairs within an hour: ${recent.length})`;
