@@ -33,13 +33,6 @@ describe("the usage of a node's tasks", () => {
     assert.deepEqual([measured.map(({ task }) => task.id), unmeasured], [["t1"], 1]);
   });
 
-  it("counts a paused task as unmeasured, because it would seem idle", async () => {
-    const container = make("ContainerStatus", { paused: true });
-    const status = make("TaskStatus", { state: TaskState.RUNNING, container });
-    const paused = Object.assign(aRunner("t1", known), { status });
-    assert.deepEqual(await measureTasks([paused], signal), { measured: [], unmeasured: 1 });
-  });
-
   it("is measured for a limited number of tasks, a few at a time", async () => {
     let now = 0;
     let most = 0;

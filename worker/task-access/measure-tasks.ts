@@ -3,13 +3,13 @@ import { TaskState, type Task } from "../../proto/generated.ts";
 import type { TaskRunner } from "../agent/task-runner.ts";
 import type { TaskUsage } from "../runtime/task-access.ts";
 
-/** Maximum tasks measured, the node's first ones: each costs the Docker Engine a request. */
+/** Maximum tasks measured, the node's first ones: each may cost the Docker Engine two requests. */
 export const MEASURED_MAX = 200;
 const AT_ONCE_MAX = 8;
 
 export interface MeasuredTasks {
   readonly measured: readonly { readonly task: Task; readonly usage: TaskUsage }[];
-  /** Running tasks that are paused or beyond the limit, or whose runtime gave no answer before the signal aborted. */
+  /** Running tasks beyond the limit, or whose runtime gave no answer before the signal aborted. */
   readonly unmeasured: number;
 }
 
@@ -23,8 +23,7 @@ export async function measureTasks(
   const found = await Promise.all(
     running.slice(0, MEASURED_MAX).map(async (runner) => {
       try {
-        const { task, status } = runner;
-        if (status.container?.paused) return [];
+        const { task } = runner;
         const access = runner.controller().taskAccess();
         return [{ task, usage: await limit.run(() => access.usage(signal), signal) }];
       } catch {

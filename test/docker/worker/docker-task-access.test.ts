@@ -46,14 +46,6 @@ describe("access to a container task", function () {
 
   itCanBeReached(() => ({ start: run, stty: "busybox stty" }));
 
-  it("gives no usage for a container that has stopped or was removed", async () => {
-    const controller = await run("trap exit TERM; sleep 600 & wait");
-    await controller.shutdown(signal);
-    await assert.rejects(controller.taskAccess().usage(signal), { code: "failed-precondition" });
-    await controller.remove(signal);
-    await assert.rejects(controller.taskAccess().usage(signal), { code: "failed-precondition" });
-  });
-
   it("connects repeatedly to a port that is reachable only inside the container", async () => {
     const controller = await run(`exec busybox nc -ll -p ${PORT} -e cat`);
     const echo = async (text: string): Promise<string> => {

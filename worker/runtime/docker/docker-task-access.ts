@@ -97,10 +97,9 @@ export class DockerTaskAccess implements TaskAccess {
   }
 
   async usage(signal: AbortSignal): Promise<TaskUsage> {
+    await this.#running(signal);
     const options = { stream: false as const, "one-shot": true };
-    const stats = await engineCallIfFound(() => this.#container.stats(options), signal);
-    // For a container that does not run, the engine answers with zeros and a time in the year 1.
-    if (!stats || !(Date.parse(stats.read) > 0)) throw failedPrecondition("the task does not run");
+    const stats = await engineCall(() => this.#container.stats(options), signal);
     return {
       atMs: Date.parse(stats.read),
       cpuNs: stats.cpu_stats.cpu_usage.total_usage,
