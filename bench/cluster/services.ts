@@ -2,7 +2,7 @@ import { until } from "../waiting.ts";
 import type { Manager } from "./managers.ts";
 import type { Cluster } from "./meter.ts";
 
-const PATIENCE_MS = 900_000;
+const PATIENCE_MS = 1_800_000;
 const COUNT_POLL_MS = 50;
 const API_POLL_MS = 250;
 
