@@ -12,7 +12,8 @@ const PLACE = /^([\w.-]+\.js):(\d+):(\d+)/;
 const maps = new Map<string, SourceMap>();
 
 function withSourceLine(rest: string, dir: string): string {
-  const [place = "", name, line, column] = PLACE.exec(rest) ?? [];
+  const [place, name, line, column] = PLACE.exec(rest) ?? [];
+  if (!place) return `${dir}/${rest}`;
   try {
     const file = `${dir}/${name}.map`;
     const map = maps.get(file) ?? new SourceMap(JSON.parse(readFileSync(file, "utf8")));

@@ -20,6 +20,7 @@ export function parseDuration(text: string): number {
   if (text === "0") return 0;
   const sign = text.startsWith("-") ? -1 : 1;
   const body = text.replace(/^[+-]/, "");
+  // The micro sign is escaped, because bundles must be ASCII.
   const part = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|ms|s|m|h)/y;
   let total = 0;
   let end = 0;

@@ -126,7 +126,7 @@ function addNewNode(backup: Backup, certificate: Certificate): readonly Change[]
   return [{ kind: "node", action: "create", object }, ...waiting, ...doubtNodes(backup)];
 }
 
-/** The restore replaces the nodes that are not ready, and may ask before the new leader has missed them. */
+/** The restore replaces the nodes that are not ready, and may ask before the new leader's first write has marked them. */
 function doubtNodes({ tables }: Backup): readonly Change[] {
   const ready = [...tables.view.node.all()].filter((one) => one.status?.state === NodeState.READY);
   return ready.map((node) => {

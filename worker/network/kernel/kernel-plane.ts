@@ -237,6 +237,7 @@ export class KernelPlane implements DataPlane {
       const { inUse } = this.#copies;
       this.#restsUntil.clear();
       if (kind === "routine" && !this.#closing.signal.aborted) await this.#reconcile();
+      // A routine pass that had nothing to repair has just compared everything. Other inspections look before they repair.
       const isKnownWell = kind === "routine" && this.#state === "applied" && !this.#hasRepaired;
       const found = isKnownWell ? [] : await compareAll(this.#parts, inUse);
       if (kind === "repair") await this.#reconcile();
