@@ -1,9 +1,8 @@
 import type { Side } from "../containers/side.ts";
 import { running, serviceSpec, type TaskInfo } from "../containers/tasks.ts";
-import { outputOf } from "../output.ts";
 import type { BenchModules } from "../suite.ts";
 import { until } from "../waiting.ts";
-import { Asker } from "./ask.ts";
+import { Asker, STREAM_PORT } from "./ask.ts";
 import { PORT, type ClientLoad } from "./programs/protocol.ts";
 
 const NETWORK = "bench";
@@ -11,10 +10,12 @@ const ENCRYPTED_NETWORK = "bench-encrypted";
 const SCRIPTS = "/app";
 const SERVER = ["sh", "-c", `iperf3 --server --daemon; exec node ${SCRIPTS}/server.js`];
 const CLIENT = ["sh", "-c", 'trap "exit 0" TERM; sleep 1000000 & wait'];
-/** Length of a throughput measurement. */
-export const STREAM_SECONDS = 3;
-/** The server's port, published on every node. */
-const PUBLISHED = { Protocol: "tcp", TargetPort: PORT, PublishedPort: 8000 };
+/** The server's ports, published on every node. */
+const PUBLISHED = [PORT, STREAM_PORT].map((port) => ({
+  Protocol: "tcp",
+  TargetPort: port,
+  PublishedPort: port,
+}));
 
 /** Addresses of the server. */
 export type Target = Pick<ClientLoad, "host" | "port">;
@@ -56,7 +57,7 @@ export class OverlayPair {
     this.task = { host: hosts.task, port: PORT };
     this.virtual = { host: hosts.virtual, port: PORT };
     this.encrypted = { host: hosts.encrypted, port: PORT };
-    this.published = { host: hosts.node, port: PUBLISHED.PublishedPort };
+    this.published = { host: hosts.node, port: PORT };
   }
 
   /** @param place address of the manager's host, and whether the tasks are on an encrypted overlay too */
@@ -93,16 +94,6 @@ export class OverlayPair {
     await until("the server answers by its task's address", isUp, signal);
     return pair;
   }
-
-  /** Throughput of one TCP stream to an address of the task, in megabits per second. */
-  async stream({ host }: Target, signal: AbortSignal): Promise<number> {
-    const options = ["--client", host, "--time", `${STREAM_SECONDS}`, "--json"];
-    const text = await outputOf([...this.inside.where, "iperf3", ...options], signal);
-    const { end } = JSON.parse(text) as {
-      readonly end: { readonly sum_received: { readonly bits_per_second: number } };
-    };
-    return end.sum_received.bits_per_second / 1e6;
-  }
 }
 
 /** Creates an overlay and returns its id. */
@@ -134,7 +125,7 @@ async function runOn(
     Networks: ids.map((Target) => ({ Target })),
     Placement: { Constraints: [`node.role==${role}`] },
   };
-  const spec = name === "server" ? { EndpointSpec: { Ports: [PUBLISHED] } } : {};
+  const spec = name === "server" ? { EndpointSpec: { Ports: PUBLISHED } } : {};
   const body = serviceSpec(side.image.id, { name, replicas: 1, template, spec });
   await side.swarm.client.call("POST", "/services/create", body);
   const { tasks } = await running(side, { name, count: 1 }, signal);

@@ -1,4 +1,4 @@
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { makeImageTar, scriptsBelow } from "../../test/lab/app/image.ts";
 import { Lan } from "../../test/lab/lan.ts";
 import { encryptionCapabilities } from "../../worker/network/kernel/encryption/capabilities.ts";
@@ -31,6 +31,8 @@ const ALONE: readonly Suite[] = [programSuite, mapCases];
 /** Cases with a server and a client on an overlay, and all cases on hosts, by the prefix of their names. */
 const WITH_PAIRS = ["throughput/", "connections/", "latency/", "publish/", "memory/"];
 const BETWEEN_HOSTS = ["start/", ...WITH_PAIRS];
+/** Cases whose server and client are on an encrypted overlay too. */
+const WITH_ENCRYPTION = ["throughput/encrypted", "memory/"];
 
 /** Overlay networks: Skep compared with Docker's swarm mode, on engines of the same build. */
 export async function networksSuite(
@@ -87,12 +89,18 @@ async function betweenHosts(
   const tools = new Tools(modules.clock);
   const { esp } = await encryptionCapabilities(tools, [IPV4]).finally(() => tools.close());
   say(esp === "" ? "the kernel has no ESP: Skep encrypts in its relay" : "the kernel has ESP");
+  const isEncrypted = WITH_ENCRYPTION.some((part) => wantsAny(options, part));
   const field: Field = {
-    ours: await OverlayPair.form(side, { node: ownNode, isEncrypted: true }, modules),
+    ours: await OverlayPair.form(side, { node: ownNode, isEncrypted }, modules),
     // Docker's encrypted overlays need a kernel with ESP.
-    peer: await OverlayPair.form(docker, { node: otherNode, isEncrypted: esp !== "" }, modules),
+    peer: await OverlayPair.form(
+      docker,
+      { node: otherNode, isEncrypted: isEncrypted && esp !== "" },
+      modules,
+    ),
     outside: new Asker(outside, [node, script("client")]),
   };
+  await letBalancersForward(docker, signal);
   say("a server and a client of each are on an overlay");
   const knocker: Knocker = { command: [...outside, node, script("first-answer")], host: ownNode };
   return [
@@ -101,4 +109,15 @@ async function betweenHosts(
     ...(await fabricMemory(side, options, modules)),
     ...(await firstAnswers(side, knocker, options, modules)),
   ];
+}
+
+/**
+ * The namespaces of Docker's load balancers inherit `ip_forward` from the machine's first namespace, where an engine
+ * normally turns it on. These engines have their own, so IPVS would pass no replies. Clients use only the manager's.
+ */
+async function letBalancersForward({ engine }: Side, signal: AbortSignal): Promise<void> {
+  const script = `for namespace in "$0"/lb_* "$0"/ingress_sbox; do
+    nsenter --net="$namespace" sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'; done`;
+  const namespaces = join(dirname(engine.socketPath), "exec/netns");
+  await outputOf([...engine.enter, "sh", "-ec", script, namespaces], signal);
 }

@@ -1,12 +1,14 @@
+import { existsSync } from "node:fs";
 import { cpuSeconds } from "../cpu-time.ts";
 import { resultOf, type CaseResult, type Rounds } from "../report.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
-import type { Asker } from "./ask.ts";
-import { STREAM_SECONDS, type OverlayPair, type Target } from "./overlay-pair.ts";
+import { until } from "../waiting.ts";
+import { STREAM_SECONDS, type Asker } from "./ask.ts";
+import type { OverlayPair, Target } from "./overlay-pair.ts";
 import type { ClientLoad, ClientResult } from "./programs/protocol.ts";
-import { inTurn, list, SYSTEMS, type System } from "./turns.ts";
+import { inTurn, IS_EMULATED, list, SYSTEMS, type System } from "./turns.ts";
 
-const MEASURED_MS = 2_000;
+const MEASURED_MS = IS_EMULATED ? 1_000 : 2_000;
 const PARALLEL = 16;
 
 /**
@@ -15,6 +17,13 @@ const PARALLEL = 16;
  */
 const WAYS = ["direct", "vip", "mesh"] as const;
 type Way = (typeof WAYS)[number];
+
+/** Name of the throughput case for each route. */
+const STREAMS: Readonly<Record<Way, string>> = {
+  direct: "throughput/overlay",
+  vip: "throughput/vip",
+  mesh: "throughput/mesh",
+};
 
 /** Both systems, and a machine that belongs to neither. */
 export interface Field extends Readonly<Record<System, OverlayPair>> {
@@ -68,34 +77,36 @@ export async function traffic(
   modules: BenchModules,
 ): Promise<readonly CaseResult[]> {
   const results: CaseResult[] = [];
-  if (isWanted(options, "throughput/overlay"))
-    results.push(await throughput(field, options, modules));
-  if (isWanted(options, "throughput/encrypted"))
-    results.push(...(await encrypted(field, options, modules)));
+  const streamed = WAYS.filter((way) => isWanted(options, STREAMS[way]));
   const asked = QUESTIONS.map((question) => ({
     ...question,
     ways: question.ways.filter((way) => isWanted(options, question.nameOf(way))),
   })).filter(({ ways }) => ways.length > 0);
-  if (asked.length === 0) return results;
-  // The direct route is always measured, because the others are compared with it.
-  const ways = new Set<Way>(["direct", ...asked.flatMap((question) => question.ways)]);
+  // The direct route is always open, because queries over the others are compared with it.
+  const ways = new Set<Way>(["direct", ...streamed, ...asked.flatMap((one) => one.ways)]);
   const routes = await openRoutes(field, ways, modules);
+  for (const way of streamed) results.push(await throughput(way, routes, options, modules));
+  if (isWanted(options, "throughput/encrypted"))
+    results.push(...(await encrypted(field, options, modules)));
   for (const question of asked)
     results.push(...(await inTurns(question, routes, options, modules)));
   return results;
 }
 
 async function throughput(
-  field: Field,
+  way: Way,
+  routes: readonly Route[],
   { rounds }: BenchOptions,
   { signal, say }: BenchModules,
 ): Promise<CaseResult> {
+  const turns = routes.filter((route) => route.way === way);
   const found: Record<System, number[]> = { ours: [], peer: [] };
   for (let round = 0; round < rounds; round++)
-    for (const system of inTurn(SYSTEMS, round))
-      found[system].push(await field[system].stream(field[system].task, signal));
-  say(`throughput/overlay: ${list(found.ours)} Mbit/s; docker ${list(found.peer)}`);
-  return resultOf({ case: "throughput/overlay", unit: "Mbit/s", better: "higher", ...found });
+    for (const { system, asker, target } of inTurn(turns, round))
+      found[system].push(await asker.stream(target, signal));
+  const name = STREAMS[way];
+  say(`${name}: ${list(found.ours)} Mbit/s; docker ${list(found.peer)}`);
+  return resultOf({ case: name, unit: "Mbit/s", better: "higher", ...found });
 }
 
 /**
@@ -112,15 +123,15 @@ async function encrypted(
   const seconds: number[] = [];
   const measure: Readonly<Record<System, () => Promise<number>>> = {
     async ours() {
-      const plain = await ours.stream(ours.task, signal);
+      const plain = await ours.inside.stream(ours.task, signal);
       const programs = ours.side.pidsOf("swarmd", "fabric", "relay");
       const before = cpuSeconds(programs);
-      const secret = await ours.stream(ours.encrypted, signal);
+      const secret = await ours.inside.stream(ours.encrypted, signal);
       seconds.push((cpuSeconds(programs) - before) / ((secret * STREAM_SECONDS) / 1_000));
       costs.push(plain / secret);
       return secret;
     },
-    peer: () => peer.stream(peer.encrypted, signal),
+    peer: () => peer.inside.stream(peer.encrypted, signal),
   };
   const systems: readonly System[] = peer.encrypted.host === "" ? ["ours"] : SYSTEMS;
   for (let round = 0; round < rounds; round++)
@@ -143,25 +154,31 @@ interface Route {
   readonly target: Target;
 }
 
-/** The routes that work. Docker's service addresses need a kernel with IPVS. */
+/** Waits until the server answers over these routes. Without IPVS in the kernel, Docker has only the direct one. */
 async function openRoutes(
   { outside, ...pairs }: Field,
   ways: ReadonlySet<Way>,
   { signal, say }: BenchModules,
 ): Promise<readonly Route[]> {
-  const open: Route[] = [];
-  for (const system of SYSTEMS) {
+  // The engines have loaded the module by now, if there is one.
+  const hasIpvs = existsSync("/proc/net/ip_vs");
+  say(hasIpvs ? "the kernel has IPVS" : "the kernel has no IPVS: Docker has only direct routes");
+  const routes = SYSTEMS.flatMap((system): readonly Route[] => {
     const { inside, task, virtual, published } = pairs[system];
-    const all: readonly Route[] = [
-      { system, way: "direct", asker: inside, target: task },
+    const direct: Route = { system, way: "direct", asker: inside, target: task };
+    if (system === "peer" && !hasIpvs) return [direct];
+    return [
+      direct,
       { system, way: "vip", asker: inside, target: virtual },
       { system, way: "mesh", asker: outside, target: published },
     ];
-    for (const route of all.filter(({ way }) => ways.has(way)))
-      if (await route.asker.answers(route.target, signal)) open.push(route);
-      else say(`${system === "ours" ? "skep" : "docker"} does not answer here: ${route.way}`);
+  }).filter(({ way }) => ways.has(way));
+  for (const { system, way, asker, target } of routes) {
+    const isUp = async (): Promise<true | undefined> =>
+      (await asker.answers(target, signal)) || undefined;
+    await until(`${system === "ours" ? "skep" : "docker"} answers: ${way}`, isUp, signal);
   }
-  return open;
+  return routes;
 }
 
 /** Measures both systems over every route, for several rounds. */

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs esp.test.ts, or the command that is given, under Debian's kernel in QEMU: for machines whose own kernel has no
-# ESP. The guest sees this machine's files, keeps what it writes in memory, and has no network.
+# ESP or IPVS. The guest sees this machine's files, keeps what it writes in memory, and has no network.
 #
 # The guest's clock advances by a nanosecond for each instruction, and it encrypts with the processor's instructions for
 # AES. So timeouts and speeds depend neither on the emulator nor on this machine's other work.
@@ -37,7 +37,7 @@ for module in $(xargs -n 1 basename <<<"$modules" | xargs); do /busybox insmod /
 exec /busybox switch_root /root /bin/bash $scratch/guest
 END
 cat >"$scratch/guest" <<END
-export PATH=${PATH@Q} HOME=/tmp SKEP_CI=1
+export PATH=${PATH@Q} HOME=/tmp SKEP_CI=1 SKEP_EMULATED=1
 mount -t proc proc /proc
 mount -t sysfs sys /sys
 mount -t cgroup2 cgroup /sys/fs/cgroup
