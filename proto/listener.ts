@@ -4,8 +4,11 @@ import type { ConnectionInjector } from "@grpc/grpc-js";
 
 /** After this much silence the kernel probes a peer, and closes the connection ten seconds later. */
 const KEEPALIVE_MS = 15_000;
-/** Connections that may wait to be accepted. With more, nodes would give up before their turn, and waste a handshake. */
-const BACKLOG = 256;
+/**
+ * Connections that may wait to be accepted. A busy manager must get through all of them before their nodes give up, after
+ * five seconds. Otherwise it wastes every handshake, and no node ever connects.
+ */
+const BACKLOG = 32;
 
 /** Accepts the connections of a gRPC server. grpc-js can do that too, but cannot close a single one. */
 export class Listener {
