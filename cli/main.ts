@@ -23,8 +23,9 @@ function output(name: "stdout" | "stderr"): Output {
     if (opened) return opened;
     opened = process[name];
     opened.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code !== "EPIPE") throw error;
-      process.exit(0);
+      if (error.code === "EPIPE") process.exit(0);
+      if (name === "stdout") process.stderr.write(`swarm: cannot write output: ${error.message}\n`);
+      process.exit(1);
     });
     return opened;
   };
