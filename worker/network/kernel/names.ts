@@ -26,6 +26,9 @@ export const FABRIC_END: UplinkEnd = {
   ip6: "fd73:6b65:7000::2",
 };
 
+/** The subnets of the two ends. */
+export const UPLINK_SUBNET = { ip: "169.254.83.0/30", ip6: "fd73:6b65:7000::/126" } as const;
+
 /** Packets in the fabric with this mark are routed to the host, whatever their destination. No VXLAN id is that large. */
 export const TO_HOST_MARK = "0x1000000";
 

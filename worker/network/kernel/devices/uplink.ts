@@ -1,6 +1,6 @@
 import type { Difference, KernelPart } from "../difference.ts";
 import { IPV4, IPV6, type Family } from "../family.ts";
-import { FABRIC_END, HOST_END, TO_HOST_MARK } from "../names.ts";
+import { FABRIC_END, HOST_END, TO_HOST_MARK, UPLINK_SUBNET } from "../names.ts";
 import type { ChangedOverlays, ComparingReconciler, OverlaysInUse } from "../reconciler.ts";
 import type { Tools } from "../tools.ts";
 
@@ -60,12 +60,12 @@ export class Uplink implements ComparingReconciler {
     const hasIpv6 = [...all.values()].some(({ ipv6 }) => ipv6 !== "");
     const families = hasIpv6 ? [IPV4, IPV6] : [IPV4];
     const sides = [
-      [this.#host, hostFacts(families, this.#fabricFile), showHost],
-      [this.#fabric, fabricFacts(families), showFabric],
+      [this.#host, hostFacts(families, this.#fabricFile), HOST_END.device],
+      [this.#fabric, fabricFacts(families), FABRIC_END.device],
     ] as const;
     const differences: Difference[] = [];
-    for (const [tools, facts, show] of sides) {
-      const shown = (await showSettings(tools, facts)) + (await show(tools, families));
+    for (const [tools, facts, device] of sides) {
+      const shown = (await showSettings(tools, facts)) + (await showEnd(tools, device, families));
       const missing = facts.filter(({ holds }) => !holds(shown));
       differences.push(
         ...missing.map(({ part, name }) => ({ part, name, expected: name, actual: "" })),
@@ -86,17 +86,10 @@ async function showSettings(tools: Tools, facts: readonly Fact[]): Promise<strin
   return (await tools.try("grep", ["-H", ".", ...files])).out;
 }
 
-async function showHost(tools: Tools): Promise<string> {
-  const { device } = HOST_END;
-  // The order matters: after `link show`, a batch prints no addresses of a named device.
-  const batch = `address show up dev ${device}\nlink show dev ${device}\n`;
-  return (await tools.try("ip", BATCH, batch)).out;
-}
-
 /** Each line begins with the command for its IP version, such as `ip -4`. */
-async function showFabric(tools: Tools, families: readonly Family[]): Promise<string> {
-  const { device } = FABRIC_END;
-  const batch = `address show up dev ${device}\nroute show table all dev ${device}\nrule show\n`;
+async function showEnd(tools: Tools, device: string, families: readonly Family[]): Promise<string> {
+  // The order matters: after `link show`, a batch prints no addresses of a named device.
+  const batch = `address show up dev ${device}\nroute show table all dev ${device}\nrule show\nlink show dev ${device}\n`;
   let shown = "";
   for (const family of families) {
     const version = family === IPV4 ? "-4" : "-6";
@@ -116,10 +109,14 @@ function setting(path: string, value: number, before = ""): Fact {
   return has("setting", path, `^${file}:${value}$`, `${before}echo ${value} >${file}`);
 }
 
-function address(device: string, ip: string): Fact {
+function address(device: string, ip: string, subnet: string): readonly Fact[] {
   const cidr = ip.includes(":") ? `${ip}/126 nodad` : `${ip}/30`;
   const fix = `ip address replace ${cidr} dev ${device}; ip link set ${device} up`;
-  return has("address", `address ${ip} dev ${device}`, ` ${ip}/`, fix);
+  const own = has("address", `address ${ip} dev ${device}`, ` ${ip}/`, fix);
+  const way = `${subnet} dev ${device}`;
+  const route = has("route", way, `^ip -[46] ${subnet} `, `ip route add ${way} proto kernel`);
+  // The kernel adds the route with the address, but does not restore it if someone deletes it.
+  return [own, { ...route, holds: (shown) => !own.holds(shown) || route.holds(shown) }];
 }
 
 /**
@@ -146,7 +143,7 @@ function hostFacts(families: readonly Family[], fabric: string): readonly Fact[]
           setting(`ipv6/conf/${device}/accept_dad`, 0),
         ]
       : []),
-    ...families.map(({ name }) => address(device, HOST_END[name])),
+    ...families.flatMap(({ name }) => address(device, HOST_END[name], UPLINK_SUBNET[name])),
     // Lets replies reach clients that have connected to a published port at 127.0.0.1.
     setting(`ipv4/conf/${device}/route_localnet`, 1),
     setting("ipv4/ip_forward", 1),
@@ -161,7 +158,7 @@ function fabricFacts(families: readonly Family[]): readonly Fact[] {
     setting(`ipv4/conf/${device}/rp_filter`, 0),
     setting(`ipv4/conf/${device}/accept_local`, 1),
     ...families.flatMap((family) => [
-      address(device, FABRIC_END[family.name]),
+      ...address(device, FABRIC_END[family.name], UPLINK_SUBNET[family.name]),
       ...routeFacts(family),
     ]),
     setting("ipv4/ip_forward", 1),

@@ -15,6 +15,9 @@ import { addSets, emptyTable, type Table } from "./table.ts";
 /** Key, among the network ids, of the rules that all overlays share. */
 const COMMON = "common";
 
+/** Skep's tables have no flags. They are found in the text, because some versions of `nft` print broken JSON for them. */
+const TABLE_FLAGS = /"table": \{[^}]*"flags": (?!\[\])/;
+
 /** Keeps an nft table of one IP version. It exists while an overlay or the nodes between them use that version. */
 export class RuleReconciler implements ComparingReconciler {
   readonly #table: Table;
@@ -148,6 +151,8 @@ export class RuleReconciler implements ComparingReconciler {
     if (!this.#isNeeded(all))
       return listing === null ? [] : [{ ...table, expected: "", actual: "a table" }];
     if (listing === null) return [{ ...table, expected: "a table", actual: "" }];
+    if (TABLE_FLAGS.test(listing))
+      return [{ ...table, expected: "an active table", actual: "a dormant table" }];
     const wanted = wantedFacts(parts, await this.#baseFacts());
     return differences(wanted, readFacts(listing), this.#retired);
   }
