@@ -56,7 +56,10 @@ function unreadable(path: string): (cause: NodeJS.ErrnoException) => never {
 async function openInput(path: string): Promise<AsyncIterable<Uint8Array>> {
   if (path === "-") return process.stdin;
   const { open } = await import("node:fs/promises");
-  return (await open(path).catch(unreadable(path))).createReadStream();
+  const file = await open(path).catch(unreadable(path));
+  if (!(await file.stat()).isDirectory()) return file.createReadStream();
+  await file.close();
+  throw new SwarmError("invalid", `cannot read ${path}: it is a directory`);
 }
 
 async function readFile(path: string, signal: AbortSignal): Promise<Buffer> {
