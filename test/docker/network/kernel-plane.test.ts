@@ -469,6 +469,7 @@ describe("the kernel's data plane, on three hosts", () => {
         [inFabric, "ip address flush dev uplink"],
         [onHost, "ip route del 169.254.83.0/30"],
         [inFabric, "ip route del 169.254.83.0/30"],
+        [inFabric, "ip route flush proto kernel dev ovvx4097"],
         [onHost, "nft add table ip skep { flags dormant; }"],
         [onHost, "sysctl net.ipv4.ip_forward=0"],
         [inFabric, "nft flush chain ip skep filter-forward"],

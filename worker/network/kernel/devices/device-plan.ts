@@ -1,3 +1,5 @@
+import { assert } from "../../../../lib/assert.ts";
+import { parseSubnet, subnetText } from "../../../../lib/subnet.ts";
 import type { Difference, KernelPart } from "../difference.ts";
 import { ROUTE_ORIGIN } from "../names.ts";
 import type { Device, Devices } from "./devices.ts";
@@ -77,6 +79,8 @@ class PlanWriter implements DevicePlan {
         this.#put("address replace", address, name, address.includes(":") ? "nodad" : "");
         this.#differIn("address", address, name, { expected: address, actual: "" });
       }
+    for (const address of actual?.unrouted ?? [])
+      if (wanted.addresses.has(address)) this.#restoreSubnet(name, address);
     for (const [address, mac] of neighbours)
       if (!wanted.neighbours.has(address)) {
         this.#put("neigh del", address, name);
@@ -96,6 +100,14 @@ class PlanWriter implements DevicePlan {
         this.#put("route replace", to, name, `src ${source} ${ROUTE_ORIGIN}`);
         this.#differIn("route", to, name, { expected: source, actual: held.routes.get(to) ?? "" });
       }
+  }
+
+  #restoreSubnet(device: string, cidr: string): void {
+    const subnet = parseSubnet(cidr);
+    assert(subnet, "only IPv4 addresses are unrouted");
+    const [source = ""] = cidr.split("/");
+    this.#put("route append", subnetText(subnet), device, `proto kernel src ${source}`);
+    this.#differIn("route", subnetText(subnet), device, { expected: source, actual: "" });
   }
 
   #forwarding(

@@ -1,3 +1,4 @@
+import { isIPv4 } from "node:net";
 import { groupBy } from "../../../../lib/group-by.ts";
 import { isVxlan, ROUTE_ORIGIN } from "../names.ts";
 import type { Tools } from "../tools.ts";
@@ -46,6 +47,8 @@ export interface KernelState {
     readonly prefsrc?: string;
     readonly metrics?: readonly { readonly mtu?: number }[];
   }[];
+  /** The routes that the kernel has added for IPv4 addresses. */
+  readonly subnets: readonly { readonly dev?: string; readonly prefsrc?: string }[];
   readonly forwarding: readonly ShownForwarding[];
 }
 
@@ -54,13 +57,17 @@ const SHOW = [
   "address show type vxlan",
   "neigh show nud permanent",
   `route show ${ROUTE_ORIGIN}`,
+  "route show proto kernel",
 ];
 
 /** Reads the VXLAN interfaces of the namespace in which `tools` run. */
 export async function readDevices(tools: Tools): Promise<Devices> {
-  const [links = [], addresses = [], neighbours = [], routes = []] = await showAll(tools, SHOW);
+  const [links = [], addresses = [], neighbours = [], routes = [], subnets = []] = await showAll(
+    tools,
+    SHOW,
+  );
   const forwarding = JSON.parse((await tools.run("bridge", ["-json", "fdb", "show"])) || "[]");
-  return devicesIn({ links, addresses, neighbours, routes, forwarding });
+  return devicesIn({ links, addresses, neighbours, routes, subnets, forwarding });
 }
 
 /** The node's own interfaces in the form of {@link Device}. */
@@ -69,14 +76,21 @@ export function devicesIn(shown: KernelState): Devices {
   const neighbours = groupBy(shown.neighbours, ({ dev }) => dev);
   const forwarding = groupBy(shown.forwarding, ({ ifname = "" }) => ifname);
   const routes = groupBy(shown.routes, ({ dev = "" }) => dev);
+  const subnets = groupBy(shown.subnets, ({ dev = "" }) => dev);
   for (const link of shown.links) {
     const { ifname: name = "" } = link;
     if (!isVxlan(name)) continue;
     const addresses = shown.addresses.find(({ ifname }) => ifname === name)?.addr_info ?? [];
     // Interfaces also get link-local addresses by themselves.
     const given = addresses.filter(({ scope }) => scope !== "link");
+    const unrouted = given
+      .filter(({ local = "", prefixlen }) => isIPv4(local) && prefixlen < 32)
+      .filter(({ local }) => !subnets.get(name)?.some(({ prefsrc }) => prefsrc === local))
+      .map(({ local, prefixlen }) => `${local}/${prefixlen}`);
     devices.set(name, {
       ...readKind(link),
+      // An interface that is down gets these routes back when it goes up.
+      ...(unrouted.length > 0 && link.flags?.includes("UP") && { unrouted }),
       addresses: new Set(given.map(({ local, prefixlen }) => `${local}/${prefixlen}`)),
       neighbours: new Map(neighbours.get(name)?.map(({ dst, lladdr = "" }) => [dst, lladdr])),
       forwarding: readForwarding(forwarding.get(name) ?? []),
