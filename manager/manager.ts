@@ -38,7 +38,7 @@ import { forwardingControl, outvoted } from "./control/forward.ts";
 import type { Agreement } from "../model/state-comparison.ts";
 import { ControlServer, type ManagerApis } from "./control-server.ts";
 import type { NodeHealth } from "./dispatcher/node-health.ts";
-import { runRollCalls, type RollCallModules } from "./roll-calls.ts";
+import { runRollCalls, type FollowerLink } from "./roll-calls.ts";
 import { readMetric } from "./metric/read-metric.ts";
 import { Leader, type LeaderModules, type LeaderOptions } from "./leader.ts";
 import { LeaderLink, leaderOnly } from "./leader-link.ts";
@@ -265,14 +265,17 @@ export class Manager {
     const parts = { ...this.#modules, store: this.store, raft: this.raft };
     scope.run((inner) => followLock(parts, inner));
     const health = (): NodeHealth | undefined => this.#leader.dispatcher?.health;
-    const ask: RollCallModules["ask"] = (addr, absentNodeIds, inner) => {
+    const connect = (addr: string): FollowerLink => {
       const { tls, clock } = this.#modules;
       const link = new RpcConnection({ addr, credentials: tls.client, now: () => clock.now() });
-      const call = { caller, signal: inner };
-      const answer = link.api(ManagersService).report({ onlyState: true, absentNodeIds }, call);
-      return answer.finally(() => link.close());
+      const api = link.api(ManagersService);
+      return {
+        ask: (absentNodeIds, inner) =>
+          api.report({ onlyState: true, absentNodeIds }, { caller, signal: inner }),
+        close: () => link.close(),
+      };
     };
-    scope.run((inner) => runRollCalls({ ...parts, health, ask }, inner));
+    scope.run((inner) => runRollCalls({ ...parts, health, connect }, inner));
     await scope.join();
   }
 

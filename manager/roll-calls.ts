@@ -16,15 +16,17 @@ const ROUNDS_PER_FULL_ROUND = 30;
 /** A manager hands over at most once in this time, in case the followers only seem to be better connected. */
 const HANDOVER_PAUSE_MS = 600_000;
 
+/** A connection to a follower. */
+export interface FollowerLink {
+  ask(nodeIds: readonly string[], signal: AbortSignal): Promise<ReportResponse>;
+  close(): void;
+}
+
 export interface RollCallModules extends Pick<DispatcherModules, "clock" | "log" | "store"> {
   readonly raft: Pick<RaftNode, "status" | "transferLeadership">;
   /** Undefined while this manager does not lead. */
   readonly health: () => Pick<NodeHealth, "doubtful" | "heard"> | undefined;
-  readonly ask: (
-    addr: string,
-    nodeIds: readonly string[],
-    signal: AbortSignal,
-  ) => Promise<ReportResponse>;
+  readonly connect: (addr: string) => FollowerLink;
 }
 
 /** Whether more than a third of the nodes reach only that follower. It must also reach more in all, so handovers come to an end. */
@@ -34,18 +36,29 @@ function isBetter(
 ): boolean {
   const { node } = store.view;
   const cutOff = heardNodeIds.filter((id) => node.get(id)?.status?.message === CUT_OFF_MESSAGE);
+  if (cutOff.length === 0) return false;
   const ready = [...node.all()].filter(({ status }) => status?.state === NodeState.READY);
   return 2 * cutOff.length > ready.length && nodeCount > ready.length;
 }
 
 export async function runRollCalls(modules: RollCallModules, signal: AbortSignal): Promise<void> {
-  const { clock, log, raft, health, ask } = modules;
+  const { clock, log, raft, health, connect } = modules;
   const scope = new Scope(signal);
   let handedOverAtMs = -Infinity;
+  // Kept from round to round: a new connection would queue behind those of the missing nodes.
+  const links = new Map<string, FollowerLink>();
+  let openCalls = 0;
+  const closeLinks = (): void => {
+    for (const link of links.values()) link.close();
+    links.clear();
+  };
   const call = async (follower: RaftMember, nodeIds: readonly string[]): Promise<void> => {
     using limit = deadline(clock, ROUND_MS.limit, scope.signal);
+    const link = links.get(follower.controlAddr) ?? connect(follower.controlAddr);
+    links.set(follower.controlAddr, link);
+    openCalls++;
     try {
-      const answer = await ask(follower.controlAddr, nodeIds, limit.signal);
+      const answer = await link.ask(nodeIds, limit.signal);
       health()?.heard(answer.heardNodeIds);
       if (clock.monotonic() - handedOverAtMs < HANDOVER_PAUSE_MS) return;
       if (!health() || !isBetter(answer, modules)) return;
@@ -54,17 +67,22 @@ export async function runRollCalls(modules: RollCallModules, signal: AbortSignal
       await raft.transferLeadership(limit.signal, follower.id);
     } catch (error) {
       if (!isSwarmError(error)) throw error;
+    } finally {
+      openCalls--;
     }
   };
   scope.run(async (inner) => {
     for (let round = 1; ; round++) {
       await sleep(clock, ROUND_MS.pause, inner);
       const nodeIds = health()?.doubtful(round % ROUNDS_PER_FULL_ROUND === 0) ?? [];
-      if (nodeIds.length === 0) continue;
+      if (nodeIds.length === 0) {
+        if (openCalls === 0) closeLinks();
+        continue;
+      }
       const { id, members } = raft.status();
       for (const one of members)
         if (one.id !== id && one.reachable && !one.learner) scope.run(() => call(one, nodeIds));
     }
   });
-  await scope.join();
+  await scope.join().finally(closeLinks);
 }

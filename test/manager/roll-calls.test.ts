@@ -38,6 +38,7 @@ class Swarm {
   readonly streams = new NodeStreams({ nodeId: "m2", timeoutFactor: 1 }, this.clock);
   /** Nodes whose streams to the follower stay open, but carry nothing. */
   readonly silent = new Set<string>();
+  readonly links: { addr: string; isOpen: boolean }[] = [];
   readonly handovers: (number | undefined)[] = [];
   readonly #modules = { clock: this.clock, store: this.store, log: silentLog };
   readonly health = new NodeHealth(
@@ -72,9 +73,14 @@ class Swarm {
         this.isFollowerOlder ? {} : await this.streams.rollCall(ids, inner),
       );
     };
+    const connect = (addr: string) => {
+      const link = { addr, isOpen: true };
+      this.links.push(link);
+      return { ask: ask.bind(null, addr), close: () => void (link.isOpen = false) };
+    };
     this.#running = Promise.all([
       runController(health, this.#modules, signal),
-      runRollCalls({ ...this.#modules, raft, ask, health: () => health }, signal),
+      runRollCalls({ ...this.#modules, raft, connect, health: () => health }, signal),
     ]);
     for (const id of NODES) await health.ready(id, description, id);
     for (const id of NODES) if (id !== "m2") this.connect(id);
@@ -120,6 +126,21 @@ describe("nodes that reach only some managers", () => {
   const missing = () => swarm.streams.missing(swarm.store.view);
   beforeEach(() => (swarm = new Swarm()).start());
   afterEach(() => swarm.stop());
+
+  it("are asked about on one connection to each follower, which ends when they are back", async () => {
+    swarm.health.disconnected("w1");
+    await pass(20_000);
+    assert.deepEqual(swarm.links, [
+      { addr: "m2", isOpen: true },
+      { addr: "m3", isOpen: true },
+    ]);
+    await swarm.health.ready("w1", description, "w1");
+    await pass(12_000);
+    assert.deepEqual(swarm.links, [
+      { addr: "m2", isOpen: false },
+      { addr: "m3", isOpen: false },
+    ]);
+  });
 
   it("get the grace period of a restart if they answer a follower", async () => {
     swarm.health.disconnected("w1");
