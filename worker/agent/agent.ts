@@ -62,6 +62,8 @@ class Agent {
   /** The term of the last leader that has registered this node or announced itself. */
   #term = 0;
   #lastSessionId = "";
+  /** The time that all nodes need to connect to one manager, as the last leader has stated it. */
+  #connectAllMs = 0;
   /** Monotonic time of the current session's registration. */
   #registeredAt: number | null = null;
   /** One attempt and the wait after it. */
@@ -130,7 +132,7 @@ class Agent {
     const leader = (this.#named = leaderOf(error));
     if (leader === "") managers.observe(addr, false);
     log.info({ addr, leader, err: error }, "session ended");
-    const waitMs = this.#reconnection.next(servedMs, error, random);
+    const waitMs = this.#reconnection.next(servedMs, error, random, this.#connectAllMs);
     if (this.#announced !== "") return;
     this.#addr = leader || managers.pick(random, addr);
     if (turn.signal.aborted) return;
@@ -146,10 +148,14 @@ class Agent {
     const { clock, connect, managers } = this.#modules;
     const nowMs = clock.monotonic();
     const standby = this.#standbys.get(addr);
-    const spare = standby ? undefined : this.#spare.take(addr, addr === this.#named, nowMs);
+    const isNamed = addr === this.#named;
+    const spare = standby ? undefined : this.#spare.take(addr, isNamed, nowMs, this.#connectAllMs);
     const connection = standby ?? spare?.connection ?? connect(addr);
     const onMessage = (message: SessionMessage): void => this.#onMessage(addr, message);
-    const onSpread = (ms: number): void => this.#standbys.keep(managers.addrs, addr, ms);
+    const onSpread = (ms: number): void => {
+      this.#connectAllMs = ms;
+      this.#standbys.keep(managers.addrs, addr, ms);
+    };
     try {
       const parts = { ...this.#modules, claim, onMessage, onSpread };
       return await new Session(connection, this.#caller, parts).run(signal);

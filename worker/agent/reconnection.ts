@@ -12,6 +12,12 @@ const ELECTION_WAITS_MAX = 32;
 const STABLE_SESSION_MS = 1_000;
 /** … so the agent reconnects within this time: the leader has changed. */
 const RECONNECT_JITTER_MS = 50;
+/**
+ * In a large swarm, the two bounds grow to these shares of the time that all nodes need to connect. The managers then get
+ * about 500 new connections and 5,000 questions a second, whatever the size.
+ */
+const BACKOFF_SHARE = 1 / 5;
+const ELECTION_WAIT_SHARE = 1 / 50;
 /** Redirections to a leader that are followed without a wait. */
 const REDIRECTS_MAX = 3;
 
@@ -26,8 +32,11 @@ export class Reconnection {
   #redirects = 0;
   #electionWaits = 0;
 
-  /** The milliseconds to wait after a session that lasted `servedMs` and ended with `error`. */
-  next(servedMs: number, error: SwarmError, random: Random): number {
+  /**
+   * The milliseconds to wait after a session that lasted `servedMs` and ended with `error`.
+   * @param connectAllMs the time that all nodes of the swarm need to connect to one manager
+   */
+  next(servedMs: number, error: SwarmError, random: Random, connectAllMs: number): number {
     if (servedMs >= STABLE_SESSION_MS) {
       this.#boundMs = this.#redirects = this.#electionWaits = 0;
       return random.float() * RECONNECT_JITTER_MS;
@@ -35,8 +44,9 @@ export class Reconnection {
     if (leaderOf(error) !== "" && this.#redirects++ < REDIRECTS_MAX) return 0;
     this.#redirects = 0;
     if (error.code === "not-leader" && this.#electionWaits++ < ELECTION_WAITS_MAX)
-      return random.float() * ELECTION_WAIT_MS;
-    this.#boundMs = Math.min(BACKOFF_MAX_MS, BACKOFF_STEP_MS + 2 * this.#boundMs);
+      return random.float() * Math.max(ELECTION_WAIT_MS, connectAllMs * ELECTION_WAIT_SHARE);
+    const maxMs = Math.max(BACKOFF_MAX_MS, connectAllMs * BACKOFF_SHARE);
+    this.#boundMs = Math.min(maxMs, BACKOFF_STEP_MS + 2 * this.#boundMs);
     return random.float() * this.#boundMs;
   }
 }

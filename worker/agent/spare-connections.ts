@@ -17,14 +17,16 @@ export class SpareConnections {
   readonly #byAddr = new Map<string, Opened>();
 
   /**
-   * The connection to `addr`, if worth reusing. One with an unfinished handshake is reused only if another manager has
-   * just reported `addr` as the leader: otherwise the network may be at fault, and a new connection recovers sooner.
+   * The connection to `addr`, if worth reusing. One with an unfinished handshake is reused if another manager has just
+   * reported `addr` as the leader, or while it may be queued behind those of all other nodes (`connectAllMs`). Otherwise
+   * the network may be at fault, and a new connection recovers sooner.
    */
-  take(addr: string, isNamed: boolean, nowMs: number): Opened | undefined {
+  take(addr: string, isNamed: boolean, nowMs: number, connectAllMs: number): Opened | undefined {
     const opened = this.#byAddr.get(addr);
     this.#byAddr.delete(addr);
     if (!opened || opened.connection.isConnected) return opened;
-    if (isNamed && nowMs - opened.atMs < HANDSHAKE_MAX_MS) return opened;
+    const ageMs = nowMs - opened.atMs;
+    if (ageMs < HANDSHAKE_MAX_MS && (isNamed || ageMs < connectAllMs)) return opened;
     opened.connection.close();
     return undefined;
   }

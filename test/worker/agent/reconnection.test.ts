@@ -13,14 +13,21 @@ const MINUTE_MS = 60_000;
 describe("an agent's next attempt to register", () => {
   let reconnection: Reconnection;
   beforeEach(() => void (reconnection = new Reconnection()));
-  const waits = (length: number, error: SwarmError) =>
-    Array.from({ length }, () => reconnection.next(0, error, LONGEST));
+  const waits = (length: number, error: SwarmError, connectAllMs = 0) =>
+    Array.from({ length }, () => reconnection.next(0, error, LONGEST, connectAllMs));
 
   it("follows a broken session at once, and backs off to two seconds", () => {
     for (let session = 0; session < 2; session++) {
-      assert.equal(reconnection.next(MINUTE_MS, BROKEN, LONGEST), 50);
+      assert.equal(reconnection.next(MINUTE_MS, BROKEN, LONGEST, 0), 50);
       assert.deepEqual(waits(6, BROKEN), [100, 300, 700, 1_500, 2_000, 2_000]);
     }
+  });
+
+  it("begins as quickly among 5,000 nodes, but backs off further", () => {
+    assert.equal(reconnection.next(MINUTE_MS, BROKEN, LONGEST, 100_000), 50);
+    const bounds = [100, 300, 700, 1_500, 3_100, 6_300, 12_700, 20_000, 20_000];
+    assert.deepEqual(waits(9, BROKEN, 100_000), bounds);
+    assert.deepEqual(waits(2, STEPPED_DOWN, 100_000), [2_000, 2_000]);
   });
 
   it("follows redirections at once, but not in a circle", () => {

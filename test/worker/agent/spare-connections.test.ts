@@ -10,8 +10,8 @@ function keeping(isConnected: boolean) {
     close: () => void (connection.isClosed = true),
   };
   spare.keep("m1", { connection, atMs: 1_000 });
-  return (isNamed: boolean, nowMs: number) => {
-    const isUsed = spare.take("m1", isNamed, nowMs)?.connection === connection;
+  return (isNamed: boolean, nowMs: number, connectAllMs = 0) => {
+    const isUsed = spare.take("m1", isNamed, nowMs, connectAllMs)?.connection === connection;
     assert.notEqual(isUsed, connection.isClosed);
     return isUsed;
   };
@@ -25,6 +25,12 @@ describe("an agent's spare connections", () => {
   it("waits up to a minute for a handshake with the manager that others name as the leader", () => {
     assert.equal(keeping(false)(true, 60_000), true);
     assert.equal(keeping(false)(true, 61_000), false);
+  });
+
+  it("waits for any handshake while all nodes of a large swarm may be connecting, up to a minute", () => {
+    assert.equal(keeping(false)(false, 20_000, 20_000), true);
+    assert.equal(keeping(false)(false, 21_000, 20_000), false);
+    assert.equal(keeping(false)(false, 61_000, 100_000), false);
   });
 
   it("opens a new connection if that manager was not named as the leader", () => {
