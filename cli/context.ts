@@ -14,6 +14,8 @@ export interface Output {
   write(text: string): void;
   /** Resolves when the reader has caught up. Endless streams wait for it between writes. */
   drained(): Promise<void>;
+  /** Makes the command fail if the reader goes away, because an archive that is cut off is useless. */
+  requireReader?(): void;
   /** Whether the output is a terminal on which lines can be redrawn and coloured. */
   readonly isTTY: boolean;
   /** Width in characters; 80 when unknown. */

@@ -14,16 +14,15 @@ import { runProgram } from "./program.ts";
 
 const COLUMNS_UNKNOWN = 80;
 
-/**
- * Standard output or error, opened on first use. When the reader goes away (`| head`), the command ends quietly.
- */
+/** Standard output or error, opened on first use. When the reader goes away (`| head`), most commands end quietly. */
 function output(name: "stdout" | "stderr"): Output {
   let opened: NodeJS.WriteStream | undefined;
+  let isReaderRequired = false;
   const open = (): NodeJS.WriteStream => {
     if (opened) return opened;
     opened = process[name];
     opened.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code === "EPIPE") process.exit(0);
+      if (error.code === "EPIPE" && !isReaderRequired) process.exit(0);
       if (name === "stdout") process.stderr.write(`swarm: cannot write output: ${error.message}\n`);
       process.exit(1);
     });
@@ -33,6 +32,10 @@ function output(name: "stdout" | "stderr"): Output {
     write: (text) => void open().write(text),
     drained: async () => {
       if (open().writableNeedDrain) await once(open(), "drain");
+    },
+    requireReader: () => {
+      isReaderRequired = true;
+      open();
     },
     get isTTY() {
       return isScreen(open(), process.env);

@@ -6,6 +6,7 @@ import { gzipSync } from "node:zlib";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { skipWhere } from "../skip-where.ts";
 import { until, useCluster } from "./cluster.ts";
+import { run, SWARM } from "./swarm-process.ts";
 
 /** A hard link, a symbolic link, a hole, a time with fractions, odd modes, and a name that is not ASCII. */
 const FILL = `mkdir -m 2750 dir && echo one >dir/fïle && chmod 604 dir/fïle && ln dir/fïle twin && ln -s /nowhere link &&
@@ -86,6 +87,15 @@ describe("local volumes of processes", function () {
     assert.equal(inVolume("m1", DESCRIBE), content);
     assert.equal(await done("volume ls -q --node m1"), "data\n");
     await done("volume rm --node w1 data");
+  });
+
+  it("do not count as backed up if the reader of the archive goes away", async () => {
+    const script = 'set -o pipefail; "$@" volume backup --stop data - | head -c 1 >/dev/null';
+    const command = [process.execPath, SWARM, "-H", `unix://${cluster.node("m1").socket}`];
+    const { code, err } = await run("bash", ["-c", script, "bash", ...command]);
+    assert.match(err, /swarm: cannot write output: .*EPIPE/);
+    assert.equal(code, 1);
+    await cluster.running("db", 1);
   });
 
   it("are backed up and restored, also encrypted or compressed", async () => {

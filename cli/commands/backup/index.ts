@@ -98,6 +98,7 @@ async function toOutput(
   context: Context,
 ): Promise<BackupSummary> {
   const { signal, terminal } = context;
+  context.out.requireReader?.();
   const copy = new PassThrough();
   const proof = context.proveBackup(copy, signal);
   proof.catch(() => copy.destroy());

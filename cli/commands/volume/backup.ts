@@ -74,6 +74,7 @@ async function backUp(
     const file = { path, replace: flags.force === true, signal };
     return (await writeProved(file, content, verify, { clock, random })).size;
   }
+  context.out.requireReader?.();
   for await (const chunk of content) await write(context.terminal.output, chunk, signal);
   return 0;
 }

@@ -130,6 +130,7 @@ function addSave(command: SwarmCommand, context: Context): void {
       const call = callTo("POST /skep/v1/volume-backups/read", { query: { id, node } });
       const content = operation(work, call);
       if (path === "-") {
+        context.out.requireReader?.();
         for await (const chunk of content) await write(context.terminal.output, chunk, signal);
         return;
       }
