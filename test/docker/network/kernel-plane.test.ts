@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { setTimeout as pause } from "node:timers/promises";
 import { parseAddress } from "../../../lib/subnet.ts";
 import { make } from "../../../proto/codec.ts";
 import { PortProtocol } from "../../../proto/generated.ts";
@@ -451,6 +452,26 @@ describe("the kernel's data plane, on three hosts", () => {
         assert.equal(sum(answers), thirty.times);
       }
       await iptables("-P FORWARD ACCEPT");
+    });
+
+    it("repairs a change that follows a quiet time, in which it has left comparisons out", async () => {
+      const { namespace, plane } = fixture.host(0);
+      const changes = [
+        () => fixture.inFabric(0, "ip", "neigh", "del", red.address(21), "dev", "ovvx4097"),
+        () => fixture.inFabric(0, "bridge", "fdb", "del", macOf(red.address(3)), "dev", "ovvx4097"),
+        () => fixture.inFabric(0, "ip", "rule", "del", "pref", "10"),
+        () => fixture.run(namespace, "ip", "link", "set", "skep0", "down"),
+        () => fixture.run(namespace, "sysctl", "net.ipv4.conf.skep0.route_localnet=0"),
+      ];
+      for (const change of changes) {
+        await plane.call("examine", { isRepair: true });
+        await pause(1_500);
+        const before = await plane.call("mended", undefined);
+        await change();
+        await eventually(`${String(change)} is repaired`, async () => {
+          return (await plane.call("mended", undefined)) > before;
+        });
+      }
     });
 
     it("repairs external changes", async () => {

@@ -118,6 +118,11 @@ export class IptablesRules implements ComparingReconciler {
     return commands.map((command) => this.#differenceOf(command));
   }
 
+  /** Only while no overlay has this IP version: `ip monitor` does not see rules. */
+  canRest(): boolean {
+    return !this.#wasWanted;
+  }
+
   async clear(): Promise<void> {
     await this.reconcile(new Map());
   }

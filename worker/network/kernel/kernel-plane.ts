@@ -202,7 +202,7 @@ export class KernelPlane implements DataPlane {
 
   review(): void {
     this.#isEnginePrivate = undefined;
-    this.#restsUntil.clear();
+    this.#endRests();
     if (this.#copies.inUse.size > 0) this.#schedule(REVIEW_MS);
   }
 
@@ -235,7 +235,7 @@ export class KernelPlane implements DataPlane {
   inspect(kind: InspectionKind): Promise<Inspection> {
     return this.#turns.run(async () => {
       const { inUse } = this.#copies;
-      this.#restsUntil.clear();
+      this.#endRests();
       if (kind === "routine" && !this.#closing.signal.aborted) await this.#reconcile();
       // A routine pass that had nothing to repair has just compared everything. Other inspections look before they repair.
       const isKnownWell = kind === "routine" && this.#state === "applied" && !this.#hasRepaired;
@@ -327,6 +327,7 @@ export class KernelPlane implements DataPlane {
     if (changed.size === 0 && (this.#state === "applied" || this.#state === "idle")) return;
     const { inUse } = this.#copies;
     if (changed.size > 0) this.#wasApplied = false;
+    this.#parts?.events.forget();
     if (this.#state !== "applied" || inUse.size === 0) {
       // These two keep state of their own, which a comparison does not bring up to date.
       this.#parts?.names.forget();
@@ -341,7 +342,7 @@ export class KernelPlane implements DataPlane {
   async #reconcile(): Promise<void> {
     if (this.#copies.inUse.size === 0) return this.#removeAll();
     const { clock, log, tools } = this.#modules;
-    if (this.#state !== "applied") this.#restsUntil.clear();
+    if (this.#state !== "applied") this.#endRests();
     let hasPaused = false;
     const failures = await attempt([() => this.#openFabric()]);
     // The old layout carries the traffic until the new one can be set up.
@@ -376,7 +377,7 @@ export class KernelPlane implements DataPlane {
       this.#parts?.close();
       this.#parts = undefined;
       this.#parts = new FabricParts(new Fabric(greeting, clock), this.#host, this.#modules);
-      this.#restsUntil.clear();
+      this.#endRests();
     }
     if (this.#isWatching) return;
     this.#isWatching = true;
@@ -407,13 +408,21 @@ export class KernelPlane implements DataPlane {
     return (await readHostState(this.#modules.tools)).addresses.map(({ ifname }) => ifname);
   }
 
-  /** Compares and repairs one part, unless its last comparison was too recent relative to its cost. */
+  /** Makes the next pass compare everything. The doctor's routine inspection does so every minute. */
+  #endRests(): void {
+    this.#restsUntil.clear();
+    this.#parts?.events.forget();
+  }
+
+  /** Compares and repairs one part, unless it is known to be unchanged, or its last comparison was too recent for its cost. */
   async #repair(reconciler: Reconciler): Promise<readonly Difference[]> {
     const { clock } = this.#modules;
     const { inUse } = this.#copies;
     const began = clock.monotonic();
-    const isResting = began < (this.#restsUntil.get(reconciler) ?? 0);
+    const isUnchanged = this.#parts?.events.isUnchanged(reconciler) && reconciler.canRest?.(inUse);
+    const isResting = isUnchanged || began < (this.#restsUntil.get(reconciler) ?? 0);
     if (isResting && !(await reconciler.isLost?.(inUse))) return [];
+    this.#parts?.events.noteCompared(reconciler);
     const differences = await reconciler.reconcile(inUse);
     const ended = clock.monotonic();
     this.#restsUntil.set(reconciler, ended + (ended - began) / this.#options.comparingShareMax);
@@ -422,7 +431,12 @@ export class KernelPlane implements DataPlane {
 
   /** See {@link LostTasks.note}. */
   async #checkTasks(): Promise<boolean> {
-    const lost = this.#parts ? await lostTasks(this.#parts.tools, this.#copies.inUse.values()) : [];
+    const parts = this.#parts;
+    if (parts?.events.isUnchanged(this.lostTasks)) return false;
+    parts?.events.noteCompared(this.lostTasks);
+    const lost = parts ? await lostTasks(parts.tools, this.#copies.inUse.values()) : [];
+    // A lost task is followed until it is gone.
+    if (lost.length > 0) parts?.events.forget();
     return this.lostTasks.note(lost, this.#modules.clock.monotonic());
   }
 

@@ -13,6 +13,7 @@ import { EspReconciler } from "./encryption/esp-reconciler.ts";
 import { RelayReconciler, type RelayTls } from "./encryption/relay-reconciler.ts";
 import type { Family } from "./family.ts";
 import { IptablesRules } from "./iptables.ts";
+import { KernelEvents } from "./kernel-events.ts";
 import type { LocalOverlay } from "./local-overlay.ts";
 import { FABRIC_TABLE } from "./nft/fabric-table.ts";
 import { HOST_TABLE } from "./nft/host-table.ts";
@@ -99,6 +100,7 @@ export class FabricParts {
   readonly names: NamesReconciler;
   readonly conntrack: Conntrack;
   readonly drain: ConnectionDrain;
+  readonly events: KernelEvents;
   /** All reconcilers, including the host's, in the order of application: a path exists before anything routes to it. */
   readonly all: readonly Reconciler[];
   /** The reconcilers that detect external changes. */
@@ -113,6 +115,7 @@ export class FabricParts {
     const { enter, file } = fabric;
     this.fabric = fabric;
     this.tools = new Tools(clock, enter);
+    this.events = new KernelEvents({ fabric: enter, host: tools.enter }, clock);
     this.devices = new DeviceReconciler(tools, this.tools, file);
     this.conntrack = new Conntrack({ fabric: enter, host: tools.enter }, families, clock);
     this.drain = new ConnectionDrain({ clock, log, families, tools: new Tools(clock, enter) });
@@ -134,6 +137,7 @@ export class FabricParts {
   close(): void {
     for (const reconciler of this.#own) reconciler.close();
     this.drain.close();
+    this.events.close();
     this.tools.close();
     this.fabric.close();
   }

@@ -18,9 +18,11 @@ export interface Reconciler {
   /** Compares the kernel with the overlays and repairs differences. Returns the external changes. */
   reconcile(all: OverlaysInUse): Promise<readonly Difference[]>;
   /**
-   * A cheap check of whether everything was removed externally at once. Used when {@link reconcile} would be too
-   * expensive.
+   * Whether its regular comparison can be left out while the kernel reports no change: all that it needs is reported by
+   * `ip monitor`, or checked by {@link isLost}. @default false
    */
+  canRest?(all: OverlaysInUse): boolean;
+  /** A cheap check for damage that must not wait. It runs whenever the regular comparison is left out. */
   isLost?(all: OverlaysInUse): Promise<boolean>;
   /** Removes everything, including what an earlier run left. */
   clear(): Promise<void>;

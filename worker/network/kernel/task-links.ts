@@ -79,6 +79,7 @@ export class TaskLinks implements Reconciler {
   readonly #mtuOf: (overlay: LocalOverlay) => number;
   /** MTU and subnets of the overlays when they last changed, by network id. */
   readonly #seen = new Map<string, string>();
+  #wereFit = false;
 
   /** @param tools run in the fabric */
   constructor(tools: Tools, mtuOf: (overlay: LocalOverlay) => number) {
@@ -104,6 +105,10 @@ export class TaskLinks implements Reconciler {
     return [];
   }
 
+  canRest(): boolean {
+    return this.#wereFit;
+  }
+
   clear(): Promise<void> {
     return Promise.resolve();
   }
@@ -114,7 +119,8 @@ export class TaskLinks implements Reconciler {
   async #setUp(all: OverlaysInUse): Promise<void> {
     const ports = await this.#tools.run("ip", SHOW);
     const unfit = unfitLinks(JSON.parse(ports || "[]"), all.values(), this.#mtuOf);
-    if (unfit.length === 0) return;
+    this.#wereFit = unfit.length === 0;
+    if (this.#wereFit) return;
     for (const [id, pid] of await this.#processes()) {
       const links = unfit.filter(({ port }) => port.link_netnsid === id);
       if (links.length > 0) await this.#enter(pid, links);

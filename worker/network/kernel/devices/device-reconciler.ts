@@ -59,6 +59,10 @@ export class DeviceReconciler implements ComparingReconciler {
     return plan.differences.filter((one) => !isFollowing(one));
   }
 
+  canRest(): boolean {
+    return true;
+  }
+
   /** The interfaces are removed with the fabric. */
   clear(): Promise<void> {
     return Promise.resolve();

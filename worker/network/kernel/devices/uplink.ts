@@ -49,6 +49,19 @@ export class Uplink implements ComparingReconciler {
     return this.#examine(all, true);
   }
 
+  canRest(): boolean {
+    return true;
+  }
+
+  /** Checks the settings, most of which the kernel changes without an event. */
+  async isLost(): Promise<boolean> {
+    for (const [tools, facts] of this.#sides(this.#hasIpv6 ? [IPV4, IPV6] : [IPV4])) {
+      const shown = await showSettings(tools, facts);
+      if (facts.some(({ part, holds }) => part === "setting" && !holds(shown))) return true;
+    }
+    return false;
+  }
+
   /** The link is removed with the fabric. Forwarding stays on, because other programs may rely on it by now. */
   clear(): Promise<void> {
     return Promise.resolve();
@@ -56,15 +69,18 @@ export class Uplink implements ComparingReconciler {
 
   close(): void {}
 
+  #sides(families: readonly Family[]): readonly (readonly [Tools, readonly Fact[], string])[] {
+    return [
+      [this.#host, hostFacts(families, this.#fabricFile), HOST_END.device],
+      [this.#fabric, fabricFacts(families), FABRIC_END.device],
+    ];
+  }
+
   async #examine(all: OverlaysInUse, isRepair: boolean): Promise<readonly Difference[]> {
     const hasIpv6 = [...all.values()].some(({ ipv6 }) => ipv6 !== "");
     const families = hasIpv6 ? [IPV4, IPV6] : [IPV4];
-    const sides = [
-      [this.#host, hostFacts(families, this.#fabricFile), HOST_END.device],
-      [this.#fabric, fabricFacts(families), FABRIC_END.device],
-    ] as const;
     const differences: Difference[] = [];
-    for (const [tools, facts, device] of sides) {
+    for (const [tools, facts, device] of this.#sides(families)) {
       const shown = (await showSettings(tools, facts)) + (await showEnd(tools, device, families));
       const missing = facts.filter(({ holds }) => !holds(shown));
       differences.push(

@@ -114,6 +114,11 @@ export class RuleReconciler implements ComparingReconciler {
     return different;
   }
 
+  /** Only without a table: `ip monitor` does not see rules. */
+  canRest(all: OverlaysInUse): boolean {
+    return !this.#isNeeded(all);
+  }
+
   /** Adds an existing set, which fails only if the table is missing. */
   async isLost(all: OverlaysInUse): Promise<boolean> {
     if (!this.#isNeeded(all)) return false;
