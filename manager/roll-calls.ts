@@ -67,6 +67,9 @@ export async function runRollCalls(modules: RollCallModules, signal: AbortSignal
       await raft.transferLeadership(limit.signal, follower.id);
     } catch (error) {
       if (!isSwarmError(error)) throw error;
+      // The link may be stuck, or have a certificate that has expired since.
+      if (links.get(follower.controlAddr) === link) links.delete(follower.controlAddr);
+      link.close();
     } finally {
       openCalls--;
     }

@@ -130,16 +130,13 @@ describe("nodes that reach only some managers", () => {
   it("are asked about on one connection to each follower, which ends when they are back", async () => {
     swarm.health.disconnected("w1");
     await pass(20_000);
-    assert.deepEqual(swarm.links, [
-      { addr: "m2", isOpen: true },
-      { addr: "m3", isOpen: true },
-    ]);
+    const linksTo = (addr: string) =>
+      swarm.links.filter((link) => link.addr === addr).map(({ isOpen }) => isOpen);
+    assert.deepEqual(linksTo("m2"), [true]);
+    assert.deepEqual(linksTo("m3"), [false, true], "one that does not answer is replaced");
     await swarm.health.ready("w1", description, "w1");
     await pass(12_000);
-    assert.deepEqual(swarm.links, [
-      { addr: "m2", isOpen: false },
-      { addr: "m3", isOpen: false },
-    ]);
+    assert.deepEqual([...linksTo("m2"), ...linksTo("m3")], [false, false, false]);
   });
 
   it("get the grace period of a restart if they answer a follower", async () => {
