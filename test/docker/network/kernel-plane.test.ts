@@ -454,24 +454,14 @@ describe("the kernel's data plane, on three hosts", () => {
       await iptables("-P FORWARD ACCEPT");
     });
 
-    it("repairs a change that follows a quiet time, in which it has left comparisons out", async () => {
+    it("repairs a setting, which changes without an event of the kernel", async () => {
       const { namespace, plane } = fixture.host(0);
-      const changes = [
-        () => fixture.inFabric(0, "ip", "neigh", "del", red.address(21), "dev", "ovvx4097"),
-        () => fixture.inFabric(0, "bridge", "fdb", "del", macOf(red.address(3)), "dev", "ovvx4097"),
-        () => fixture.inFabric(0, "ip", "rule", "del", "pref", "10"),
-        () => fixture.run(namespace, "ip", "link", "set", "skep0", "down"),
-        () => fixture.run(namespace, "sysctl", "net.ipv4.conf.skep0.route_localnet=0"),
-      ];
-      for (const change of changes) {
-        await plane.call("examine", { isRepair: true });
-        await pause(1_500);
-        const before = await plane.call("mended", undefined);
-        await change();
-        await eventually(`${String(change)} is repaired`, async () => {
-          return (await plane.call("mended", undefined)) > before;
-        });
-      }
+      await plane.call("examine", { isRepair: true });
+      await pause(1_500); // the events of earlier tests end
+      const setting = "net.ipv4.conf.skep0.route_localnet";
+      await fixture.run(namespace, "sysctl", `${setting}=0`);
+      const isRepaired = async () => /= 1/.test(await fixture.run(namespace, "sysctl", setting));
+      await eventually("the setting is back", isRepaired, 10_000);
     });
 
     it("repairs external changes", async () => {
@@ -517,5 +507,19 @@ describe("the kernel's data plane, on three hosts", () => {
         );
       }
     });
+  });
+});
+
+describe("the kernel's data plane, with eight overlays from the start", () => {
+  it("adds its routing rules, although the uplink's index equals a rule's preference", async function () {
+    await needOverlays(this);
+    const fixture = await NetworkFixture.open(1);
+    try {
+      const overlays = Array.from({ length: 8 }, (_, at) => new WrittenOverlay(at + 1));
+      await fixture.tell(...overlays.map((one) => one.node(0, fixture.host(0).address)));
+      assert.match(await fixture.inFabric(0, "ip", "rule"), /^10:.* fwmark .*\n20:.* local/);
+    } finally {
+      await fixture.close();
+    }
   });
 });

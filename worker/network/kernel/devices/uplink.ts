@@ -189,7 +189,9 @@ function routeFacts(family: Family): readonly Fact[] {
   const add = (what: string): string =>
     `${ip} route replace ${way} dev ${FABRIC_END.device} ${what}`;
   const marked = `fwmark ${TO_HOST_MARK} lookup ${TO_HOST_TABLE}`;
-  const first = has("route", "", `^${ip} 0:`, "");
+  // A link's line also begins with a number and a colon.
+  const rule = (preference: number): string => String.raw`^${ip} ${preference}:\s+from `;
+  const first = has("route", "", rule(0), "");
   return [
     has("route", way, `^${ip} ${way} (?!table)`, add("")),
     has(
@@ -198,8 +200,8 @@ function routeFacts(family: Family): readonly Fact[] {
       `^${ip} ${way} table`,
       add(`table ${TO_HOST_TABLE}`),
     ),
-    has("route", `${ip} rule ${marked}`, `^${ip} 10:`, `${ip} rule add pref 10 ${marked}`),
-    has("route", `${ip} rule lookup local`, `^${ip} 20:`, `${ip} rule add pref 20 lookup local`),
+    has("route", `${ip} rule ${marked}`, rule(10), `${ip} rule add pref 10 ${marked}`),
+    has("route", `${ip} rule lookup local`, rule(20), `${ip} rule add pref 20 lookup local`),
     {
       ...first,
       name: `${ip} rule order`,
