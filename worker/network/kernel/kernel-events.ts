@@ -1,5 +1,6 @@
 import type { ChildProcess } from "node:child_process";
 import type { Clock } from "../../../lib/clock.ts";
+import type { Logger } from "../../../lib/log.ts";
 import { spawn } from "../../../lib/spawn.ts";
 import { TOOL_ENV } from "./tools.ts";
 
@@ -22,12 +23,13 @@ export class KernelEvents {
   constructor(
     enter: { readonly host: readonly string[]; readonly fabric: readonly string[] },
     clock: Pick<Clock, "monotonic">,
+    log: Logger,
   ) {
     this.#clock = clock;
     this.#reliableFromMs = clock.monotonic() + SUBSCRIBE_MS;
     this.#monitors = [
-      this.#start([...enter.host, ...MONITOR]),
-      this.#start([...enter.fabric, ...MONITOR, ...IN_FABRIC]),
+      this.#start([...enter.host, ...MONITOR], log),
+      this.#start([...enter.fabric, ...MONITOR, ...IN_FABRIC], log),
     ];
   }
 
@@ -49,11 +51,12 @@ export class KernelEvents {
     for (const monitor of this.#monitors) monitor.kill("SIGKILL");
   }
 
-  #start([program = "", ...args]: readonly string[]): ChildProcess {
+  #start([program = "", ...args]: readonly string[], log: Logger): ChildProcess {
     const monitor = spawn(program, args, { env: TOOL_ENV, stdio: ["ignore", "pipe", "pipe"] });
     // On its error output it says that it has missed events.
     for (const output of [monitor.stdout, monitor.stderr]) output.on("data", () => this.forget());
-    const ended = (): void => {
+    const ended = (cause: unknown): void => {
+      if (!monitor.killed) log.info({ cause }, "ip monitor has ended; polling the kernel instead");
       this.#reliableFromMs = Infinity;
       this.forget();
     };

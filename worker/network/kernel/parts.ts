@@ -115,7 +115,7 @@ export class FabricParts {
     const { enter, file } = fabric;
     this.fabric = fabric;
     this.tools = new Tools(clock, enter);
-    this.events = new KernelEvents({ fabric: enter, host: tools.enter }, clock);
+    this.events = new KernelEvents({ fabric: enter, host: tools.enter }, clock, log);
     this.devices = new DeviceReconciler(tools, this.tools, file);
     this.conntrack = new Conntrack({ fabric: enter, host: tools.enter }, families, clock);
     this.drain = new ConnectionDrain({ clock, log, families, tools: new Tools(clock, enter) });
