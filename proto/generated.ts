@@ -4265,7 +4265,7 @@ export interface HeartbeatResponse {
   readonly measuredTaskIds: readonly string[];
   /** Whether to report connections too. */
   readonly countsConnections: boolean;
-  /** The period over which the nodes spread their idle connections to the other managers. */
+  /** The time that all nodes need to connect to one manager. They spread their idle connections over it, and pace their retries by it. */
   readonly standbySpreadMs: number;
   readonly time: SwarmTime | null;
   /** The addresses of other machines that claim to be this node. */

@@ -1,7 +1,7 @@
 import { isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 
-/** The upper bound of the random wait grows as min(2 s, 100 ms + 2 × the previous bound). */
+/** The upper bound of the random wait grows as 100 ms + 2 × the previous bound, up to a maximum. */
 const BACKOFF_STEP_MS = 100;
 const BACKOFF_MAX_MS = 2_000;
 /** Upper bound of the wait while the managers elect a leader, which takes about two seconds. */
@@ -13,10 +13,10 @@ const STABLE_SESSION_MS = 1_000;
 /** … so the agent reconnects within this time: the leader has changed. */
 const RECONNECT_JITTER_MS = 50;
 /**
- * In a large swarm, the two bounds grow to these shares of the time that all nodes need to connect. The managers then get
- * about 500 new connections and 5,000 questions a second, whatever the size.
+ * In a large swarm, the two bounds grow to these shares of the time that all nodes need to connect: 5 s and 2 s with 5,000
+ * nodes. A longer backoff would use up the grace period of a node that alone has lost its connection.
  */
-const BACKOFF_SHARE = 1 / 5;
+const BACKOFF_SHARE = 1 / 20;
 const ELECTION_WAIT_SHARE = 1 / 50;
 /** Redirections to a leader that are followed without a wait. */
 const REDIRECTS_MAX = 3;

@@ -78,7 +78,7 @@ export interface SessionModules extends BaseModules {
   readonly claim: SessionClaim;
   /** Called after each heartbeat with the addresses of this node's clones. @default none */
   readonly onClones?: (addrs: readonly string[]) => void;
-  /** Called after each heartbeat with the period over which nodes spread their idle connections to the other managers. */
+  /** Called after each heartbeat with the time that all nodes need to connect to one manager. */
   readonly onSpread: (ms: number) => void;
   /** Called with the node's clock problems whenever a heartbeat yields a measurement. @default nothing */
   readonly onClock?: (observations: readonly Observation[]) => void;

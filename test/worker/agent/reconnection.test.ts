@@ -25,8 +25,8 @@ describe("an agent's next attempt to register", () => {
 
   it("begins as quickly among 5,000 nodes, but backs off further", () => {
     assert.equal(reconnection.next(MINUTE_MS, BROKEN, LONGEST, 100_000), 50);
-    const bounds = [100, 300, 700, 1_500, 3_100, 6_300, 12_700, 20_000, 20_000];
-    assert.deepEqual(waits(9, BROKEN, 100_000), bounds);
+    const bounds = [100, 300, 700, 1_500, 3_100, 5_000, 5_000];
+    assert.deepEqual(waits(7, BROKEN, 100_000), bounds);
     assert.deepEqual(waits(2, STEPPED_DOWN, 100_000), [2_000, 2_000]);
   });
 
