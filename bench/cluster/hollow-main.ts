@@ -14,6 +14,7 @@ import { FakeDataPlane } from "../../test/fakes/data-plane.ts";
 import { FakeRuntime } from "../../test/fakes/runtime.ts";
 import type { TaskStore } from "../../worker/agent/task-store.ts";
 import { Worker } from "../../worker/worker.ts";
+import { inTurn } from "./handshake-turns.ts";
 import type { HollowCounts, JoinOrder } from "./protocol.ts";
 
 const JOINS_AT_ONCE = 16;
@@ -89,6 +90,7 @@ async function addNode(index: number, { token, managers, directory }: JoinOrder)
   const order = { remotes: managers, token, availability };
   const { material } = await joinCluster(order, { clock, random }, signal);
   const credentials = new NodeTls(material).client;
+  const connect = nodeConnector(credentials, clock);
   const tlsInfo = tlsInfoOf(material);
   const dataPlane = new FakeDataPlane();
   // The fake compares whole maps after each change.
@@ -126,7 +128,7 @@ async function addNode(index: number, { token, managers, directory }: JoinOrder)
       log: silentLog,
       runtime: countingRuntime(),
       dataPlane,
-      connect: nodeConnector(credentials, clock),
+      connect: (addr: string) => inTurn(connect(addr)),
       tlsInfo: () => tlsInfo,
       onSession,
       onSessionEnd,
