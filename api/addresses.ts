@@ -7,9 +7,7 @@ import { hostPortText, type HostPort, PORT_MAX } from "../lib/host-port.ts";
 
 const UNSPECIFIED = new Set(["0.0.0.0", "::"]);
 
-/**
- * Bridges and virtual links of container engines and overlays. Other machines never reach this one through them.
- */
+/** Bridges and virtual links of container engines and overlays. Other machines never reach this one through them. */
 const CONTAINER_INTERFACE = /^(docker|br-|veth|virbr|cni|vx-|ov-|ovbr|ovvx|skep0$)/;
 
 /** Whether `host` is a specific address rather than all addresses of the machine. */

@@ -99,9 +99,7 @@ export function errorHeader(error: unknown): Readonly<Record<string, string>> {
   return sent.size === 0 ? {} : { [ERROR_HEADER]: sent.toString() };
 }
 
-/**
- * Converts an error of the local node rather than the cluster: same status, but not formatted like a gRPC error.
- */
+/** Converts an error of the local node rather than the cluster: same status, but not formatted like a gRPC error. */
 export function nodeError(error: unknown): unknown {
   if (!isSwarmError(error)) return error;
   return new RequestError(ERROR_CODES[error.code].http, error.message, detailsOf(error));

@@ -44,9 +44,7 @@ interface Attempt {
   nodeId: string | null;
 }
 
-/**
- * Fetches the roots from a manager that is not trusted yet, and accepts them only if they match the token's digest.
- */
+/** Fetches the roots from a manager that is not trusted yet, and accepts them only if they match the token's digest. */
 async function fetchRoots(
   addr: string,
   digest: string,

@@ -29,9 +29,7 @@ const CALLS_MAX = 64;
 /** Key of `details` that marks an unusable certificate, as opposed to a wrong clock or a failing disk. */
 const TROUBLE = "certificate";
 
-/**
- * The error for a node whose certificate cannot be used: `what` describes the problem, and `next` the next step.
- */
+/** The error for a node whose certificate cannot be used: `what` describes the problem, and `next` the next step. */
 export function unusableCertificate(what: string, cause?: unknown, next = REJOIN): SwarmError {
   const details = { [TROUBLE]: what };
   return failedPrecondition(`${what}. ${next}`, { cause, details });

@@ -15,9 +15,7 @@ export function int64Of(value: unknown): number | undefined {
   return Math.max(Math.min(value, INT64_MAX), -INT64_MAX);
 }
 
-/**
- * `value` as an unsigned 64-bit integer; undefined if it is not one. Large values are clamped to {@link INT64_MAX}.
- */
+/** `value` as an unsigned 64-bit integer; undefined if it is not one. Large values are clamped to {@link INT64_MAX}. */
 export function uint64Of(value: unknown): number | undefined {
   if (typeof value !== "number" || !Number.isInteger(value) || value < 0 || value > 2 ** 64)
     return undefined;

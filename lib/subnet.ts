@@ -62,9 +62,7 @@ export function overlap(a: Subnet, b: Subnet): boolean {
   return subnetAround(a.first, bits).first === subnetAround(b.first, bits).first;
 }
 
-/**
- * IPv4-mapped IPv6 addresses. They are refused in blocks, because peers' addresses are always converted to IPv4.
- */
+/** IPv4-mapped IPv6 addresses. They are refused in blocks, because peers' addresses are always converted to IPv4. */
 const MAPPED = /^::ffff:/i;
 
 /**

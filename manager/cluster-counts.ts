@@ -18,9 +18,7 @@ const OUTCOMES = [
   UpdateStatusState.ROLLBACK_COMPLETED,
 ] as const;
 
-/**
- * Counts cluster events only while this manager is leader, so that the sum over all managers counts each event once.
- */
+/** Counts cluster events only while this manager is leader, so that the sum over all managers counts each event once. */
 export class ClusterCounts {
   readonly #isLeading: () => boolean;
   readonly #startTimes = new Histogram(LONG_SECONDS);

@@ -140,9 +140,7 @@ export class Membership {
     return abortable(running, asker);
   }
 
-  /**
-   * Creates or joins a swarm. The node's state is `pending` from the start, since this can take long.
-   */
+  /** Creates or joins a swarm. The node's state is `pending` from the start, since this can take long. */
   beginFirst<T>(asker: AbortSignal, change: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return this.begin(asker, async (signal) => {
       this.#state = "pending";
@@ -184,9 +182,7 @@ export class Membership {
     return { saved, material, keys, unlockKey };
   }
 
-  /**
-   * Returns how a saved membership starts, with a usable certificate. If there is none, the node's state tells why.
-   */
+  /** Returns how a saved membership starts, with a usable certificate. If there is none, the node's state tells why. */
   async earlierMembership(
     saved: SavedMembership,
     unlockKey: Uint8Array | null,

@@ -6,9 +6,7 @@ import type { TlsMaterial } from "../proto/node-tls.ts";
 import { loadIdentity } from "../raft/shell/member-file.ts";
 import { replayRaft } from "../raft/shell/offline/replay.ts";
 
-/**
- * Work on the Raft state of a stopped manager. Loaded on demand, because it pulls in much of the manager's code.
- */
+/** Work on the Raft state of a stopped manager. Loaded on demand, because it pulls in much of the manager's code. */
 export { forceNewCluster } from "../raft/shell/offline/force-new-cluster.ts";
 export { inspectRaft } from "../raft/shell/offline/inspect.ts";
 export { undoReplacement } from "../raft/shell/offline/replaced-state.ts";

@@ -42,9 +42,7 @@ export const NOTIFICATIONS_FILE = "notifications.json";
 const LOCK_FILE = "swarmd.pid";
 /** Exists while the node leaves its swarm. */
 const LEAVING_FILE = "leaving";
-/**
- * The directories of a membership, without the manager's state. Sockets, logs and other files are not part of it.
- */
+/** The directories of a membership, without the manager's state. Sockets, logs and other files are not part of it. */
 const MEMBERSHIP_DIRS = ["certificates", "changes", "changes.replaced", "runtime", "worker"];
 /**
  * Data written by tasks, inside the directories above: local volumes, and cluster volumes that may still be

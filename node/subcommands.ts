@@ -13,9 +13,7 @@ interface ToolOptions {
   readonly unlockKeyFile?: string;
 }
 
-/**
- * Reads the unlock key from a file, or from standard input with `-`. It is never an argument, which others can see.
- */
+/** Reads the unlock key from a file, or from standard input with `-`. It is never an argument, which others can see. */
 async function readKey({ unlockKeyFile }: ToolOptions): Promise<Uint8Array | null> {
   if (unlockKeyFile === undefined) return null;
   const bytes = await readInput(unlockKeyFile);

@@ -58,9 +58,7 @@ export interface WorkerOptions {
   /** Identity of this node, from its certificate. */
   readonly caller: Caller;
   readonly hostname: string;
-  /**
-   * IP address at which other nodes reach the tasks. @default the source address of its connection to the managers
-   */
+  /** IP address at which other nodes reach the tasks. @default the source address of its connection to the managers */
   readonly address?: string;
   /** Engine labels given to swarmd; they override the engine's own. */
   readonly labels: Readonly<Record<string, string>>;

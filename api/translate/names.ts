@@ -6,9 +6,7 @@ export class Names<T extends number> {
   readonly #words: ReadonlyMap<T, string>;
   readonly #refusal: (word: string) => string;
 
-  /**
-   * `what` names the field in an error, as in Docker's `invalid Role: "king"`, unless `refusal` formats the error.
-   */
+  /** `what` names the field in an error, as in Docker's `invalid Role: "king"`, unless `refusal` formats the error. */
   constructor(
     what: string,
     words: Readonly<Record<string, T>>,

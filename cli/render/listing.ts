@@ -29,9 +29,7 @@ export interface ListOptions extends OutputOptions {
   readonly quiet?: boolean;
 }
 
-/**
- * Formats `rows` as docker does (table, `table TEMPLATE`, `json`, `TEMPLATE`, or IDs only), or as `-o` says.
- */
+/** Formats `rows` as docker does (table, `table TEMPLATE`, `json`, `TEMPLATE`, or IDs only), or as `-o` says. */
 export function renderListing(
   listing: Listing,
   unsorted: readonly Row[],

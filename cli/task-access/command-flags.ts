@@ -30,9 +30,7 @@ export function addCommandFlags(
     );
 }
 
-/**
- * `KEY` without a value takes the value from this process's environment, and is dropped when it is not set there.
- */
+/** `KEY` without a value takes the value from this process's environment, and is dropped when it is not set there. */
 function environment(entries: readonly string[], env: Context["env"]): readonly string[] {
   return entries.flatMap((entry) => {
     if (entry.includes("=")) return [entry];

@@ -29,9 +29,7 @@ export interface ExecTerminal {
   size(): { readonly rows: number; readonly columns: number };
   /** Calls `listener` when the window size changes. Returns a function that unsubscribes it. */
   onResize(listener: () => void): () => void;
-  /**
-   * Replaces the handling of SIGINT and SIGTERM, which is to end the command. Returns a function that restores it.
-   */
+  /** Replaces the handling of SIGINT and SIGTERM, which is to end the command. Returns a function that restores it. */
   onInterrupt(listener: (signal: NodeJS.Signals) => void): () => void;
 }
 

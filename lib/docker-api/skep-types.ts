@@ -104,9 +104,7 @@ export interface TaskVerdicts {
   readonly WaitsFor?: string;
   /** Empty when the task fits somewhere. */
   readonly SmallestChange: string;
-  /**
-   * Published ports of the service that cannot be reached, with the reason. Managers of earlier versions omit it.
-   */
+  /** Published ports of the service that cannot be reached, with the reason. Managers of earlier versions omit it. */
   readonly PortTroubles?: readonly string[];
   readonly Nodes: readonly NodeVerdict[];
 }

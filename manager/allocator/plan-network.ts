@@ -138,9 +138,7 @@ function localSubnet(networkId: string): string {
   return `${ipv6At(`${groups.join(":")}::/64`, 0)}/64`;
 }
 
-/**
- * `config` with its subnet in normal form, and with the first address that is not reserved as the default gateway.
- */
+/** `config` with its subnet in normal form, and with the first address that is not reserved as the default gateway. */
 function completed(config: IpamConfig): IpamConfig {
   const subnet = parseSubnet(config.subnet);
   if (!subnet) return config;

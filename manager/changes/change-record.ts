@@ -67,9 +67,7 @@ export class ChangeRecord implements Recorder {
   /** Set while lines are collected. */
   #cancelCollecting: Cancel | undefined;
 
-  /**
-   * Opens the record of earlier runs. An incomplete last line is removed; the Raft log delivers its changes again.
-   */
+  /** Opens the record of earlier runs. An incomplete last line is removed; the Raft log delivers its changes again. */
   static async open(
     { directory, fileBytesMax = FILE_BYTES_MAX }: ChangeRecordOptions,
     modules: ChangeRecordModules,

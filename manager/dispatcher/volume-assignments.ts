@@ -7,9 +7,7 @@ import {
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 
-/**
- * What the node must do with the volume: publish it or unpublish it; null if the volume does not concern the node.
- */
+/** What the node must do with the volume: publish it or unpublish it; null if the volume does not concern the node. */
 function actionFor(volume: Volume, nodeId: string): AssignmentChangeAction | null {
   const state = volume.publishStatus.find((status) => status.nodeId === nodeId)?.state;
   if (state === State.PUBLISHED) return AssignmentChangeAction.UPDATE;

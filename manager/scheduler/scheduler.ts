@@ -103,9 +103,7 @@ class Scheduler implements Controller {
     yield* this.#placer.decide(this.#options());
   }
 
-  /**
-   * Reads the initial state. Events for objects that have not been read yet have the same effect as reading them.
-   */
+  /** Reads the initial state. Events for objects that have not been read yet have the same effect as reading them. */
   *#scan(): Iterable<null> {
     const { store } = this.#modules;
     for (const node of store.scan("node")) {

@@ -38,9 +38,7 @@ export const TRANSACTION_BYTES_MAX = 4 << 20;
 export interface Recorder {
   /** Hash of the last line, including everything recorded so far. */
   readonly hash: string;
-  /**
-   * Records a commit while it is applied. After a restart, the commits since the last snapshot are passed again.
-   */
+  /** Records a commit while it is applied. After a restart, the commits since the last snapshot are passed again. */
   note(commit: Commit): void;
   /** Called when a snapshot of `version` has replaced the state. Its record of changes ends with `hash`. */
   restored(version: number, hash: string): void;

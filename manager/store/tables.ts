@@ -29,9 +29,7 @@ import { foreignSite } from "../../model/sites.ts";
 export type StoreView = {
   readonly [K in Kind]: TableView<Objects[K], IndexName<K>>;
 } & {
-  /**
-   * Why `object` could not be stored now, as a new object or in place of the stored one, regardless of its version.
-   */
+  /** Why `object` could not be stored now, as a new object or in place of the stored one, regardless of its version. */
   refusal<K extends Kind>(kind: K, object: Objects[K]): Refusal | undefined;
 };
 

@@ -84,9 +84,7 @@ export interface SessionModules extends BaseModules {
   readonly onClock?: (observations: readonly Observation[]) => void;
 }
 
-/**
- * One registration with the leader. Sends heartbeats, statuses and logs and receives assignments until it breaks.
- */
+/** One registration with the leader. Sends heartbeats, statuses and logs and receives assignments until it breaks. */
 export class Session {
   readonly #dispatcher: DispatcherApi;
   readonly #connection: AgentConnection;

@@ -95,9 +95,7 @@ export function asEndOf({ desiredState, spec }: Task, from: TaskState, to: Progr
   return runsOnce && isCut ? { ...to, state: TaskState.FAILED } : to;
 }
 
-/**
- * After an error during shutdown the state stays the same: the task may still be running, so the step is retried.
- */
+/** After an error during shutdown the state stays the same: the task may still be running, so the step is retried. */
 export function stillRuns(current: Progress, error: unknown): Setback {
   if (interruptionOf(error) === Interruption.NODE) return endedByNode(error);
   return { ...current, err: messageOf(error), retry: true };

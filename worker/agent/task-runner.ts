@@ -329,9 +329,7 @@ export class TaskRunner {
     }
   }
 
-  /**
-   * Returns when no other node sends new connections to the running task, which will be stopped because of `err`.
-   */
+  /** Returns when no other node sends new connections to the running task, which will be stopped because of `err`. */
   async #stopNewConnections(err: string, signal: AbortSignal): Promise<void> {
     if (overlaysOf(this.#task).length === 0) return;
     const { state, message } = this.#status;

@@ -78,9 +78,7 @@ class LevelTaskStore implements TaskStore {
   #pending: Operation[] = [];
   #next: Promise<void> | null = null;
   #writing: Promise<void> = Promise.resolve();
-  /**
-   * The last write failed. The log may end in a partial record, and anything written after that could not be read.
-   */
+  /** The last write failed. The log may end in a partial record, and anything written after that could not be read. */
   #torn = false;
 
   constructor(db: Database) {

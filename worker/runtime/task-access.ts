@@ -33,9 +33,7 @@ export interface OutputChunk {
 export interface ExecSession {
   /** The command's input; ending the stream ends the input. Applies backpressure as the command reads. */
   readonly input: Writable;
-  /**
-   * The command's output, produced only as fast as it is read; ends when the command has ended and all was read.
-   */
+  /** The command's output, produced only as fast as it is read; ends when the command has ended and all was read. */
   readonly output: AsyncIterable<OutputChunk>;
   /**
    * The exit status: 126 = cannot be executed, 127 = not found, 128 + n = ended by signal n. A command whose output

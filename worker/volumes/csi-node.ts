@@ -12,9 +12,7 @@ import type { NodeDriver, NodeDrivers, NodeVolumeRequest } from "./node-driver.t
 
 type Capabilities = ReadonlySet<Capability>;
 
-/**
- * The Node service of a CSI plugin. Without the capability STAGE_UNSTAGE_VOLUME, a plugin gets no staging calls.
- */
+/** The Node service of a CSI plugin. Without the capability STAGE_UNSTAGE_VOLUME, a plugin gets no staging calls. */
 export class CsiNode implements NodeDriver {
   readonly #plugin: CsiPlugin;
 

@@ -2,9 +2,7 @@ import type { CsiNodeInfo, VolumeAssignment } from "../../proto/generated.ts";
 
 export interface NodeVolumeRequest {
   readonly volume: VolumeAssignment;
-  /**
-   * Contents of the volume's secrets by the keys that the driver expects; empty in calls that take a volume down.
-   */
+  /** Contents of the volume's secrets by the keys that the driver expects; empty in calls that take a volume down. */
   readonly secrets: Readonly<Record<string, string>>;
   /** Directory where the driver stages the volume, once for the node. */
   readonly stagingPath: string;

@@ -16,9 +16,7 @@ export function addNodePromote(parent: SwarmCommand, context: Context): void {
   );
 }
 
-/**
- * Adds arguments and action to a command that gives nodes a role. `done` returns the message for a changed node.
- */
+/** Adds arguments and action to a command that gives nodes a role. `done` returns the message for a changed node. */
 export function changeRole(
   command: SwarmCommand,
   context: Context,

@@ -115,9 +115,7 @@ export interface Pressed {
   readonly action?: Action;
 }
 
-/**
- * Handles a key: a character, or the name of a key as Node's `readline` gives it, with `ctrl-` and `shift-` before it.
- */
+/** Handles a key: a character, or the name of a key as Node's `readline` gives it, with `ctrl-` and `shift-` before it. */
 export function press(before: State, key: string, shown: Shown): Pressed {
   const state = { ...before, notice: "" };
   if (key === "ctrl-c") return { state, action: { kind: "leave" } };

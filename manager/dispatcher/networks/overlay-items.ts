@@ -137,9 +137,7 @@ function carriesIpv6(network: OverlayNetwork, node: Node | undefined): boolean {
   return (attachment?.addresses.length ?? 0) > 1;
 }
 
-/**
- * Whether the task accepts traffic. A running task with an error is unhealthy and about to be stopped by its node.
- */
+/** Whether the task accepts traffic. A running task with an error is unhealthy and about to be stopped by its node. */
 export function isServing({ status, desiredState }: Task): boolean {
   if (status?.state !== TaskState.RUNNING || status.err !== "" || status.container?.paused)
     return false;

@@ -48,9 +48,7 @@ export interface UpdateProgress {
   readonly lastDoneAt: number;
 }
 
-/**
- * Slots that an update has not reached. They are counted at each step, but listed only when some of them are due.
- */
+/** Slots that an update has not reached. They are counted at each step, but listed only when some of them are due. */
 export class WaitingSlots {
   readonly #slots: Slot[] = [];
   readonly #groups: SteadyGroup[] = [];

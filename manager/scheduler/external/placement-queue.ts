@@ -54,9 +54,7 @@ export class PlacementQueue {
     return Promise.all(results);
   }
 
-  /**
-   * Called when a loop starts to take placements. The outcome of those that an earlier loop was writing is unknown.
-   */
+  /** Called when a loop starts to take placements. The outcome of those that an earlier loop was writing is unknown. */
   serve(wake: () => void): void {
     this.#wake = wake;
     const unknown = new SwarmError("aborted", "the scheduler was restarted: try again");

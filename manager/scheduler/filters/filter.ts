@@ -18,9 +18,7 @@ export interface Shortage {
 /** One reason why a node may not take a task. */
 export interface Filter {
   readonly name: string;
-  /**
-   * What the filter checks: the node itself, which does not change while tasks are placed, or the room left on it.
-   */
+  /** What the filter checks: the node itself, which does not change while tasks are placed, or the room left on it. */
   readonly about: "node" | "room";
   /**
    * Returns the check for tasks like `task`, or undefined if the filter does not apply to them. Anything that can

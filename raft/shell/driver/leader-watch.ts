@@ -19,9 +19,7 @@ const HAND_OVER_AGAIN_MS = 2000;
  */
 const STALLS_TO_STEP_DOWN = 4;
 
-/**
- * The retry interval for a leader with a nearly full disk. It is longer because the next leader's disk may be full too.
- */
+/** The retry interval for a leader with a nearly full disk. It is longer because the next leader's disk may be full too. */
 const FULL_HAND_OVER_AGAIN_MS = 30_000;
 
 /** That interval doubles up to this maximum, because each election uses some of the remaining space. */

@@ -14,9 +14,7 @@ export class MemoryDisk {
   entries: Entry[] = [];
 }
 
-/**
- * A log in memory, for tests and simulations. Gives the same guarantees; its data lasts as long as its disk object.
- */
+/** A log in memory, for tests and simulations. Gives the same guarantees; its data lasts as long as its disk object. */
 export class MemoryLogStore implements LogStore {
   readonly #disk: MemoryDisk;
   readonly #window: LogWindow;
@@ -28,9 +26,7 @@ export class MemoryLogStore implements LogStore {
     this.#window.append(disk.entries);
   }
 
-  /**
-   * Opens `disk`, again if it was in use before. `cacheBytes` limits the entries that {@link entries} can return.
-   */
+  /** Opens `disk`, again if it was in use before. `cacheBytes` limits the entries that {@link entries} can return. */
   static open(disk: MemoryDisk, cacheBytes = Number.MAX_SAFE_INTEGER): Promise<MemoryLogStore> {
     disk.boot++;
     return Promise.resolve(new MemoryLogStore(disk, cacheBytes));

@@ -48,9 +48,7 @@ export interface NetworkDoctorModules extends BaseModules {
   readonly onFaults?: (faults: readonly Observation[]) => void;
 }
 
-/**
- * Checks the node's networks, periodically and on request. Between checks it probes a few other nodes in each round.
- */
+/** Checks the node's networks, periodically and on request. Between checks it probes a few other nodes in each round. */
 export class NetworkDoctor {
   readonly #options: Required<NetworkDoctorOptions>;
   readonly #modules: NetworkDoctorModules;

@@ -257,9 +257,7 @@ export class ProcessController implements TaskController {
     }
   }
 
-  /**
-   * The command line that checks the task's health with `command`. It has no task mark, as it serves swarmd only.
-   */
+  /** The command line that checks the task's health with `command`. It has no task mark, as it serves swarmd only. */
   async #probe(command: readonly string[]): Promise<CommandLine> {
     const { table, isolation, worker } = this.#modules;
     const leader = table.pid(this.#task.id);

@@ -17,9 +17,7 @@ export class RootImages {
     this.#dir = dir;
   }
 
-  /**
-   * The directory with the files of `path`. Throws `not-found` or `invalid` if `path` is not a root file system.
-   */
+  /** The directory with the files of `path`. Throws `not-found` or `invalid` if `path` is not a root file system. */
   async open(path: string): Promise<string> {
     const stat = statSync(path, { throwIfNoEntry: false });
     if (!stat) throw new SwarmError("not-found", `no root file system ${path} on this node`);

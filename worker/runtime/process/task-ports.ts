@@ -152,9 +152,7 @@ export class TaskPorts {
     return this.#records.get(taskId).map(({ port }) => port);
   }
 
-  /**
-   * Assigns a port of the node to each published port of a task on the node's network. Later calls change nothing.
-   */
+  /** Assigns a port of the node to each published port of a task on the node's network. Later calls change nothing. */
   async assign(taskId: string, published: readonly PortConfig[]): Promise<void> {
     if (published.length === 0 || this.of(taskId).length > 0) return;
     const chosen = new Map<number, number>();

@@ -174,9 +174,7 @@ export class TaskSetup {
     return [...new Set([...(cgroups?.tasks() ?? []), ...roots.tasks(), ...networks.tasks()])];
   }
 
-  /**
-   * Deletes everything that was created for an ended task. Throws `unavailable` while any of its processes runs.
-   */
+  /** Deletes everything that was created for an ended task. Throws `unavailable` while any of its processes runs. */
   async remove(taskId: string): Promise<void> {
     const { cgroups, roots, networks } = this.#modules;
     cgroups?.remove(taskId);

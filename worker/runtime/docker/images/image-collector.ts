@@ -41,9 +41,7 @@ export async function engineDiskUse(docker: Docker, signal: AbortSignal): Promis
   return null;
 }
 
-/**
- * Removes unused images periodically until `signal` aborts. A failed round is logged, and the next one tries again.
- */
+/** Removes unused images periodically until `signal` aborts. A failed round is logged, and the next one tries again. */
 export async function runImageCollector(
   rules: CollectionRules,
   modules: CollectorModules,
