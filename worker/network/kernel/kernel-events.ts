@@ -55,7 +55,8 @@ export class KernelEvents {
     const monitor = spawn(program, args, { env: TOOL_ENV, stdio: ["ignore", "pipe", "pipe"] });
     // On its error output it says that it has missed events.
     for (const output of [monitor.stdout, monitor.stderr]) output.on("data", () => this.forget());
-    const ended = (cause: unknown): void => {
+    const ended = (status: unknown, signal?: unknown): void => {
+      const cause = status ?? signal;
       if (!monitor.killed) log.info({ cause }, "ip monitor has ended; polling the kernel instead");
       this.#reliableFromMs = Infinity;
       this.forget();
