@@ -1,5 +1,5 @@
 import ipaddr from "ipaddr.js";
-import { DEFAULTS } from "../lib/defaults.ts";
+import { DEFAULTS } from "../contract/defaults.ts";
 import type { JsonObject } from "./json-object.ts";
 import { RequestError } from "./request-error.ts";
 import type { InitRequest } from "./swarm-node.ts";

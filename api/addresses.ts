@@ -2,7 +2,7 @@ import { BlockList, isIP } from "node:net";
 import type { JsonObject } from "./json-object.ts";
 import { badRequest } from "./request-error.ts";
 import type { HostAddress, NamedInterfaces } from "./swarm-node.ts";
-import { DEFAULTS } from "../lib/defaults.ts";
+import { DEFAULTS } from "../contract/defaults.ts";
 import { hostPortText, type HostPort, PORT_MAX } from "../lib/host-port.ts";
 
 const UNSPECIFIED = new Set(["0.0.0.0", "::"]);

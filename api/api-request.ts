@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from "node:http";
-import { CLIENT_HEADER } from "../lib/docker-api/extensions.ts";
+import { CLIENT_HEADER } from "../contract/api/extensions.ts";
 import type { Call, Caller } from "../proto/call.ts";
 import {
   ReadConsistency,

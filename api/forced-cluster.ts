@@ -1,7 +1,7 @@
 /** The settings of `POST /swarm/init` with `ForceNewCluster`. The cluster keeps those that the request does not name. */
 import { isDeepStrictEqual } from "node:util";
 import { assert } from "../lib/assert.ts";
-import { DEFAULTS } from "../lib/defaults.ts";
+import { DEFAULTS } from "../contract/defaults.ts";
 import { failedPrecondition, isSwarmError, messageOf, SwarmError } from "../lib/errors.ts";
 import { EXTERNAL_CA_REFUSAL } from "../model/external-ca.ts";
 import { ReadConsistency, type Cluster } from "../proto/generated.ts";

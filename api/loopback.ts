@@ -4,7 +4,7 @@ import type { Examiner } from "./health/examiner.ts";
 import type { Facts } from "./health/facts.ts";
 import { linked } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
-import type { Health } from "../lib/docker-api/skep-types.ts";
+import type { Health } from "../contract/api/skep-types.ts";
 import type { Person } from "./access/person.ts";
 import { StackThreads, type StackJob } from "./stacks/stack-thread.ts";
 

@@ -5,9 +5,9 @@ import {
   type ErrorDetails,
   SwarmError,
 } from "../lib/errors.ts";
-import type { RouteKey } from "../lib/routes/table.ts";
+import type { RouteKey } from "../contract/routes/table.ts";
 import { DOCKER_TEXTS } from "../model/docker-texts.ts";
-import { ERROR_HEADER } from "../lib/docker-api/extensions.ts";
+import { ERROR_HEADER } from "../contract/api/extensions.ts";
 
 /**
  * A refusal by the HTTP layer itself. Its message is sent unchanged, while errors of the control API are formatted

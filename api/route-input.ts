@@ -1,6 +1,6 @@
 /** Validates the queries and bodies of Skep's own routes against their schemas. */
-import { OPENAPI, operationOf, resolved, type Schema } from "../lib/routes/openapi.ts";
-import type { BodyOf, ParamsOf, QueryOf, RouteKey } from "../lib/routes/table.ts";
+import { OPENAPI, operationOf, resolved, type Schema } from "../contract/routes/openapi.ts";
+import type { BodyOf, ParamsOf, QueryOf, RouteKey } from "../contract/routes/table.ts";
 import { pageNotFound } from "./api-version.ts";
 import { JsonObject } from "./json-object.ts";
 import { badRequest } from "./request-error.ts";

@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import { setImmediate } from "node:timers/promises";
-import type { OwnRouteKey, ResponseOf, RouteKey } from "../lib/routes/table.ts";
+import type { OwnRouteKey, ResponseOf, RouteKey } from "../contract/routes/table.ts";
 import type { ApiRequest } from "./api-request.ts";
 import { pageNotFound } from "./api-version.ts";
 import type { RouteInput } from "./route-input.ts";

@@ -1,6 +1,6 @@
 import findMyWay from "find-my-way";
-import { splitKey, statusOf, type Route } from "../lib/routes/route.ts";
-import { OWN_ROUTES, type OwnRouteKey } from "../lib/routes/table.ts";
+import { splitKey, statusOf, type Route } from "../contract/routes/route.ts";
+import { OWN_ROUTES, type OwnRouteKey } from "../contract/routes/table.ts";
 import type { ApiRequest } from "./api-request.ts";
 import { HEADER_BYTES_MAX } from "./listener.ts";
 import { readInput } from "./route-input.ts";

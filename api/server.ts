@@ -5,7 +5,7 @@ import type { Server as TlsServer } from "node:https";
 import { cancelled } from "../lib/abort.ts";
 import { assert } from "../lib/assert.ts";
 import type { Cancel } from "../lib/clock.ts";
-import { DASHBOARD_PATH, LEADERLESS_HEADER } from "../lib/docker-api/extensions.ts";
+import { DASHBOARD_PATH, LEADERLESS_HEADER } from "../contract/api/extensions.ts";
 import { duplexPair } from "../lib/duplex-pair.ts";
 import { invalid, SwarmError } from "../lib/errors.ts";
 import { AccessFile } from "./access/access-file.ts";

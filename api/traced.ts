@@ -1,4 +1,4 @@
-import { splitKey } from "../lib/routes/route.ts";
+import { splitKey } from "../contract/routes/route.ts";
 import { requestSpan } from "../model/service-trace.ts";
 import type { ApiRequest } from "./api-request.ts";
 import { toHttpError } from "./request-error.ts";

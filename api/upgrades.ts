@@ -14,7 +14,7 @@ import { splitTarget } from "./query.ts";
 import { badRequest, errorHeader, RequestError, toHttpError } from "./request-error.ts";
 import type { Takeover } from "./route.ts";
 import { findRoute, type Found } from "./router.ts";
-import { ADMIN } from "../lib/routes/route.ts";
+import { ADMIN } from "../contract/routes/route.ts";
 
 /** Maximum body size of a request that takes over its connection. */
 const BODY_BYTES_MAX = 256 * 1024;

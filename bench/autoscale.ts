@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { silentLog } from "../lib/log.ts";
 import { systemRandom } from "../lib/random.ts";
-import { DEFAULTS } from "../lib/defaults.ts";
+import { DEFAULTS } from "../contract/defaults.ts";
 import { UsageHistory } from "../manager/usage/usage-history.ts";
 import { Autoscaler } from "../manager/autoscale/autoscaler.ts";
 import { SAMPLE_PERIOD_MS } from "../manager/autoscale/samples.ts";

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { SWARMD_NODE_FLAGS } from "../lib/node-flags.ts";
+import { SWARMD_NODE_FLAGS } from "../contract/node-flags.ts";
 
 /** Whether this process runs with swarmd's Node.js flags. */
 export function hasSwarmdFlags(): boolean {

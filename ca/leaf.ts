@@ -8,7 +8,7 @@ import { verifyCsr } from "./csr.ts";
 import { element, issuerNamesOf, oid, sequence, TAG, type IssuerNames } from "../lib/der.ts";
 import { BACKDATE_MS, normalizePem, type CaModules, type SigningRoot } from "./root.ts";
 import { extension, issuerKeyId, parseCaKey, signCertificate, subjectKeyId } from "./x509.ts";
-import { DEFAULTS } from "../lib/defaults.ts";
+import { DEFAULTS } from "../contract/defaults.ts";
 
 export type CertifiedRole = Exclude<Caller["role"], "none">;
 

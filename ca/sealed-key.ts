@@ -1,6 +1,6 @@
 import { createPrivateKey } from "node:crypto";
 import { FIRST_FORMAT, textFormat } from "../lib/file-format.ts";
-import { unlockKeyText } from "../lib/unlock-key.ts";
+import { unlockKeyText } from "../contract/unlock-key.ts";
 
 /** Format of the key file when the key is encrypted; in clear it has the first format. */
 export const SEALED_KEY_FORMAT = 2;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Interface } from "node:readline/promises";
 import { cancelled } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
-import { defaultPaths, SYSTEM_SOCKET } from "../lib/default-paths.ts";
+import { defaultPaths, SYSTEM_SOCKET } from "../contract/default-paths.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { currentUser } from "../lib/current-user.ts";
 import type { Context, Output } from "./context.ts";
@@ -136,7 +136,7 @@ const context: Context = {
   },
   proveBackup: async (backup, signal) => {
     const { SWARMD } = await import("./daemon/start.ts");
-    return (await import("../lib/prove-backup.ts")).proveBackup(SWARMD, backup, signal);
+    return (await import("../contract/prove-backup.ts")).proveBackup(SWARMD, backup, signal);
   },
   terminal,
   machineRoot: "/",

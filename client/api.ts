@@ -1,7 +1,7 @@
 import type { Duplex, Readable } from "node:stream";
 import { invalid, onCode } from "../lib/errors.ts";
-import { splitKey } from "../lib/routes/route.ts";
-import type { BodyOf, ParamsOf, QueryOf, ResponseOf, RouteKey } from "../lib/routes/table.ts";
+import { splitKey } from "../contract/routes/route.ts";
+import type { BodyOf, ParamsOf, QueryOf, ResponseOf, RouteKey } from "../contract/routes/table.ts";
 import type { Endpoint } from "./transport/endpoint.ts";
 
 /** Query parameters. Undefined ones are omitted, and lists are separated by commas. */

@@ -1,12 +1,12 @@
-import type { KeptFile, StackPlan, StackStep, Deployed } from "../lib/docker-api/stack-types.ts";
+import type { KeptFile, StackPlan, StackStep, Deployed } from "../contract/api/stack-types.ts";
 import type { Stack } from "./compose/load.ts";
 import { linked } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
 import { currentUser } from "../lib/current-user.ts";
-import { defaultPaths } from "../lib/default-paths.ts";
-import type { Service, ServiceSpec } from "../lib/docker-api/service-types.ts";
-import type { Health } from "../lib/docker-api/skep-types.ts";
-import type { Node, Task } from "../lib/docker-api/types.ts";
+import { defaultPaths } from "../contract/default-paths.ts";
+import type { Service, ServiceSpec } from "../contract/api/service-types.ts";
+import type { Health } from "../contract/api/skep-types.ts";
+import type { Node, Task } from "../contract/api/types.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { systemRandom } from "../lib/random.ts";
 import { readInput } from "../lib/read-input.ts";
@@ -28,7 +28,7 @@ import type { ServiceProgress } from "./stack/verdicts.ts";
 import { waitForStack } from "./stack/watch.ts";
 import { parseEndpoint, tokenEndpoint, type CertificateFiles } from "./transport/endpoint.ts";
 import { openApi } from "./transport/open-api.ts";
-import type { RouteKey, ResponseOf } from "../lib/routes/table.ts";
+import type { RouteKey, ResponseOf } from "../contract/routes/table.ts";
 
 export interface ConnectOptions {
   /** `unix:///path`, `ssh://user@host` or `tcp://host:port`. @default `SWARM_HOST`, or else the user's default socket */

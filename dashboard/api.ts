@@ -3,8 +3,8 @@ import type { FollowModules } from "../client/follow/follow.ts";
 import { refused } from "../client/transport/errors.ts";
 import { isSwarmError, unavailable } from "../lib/errors.ts";
 import { jsonWithoutBidi } from "./core/text.ts";
-import { ERROR_HEADER, TEAM_HEADER } from "../lib/docker-api/extensions.ts";
-import type { RouteKey, ResponseOf } from "../lib/routes/table.ts";
+import { ERROR_HEADER, TEAM_HEADER } from "../contract/api/extensions.ts";
+import type { RouteKey, ResponseOf } from "../contract/routes/table.ts";
 import { chosenTeam, sessionPath, UNAUTHENTICATED } from "./session.ts";
 
 /** The message shown when the server does not respond. */

@@ -5,9 +5,9 @@ import {
   type LoginMethods,
   type NewSession,
   type PendingLogin,
-} from "../lib/dashboard-login.ts";
-import { DASHBOARD_PATH } from "../lib/docker-api/extensions.ts";
-import type { Caller } from "../lib/docker-api/skep-types.ts";
+} from "../contract/dashboard-login.ts";
+import { DASHBOARD_PATH } from "../contract/api/extensions.ts";
+import type { Caller } from "../contract/api/skep-types.ts";
 import { isSwarmError } from "../lib/errors.ts";
 import type { Action } from "./actions/action.ts";
 import { fetchOk } from "./api.ts";

@@ -1,5 +1,5 @@
 import type { Route } from "./route.ts";
-import type { OwnRouteKey } from "../lib/routes/table.ts";
+import type { OwnRouteKey } from "../contract/routes/table.ts";
 
 export interface MenuItem {
   readonly title: string;

@@ -1,8 +1,8 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { Action } from "./actions/action.ts";
-import type { Caller } from "../lib/docker-api/skep-types.ts";
-import type { OwnRouteKey } from "../lib/routes/table.ts";
+import type { Caller } from "../contract/api/skep-types.ts";
+import type { OwnRouteKey } from "../contract/routes/table.ts";
 
 /** The context shared by all components. */
 export interface Page {

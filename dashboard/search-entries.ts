@@ -2,8 +2,8 @@
 import { isStackFiles, swarmImages } from "../client/views/inventory.ts";
 import { stackOf } from "../client/views/stacks.ts";
 import { nodeName, serviceName, type Swarm } from "../client/views/swarm.ts";
-import type { NodeImage, NodeVolume } from "../lib/docker-api/data-types.ts";
-import type { Network, SecretOrConfig } from "../lib/docker-api/types.ts";
+import type { NodeImage, NodeVolume } from "../contract/api/data-types.ts";
+import type { Network, SecretOrConfig } from "../contract/api/types.ts";
 import { CREATE_TEAM } from "./actions/access.ts";
 import type { Action } from "./actions/action.ts";
 import { addNode, nodeActions } from "./actions/node.ts";
@@ -12,7 +12,7 @@ import { removeStack, rolloutActions, serviceActions } from "./actions/service.t
 import { volumeActions } from "./actions/volume.ts";
 import { MENU } from "./menu.ts";
 import { editorLink, nodeLink, serviceLink, stackLink } from "./route.ts";
-import type { OwnRouteKey } from "../lib/routes/table.ts";
+import type { OwnRouteKey } from "../contract/routes/table.ts";
 
 /** Entries that are shown, and objects whose actions are searched. */
 const SHOWN_MAX = 30;

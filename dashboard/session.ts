@@ -1,5 +1,5 @@
 /** The page's half of a session: its key, and the team that it acts for. */
-import { DASHBOARD_PATH } from "../lib/docker-api/extensions.ts";
+import { DASHBOARD_PATH } from "../contract/api/extensions.ts";
 
 const KEY_ITEM = "skep.session";
 

@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { read } from "./api.ts";
 import type { Input } from "../client/api.ts";
-import type { RouteKey, ResponseOf } from "../lib/routes/table.ts";
+import type { RouteKey, ResponseOf } from "../contract/routes/table.ts";
 import { messageOf } from "../lib/errors.ts";
 
 export interface Answer<T> {

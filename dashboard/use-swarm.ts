@@ -2,7 +2,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { followSwarm, type Followed } from "../client/follow/follow.ts";
 import type { Focus } from "../client/follow/large-swarm.ts";
 import { serviceName } from "../client/views/swarm.ts";
-import { taskIdOf } from "../lib/docker-api/extra-containers.ts";
+import { taskIdOf } from "../contract/api/extra-containers.ts";
 import { pageApi } from "./api.ts";
 import { browserClock } from "./browser-clock.ts";
 import type { Route } from "./route.ts";

@@ -4,7 +4,7 @@ import { CaServer } from "../ca/server.ts";
 import { abortable } from "../lib/abort.ts";
 import type { BaseModules } from "../lib/base-modules.ts";
 import { isSwarmError, unavailable } from "../lib/errors.ts";
-import { Restic } from "../lib/offsite/restic.ts";
+import { Restic } from "../contract/offsite/restic.ts";
 import { Scope } from "../lib/scope.ts";
 import type { Tracer } from "../lib/tracer.ts";
 import {
@@ -52,7 +52,7 @@ import { ManagerReport, type OwnNode } from "./manager-report.ts";
 import { Store } from "./store/store.ts";
 import { unstorableBy } from "./store/unstorable.ts";
 import { followUsage } from "./usage/follow-usage.ts";
-import { csiControllers } from "./volumes/csi-controller.ts";
+import { csiControllers } from "./cluster-volumes/csi-controller.ts";
 import { deadline } from "../lib/deadline.ts";
 import { hostPortText } from "../lib/host-port.ts";
 

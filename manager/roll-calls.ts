@@ -3,7 +3,7 @@ import { sleep } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
 import { isSwarmError } from "../lib/errors.ts";
 import { Scope } from "../lib/scope.ts";
-import { CUT_OFF_MESSAGE } from "../lib/node-conditions.ts";
+import { CUT_OFF_MESSAGE } from "../contract/node-conditions.ts";
 import { NodeState, type ReportResponse } from "../proto/generated.ts";
 import type { RaftMember, RaftNode } from "../raft/index.ts";
 import type { NodeHealth } from "./dispatcher/node-health.ts";

@@ -1,4 +1,4 @@
-import { DEFAULTS } from "../lib/defaults.ts";
+import { DEFAULTS } from "../contract/defaults.ts";
 import { overlap, parseSubnet, sizeOf, subnetText, type Subnet } from "../lib/subnet.ts";
 import { make } from "../proto/codec.ts";
 import type { Cluster, SubnetUsage } from "../proto/generated.ts";

@@ -1,5 +1,5 @@
 /** A set has the backups of all volumes of one replica, from one moment. Changes nothing. */
-import { parseBackupId, setIdOf } from "../lib/backup-id.ts";
+import { parseBackupId, setIdOf } from "../contract/backup-id.ts";
 import type { StoredBackup } from "../proto/generated.ts";
 
 /** The ID of the backup's set. Before Skep 0.5.0, each volume was saved by itself, so such a backup is a set of its own. */

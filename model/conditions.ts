@@ -1,6 +1,6 @@
 /** What the conditions of a node mean for its tasks. */
-import { BRAKE_HOLD_MS, BRAKE_STEP_MS, isMany } from "../lib/brake.ts";
-import { ruleOf } from "../lib/node-conditions.ts";
+import { BRAKE_HOLD_MS, BRAKE_STEP_MS, isMany } from "../contract/brake.ts";
+import { ruleOf } from "../contract/node-conditions.ts";
 import { make } from "../proto/codec.ts";
 import { NodeState, type Node, type NodeCondition, type TaskSpec } from "../proto/generated.ts";
 import { isLost } from "./task-state.ts";

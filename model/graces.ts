@@ -1,5 +1,5 @@
 /** How long tasks wait for an unreachable node (docs/failures.md). */
-import { DEFAULTS } from "../lib/defaults.ts";
+import { DEFAULTS } from "../contract/defaults.ts";
 import { NS_PER_MS } from "../lib/units.ts";
 import type { Cluster, Grace, Node, Service, TaskSpec } from "../proto/generated.ts";
 import { replicasOf } from "./scale.ts";

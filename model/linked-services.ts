@@ -1,5 +1,5 @@
 /** Services that have to run on one node, because they mount the same data, directly or through others, or need one machine. */
-import { COMPOSE_LABEL, STACK_LABEL } from "../lib/docker-api/labels.ts";
+import { COMPOSE_LABEL, STACK_LABEL } from "../contract/api/labels.ts";
 import type { Service, TaskSpec } from "../proto/generated.ts";
 import { bindSourcesOf, parentsOf, storageAt } from "./bind-sources.ts";
 import { labelOf } from "./owner.ts";

@@ -1,5 +1,5 @@
 /** The bodies of notifications. One text has to suit all chat systems: docs/notifications.md has their rules. */
-import type { Notice, Notification } from "../lib/docker-api/notify-types.ts";
+import type { Notice, Notification } from "../contract/api/notify-types.ts";
 
 /** Below ntfy's 4,096 bytes for a message, and the 4,000 characters at which Slack splits one. Discord takes 2,000. */
 const TEXT_BYTES_MAX = { usual: 3_500, discord: 1_900 };

@@ -1,4 +1,4 @@
-import { SHARED_LABEL, TEAM_LABEL } from "../lib/docker-api/labels.ts";
+import { SHARED_LABEL, TEAM_LABEL } from "../contract/api/labels.ts";
 import type { Annotations } from "../proto/generated.ts";
 
 export interface Annotated {

@@ -1,5 +1,5 @@
 /** The init steps that run once for a service (docs/decisions/0032-steps-for-a-service.md). */
-import { TEAM_LABEL } from "../lib/docker-api/labels.ts";
+import { TEAM_LABEL } from "../contract/api/labels.ts";
 import { make } from "../proto/codec.ts";
 import {
   EndpointSpecMode,

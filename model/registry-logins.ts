@@ -1,5 +1,5 @@
 /** A task's registry credentials: base64url JSON, in the format of X-Registry-Auth. */
-import { registryOf } from "../lib/docker-api/image.ts";
+import { registryOf } from "../contract/api/image.ts";
 import { invalid } from "../lib/errors.ts";
 import type { ContainerSpec } from "../proto/generated.ts";
 

@@ -1,4 +1,4 @@
-import { stepText } from "../lib/options/release.ts";
+import { stepText } from "../contract/options/release.ts";
 import {
   UpdateStatusState,
   type Release,

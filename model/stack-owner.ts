@@ -1,5 +1,5 @@
 /** A team may add only to a stack that is new, or wholly its own. */
-import { STACK_LABEL } from "../lib/docker-api/labels.ts";
+import { STACK_LABEL } from "../contract/api/labels.ts";
 import { shellWord } from "../lib/words.ts";
 import { labelOf, ownerOf, type Annotated } from "./owner.ts";
 

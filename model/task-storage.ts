@@ -1,6 +1,6 @@
 /** The one description of what a task stores, and where (docs/volumes.md). */
-import { cleanPath, isSystemPath, mayHoldData } from "../lib/bind-mount.ts";
-import { boundDirectory, isLocalVolume, isOnDisk } from "../lib/local-volume.ts";
+import { cleanPath, isSystemPath, mayHoldData } from "../contract/bind-mount.ts";
+import { boundDirectory, isLocalVolume, isOnDisk } from "../contract/local-volume.ts";
 import {
   BindSourceState,
   MountType,

@@ -1,5 +1,5 @@
 /** The images that teams have built. Nodes tag them under a prefix of the team, and services refer to them by id. */
-import { listedName, splitTag } from "../lib/docker-api/image.ts";
+import { listedName, splitTag } from "../contract/api/image.ts";
 import type { Team } from "../proto/generated.ts";
 
 /** No registry has such a name (RFC 2606). */

@@ -1,4 +1,4 @@
-import { isDockersTmpfsOption } from "../lib/docker-api/tmpfs.ts";
+import { isDockersTmpfsOption } from "../contract/api/tmpfs.ts";
 import { MountType, type Mount } from "../proto/generated.ts";
 
 /** The additional options of a tmpfs, in the format of `mount -o`. */

@@ -1,5 +1,5 @@
 import { NS_PER_MS } from "../lib/units.ts";
-import { DEFAULTS } from "../lib/defaults.ts";
+import { DEFAULTS } from "../contract/defaults.ts";
 import {
   UpdateConfigFailureAction,
   UpdateConfigOrder,

@@ -1,5 +1,5 @@
 /** Who owns a volume, and who may mount it. The leader applies these rules to its records, and a node to the volume itself. */
-import { originalName } from "../lib/local-volume.ts";
+import { originalName } from "../contract/local-volume.ts";
 import type { Mount, MountGuard, Task, Volume, VolumeCopy } from "../proto/generated.ts";
 import { isDeleted, namesCopy } from "./volume-copies.ts";
 import { volumeRuntime } from "./volume-mounts.ts";

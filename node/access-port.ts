@@ -6,7 +6,7 @@ import { every, type Cancel } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import { isHostName } from "../lib/host-name.ts";
 import { hostPortText } from "../lib/host-port.ts";
-import { loginCertificate, newLoginKey } from "../lib/login-certificate.ts";
+import { loginCertificate, newLoginKey } from "../contract/login-certificate.ts";
 import type { StoreView } from "../manager/store/tables.ts";
 import { accessAddresses, type ManagerAddress } from "../model/access.ts";
 import type { AccessPort, AccessPortReport, RootCa } from "../proto/generated.ts";

@@ -4,7 +4,7 @@ import os from "node:os";
 import type { HostAddress, HostInfo } from "../api/swarm-node.ts";
 import { isErrnoException } from "../lib/errno.ts";
 import { unavailable } from "../lib/errors.ts";
-import { localPackageManager } from "../lib/local-package-manager.ts";
+import { localPackageManager } from "../contract/local-package-manager.ts";
 import { splitHostPort } from "../lib/host-port.ts";
 
 /** Timeout for finding the local address, milliseconds. */

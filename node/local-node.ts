@@ -6,7 +6,7 @@ import { sleep } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
 import { failedPrecondition, messageOf, SwarmError } from "../lib/errors.ts";
 import { hostPortText } from "../lib/host-port.ts";
-import type { BackupSummary } from "../lib/prove-backup.ts";
+import type { BackupSummary } from "../contract/prove-backup.ts";
 import type {
   AttachRequest,
   AttachResponse,

@@ -5,7 +5,7 @@ import { checkRoot } from "../ca/rotation.ts";
 import type { InitRequest } from "../api/swarm-node.ts";
 import { assert } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
-import { DEFAULTS } from "../lib/defaults.ts";
+import { DEFAULTS } from "../contract/defaults.ts";
 import { messageOf, SwarmError, unavailable } from "../lib/errors.ts";
 import { newId } from "../lib/ids.ts";
 import type { Logger } from "../lib/log.ts";

@@ -14,7 +14,7 @@ import {
   SYSTEM_CONFIG,
   SYSTEM_STATE,
   type DefaultPaths,
-} from "../lib/default-paths.ts";
+} from "../contract/default-paths.ts";
 import type { LogFormat, LogLevel } from "../lib/log.ts";
 import {
   CDI_DIRS,

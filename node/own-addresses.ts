@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { isOfHost } from "../api/addresses.ts";
 import type { HostAddress, MoveRequest } from "../api/swarm-node.ts";
-import { DEFAULTS } from "../lib/defaults.ts";
+import { DEFAULTS } from "../contract/defaults.ts";
 import { isWildcard } from "../lib/host-address.ts";
 import { hostPortText } from "../lib/host-port.ts";
 import { AddressUse, type LostAddress } from "../proto/generated.ts";

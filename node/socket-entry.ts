@@ -1,7 +1,7 @@
 /** Entry point of `skep-docker.service`. systemd starts it with Docker's socket. */
 import { SocketRelay } from "../api/socket-relay.ts";
 import { systemClock } from "../lib/clock.ts";
-import { ENGINE_SOCKET, SYSTEM_SOCKET } from "../lib/default-paths.ts";
+import { ENGINE_SOCKET, SYSTEM_SOCKET } from "../contract/default-paths.ts";
 import { openLog } from "../lib/log.ts";
 
 /** The first descriptor that systemd passes, see sd_listen_fds(3). */

@@ -4,8 +4,8 @@ import type { Clock } from "../lib/clock.ts";
 import { invalid, SwarmError } from "../lib/errors.ts";
 import { readInput } from "../lib/read-input.ts";
 import { textOf } from "../lib/text-file.ts";
-import { undoAdvice } from "../lib/advice.ts";
-import { parseUnlockKey } from "../lib/unlock-key.ts";
+import { undoAdvice } from "../contract/advice.ts";
+import { parseUnlockKey } from "../contract/unlock-key.ts";
 import type { RaftReport } from "../raft/shell/offline/inspect.ts";
 
 interface ToolOptions {
@@ -118,7 +118,7 @@ export function raftCommand(defaultStateDir: string, clock: Pick<Clock, "now">):
   return raft;
 }
 
-/** `swarmd verify-backup`: `swarm backup` runs it in a separate process; see lib/prove-backup.ts. */
+/** `swarmd verify-backup`: `swarm backup` runs it in a separate process; see contract/prove-backup.ts. */
 export function verifyBackupCommand(clock: Clock): Command {
   return new Command("verify-backup")
     .description("Restores a backup from standard input in memory and prints a summary as JSON.")

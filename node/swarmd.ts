@@ -10,7 +10,7 @@ import {
 import { LOCAL } from "../api/access/person.ts";
 import type { AwaitedListener } from "../api/swarm-node.ts";
 import type { BaseModules } from "../lib/base-modules.ts";
-import type { Health } from "../lib/docker-api/skep-types.ts";
+import type { Health } from "../contract/api/skep-types.ts";
 import { cancelled } from "../lib/abort.ts";
 import { failedPrecondition, invalid, messageOf } from "../lib/errors.ts";
 import { readInput } from "../lib/read-input.ts";
@@ -85,7 +85,7 @@ interface RunningSchedule {
 const SELF = [process.execPath, ...process.execArgv, process.argv[1] ?? ""];
 
 const prove: ScheduleModules["prove"] = async (backup, signal) =>
-  (await import("../lib/prove-backup.ts")).proveBackup(SELF, backup, signal);
+  (await import("../contract/prove-backup.ts")).proveBackup(SELF, backup, signal);
 
 async function openSchedule(
   options: ScheduleOptions,

@@ -514,7 +514,7 @@ export interface Team {
   readonly spec: TeamSpec | null;
   /** Counts the changes that took more of its quota (manager/store/quota.ts). */
   readonly charges: number;
-  /** The short ids of the images that it has uploaded, the newest first. Written by manager/data. */
+  /** The short ids of the images that it has uploaded, the newest first. Written by manager/node-storage. */
   readonly images: readonly string[];
 }
 
@@ -786,7 +786,7 @@ export interface PortTrouble {
 
 /** A problem of a node, or something that it cannot check. The condition does not change while its cause lasts. */
 export interface NodeCondition {
-  /** `type` and `reason` are listed in lib/node-conditions.ts. */
+  /** `type` and `reason` are listed in contract/node-conditions.ts. */
   readonly type: string;
   readonly reason: string;
   /** What it is about, such as a path; may be empty. */
@@ -2002,7 +2002,7 @@ export interface GetAccessPortRequest {
 export interface GetAccessPortResponse {
   /** Without its key. Null = closed. */
   readonly setting: AccessPort | null;
-  /** What clients need to find and verify the port: see lib/token-text.ts. */
+  /** What clients need to find and verify the port: see contract/token-text.ts. */
   readonly addresses: readonly string[];
   readonly pin: string;
 }
@@ -2320,9 +2320,9 @@ export interface Service {
   readonly loadScale: LoadScale | null;
   /** Null unless the service has run in another swarm before. Written only by control, when it creates the service. */
   readonly imported: Imported | null;
-  /** Added and released by manager/data; the orchestrator removes a released one when it starts the replica again. */
+  /** Added and released by manager/node-storage; the orchestrator removes a released one when it starts the replica again. */
   readonly holds: readonly SlotHold[];
-  /** Null until spec.volume_backup was first due. Written only by manager/data. */
+  /** Null until spec.volume_backup was first due. Written only by manager/node-storage. */
   readonly backupStatus: BackupStatus | null;
   /** Whether `swarm run` created the service for one task. It is removed when its client disconnects. */
   readonly isOneOff: boolean;
@@ -2336,7 +2336,7 @@ export interface Service {
   readonly preStart: PreStartStatus | null;
   /** The service for which the orchestrator has created this job, to run one such step. */
   readonly stepOf: string;
-  /** Null until a drill is due. Written only by manager/data/backups/drill-status.ts. */
+  /** Null until a drill is due. Written only by manager/node-storage/backups/drill-status.ts. */
   readonly drillStatus: DrillStatus | null;
 }
 
@@ -2405,7 +2405,7 @@ export interface DrillFailure {
   readonly output: string;
 }
 
-/** A backup, restore or recovery of volumes. It is written before it has any effect, and run by the leader. Written only by manager/data. */
+/** A backup, restore or recovery of volumes. It is written before it has any effect, and run by the leader. Written only by manager/node-storage. */
 export interface DataOperation {
   readonly id: string;
   readonly meta: Meta | null;
@@ -2571,7 +2571,7 @@ export interface Task {
   readonly nativeNetworks: readonly Network[];
   /** By name, the generations that its local volumes must have reached, or the node does not prepare it. Not stored either. */
   readonly volumeGenerations: { readonly [key: string]: number };
-  /** How much of the task's life cycle its volume records include. Written only by manager/data, with those records. */
+  /** How much of the task's life cycle its volume records include. Written only by manager/node-storage, with those records. */
   readonly volumeUse: VolumeUse;
   /** Why no node may take it. Written only by the orchestrator, when it creates the task. */
   readonly volumeWait: VolumeWait;
@@ -2605,7 +2605,7 @@ export interface VolumeClaim {
   readonly hasLeft: boolean;
 }
 
-/** An image that a service or its rollback needs, and that exists only on nodes. Written only by manager/data. */
+/** An image that a service or its rollback needs, and that exists only on nodes. Written only by manager/node-storage. */
 export interface KeptImage {
   /** The reference in the service's spec. */
   readonly id: string;
@@ -2633,7 +2633,7 @@ export interface Directory {
   readonly shareNodeIds: readonly string[];
 }
 
-/** The record of a local volume on one node. It outlives tasks, services and the node. Written only by manager/data. */
+/** The record of a local volume on one node. It outlives tasks, services and the node. Written only by manager/node-storage. */
 export interface VolumeCopy {
   /** `NODE/RUNTIME/NAME` */
   readonly id: string;
@@ -3582,7 +3582,7 @@ export interface OffsiteStatus {
   readonly warning: string;
 }
 
-/** A swarm has at most one. Written by manager/data, and by a restore of the swarm's state. */
+/** A swarm has at most one. Written by manager/node-storage, and by a restore of the swarm's state. */
 export interface Offsite {
   readonly id: string;
   readonly meta: Meta | null;
@@ -3590,7 +3590,7 @@ export interface Offsite {
   readonly spec: OffsiteSpec | null;
   readonly setAtMs: number;
   readonly status: OffsiteStatus | null;
-  /** Each time that the swarm's state was restored. See lib/offsite/snapshots.ts. */
+  /** Each time that the swarm's state was restored. See contract/offsite/snapshots.ts. */
   readonly restoredAtMs: readonly number[];
   /** The swarm is being brought back from the repository. Nothing is copied until it is set again. */
   readonly isRestoring: boolean;

@@ -15,7 +15,7 @@ const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
   // The scheduler only for forecasts: another test keeps its loop out.
   control: ["store", "scheduler"],
   // The scheduler's filters say where data can go.
-  data: ["store", "scheduler"],
+  "node-storage": ["store", "scheduler"],
   dispatcher: ["store"],
   gates: ["store", "metric"],
   logs: ["store"],
@@ -27,7 +27,7 @@ const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
   store: [],
   // Measurements come from the dispatcher, and are summed as the autoscaler does.
   usage: ["store", "dispatcher", "autoscale"],
-  volumes: ["store"],
+  "cluster-volumes": ["store"],
 };
 
 /** Pure modules and folders: no I/O, clock, randomness or log, nor in anything that they load. */
@@ -36,10 +36,10 @@ const CORES = [
   "model",
   "manager/autoscale/load.ts",
   "manager/autoscale/plan.ts",
-  "manager/data/records/task-use.ts",
-  "manager/data/records/node-report.ts",
-  "manager/data/records/handover.ts",
-  "manager/data/records/listing.ts",
+  "manager/node-storage/records/task-use.ts",
+  "manager/node-storage/records/node-report.ts",
+  "manager/node-storage/records/handover.ts",
+  "manager/node-storage/records/listing.ts",
   "manager/orchestrator/plan",
   "manager/scheduler/placer.ts",
   "manager/scheduler/filters",
@@ -62,7 +62,7 @@ const MESSAGE_READERS = [
   "ca/join.ts isNotYetValid",
   "client/hosts/package.ts dpkgLockHolder",
   "client/transport/errors.ts detailsInText",
-  "lib/offsite/restic.ts Restic",
+  "contract/offsite/restic.ts Restic",
   "proto/rpc-error.ts bindErrno",
   "raft/shell/log/storage-error.ts storageError",
   "worker/agent/task-store.ts openTaskStore",
@@ -282,7 +282,7 @@ describe("the source tree", () => {
       ["client/api.ts", "client/transport/exchange.ts", "client/transport/open-api.ts"],
     );
     const loading = clients.filter((file) =>
-      loadedBy(file).some((name) => /^lib\/routes\/(?!route\.ts)/.test(name)),
+      loadedBy(file).some((name) => /^contract\/routes\/(?!route\.ts)/.test(name)),
     );
     assert.deepEqual(loading, ["dashboard/server/calls.ts", "dashboard/server/pass-on.ts"]);
   });

@@ -5,7 +5,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { promisify } from "node:util";
 import { build, type BuildOptions, type Metafile } from "esbuild";
-import { SWARMD_NODE_FLAGS } from "../lib/node-flags.ts";
+import { SWARMD_NODE_FLAGS } from "../contract/node-flags.ts";
 import { buildMetadata } from "./build-metadata.ts";
 import { noticesOf } from "./notices.ts";
 import { commandStarter, type Command } from "./starter.ts";

@@ -1,6 +1,6 @@
 import { createHash, timingSafeEqual } from "node:crypto";
 import { invalid, type SwarmError } from "../../lib/errors.ts";
-import type { Role } from "../../lib/routes/route.ts";
+import type { Role } from "../../contract/routes/route.ts";
 import { linesOf } from "../../lib/text-file.ts";
 import { ROLES, type Person } from "./person.ts";
 

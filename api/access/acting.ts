@@ -1,6 +1,6 @@
 /** Each request acts for one team, or in the whole swarm. This decides for which, and with what role. */
-import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Role } from "../../lib/routes/route.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
+import type { Role } from "../../contract/routes/route.ts";
 import type { RoleGrant } from "../../proto/generated.ts";
 import { ROLES, type Person } from "./person.ts";
 

@@ -1,5 +1,5 @@
-import { operationOf } from "../../lib/routes/openapi.ts";
-import { splitKey } from "../../lib/routes/route.ts";
+import { operationOf } from "../../contract/routes/openapi.ts";
+import { splitKey } from "../../contract/routes/route.ts";
 import type { Found } from "../router.ts";
 
 const VERBS: Readonly<Record<string, string>> = { GET: "inspect", PUT: "update", DELETE: "remove" };

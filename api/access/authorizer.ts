@@ -3,10 +3,10 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex, Writable } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { every } from "../../lib/clock.ts";
-import { TEAM_HEADER } from "../../lib/docker-api/extensions.ts";
-import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
-import { teamIn } from "../../lib/login-certificate.ts";
-import type { Right } from "../../lib/routes/route.ts";
+import { TEAM_HEADER } from "../../contract/api/extensions.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
+import { teamIn } from "../../contract/login-certificate.ts";
+import type { Right } from "../../contract/routes/route.ts";
 import type { Call } from "../../proto/call.ts";
 import {
   ReadConsistency,

@@ -1,6 +1,6 @@
 /** Finds the services of teams that their operators could not create, such as those from before a rule was added. */
-import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
-import type { RuleException } from "../../lib/docker-api/access-types.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
+import type { RuleException } from "../../contract/api/access-types.ts";
 import { confinementFor, confinementOf } from "../../model/confinement.ts";
 import { isShared, ownerOf } from "../../model/owner.ts";
 import { workloadOf } from "../../model/workload.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import https from "node:https";
 import type * as Openid from "openid-client";
-import { CALLBACK_PATH } from "../../lib/dashboard-login.ts";
+import { CALLBACK_PATH } from "../../contract/dashboard-login.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { PROVIDER_USER_PREFIX } from "../../model/access.ts";
 import type { IdentityProviderSpec } from "../../proto/generated.ts";

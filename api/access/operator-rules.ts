@@ -4,8 +4,8 @@
  */
 import { posix } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { isDefaultCapability, isNamespacedSysctl } from "../../lib/docker-api/host-access.ts";
-import { isHarmlessTmpfsOption } from "../../lib/docker-api/tmpfs.ts";
+import { isDefaultCapability, isNamespacedSysctl } from "../../contract/api/host-access.ts";
+import { isHarmlessTmpfsOption } from "../../contract/api/tmpfs.ts";
 import { asksForRootOrGroups, isUnsafeTarget, needsGrant } from "../../model/confinement.ts";
 import { isOverlayDriver, MTU_OPTION } from "../../model/overlay.ts";
 import { make, messageType } from "../../proto/codec.ts";

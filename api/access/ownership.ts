@@ -1,5 +1,5 @@
 /** Decides which team owns an object that is written, and whether it is shared. This applies to admins too. */
-import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { labelOf, ownerOf, withLabel, type Annotated } from "../../model/owner.ts";
 import { joinedStack, stackRefusal, type StackKind } from "../../model/stack-owner.ts";
 import { make } from "../../proto/codec.ts";

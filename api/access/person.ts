@@ -1,4 +1,4 @@
-import type { Role } from "../../lib/routes/route.ts";
+import type { Role } from "../../contract/routes/route.ts";
 import type { AccessToken, RoleGrant } from "../../proto/generated.ts";
 
 /** The roles in ascending order; each includes the rights of those before it. */

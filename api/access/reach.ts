@@ -1,5 +1,5 @@
 /** What the members of a team see of other owners' objects, and which names they may take on a shared network. */
-import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { isShared, labelOf, ownerOf } from "../../model/owner.ts";
 import { networkIds, workloadOf, secretIds, configIds } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";

@@ -1,6 +1,6 @@
-import { ENGINE_ROUTES } from "../../lib/routes/docker.ts";
-import { ADMIN, type About, type Right } from "../../lib/routes/route.ts";
-import { matcherOf, OWN_ROUTES } from "../../lib/routes/table.ts";
+import { ENGINE_ROUTES } from "../../contract/routes/docker.ts";
+import { ADMIN, type About, type Right } from "../../contract/routes/route.ts";
+import { matcherOf, OWN_ROUTES } from "../../contract/routes/table.ts";
 import { hasRole, type Person } from "./person.ts";
 
 /** Whether such requests concern more than the label of `person` can restrict. */

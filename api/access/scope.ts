@@ -1,6 +1,6 @@
 import { assert } from "../../lib/assert.ts";
-import type { Labels } from "../../lib/docker-api/base-types.ts";
-import type { Right } from "../../lib/routes/route.ts";
+import type { Labels } from "../../contract/api/base-types.ts";
+import type { Right } from "../../contract/routes/route.ts";
 import { codec, make } from "../../proto/codec.ts";
 import type {
   Annotations,
@@ -28,7 +28,7 @@ import { serviceSpecs, usedBy, visible, withFreeNames } from "./reach.ts";
 import { withOwner, type Owned } from "./ownership.ts";
 import { isPredefined, withCallersLabel } from "../routes/networks.ts";
 import { readNetworkSpec } from "../translate/network.ts";
-import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { boundVolumes } from "./volumes.ts";
 import { RequestError } from "../request-error.ts";
 import { replicaOf } from "../../model/volume-mounts.ts";

@@ -6,11 +6,11 @@ import {
   type NewSession,
   type PendingLogin,
   type SessionSecrets,
-} from "../../lib/dashboard-login.ts";
+} from "../../contract/dashboard-login.ts";
 import { assert } from "../../lib/assert.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import { tokenText } from "../../lib/token-text.ts";
+import { tokenText } from "../../contract/token-text.ts";
 import type { Call } from "../../proto/call.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import {

@@ -1,7 +1,7 @@
 /** The secrets of the tokens in the store. */
 import { createHash } from "node:crypto";
 import { assert } from "../../lib/assert.ts";
-import { secretOf } from "../../lib/token-text.ts";
+import { secretOf } from "../../contract/token-text.ts";
 import type { Call } from "../../proto/call.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import {

@@ -1,6 +1,6 @@
 /** What the API needs of the records of volumes. The leader checks mounts and operations itself. */
-import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Volume } from "../../lib/docker-api/volume-types.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
+import type { Volume } from "../../contract/api/volume-types.ts";
 import type { Task } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { volumeJson } from "../translate/volume.ts";

@@ -1,6 +1,6 @@
 import { nodeName } from "../../client/views/swarm.ts";
-import type { KnownFinding, Subject } from "../../lib/docker-api/skep-types.ts";
-import type { LostAddress } from "../../lib/docker-api/types.ts";
+import type { KnownFinding, Subject } from "../../contract/api/skep-types.ts";
+import type { LostAddress } from "../../contract/api/types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, on, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";

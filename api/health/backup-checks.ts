@@ -1,17 +1,17 @@
 import { byTime } from "../../client/views/by-time.ts";
 import { operationText } from "../../client/views/data-operation.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
-import type { DataOperation } from "../../lib/docker-api/data-types.ts";
+import type { DataOperation } from "../../contract/api/data-types.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Facts } from "./facts.ts";
 import { serviceName } from "../../client/views/swarm.ts";
 import { humanDuration } from "../../lib/ago.ts";
 import { nextRunAt, type Schedule } from "../../lib/cron.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { aboutService, CLUSTER, type Check } from "./check.ts";
-import type { FindingCode } from "../../lib/docker-api/finding-codes.ts";
+import type { FindingCode } from "../../contract/api/finding-codes.ts";
 
 /** A backup is overdue after a grace period of one schedule interval, within these limits. */
 const GRACE_MS = { min: 120_000, max: 3 * 3_600_000 };

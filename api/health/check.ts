@@ -1,6 +1,6 @@
 import { serviceName } from "../../client/views/swarm.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { KnownFinding, Subject } from "../../lib/docker-api/skep-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { KnownFinding, Subject } from "../../contract/api/skep-types.ts";
 import type { Facts } from "./facts.ts";
 
 /** Result of a check: a description of what is fine, and the problems found. */

@@ -1,12 +1,12 @@
 /** Findings from the conditions that nodes report about themselves. */
 import { reportsConditions } from "../../client/views/conditions.ts";
 import { someNames } from "../../client/views/node-versions.ts";
-import { isMany } from "../../lib/brake.ts";
-import type { KnownFinding, Subject } from "../../lib/docker-api/skep-types.ts";
-import type { Node, NodeCondition } from "../../lib/docker-api/types.ts";
-import { PRIVATE_MOUNTS_COMMAND } from "../../lib/engine-mounts.ts";
-import { conditionText, ruleOf } from "../../lib/node-conditions.ts";
-import type { ConditionEffect, ConditionReason } from "../../lib/node-conditions.ts";
+import { isMany } from "../../contract/brake.ts";
+import type { KnownFinding, Subject } from "../../contract/api/skep-types.ts";
+import type { Node, NodeCondition } from "../../contract/api/types.ts";
+import { PRIVATE_MOUNTS_COMMAND } from "../../contract/engine-mounts.ts";
+import { conditionText, ruleOf } from "../../contract/node-conditions.ts";
+import type { ConditionEffect, ConditionReason } from "../../contract/node-conditions.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, CLUSTER, on, SET_CLOCK, SHOW_LOG, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";

@@ -1,4 +1,4 @@
-import type { Finding, Health } from "../../lib/docker-api/skep-types.ts";
+import type { Finding, Health } from "../../contract/api/skep-types.ts";
 import { accessPort, knownManagers, ownAddresses } from "./address-checks.ts";
 import { backups } from "./backup-checks.ts";
 import { offsiteCopies } from "./offsite-checks.ts";

@@ -1,8 +1,8 @@
 import { serviceName } from "../../client/views/swarm.ts";
 import { humanDuration } from "../../lib/ago.ts";
-import type { FindingCode } from "../../lib/docker-api/finding-codes.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
+import type { FindingCode } from "../../contract/api/finding-codes.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
 

@@ -2,14 +2,14 @@ import { send, type Api, type Inputs } from "../../client/api.ts";
 import { abortable } from "../../lib/abort.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
-import { TROUBLED_FILTER } from "../../lib/docker-api/extensions.ts";
-import type { Health, Manager } from "../../lib/docker-api/skep-types.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
+import { TROUBLED_FILTER } from "../../contract/api/extensions.ts";
+import type { Health, Manager } from "../../contract/api/skep-types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { diagnose } from "./diagnose.ts";
 import type { Facts } from "./facts.ts";
-import type { RouteKey, ResponseOf } from "../../lib/routes/table.ts";
+import type { RouteKey, ResponseOf } from "../../contract/routes/table.ts";
 
 /** Timeout of one request. The request for the managers itself waits three seconds for each manager. */
 const ANSWER_LIMIT_MS = 8_000;

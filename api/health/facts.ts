@@ -1,11 +1,11 @@
-import type { RuleException } from "../../lib/docker-api/access-types.ts";
-import type { DataOperation, KeptImage, NodeVolume } from "../../lib/docker-api/data-types.ts";
-import type { Receiver } from "../../lib/docker-api/notify-types.ts";
-import type { Offsite } from "../../lib/docker-api/offsite-types.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { AddressUsage, Host, Manager, NodeTimes } from "../../lib/docker-api/skep-types.ts";
-import type { Node, SwarmInfo, Task } from "../../lib/docker-api/types.ts";
-import type { Site } from "../../lib/docker-api/site-types.ts";
+import type { RuleException } from "../../contract/api/access-types.ts";
+import type { DataOperation, KeptImage, NodeVolume } from "../../contract/api/data-types.ts";
+import type { Receiver } from "../../contract/api/notify-types.ts";
+import type { Offsite } from "../../contract/api/offsite-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { AddressUsage, Host, Manager, NodeTimes } from "../../contract/api/skep-types.ts";
+import type { Node, SwarmInfo, Task } from "../../contract/api/types.ts";
+import type { Site } from "../../contract/api/site-types.ts";
 
 /** What one node knows about itself and its swarm. Unknown or unreadable facts are undefined. */
 export interface Facts {

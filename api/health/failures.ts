@@ -2,8 +2,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { hasEnded, isOfThisRun } from "../../client/progress/snapshot.ts";
 import { hasFailed, isWanted, restartsOf, type Slot } from "../../client/views/swarm.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 
 /** A slot whose last failure is older has recovered. */
 const FAILURE_RECENT_MS = 5 * 60_000;

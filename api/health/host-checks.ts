@@ -1,13 +1,13 @@
 /** Checks of the node that is asked, and of the managers' disks. */
 import { localVolumes } from "../../client/views/volumes.ts";
-import { dataToolsText } from "../../lib/data-tools.ts";
-import { installAdvice } from "../../lib/host-advice.ts";
-import type { Disk, KnownFinding, Subject } from "../../lib/docker-api/skep-types.ts";
+import { dataToolsText } from "../../contract/data-tools.ts";
+import { installAdvice } from "../../contract/host-advice.ts";
+import type { Disk, KnownFinding, Subject } from "../../contract/api/skep-types.ts";
 import { formatBytes, NS_PER_MS } from "../../lib/units.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, on, SHOW_LOG, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
-import type { FindingCode } from "../../lib/docker-api/finding-codes.ts";
+import type { FindingCode } from "../../contract/api/finding-codes.ts";
 
 /** Warn when free space falls below this multiple of what managers need to accept changes. */
 const FREE_FACTOR = 8;

@@ -1,12 +1,12 @@
 import { serviceName } from "../../client/views/swarm.ts";
-import type { KeptImage } from "../../lib/docker-api/data-types.ts";
-import { nameIn } from "../../lib/docker-api/image.ts";
-import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
+import type { KeptImage } from "../../contract/api/data-types.ts";
+import { nameIn } from "../../contract/api/image.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, aboutService, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
-import { containersIn, MAIN_CONTAINER } from "../../lib/docker-api/extra-containers.ts";
+import { containersIn, MAIN_CONTAINER } from "../../contract/api/extra-containers.ts";
 
 const imageOf = (spec: ServiceSpec | undefined): string =>
   spec?.TaskTemplate.ContainerSpec?.Image ?? "";

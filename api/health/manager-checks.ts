@@ -1,15 +1,15 @@
 import { reportsConditions } from "../../client/views/conditions.ts";
 import { nodesByVersion, someNames } from "../../client/views/node-versions.ts";
-import type { KnownFinding, Manager } from "../../lib/docker-api/skep-types.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
+import type { KnownFinding, Manager } from "../../contract/api/skep-types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
-import { CLOCK_SKEW_MS_MAX, skewText } from "../../lib/node-conditions.ts";
+import { CLOCK_SKEW_MS_MAX, skewText } from "../../contract/node-conditions.ts";
 import { quorumOf } from "../../lib/quorum.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Facts } from "./facts.ts";
 import { aboutNode, CLUSTER, on, SET_CLOCK, SHOW_LOG, type Check, type Checked } from "./check.ts";
-import type { FindingCode } from "../../lib/docker-api/finding-codes.ts";
+import type { FindingCode } from "../../contract/api/finding-codes.ts";
 
 /** Number of log entries that a manager may lag behind: about a second's worth under load. */
 const LAG_ENTRIES_MAX = 1_000;

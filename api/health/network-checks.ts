@@ -1,6 +1,6 @@
 import { scarcities } from "../../client/views/scarcity.ts";
 import { nodeName } from "../../client/views/swarm.ts";
-import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Check } from "./check.ts";
 

@@ -1,10 +1,10 @@
 import { someNames } from "../../client/views/node-versions.ts";
 import { nodeName } from "../../client/views/swarm.ts";
 import { humanDuration } from "../../lib/ago.ts";
-import type { KnownFinding, Host } from "../../lib/docker-api/skep-types.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
+import type { KnownFinding, Host } from "../../contract/api/skep-types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import { shellWord } from "../../lib/words.ts";
-import { CUT_OFF_MESSAGE } from "../../lib/node-conditions.ts";
+import { CUT_OFF_MESSAGE } from "../../contract/node-conditions.ts";
 import { aboutNode, CLUSTER, on, type Check } from "./check.ts";
 import { probeCommand } from "./manager-checks.ts";
 

@@ -1,6 +1,6 @@
 import { ago } from "../../lib/ago.ts";
-import type { FindingCode } from "../../lib/docker-api/finding-codes.ts";
-import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
+import type { FindingCode } from "../../contract/api/finding-codes.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { CLUSTER, type Check } from "./check.ts";
 

@@ -1,4 +1,4 @@
-import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Check } from "./check.ts";
 

@@ -1,5 +1,5 @@
 import { serviceName } from "../../client/views/swarm.ts";
-import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, on, type Check } from "./check.ts";
 

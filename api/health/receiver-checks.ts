@@ -1,5 +1,5 @@
-import type { Receiver } from "../../lib/docker-api/notify-types.ts";
-import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
+import type { Receiver } from "../../contract/api/notify-types.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { Check } from "./check.ts";
 
 function findingsOf({

@@ -14,12 +14,12 @@ import {
 import { failedSidecar } from "../../client/views/task-containers.ts";
 import { placeOf } from "../../client/views/task-place.ts";
 import { humanDuration } from "../../lib/ago.ts";
-import { SLOTS_SHOWN_MAX } from "../../lib/docker-api/extensions.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
-import { WAITS_FOR_LABEL } from "../../lib/docker-api/labels.ts";
+import { WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
 import {

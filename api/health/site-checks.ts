@@ -1,5 +1,5 @@
-import type { FindingCode } from "../../lib/docker-api/finding-codes.ts";
-import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
+import type { FindingCode } from "../../contract/api/finding-codes.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { Check } from "./check.ts";
 
 /** Finds the sites that the proxy does not serve, or may soon stop serving. A service gets one finding of each kind. */

@@ -1,5 +1,5 @@
 /** What the checks could not verify. */
-import type { ConditionType } from "../../lib/node-conditions.ts";
+import type { ConditionType } from "../../contract/node-conditions.ts";
 import type { Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 

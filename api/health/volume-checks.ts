@@ -10,10 +10,10 @@ import {
   volumesLeftOn,
   waitsForVolumes,
 } from "../../client/views/volumes.ts";
-import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, aboutService, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";

@@ -1,6 +1,6 @@
 import { outdatedTexts, outdatedVolumes } from "../../client/views/outdated-volumes.ts";
 import { nodeName, tasksByService } from "../../client/views/swarm.ts";
-import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { aboutService, type Check } from "./check.ts";
 
 /** Finds services that run with a volume whose options differ from their spec. */

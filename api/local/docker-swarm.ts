@@ -1,5 +1,5 @@
 /** The local engine may be a node of Docker's own swarm mode, whose ports and networks collide with Skep's. */
-import { IN_DOCKER_SWARM } from "../../lib/advice.ts";
+import { IN_DOCKER_SWARM } from "../../contract/advice.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { detailsOf, RequestError, toHttpError } from "../request-error.ts";
 import type { Json } from "../translate/common.ts";

@@ -1,6 +1,6 @@
 /** The engine treats a volume without a container as unused. Only the leader knows if a stopped replica needs it. */
 import { isSwarmError } from "../../lib/errors.ts";
-import { isAnonymousName } from "../../lib/local-volume.ts";
+import { isAnonymousName } from "../../contract/local-volume.ts";
 import type { NeededVolume } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { RequestError } from "../request-error.ts";

@@ -1,4 +1,4 @@
-import type { Network } from "../../lib/docker-api/types.ts";
+import type { Network } from "../../contract/api/types.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { OVERLAY_LABEL } from "../../model/overlay.ts";
 import type { ApiRequest } from "../api-request.ts";

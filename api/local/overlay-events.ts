@@ -1,4 +1,4 @@
-import type { SwarmEvent } from "../../lib/docker-api/types.ts";
+import type { SwarmEvent } from "../../contract/api/types.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { overlayParts, type OverlayPart } from "./overlays-here.ts";

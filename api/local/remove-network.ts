@@ -1,4 +1,4 @@
-import { TASK_ID_LABEL } from "../../lib/docker-api/labels.ts";
+import { TASK_ID_LABEL } from "../../contract/api/labels.ts";
 import type { RunningContainers } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { bodyOf, glanceLocal } from "./ask-local.ts";

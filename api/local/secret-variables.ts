@@ -1,6 +1,6 @@
 /** Keeps the values of secret variables out of the local engine's answers. */
-import { entriesOf } from "../../lib/docker-api/host-access.ts";
-import { SECRET_ENV_LABEL } from "../../lib/docker-api/labels.ts";
+import { entriesOf } from "../../contract/api/host-access.ts";
+import { SECRET_ENV_LABEL } from "../../contract/api/labels.ts";
 import { variableOf } from "../../model/secret-env.ts";
 import { RequestError } from "../request-error.ts";
 

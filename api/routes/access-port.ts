@@ -1,6 +1,6 @@
 /** The port on which all managers serve people and programs with tokens. */
 import { sleep } from "../../lib/clock.ts";
-import type { AccessPort } from "../../lib/docker-api/access-types.ts";
+import type { AccessPort } from "../../contract/api/access-types.ts";
 import { PORT_MAX } from "../../lib/host-port.ts";
 import { make } from "../../proto/codec.ts";
 import type { ApiRequest } from "../api-request.ts";

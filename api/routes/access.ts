@@ -1,6 +1,6 @@
 /** Role bindings and tokens. */
-import type { NewAccessToken } from "../../lib/docker-api/access-types.ts";
-import { tokenText } from "../../lib/token-text.ts";
+import type { NewAccessToken } from "../../contract/api/access-types.ts";
+import { tokenText } from "../../contract/token-text.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import type { CreateAccessTokenRequest, RoleGrant } from "../../proto/generated.ts";

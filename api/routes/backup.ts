@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import { abortable } from "../../lib/abort.ts";
-import type { AddressRequest, SwarmRestoreRequest } from "../../lib/docker-api/request-types.ts";
+import type { AddressRequest, SwarmRestoreRequest } from "../../contract/api/request-types.ts";
 import { parseDuration, NS_PER_MS } from "../../lib/units.ts";
 import {
   readAdvertiseAddr,
@@ -16,7 +16,7 @@ import { empty, json, type Handlers } from "../route.ts";
 import type { MoveRequest, RestoreRequest } from "../swarm-node.ts";
 import { readOffsite } from "./offsite.ts";
 import { refuseMember } from "./swarm.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 
 function readRestore(request: ApiRequest, body: Decoded<SwarmRestoreRequest>): RestoreRequest {
   const addresses = request.modules.node.hostAddresses();

@@ -1,5 +1,5 @@
 import { assert } from "../../lib/assert.ts";
-import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import type { SecretOrConfig } from "../../contract/api/types.ts";
 import type { ListFilter, Config } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
@@ -10,7 +10,7 @@ import { refuseTemplate } from "./secrets.ts";
 import { withOwner } from "../access/ownership.ts";
 import { visible } from "../access/reach.ts";
 import { labelOf } from "../../model/owner.ts";
-import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
+import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
 import { RequestError } from "../request-error.ts";
 
 const FILTER_KEYS = ["id", "name", "label"];

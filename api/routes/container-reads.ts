@@ -1,4 +1,4 @@
-import { TASK_ID_LABEL } from "../../lib/docker-api/labels.ts";
+import { TASK_ID_LABEL } from "../../contract/api/labels.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { filterValues, withFilter } from "../filters.ts";
 import { passOn, requireLocal } from "../local/ask-local.ts";

@@ -1,4 +1,4 @@
-import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../lib/docker-api/labels.ts";
+import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../contract/api/labels.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { askLocal } from "../local/ask-local.ts";
 import { RequestError } from "../request-error.ts";

@@ -1,6 +1,6 @@
-/** Images and local volumes of all nodes. The leader does the work (`manager/data`). */
-import type { MovesPlan } from "../../lib/docker-api/data-types.ts";
-import type { VolumeQuery } from "../../lib/docker-api/request-types.ts";
+/** Images and local volumes of all nodes. The leader does the work (`manager/node-storage`). */
+import type { MovesPlan } from "../../contract/api/data-types.ts";
+import type { VolumeQuery } from "../../contract/api/request-types.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import {
   PruneClass,

@@ -1,5 +1,5 @@
-import { CALLBACK_PATH } from "../../lib/dashboard-login.ts";
-import type { IdentityProvider } from "../../lib/docker-api/oidc-types.ts";
+import { CALLBACK_PATH } from "../../contract/dashboard-login.ts";
+import type { IdentityProvider } from "../../contract/api/oidc-types.ts";
 import type { IdentityProviderSpec } from "../../proto/generated.ts";
 import { badRequest, RequestError } from "../request-error.ts";
 import { empty, json, type Handlers } from "../route.ts";

@@ -1,6 +1,6 @@
 /** Invitations, and the logins of the command line. */
 import { createPublicKey } from "node:crypto";
-import type { Grant } from "../../lib/docker-api/access-types.ts";
+import type { Grant } from "../../contract/api/access-types.ts";
 import { make } from "../../proto/codec.ts";
 import { TokenPurpose, type AccessTokenSpec } from "../../proto/generated.ts";
 import { digestOf } from "../access/tokens.ts";

@@ -1,6 +1,6 @@
 import { abortable } from "../../lib/abort.ts";
 import { assert } from "../../lib/assert.ts";
-import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { isSwarmError, noSuchObject, SwarmError, onCode } from "../../lib/errors.ts";
 import {
   TaskState,

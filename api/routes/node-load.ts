@@ -1,4 +1,4 @@
-import type { NodeLoad } from "../../lib/docker-api/skep-types.ts";
+import type { NodeLoad } from "../../contract/api/skep-types.ts";
 import { inSlices } from "../../lib/in-slices.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";

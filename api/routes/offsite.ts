@@ -1,6 +1,6 @@
-/** The off-site copies of backups. The leader does the work (`manager/data/offsite`). */
-import type { OffsiteRequest } from "../../lib/docker-api/offsite-types.ts";
-import { checkAccess } from "../../lib/offsite/repository.ts";
+/** The off-site copies of backups. The leader does the work (`manager/node-storage/offsite`). */
+import type { OffsiteRequest } from "../../contract/api/offsite-types.ts";
+import { checkAccess } from "../../contract/offsite/repository.ts";
 import type { OffsiteSpec } from "../../proto/generated.ts";
 import type { Decoded } from "../route-input.ts";
 import { empty, json, type Handlers } from "../route.ts";

@@ -1,4 +1,4 @@
-import { SHARED_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { SHARED_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { noSuchObject } from "../../lib/errors.ts";
 import { checkTeam, objectsOfStack } from "../access/ownership.ts";
 import { empty, type Handlers } from "../route.ts";

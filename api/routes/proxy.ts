@@ -1,5 +1,5 @@
 /** The swarm's HTTPS proxy. The leader does the work (`manager/sites`). */
-import type { Site } from "../../lib/docker-api/site-types.ts";
+import type { Site } from "../../contract/api/site-types.ts";
 import { make } from "../../proto/codec.ts";
 import type { SiteState } from "../../proto/generated.ts";
 import { empty, json, type Handlers } from "../route.ts";

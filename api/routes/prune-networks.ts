@@ -1,4 +1,4 @@
-import type { Labels } from "../../lib/docker-api/base-types.ts";
+import type { Labels } from "../../contract/api/base-types.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { parseDuration, NS_PER_MS } from "../../lib/units.ts";
 import { GATEWAY_BRIDGE } from "../../model/overlay.ts";

@@ -1,6 +1,6 @@
 import { assert } from "../../lib/assert.ts";
-import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Receiver as ReceiverJson } from "../../lib/docker-api/notify-types.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
+import type { Receiver as ReceiverJson } from "../../contract/api/notify-types.ts";
 import { noSuchObject } from "../../lib/errors.ts";
 import { FAILING_AFTER } from "../../model/delivery.ts";
 import { ownerOf } from "../../model/owner.ts";

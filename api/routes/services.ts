@@ -28,8 +28,8 @@ import { readImported, serviceJson } from "../translate/service.ts";
 import { can, knownBody } from "../version-changes.ts";
 import { withOwner } from "../access/ownership.ts";
 import { withFreeNames, type WarnedSpec } from "../access/reach.ts";
-import { omittedLabels } from "../../lib/options/labels.ts";
-import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
+import { omittedLabels } from "../../contract/options/labels.ts";
+import { SERVICE_OPTIONS } from "../../contract/options/table.ts";
 
 const FILTER_KEYS = ["id", "name", "label", "mode", "runtime"];
 

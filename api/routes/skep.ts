@@ -1,4 +1,4 @@
-import { OPENAPI } from "../../lib/routes/openapi.ts";
+import { OPENAPI } from "../../contract/routes/openapi.ts";
 import { checkHostPorts } from "../access/host-ports.ts";
 import { empty, json, type Handlers } from "../route.ts";
 import { planJson, verdictsJson } from "../translate/forecast.ts";

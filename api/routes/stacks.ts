@@ -1,7 +1,7 @@
 /** The client library does this work, as the caller. It is loaded on demand, because it would slow down every start. */
 import type { StackWork } from "../../client/stack/steps.ts";
 import { linked } from "../../lib/abort.ts";
-import type { StackReport } from "../../lib/docker-api/stack-types.ts";
+import type { StackReport } from "../../contract/api/stack-types.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { json, type Handlers, type Reply } from "../route.ts";
 import type { StackJob } from "../stacks/stack-thread.ts";

@@ -1,4 +1,4 @@
-import type * as Skep from "../../lib/docker-api/skep-types.ts";
+import type * as Skep from "../../contract/api/skep-types.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { versionAfterFirst } from "../../lib/version.ts";
 import { X509Certificate } from "node:crypto";

@@ -1,7 +1,7 @@
 import { assert } from "../../lib/assert.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import { parseUnlockKey, unlockKeyText } from "../../lib/unlock-key.ts";
+import { parseUnlockKey, unlockKeyText } from "../../contract/unlock-key.ts";
 import { NodeAvailability, NodeRole, type Cluster } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { readAddressPools } from "../address-pools.ts";

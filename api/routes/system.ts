@@ -1,4 +1,4 @@
-import { IN_DOCKER_SWARM } from "../../lib/advice.ts";
+import { IN_DOCKER_SWARM } from "../../contract/advice.ts";
 import { NodeRole, ReadConsistency, type Node } from "../../proto/generated.ts";
 import { unstorable } from "../../proto/storable.ts";
 import { isOfHost } from "../addresses.ts";

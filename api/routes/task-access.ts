@@ -1,4 +1,4 @@
-import type { ExecRequest } from "../../lib/docker-api/request-types.ts";
+import type { ExecRequest } from "../../contract/api/request-types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { ExecAsk } from "../../proto/generated.ts";

@@ -1,6 +1,6 @@
 import { assert } from "../../lib/assert.ts";
 import { BoundedMap } from "../../lib/bounded-map.ts";
-import { TROUBLED_FILTER, UP_TO_DATE_FILTER } from "../../lib/docker-api/extensions.ts";
+import { TROUBLED_FILTER, UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 import { ID_LENGTH } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
 import type { ListFilter, Network, Task } from "../../proto/generated.ts";

@@ -1,11 +1,11 @@
 import { assert } from "../../lib/assert.ts";
-import type * as Json from "../../lib/docker-api/access-types.ts";
+import type * as Json from "../../contract/api/access-types.ts";
 import {
   parseAmount,
   QUOTA_RESOURCES,
   type QuotaRequest,
   type QuotaUse,
-} from "../../lib/docker-api/quotas.ts";
+} from "../../contract/api/quotas.ts";
 import { make } from "../../proto/codec.ts";
 import type { ResourceAmount, Team } from "../../proto/generated.ts";
 import { listExceptions } from "../access/exceptions.ts";

@@ -1,5 +1,5 @@
 import { assert } from "../../lib/assert.ts";
-import type { Usage, UsagePoint } from "../../lib/docker-api/skep-types.ts";
+import type { Usage, UsagePoint } from "../../contract/api/skep-types.ts";
 import type { UsagePoint as Point } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { json, type Reply, type Handlers } from "../route.ts";

@@ -1,6 +1,6 @@
-/** The scheduled backups of volumes on all nodes, and recovery from them. The leader does the work (`manager/data/backups`). */
-import { parseBackupId, parseSetId } from "../../lib/backup-id.ts";
-import type { VolumeBackup } from "../../lib/docker-api/data-types.ts";
+/** The scheduled backups of volumes on all nodes, and recovery from them. The leader does the work (`manager/node-storage/backups`). */
+import { parseBackupId, parseSetId } from "../../contract/backup-id.ts";
+import type { VolumeBackup } from "../../contract/api/data-types.ts";
 import { completeAmong, setOf } from "../../model/backup-sets.ts";
 import { make } from "../../proto/codec.ts";
 import type { StoredBackup } from "../../proto/generated.ts";

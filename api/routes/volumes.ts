@@ -1,6 +1,6 @@
 import { assert } from "../../lib/assert.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import type { ResponseOf } from "../../lib/routes/table.ts";
+import type { ResponseOf } from "../../contract/routes/table.ts";
 import type { Volume } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { pageNotFound } from "../api-version.ts";

@@ -1,5 +1,5 @@
 import { nodeName } from "../../client/views/swarm.ts";
-import type { NodeLoss } from "../../lib/docker-api/skep-types.ts";
+import type { NodeLoss } from "../../contract/api/skep-types.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { cutOffFrom, isQuorumLinked } from "../health/manager-checks.ts";
 import { some } from "../translate/common.ts";

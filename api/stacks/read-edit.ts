@@ -7,18 +7,18 @@ import type { Stack } from "../../client/compose/load.ts";
 import { hiddenValue, placeholdersIn, unknownValue } from "../../client/compose/placeholder.ts";
 import { ProblemsError } from "../../client/compose/problems.ts";
 import { sidecarsIn } from "../../client/views/containers.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { imageLabel } from "../../client/compose/service.ts";
 import type { Fallback } from "../../client/compose/source-files.ts";
 import type { StackEdit } from "../../client/stack/edit.ts";
 import { readRevision } from "../../client/stack/kept-files.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
-import type { KeptFile, StackRequest } from "../../lib/docker-api/stack-types.ts";
+import type { KeptFile, StackRequest } from "../../contract/api/stack-types.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { badRequest } from "../request-error.ts";
 import type { Decoded } from "../route-input.ts";
 import { readStack, variablesOf } from "./read-stack.ts";
-import { IMAGE_LABEL } from "../../lib/docker-api/labels.ts";
+import { IMAGE_LABEL } from "../../contract/api/labels.ts";
 
 type Body = Decoded<StackRequest>;
 /** The image label of each deployed service. */

@@ -5,10 +5,10 @@ import { readDotEnv } from "../../client/compose/dot-env.ts";
 import { MAIN_SCOPE } from "../../client/compose/inputs.ts";
 import { Problems } from "../../client/compose/problems.ts";
 import type { Fallback } from "../../client/compose/source-files.ts";
-import type { Labels } from "../../lib/docker-api/base-types.ts";
+import type { Labels } from "../../contract/api/base-types.ts";
 import { loadStack, type Stack } from "../../client/compose/load.ts";
-import { registryAt } from "../../lib/docker-api/image.ts";
-import type { RegistryLogin, StackRequest } from "../../lib/docker-api/stack-types.ts";
+import { registryAt } from "../../contract/api/image.ts";
+import type { RegistryLogin, StackRequest } from "../../contract/api/stack-types.ts";
 import { badRequest } from "../request-error.ts";
 import type { Decoded } from "../route-input.ts";
 

@@ -15,9 +15,9 @@ import type {
   DeployedStack,
   StackPlan,
   StackProblems,
-} from "../../lib/docker-api/stack-types.ts";
+} from "../../contract/api/stack-types.ts";
 import { Limit } from "../../lib/limit.ts";
-import { portStream } from "../../lib/port-stream.ts";
+import { portStream } from "../../contract/port-stream.ts";
 import { OWN_API } from "../loopback.ts";
 import { RequestError } from "../request-error.ts";
 import { readEdit } from "./read-edit.ts";

@@ -2,9 +2,9 @@ import type { Duplex } from "node:stream";
 import { Worker, type MessagePort } from "node:worker_threads";
 import { onAbort } from "../../lib/abort.ts";
 import type { Cancel, Clock } from "../../lib/clock.ts";
-import type { StackRequest } from "../../lib/docker-api/stack-types.ts";
+import type { StackRequest } from "../../contract/api/stack-types.ts";
 import { Limit } from "../../lib/limit.ts";
-import { portStream } from "../../lib/port-stream.ts";
+import { portStream } from "../../contract/port-stream.ts";
 import { badRequest, RequestError } from "../request-error.ts";
 import type { Decoded } from "../route-input.ts";
 

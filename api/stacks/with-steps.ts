@@ -1,6 +1,6 @@
 import type { StackWork } from "../../client/stack/steps.ts";
 import type { Work } from "../../client/work.ts";
-import type { StackStep, StackReport } from "../../lib/docker-api/stack-types.ts";
+import type { StackStep, StackReport } from "../../contract/api/stack-types.ts";
 import { nodeError } from "../request-error.ts";
 
 /** Does work on a stack, and returns the reply: its result, its steps and its warnings. */

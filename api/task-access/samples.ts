@@ -1,6 +1,6 @@
 import { abortable } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
-import type * as Skep from "../../lib/docker-api/skep-types.ts";
+import type * as Skep from "../../contract/api/skep-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
 import { make } from "../../proto/codec.ts";

@@ -1,5 +1,5 @@
-import type * as Json from "../../lib/docker-api/access-types.ts";
-import type { Role } from "../../lib/routes/route.ts";
+import type * as Json from "../../contract/api/access-types.ts";
+import type { Role } from "../../contract/routes/route.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TokenPurpose,

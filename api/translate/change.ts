@@ -1,4 +1,4 @@
-import type * as Skep from "../../lib/docker-api/skep-types.ts";
+import type * as Skep from "../../contract/api/skep-types.ts";
 import type { Asker, ChangeProof, RecordedChange } from "../../proto/generated.ts";
 import { timeText } from "./common.ts";
 

@@ -1,4 +1,4 @@
-import type * as Json from "../../lib/docker-api/data-types.ts";
+import type * as Json from "../../contract/api/data-types.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import {
   PruneClass,

@@ -1,8 +1,4 @@
-import {
-  labelledAddresses,
-  PORT_LABEL_PREFIX,
-  portLabel,
-} from "../../lib/docker-api/port-labels.ts";
+import { labelledAddresses, PORT_LABEL_PREFIX, portLabel } from "../../contract/api/port-labels.ts";
 import { isRestricted } from "../../model/restricted-ports.ts";
 import { make } from "../../proto/codec.ts";
 import {

@@ -1,6 +1,6 @@
-/** Translates between `skep.` labels and the fields that lib/options/table.ts names. */
+/** Translates between `skep.` labels and the fields that contract/options/table.ts names. */
 import type { Type } from "protobufjs";
-import type { Labels } from "../../lib/docker-api/base-types.ts";
+import type { Labels } from "../../contract/api/base-types.ts";
 import {
   LEFT_DIRECTORIES_LABEL,
   LEFT_VOLUMES_LABEL,
@@ -8,11 +8,11 @@ import {
   TEAM_LABEL,
   COMPOSE_LABEL,
   WAITS_FOR_LABEL,
-} from "../../lib/docker-api/labels.ts";
+} from "../../contract/api/labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import { isSkepLabel, optionOf, unknownLabel } from "../../lib/options/labels.ts";
-import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../lib/options/table.ts";
-import { refuse } from "../../lib/options/values.ts";
+import { isSkepLabel, optionOf, unknownLabel } from "../../contract/options/labels.ts";
+import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../contract/options/table.ts";
+import { refuse } from "../../contract/options/values.ts";
 import { leftDirectoriesOf, leftVolumesOf } from "../../model/task-storage.ts";
 import { make, messageType } from "../../proto/codec.ts";
 import type { Messages, Task } from "../../proto/generated.ts";

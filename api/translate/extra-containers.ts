@@ -1,5 +1,5 @@
 /** Translates between the labels for sidecars and init steps and their fields. */
-import type { Labels } from "../../lib/docker-api/base-types.ts";
+import type { Labels } from "../../contract/api/base-types.ts";
 import {
   INIT_STEPS,
   PRE_START_LABEL,
@@ -8,9 +8,9 @@ import {
   stepName,
   type ExtraContainer as ExtraJson,
   MAIN_CONTAINER,
-} from "../../lib/docker-api/extra-containers.ts";
-import { isContainerOption } from "../../lib/options/labels.ts";
-import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
+} from "../../contract/api/extra-containers.ts";
+import { isContainerOption } from "../../contract/options/labels.ts";
+import { SERVICE_OPTIONS } from "../../contract/options/table.ts";
 import { containerNames } from "../../model/containers.ts";
 import { make } from "../../proto/codec.ts";
 import type { ExtraContainer, TaskSpec } from "../../proto/generated.ts";

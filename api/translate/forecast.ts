@@ -1,5 +1,5 @@
-import type { QuotaChange, QuotaResource } from "../../lib/docker-api/quotas.ts";
-import type * as Skep from "../../lib/docker-api/skep-types.ts";
+import type { QuotaChange, QuotaResource } from "../../contract/api/quotas.ts";
+import type * as Skep from "../../contract/api/skep-types.ts";
 import type {
   ExplainTaskResponse,
   NodeShare,

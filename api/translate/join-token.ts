@@ -1,5 +1,5 @@
-import type { JoinTokenRequest } from "../../lib/docker-api/request-types.ts";
-import type * as Skep from "../../lib/docker-api/skep-types.ts";
+import type { JoinTokenRequest } from "../../contract/api/request-types.ts";
+import type * as Skep from "../../contract/api/skep-types.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeAvailability, NodeRole } from "../../proto/generated.ts";
 import type { CreateJoinTokenRequest, JoinToken } from "../../proto/generated.ts";

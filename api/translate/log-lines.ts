@@ -1,4 +1,4 @@
-import { CONTAINER_LABEL } from "../../lib/docker-api/extra-containers.ts";
+import { CONTAINER_LABEL } from "../../contract/api/extra-containers.ts";
 import { LogStream, type LogMessage } from "../../proto/generated.ts";
 import { FRAME_HEADER_BYTES, LOG_FRAMES, writeFrameHeader } from "../../lib/frames.ts";
 

@@ -1,4 +1,4 @@
-import type * as Skep from "../../lib/docker-api/skep-types.ts";
+import type * as Skep from "../../contract/api/skep-types.ts";
 import { FindingLevel, type NetworkReport } from "../../proto/generated.ts";
 import { some } from "./common.ts";
 import { Names } from "./names.ts";

@@ -1,4 +1,4 @@
-import type * as Skep from "../../lib/docker-api/skep-types.ts";
+import type * as Skep from "../../contract/api/skep-types.ts";
 import { NATIVE_LABEL } from "../../model/native-network.ts";
 import { isOverlay } from "../../model/overlay.ts";
 import { make } from "../../proto/codec.ts";

@@ -1,5 +1,5 @@
-import { VERSION_LABEL } from "../../lib/docker-api/extensions.ts";
-import { ruleOf } from "../../lib/node-conditions.ts";
+import { VERSION_LABEL } from "../../contract/api/extensions.ts";
+import { ruleOf } from "../../contract/node-conditions.ts";
 import { currentConditions } from "../../model/conditions.ts";
 import { FIRST_RELEASE, versionAfterFirst } from "../../lib/version.ts";
 import { make } from "../../proto/codec.ts";

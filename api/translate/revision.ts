@@ -1,4 +1,4 @@
-import type * as Skep from "../../lib/docker-api/skep-types.ts";
+import type * as Skep from "../../contract/api/skep-types.ts";
 import { codec } from "../../proto/codec.ts";
 import type { Asker, Service } from "../../proto/generated.ts";
 import { askerJson } from "./change.ts";

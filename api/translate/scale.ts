@@ -1,6 +1,6 @@
-import type * as Skep from "../../lib/docker-api/skep-types.ts";
+import type * as Skep from "../../contract/api/skep-types.ts";
 import type { Autoscale, ExplainScaleResponse } from "../../proto/generated.ts";
-import { AUTOSCALE } from "../../lib/options/autoscale.ts";
+import { AUTOSCALE } from "../../contract/options/autoscale.ts";
 import { timeText } from "./common.ts";
 
 /** How the autoscaler would scale a service now, and its past steps. */

@@ -1,4 +1,4 @@
-import { stepName } from "../../lib/docker-api/extra-containers.ts";
+import { stepName } from "../../contract/api/extra-containers.ts";
 import { importedCompletions } from "../../model/imported.ts";
 import { stepJobName } from "../../model/pre-start.ts";
 import { isWaiting, releaseOf } from "../../model/release.ts";
@@ -13,7 +13,7 @@ import {
 import type { JsonObject } from "../json-object.ts";
 import { metaJson, optional, some, timeText, type Docker } from "./common.ts";
 import { endpointJson } from "./endpoint.ts";
-import { DEPENDENCY_CONDITION } from "../../lib/options/values.ts";
+import { DEPENDENCY_CONDITION } from "../../contract/options/values.ts";
 import { Names } from "./names.ts";
 import { serviceSpecJson } from "./service-spec.ts";
 

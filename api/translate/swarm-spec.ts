@@ -5,7 +5,7 @@ import { badRequest } from "../request-error.ts";
 import { JsonObject } from "../json-object.ts";
 import { driverJson, readDriver, some, type Docker } from "./common.ts";
 import { labelsJson, withOptions } from "./extensions.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { CLUSTER_NAME, CLUSTER_NAME_REFUSAL } from "../../model/cluster-name.ts";
 
 function externalCaJson(ca: ExternalCa): Docker.ExternalCa {

@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { issuerNamesOf } from "../../lib/der.ts";
 import type { Cluster, RootCa } from "../../proto/generated.ts";
 import { base64, metaJson, type Docker } from "./common.ts";

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
+import { SWARMD_NODE_FLAGS } from "../../contract/node-flags.ts";
 import { start } from "../child.ts";
 import type { Engine } from "../containers/engine.ts";
 import { withoutDockerRun } from "../private-run.ts";

@@ -1,5 +1,5 @@
 import { invalid } from "../../lib/errors.ts";
-import { unsealed } from "../../lib/sealed-stream.ts";
+import { unsealed } from "../../contract/sealed-stream.ts";
 import type { Context } from "../context.ts";
 import { knownPassphrase, type PassphraseFlags } from "./passphrase.ts";
 

@@ -1,8 +1,8 @@
 import { readDotEnv } from "../../client/compose/dot-env.ts";
 import { Problems } from "../../client/compose/problems.ts";
-import type { OffsiteRequest } from "../../lib/docker-api/offsite-types.ts";
+import type { OffsiteRequest } from "../../contract/api/offsite-types.ts";
 import { invalid } from "../../lib/errors.ts";
-import { checkAccess, type RepositoryAccess } from "../../lib/offsite/repository.ts";
+import { checkAccess, type RepositoryAccess } from "../../contract/offsite/repository.ts";
 import type { SwarmCommand } from "../command.ts";
 import { readText, type Context } from "../context.ts";
 import { textFlag } from "../flags/option.ts";

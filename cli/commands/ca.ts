@@ -3,7 +3,7 @@ import { invalid } from "../../lib/errors.ts";
 import { ifFound, send, type Api } from "../../client/api.ts";
 import { nodeName } from "../../client/views/swarm.ts";
 import { updateSwarm } from "../../client/calls/swarm.ts";
-import type { ExternalCa, Node, SwarmSpec, TlsInfo } from "../../lib/docker-api/types.ts";
+import type { ExternalCa, Node, SwarmSpec, TlsInfo } from "../../contract/api/types.ts";
 import { apiOf, givenFlags, type SwarmCommand } from "../command.ts";
 import { readText, type Context } from "../context.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";

@@ -1,6 +1,6 @@
 import { readPage } from "../../dashboard/server/page-files.ts";
 import { send, type Api } from "../../client/api.ts";
-import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
+import { CLIENT_HEADER } from "../../contract/api/extensions.ts";
 import { linked } from "../../lib/abort.ts";
 import { sleep } from "../../lib/clock.ts";
 import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";

@@ -2,7 +2,7 @@ import { send } from "../../client/api.ts";
 import { readHealth } from "../../client/calls/health.ts";
 import { abortable } from "../../lib/abort.ts";
 import { deadline } from "../../lib/deadline.ts";
-import type { KnownFinding, Health } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding, Health } from "../../contract/api/skep-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";

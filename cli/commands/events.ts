@@ -1,4 +1,4 @@
-import type { SwarmEvent } from "../../lib/docker-api/types.ts";
+import type { SwarmEvent } from "../../contract/api/types.ts";
 import { messageOf, type SwarmError, unavailable } from "../../lib/errors.ts";
 import { callTo } from "../../client/api.ts";
 import { linesOf } from "../../client/transport/lines.ts";

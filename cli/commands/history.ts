@@ -1,4 +1,4 @@
-import type { ChangesQuery } from "../../lib/docker-api/request-types.ts";
+import type { ChangesQuery } from "../../contract/api/request-types.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";

@@ -1,6 +1,6 @@
 import { waitsForVolumes } from "../../client/views/volumes.ts";
 import { formatDuration } from "../../lib/units.ts";
-import type { Cluster, Info, Labels, SwarmInfo } from "../../lib/docker-api/types.ts";
+import type { Cluster, Info, Labels, SwarmInfo } from "../../contract/api/types.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.ts";

@@ -1,6 +1,6 @@
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { updateSwarm } from "../../client/calls/swarm.ts";
-import { undoAdvice } from "../../lib/advice.ts";
+import { undoAdvice } from "../../contract/advice.ts";
 import { send, type Api } from "../../client/api.ts";
 import { readUnlockKey, unlockAdvice } from "../verbs/unlock-key.ts";
 import type { SwarmCommand } from "../command.ts";

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import path from "node:path";
-import { SYSTEM_CONFIG } from "../../lib/default-paths.ts";
+import { SYSTEM_CONFIG } from "../../contract/default-paths.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { packageRoot } from "../../lib/package-root.ts";
 import { readIfThere } from "../../lib/read-if-there.ts";

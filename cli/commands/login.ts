@@ -5,7 +5,7 @@ import { readCertificates } from "../../client/transport/certificates.ts";
 import { tokenEndpoint, type Endpoint } from "../../client/transport/endpoint.ts";
 import { findManager, type FoundManager } from "../../client/transport/find-manager.ts";
 import { apiOver } from "../../client/transport/open-api.ts";
-import type { Login } from "../../lib/docker-api/access-types.ts";
+import type { Login } from "../../contract/api/access-types.ts";
 import {
   failedPrecondition,
   invalid,
@@ -14,7 +14,7 @@ import {
   SwarmError,
   unavailable,
 } from "../../lib/errors.ts";
-import { parseTokenText } from "../../lib/token-text.ts";
+import { parseTokenText } from "../../contract/token-text.ts";
 import { apiOf, connectionFlags, type SwarmCommand } from "../command.ts";
 import { contextName, endpointOf, type ConnectionFlags } from "../connection.ts";
 import { readText, type Context } from "../context.ts";

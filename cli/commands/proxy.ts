@@ -1,7 +1,7 @@
 import { send } from "../../client/api.ts";
 import { imageOf, pinImages } from "../../client/calls/pin-image.ts";
 import { readService } from "../../client/calls/services.ts";
-import type { ProxySettings, Site } from "../../lib/docker-api/site-types.ts";
+import type { ProxySettings, Site } from "../../contract/api/site-types.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";

@@ -1,8 +1,8 @@
 import { sleep } from "../../lib/clock.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { undoAdvice } from "../../lib/advice.ts";
+import { undoAdvice } from "../../contract/advice.ts";
 import { send, type Api } from "../../client/api.ts";
-import type { Manager } from "../../lib/docker-api/skep-types.ts";
+import type { Manager } from "../../contract/api/skep-types.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag } from "../flags/option.ts";

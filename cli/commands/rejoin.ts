@@ -1,4 +1,4 @@
-import type { AddressChange } from "../../lib/docker-api/skep-types.ts";
+import type { AddressChange } from "../../contract/api/skep-types.ts";
 import { invalid } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";

@@ -1,6 +1,6 @@
 import { send } from "../../client/api.ts";
-import type { Team } from "../../lib/docker-api/access-types.ts";
-import { useText, type QuotaRequest } from "../../lib/docker-api/quotas.ts";
+import type { Team } from "../../contract/api/access-types.ts";
+import { useText, type QuotaRequest } from "../../contract/api/quotas.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";

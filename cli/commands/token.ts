@@ -1,5 +1,5 @@
 import { send } from "../../client/api.ts";
-import { secretOf } from "../../lib/token-text.ts";
+import { secretOf } from "../../contract/token-text.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { roleFlag, roleOf, teamFlag, ttlFlag, type GrantFlags } from "../flags/grant.ts";

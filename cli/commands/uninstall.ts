@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, rmdirSync } from "node:fs";
 import path from "node:path";
-import { SYSTEM_SOCKET, SYSTEM_STATE as STATE } from "../../lib/default-paths.ts";
+import { SYSTEM_SOCKET, SYSTEM_STATE as STATE } from "../../contract/default-paths.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";

@@ -1,4 +1,4 @@
-import type { ServerVersion } from "../../lib/docker-api/types.ts";
+import type { ServerVersion } from "../../contract/api/types.ts";
 import { buildVersion, versionAfterFirst } from "../../lib/version.ts";
 import { connectionFlags, apiOf, type SwarmCommand } from "../command.ts";
 import { contextName } from "../connection.ts";

@@ -8,7 +8,7 @@ import {
   unavailable,
   type ErrorReason,
 } from "../../lib/errors.ts";
-import { lingerAdvice } from "../../lib/advice.ts";
+import { lingerAdvice } from "../../contract/advice.ts";
 import { parseEndpoint, type Endpoint } from "../../client/transport/endpoint.ts";
 import type { Api } from "../../client/api.ts";
 import { connectionFlags, type SwarmCommand } from "../command.ts";

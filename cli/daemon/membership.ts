@@ -1,4 +1,4 @@
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import type { SwarmCommand } from "../command.ts";
 import { choiceFlag, textFlag } from "../flags/option.ts";
 

@@ -3,7 +3,7 @@ import { mkdir, open, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { invalid, messageOf, SwarmError, unavailable } from "../../lib/errors.ts";
-import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
+import { SWARMD_NODE_FLAGS } from "../../contract/node-flags.ts";
 import { packageRoot } from "../../lib/package-root.ts";
 import { spawn } from "../../lib/spawn.ts";
 import type { Endpoint } from "../../client/transport/endpoint.ts";

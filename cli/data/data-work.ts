@@ -1,7 +1,7 @@
 import type { Api } from "../../client/api.ts";
 import type { DataWork } from "../../client/calls/operation.ts";
 import { sentText, stepText } from "../../client/views/work-progress.ts";
-import type { WorkProgress } from "../../lib/docker-api/data-types.ts";
+import type { WorkProgress } from "../../contract/api/data-types.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../render/image.ts";
 import { printable } from "../render/printable.ts";

@@ -2,12 +2,12 @@
 import { send, ifFound, type Api } from "../../client/api.ts";
 import { listVolumes, replicasUsing } from "../../client/calls/inventory.ts";
 import { planDrain } from "../../client/calls/move-plans.ts";
-import type { LeftData, MovesPlan } from "../../lib/docker-api/data-types.ts";
+import type { LeftData, MovesPlan } from "../../contract/api/data-types.ts";
 import { failedPrecondition, isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Context } from "../context.ts";
 import { leftLines, runMove } from "./move.ts";
-import type { OwnRouteKey } from "../../lib/routes/table.ts";
+import type { OwnRouteKey } from "../../contract/routes/table.ts";
 
 export interface DataFlags {
   readonly force?: boolean;

@@ -1,4 +1,4 @@
-import type { SkippedNode } from "../../lib/docker-api/data-types.ts";
+import type { SkippedNode } from "../../contract/api/data-types.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
 

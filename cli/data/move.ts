@@ -1,7 +1,7 @@
 import type { Api } from "../../client/api.ts";
 import type { Replica } from "../../client/calls/inventory.ts";
-import type { LeftData, WorkProgress } from "../../lib/docker-api/data-types.ts";
-import { leftDataText } from "../../lib/left-data.ts";
+import type { LeftData, WorkProgress } from "../../contract/api/data-types.ts";
+import { leftDataText } from "../../contract/left-data.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
 import { dataWorkOf } from "./data-work.ts";

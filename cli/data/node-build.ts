@@ -16,7 +16,7 @@ import { callTo, send, type Api } from "../../client/api.ts";
 import { operation, type DataWork } from "../../client/calls/operation.ts";
 import type { Pin } from "../../client/calls/pin-image.ts";
 import type { Build } from "../../client/compose/build.ts";
-import { withDefaultTag } from "../../lib/docker-api/image.ts";
+import { withDefaultTag } from "../../contract/api/image.ts";
 import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 import { dataWorkOf } from "./data-work.ts";

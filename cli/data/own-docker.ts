@@ -2,7 +2,7 @@
 import type { Readable } from "node:stream";
 import type { ImagePush } from "../../client/calls/images.ts";
 import type { Build } from "../../client/compose/build.ts";
-import { withoutLayers } from "../../lib/docker-api/image-archive.ts";
+import { withoutLayers } from "../../contract/api/image-archive.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { startProgram, tryProgram } from "../../lib/run-program.ts";
 import type { Context } from "../context.ts";

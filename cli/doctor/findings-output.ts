@@ -1,4 +1,4 @@
-import type { Problem } from "../../lib/docker-api/skep-types.ts";
+import type { Problem } from "../../contract/api/skep-types.ts";
 import { printable } from "../render/printable.ts";
 import { colouredState } from "../render/colours.ts";
 import { QuietExit } from "../exit.ts";

@@ -2,7 +2,7 @@ import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { send, type Api } from "../../client/api.ts";
 import { readNode } from "../../client/calls/nodes.ts";
-import type { NetworkReport } from "../../lib/docker-api/skep-types.ts";
+import type { NetworkReport } from "../../contract/api/skep-types.ts";
 import { renderTable } from "../render/table.ts";
 import { diagnosisOf, lost, type NodeDiagnosis } from "../../client/views/network-diagnosis.ts";
 

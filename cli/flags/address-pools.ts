@@ -1,5 +1,5 @@
 import { BlockList, isIP } from "node:net";
-import type { AddressPool } from "../../lib/docker-api/types.ts";
+import type { AddressPool } from "../../contract/api/types.ts";
 import { invalid } from "../../lib/errors.ts";
 import { present } from "../spec/present.ts";
 import { splitPair } from "./fields.ts";

@@ -1,5 +1,5 @@
 /** The values of `--sidecar`, `--pre-start`, `--post-start` and `--pre-stop`. */
-import type { Mount } from "../../lib/docker-api/service-types.ts";
+import type { Mount } from "../../contract/api/service-types.ts";
 import { parseBytes, parseCpus } from "../../lib/units.ts";
 import { splitWords } from "../../lib/words.ts";
 import { fieldFlag, needValue, parseFields } from "./fields.ts";

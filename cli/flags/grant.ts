@@ -1,6 +1,6 @@
 import type { Option } from "commander";
 import { invalid } from "../../lib/errors.ts";
-import type { Role } from "../../lib/routes/route.ts";
+import type { Role } from "../../contract/routes/route.ts";
 import { parseDuration } from "../../lib/units.ts";
 import { choiceFlag, valueFlag } from "./option.ts";
 

@@ -1,5 +1,5 @@
 import { parseBytes } from "../../lib/units.ts";
-import type { Mount } from "../../lib/docker-api/service-types.ts";
+import type { Mount } from "../../contract/api/service-types.ts";
 import { fieldFlag, needValue, parseFields, splitPair } from "./fields.ts";
 
 type BindOptions = NonNullable<Mount["BindOptions"]>;

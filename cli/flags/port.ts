@@ -1,6 +1,6 @@
 import { refusalOfHostAddress } from "../../lib/host-address.ts";
 import { PORT_MAX } from "../../lib/host-port.ts";
-import type { Port } from "../../lib/docker-api/types.ts";
+import type { Port } from "../../contract/api/types.ts";
 import { needValue, parseFields } from "./fields.ts";
 
 const PROTOCOLS = ["tcp", "udp", "sctp"];

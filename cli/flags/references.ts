@@ -3,7 +3,7 @@ import type {
   GenericResource,
   NetworkAttachment,
   Ulimit,
-} from "../../lib/docker-api/service-types.ts";
+} from "../../contract/api/service-types.ts";
 import { needValue, parseFields, splitPair } from "./fields.ts";
 import { parseOctal } from "./mount.ts";
 

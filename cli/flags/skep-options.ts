@@ -1,13 +1,13 @@
-/** The flags of lib/options/table.ts, and the labels that they set. */
+/** The flags of contract/options/table.ts, and the labels that they set. */
 import { Option, type Command } from "commander";
-import type { Labels } from "../../lib/docker-api/base-types.ts";
+import type { Labels } from "../../contract/api/base-types.ts";
 import { invalid } from "../../lib/errors.ts";
-import { isSkepLabel } from "../../lib/options/labels.ts";
-import { SERVICE_OPTIONS, type OptionTable } from "../../lib/options/table.ts";
+import { isSkepLabel } from "../../contract/options/labels.ts";
+import { SERVICE_OPTIONS, type OptionTable } from "../../contract/options/table.ts";
 import { formatDuration } from "../../lib/units.ts";
 import { boolFlag, choiceFlag, durationFlag, listFlag, textFlag, uintFlag } from "./option.ts";
-import { entriesOf } from "../../lib/docker-api/host-access.ts";
-import { SECRET_ENV_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { entriesOf } from "../../contract/api/host-access.ts";
+import { SECRET_ENV_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { editPairs } from "../spec/edit.ts";
 
 type FlagValues = Readonly<Record<string, string | number | boolean | readonly string[]>>;

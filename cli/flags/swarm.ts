@@ -1,7 +1,7 @@
 import type { Option } from "commander";
 import { invalid } from "../../lib/errors.ts";
-import { SWARM_OPTIONS } from "../../lib/options/table.ts";
-import type { ExternalCa, SwarmSpec } from "../../lib/docker-api/types.ts";
+import { SWARM_OPTIONS } from "../../contract/options/table.ts";
+import type { ExternalCa, SwarmSpec } from "../../contract/api/types.ts";
 import type { SwarmCommand } from "../command.ts";
 import { given } from "../spec/present.ts";
 import { needValue, parseFields } from "./fields.ts";

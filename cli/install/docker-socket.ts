@@ -3,7 +3,7 @@
  * its hard links, and systemd keeps a unit's socket open when its new path is the same file as the old one. So the
  * engine's socket has both paths while systemd reloads. Each step can be repeated after an interruption.
  */
-import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_CONFIG } from "../../lib/default-paths.ts";
+import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_CONFIG } from "../../contract/default-paths.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import {
   DOCKER_SOCKET_FILES,

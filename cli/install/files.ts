@@ -1,4 +1,4 @@
-import { ENGINE_SOCKET, SYSTEM_SOCKET } from "../../lib/default-paths.ts";
+import { ENGINE_SOCKET, SYSTEM_SOCKET } from "../../contract/default-paths.ts";
 import { COMPLETION_SCRIPTS } from "../complete/scripts.ts";
 import { BUNDLE_BIN, COMMANDS, LOCAL_BUNDLE } from "./bundle.ts";
 

@@ -1,7 +1,7 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import path from "node:path";
 import { sleep } from "../../lib/clock.ts";
-import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_SOCKET } from "../../lib/default-paths.ts";
+import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_SOCKET } from "../../contract/default-paths.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { parseEndpoint } from "../../client/transport/endpoint.ts";
 import type { Context } from "../context.ts";

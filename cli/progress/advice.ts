@@ -1,9 +1,9 @@
 import { send, callTo, type Api } from "../../client/api.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
 import { failedContainer } from "../../client/views/task-containers.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { TaskVerdicts } from "../../lib/docker-api/skep-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { TaskVerdicts } from "../../contract/api/skep-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { FrameReader } from "../logs/frames.ts";
 import { portLines } from "../render/forecast-text.ts";

@@ -1,6 +1,6 @@
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { WAITS_FOR_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
+import { WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
+import type { Node, Task } from "../../contract/api/types.ts";
 import type { Api } from "../../client/api.ts";
 import { readNames, type Names } from "../../client/calls/names.ts";
 import { nodeName } from "../../client/views/swarm.ts";

@@ -10,9 +10,9 @@ import { neededBy } from "../../client/stack/order.ts";
 import { readSnapshots } from "../../client/stack/watch.ts";
 import { serviceName } from "../../client/views/swarm.ts";
 import { placeOf } from "../../client/views/task-place.ts";
-import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { lastOutput, stepAdvice } from "./advice.ts";
 

@@ -1,5 +1,5 @@
 import { send, type Api } from "../../client/api.ts";
-import type { TaskMove, Moves } from "../../lib/docker-api/skep-types.ts";
+import type { TaskMove, Moves } from "../../contract/api/skep-types.ts";
 import type { Context } from "../context.ts";
 import { moveName } from "../render/move-rows.ts";
 import { polls } from "../../client/progress/poll.ts";

@@ -14,7 +14,7 @@ import { PROGRESS_START, stepProgress, type ProgressState } from "../../client/p
 import { isUnplaced, type Trouble } from "../../client/progress/trouble.ts";
 import { nodeName, serviceName } from "../../client/views/swarm.ts";
 import { sidecarFailure } from "../../client/views/task-containers.ts";
-import { UP_TO_DATE_FILTER } from "../../lib/docker-api/extensions.ts";
+import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 
 export interface WatchOptions {
   readonly isQuiet: boolean;

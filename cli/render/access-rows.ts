@@ -1,5 +1,5 @@
 import { humanDuration } from "../../lib/ago.ts";
-import type { AccessToken, Grant, RoleBinding } from "../../lib/docker-api/access-types.ts";
+import type { AccessToken, Grant, RoleBinding } from "../../contract/api/access-types.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 
 const ALL_TEAMS = "(all)";

@@ -1,4 +1,4 @@
-import type { BackupSummary } from "../../lib/prove-backup.ts";
+import type { BackupSummary } from "../../contract/prove-backup.ts";
 import { block, field } from "./lines.ts";
 
 const NOT_CURRENT =

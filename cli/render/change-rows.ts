@@ -1,4 +1,4 @@
-import type { Origin, Change, ChangeProof } from "../../lib/docker-api/skep-types.ts";
+import type { Origin, Change, ChangeProof } from "../../contract/api/skep-types.ts";
 import { ago } from "../../lib/ago.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 

@@ -1,8 +1,8 @@
 import { isUnused, swarmImages, userName } from "../../client/views/inventory.ts";
 import { ago } from "../../lib/ago.ts";
 import { byName } from "../../lib/by-name.ts";
-import type { NodeImage, NodeVolume } from "../../lib/docker-api/data-types.ts";
-import { isReplacedName } from "../../lib/local-volume.ts";
+import type { NodeImage, NodeVolume } from "../../contract/api/data-types.ts";
+import { isReplacedName } from "../../contract/local-volume.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { labelReader, labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";

@@ -1,4 +1,4 @@
-import type { SwarmEvent } from "../../lib/docker-api/types.ts";
+import type { SwarmEvent } from "../../contract/api/types.ts";
 import { printable } from "./printable.ts";
 
 /** The exact `timeNano` in an event's JSON, which exceeds the precision of a number. */

@@ -5,7 +5,7 @@ import type {
   NodeVerdict,
   ServicePlan,
   TaskVerdicts,
-} from "../../lib/docker-api/skep-types.ts";
+} from "../../contract/api/skep-types.ts";
 import { printable, printableLines } from "./printable.ts";
 import { renderTable } from "./table.ts";
 

@@ -1,4 +1,4 @@
-import type { Cluster, Node } from "../../lib/docker-api/types.ts";
+import type { Cluster, Node } from "../../contract/api/types.ts";
 
 export type Role = "worker" | "manager";
 

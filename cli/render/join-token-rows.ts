@@ -1,4 +1,4 @@
-import type { JoinToken } from "../../lib/docker-api/skep-types.ts";
+import type { JoinToken } from "../../contract/api/skep-types.ts";
 import { ago, humanDuration } from "../../lib/ago.ts";
 import { labelReader, labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";

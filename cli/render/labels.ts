@@ -1,4 +1,4 @@
-import type { Labels } from "../../lib/docker-api/types.ts";
+import type { Labels } from "../../contract/api/types.ts";
 
 /** Implements `{{.Label "key"}}` in templates. A missing label is empty. */
 export function labelReader(labels: Labels | null | undefined): (key: unknown) => string {

@@ -1,4 +1,4 @@
-import type { TaskMove } from "../../lib/docker-api/skep-types.ts";
+import type { TaskMove } from "../../contract/api/skep-types.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 
 export const MOVE_LISTING: Listing = {

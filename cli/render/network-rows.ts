@@ -1,5 +1,5 @@
 import { shortId } from "../../lib/ids.ts";
-import type { Network } from "../../lib/docker-api/types.ts";
+import type { Network } from "../../contract/api/types.ts";
 import { byName } from "../../lib/by-name.ts";
 import { labelReader, labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";

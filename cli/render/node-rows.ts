@@ -1,5 +1,5 @@
 import { formatBytes } from "../../lib/units.ts";
-import type { Node, SwarmInfo } from "../../lib/docker-api/types.ts";
+import type { Node, SwarmInfo } from "../../contract/api/types.ts";
 import { reportsConditions } from "../../client/views/conditions.ts";
 import { nodeVersion } from "../../client/views/node-versions.ts";
 import { capitalize } from "../../lib/ago.ts";

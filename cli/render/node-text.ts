@@ -1,6 +1,6 @@
 import { conditionLine } from "../../client/views/conditions.ts";
 import { formatBytes } from "../../lib/units.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { block, field, pairs, type Line } from "./lines.ts";
 

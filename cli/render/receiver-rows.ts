@@ -1,5 +1,5 @@
 import { ago } from "../../lib/ago.ts";
-import type { Receiver } from "../../lib/docker-api/notify-types.ts";
+import type { Receiver } from "../../contract/api/notify-types.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 
 export const RECEIVER_LISTING: Listing<Receiver> = {

@@ -1,4 +1,4 @@
-import type { Manager, RecoveryPlan } from "../../lib/docker-api/skep-types.ts";
+import type { Manager, RecoveryPlan } from "../../contract/api/skep-types.ts";
 import { ago } from "../../lib/ago.ts";
 import { renderTable } from "./table.ts";
 

@@ -1,4 +1,4 @@
-import type { Revision } from "../../lib/docker-api/skep-types.ts";
+import type { Revision } from "../../contract/api/skep-types.ts";
 import { ago } from "../../lib/ago.ts";
 import { originText } from "./change-rows.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";

@@ -1,4 +1,4 @@
-import type { LoadScaling } from "../../lib/docker-api/skep-types.ts";
+import type { LoadScaling } from "../../contract/api/skep-types.ts";
 import { ago } from "../../lib/ago.ts";
 import { renderTable } from "./table.ts";
 

@@ -1,4 +1,4 @@
-import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { ago } from "../../lib/ago.ts";
 import { byName } from "../../lib/by-name.ts";
 import { labelReader, labelText } from "./labels.ts";

@@ -1,6 +1,6 @@
 import { plainLabels } from "../../client/views/containers.ts";
 import { shortId } from "../../lib/ids.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import { byName } from "../../lib/by-name.ts";
 import { familiarImage } from "./image.ts";
 import { labelText } from "./labels.ts";

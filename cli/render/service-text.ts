@@ -1,5 +1,5 @@
 import { commandText, extrasIn, hooksIn, plainLabels } from "../../client/views/containers.ts";
-import type { ExtraContainer } from "../../lib/docker-api/extra-containers.ts";
+import type { ExtraContainer } from "../../contract/api/extra-containers.ts";
 import { formatBytes, formatDuration } from "../../lib/units.ts";
 import type {
   ContainerSpec,
@@ -8,8 +8,8 @@ import type {
   Service,
   TaskTemplate,
   UpdateConfig,
-} from "../../lib/docker-api/service-types.ts";
-import type { Port } from "../../lib/docker-api/types.ts";
+} from "../../contract/api/service-types.ts";
+import type { Port } from "../../contract/api/types.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { block, field, pairs, type Line } from "./lines.ts";
 import { modeName } from "./service-rows.ts";

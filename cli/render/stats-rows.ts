@@ -1,6 +1,6 @@
 import { shortId } from "../../lib/ids.ts";
 import { cpus } from "../../client/views/usage.ts";
-import type { Sample } from "../../lib/docker-api/skep-types.ts";
+import type { Sample } from "../../contract/api/skep-types.ts";
 import { byName } from "../../lib/by-name.ts";
 import type { Listing, Row } from "./listing.ts";
 

@@ -4,7 +4,7 @@ import { containerRemarks } from "../../client/views/task-containers.ts";
 import { shortId } from "../../lib/ids.ts";
 import { byTime } from "../../client/views/by-time.ts";
 import { placeOf } from "../../client/views/task-place.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { ago, capitalize } from "../../lib/ago.ts";
 import { byName } from "../../lib/by-name.ts";
 import { familiarImage, ellipsis } from "./image.ts";

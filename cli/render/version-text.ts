@@ -1,4 +1,4 @@
-import type { ServerVersion } from "../../lib/docker-api/types.ts";
+import type { ServerVersion } from "../../contract/api/types.ts";
 
 export interface ClientVersion {
   readonly Version: string;

@@ -9,12 +9,12 @@ import {
   SIDECARS_LABEL,
   stepName,
   type ExtraContainer,
-} from "../../lib/docker-api/extra-containers.ts";
-import { entriesOf, PRIVILEGED_LABEL } from "../../lib/docker-api/host-access.ts";
-import { withDefaultTag } from "../../lib/docker-api/image.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+} from "../../contract/api/extra-containers.ts";
+import { entriesOf, PRIVILEGED_LABEL } from "../../contract/api/host-access.ts";
+import { withDefaultTag } from "../../contract/api/image.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { invalid } from "../../lib/errors.ts";
-import { HOOKS, type Hook } from "../../lib/options/hooks.ts";
+import { HOOKS, type Hook } from "../../contract/options/hooks.ts";
 import type { Context } from "../context.ts";
 import type { ContainerFields } from "../flags/containers.ts";
 import { editByKey, editPairs } from "../spec/edit.ts";

@@ -16,7 +16,7 @@ import {
   valueFlag,
 } from "../flags/option.ts";
 import { addOptionFlags } from "../flags/skep-options.ts";
-import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
+import { SERVICE_OPTIONS } from "../../contract/options/table.ts";
 import { splitWords } from "../../lib/words.ts";
 
 /** Flags that affect how the command runs, not the service spec. */

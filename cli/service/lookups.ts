@@ -6,7 +6,7 @@ import type {
   ConfigReference,
   NetworkAttachment,
   SecretReference,
-} from "../../lib/docker-api/service-types.ts";
+} from "../../contract/api/service-types.ts";
 import { readText, type Context } from "../context.ts";
 import type { FileReference } from "../flags/references.ts";
 

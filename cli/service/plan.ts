@@ -1,8 +1,8 @@
 import type { Api } from "../../client/api.ts";
-import { quotaLines } from "../../lib/docker-api/quotas.ts";
+import { quotaLines } from "../../contract/api/quotas.ts";
 import type { Context } from "../context.ts";
 import { planText } from "../render/forecast-text.ts";
-import type { ServiceSpec, Service } from "../../lib/docker-api/service-types.ts";
+import type { ServiceSpec, Service } from "../../contract/api/service-types.ts";
 import { planService } from "../../client/calls/services.ts";
 
 /** Prints a dry run of `spec`. `service` is the one to update. */

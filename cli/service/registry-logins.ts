@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import type { RegistryLogins } from "../../client/calls/pin-image.ts";
-import { registryAt } from "../../lib/docker-api/image.ts";
-import type { RegistryLogin } from "../../lib/docker-api/stack-types.ts";
+import { registryAt } from "../../contract/api/image.ts";
+import type { RegistryLogin } from "../../contract/api/stack-types.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { failedPrecondition, invalid, isSwarmError, messageOf } from "../../lib/errors.ts";
 import { BRIEF, tryProgram } from "../../lib/run-program.ts";

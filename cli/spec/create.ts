@@ -1,5 +1,5 @@
-import { PROCESS_IMAGE, withDefaultTag } from "../../lib/docker-api/image.ts";
-import { withPortLabels } from "../../lib/docker-api/port-labels.ts";
+import { PROCESS_IMAGE, withDefaultTag } from "../../contract/api/image.ts";
+import { withPortLabels } from "../../contract/api/port-labels.ts";
 import { invalid, type SwarmError } from "../../lib/errors.ts";
 import type {
   ConfigReference,
@@ -8,7 +8,7 @@ import type {
   SecretReference,
   ServiceMode,
   ServiceSpec,
-} from "../../lib/docker-api/service-types.ts";
+} from "../../contract/api/service-types.ts";
 import { lastOfEachKey, toMap } from "../flags/fields.ts";
 import { present } from "./present.ts";
 import type { CreateFlags } from "./service-flags.ts";

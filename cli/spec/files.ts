@@ -1,11 +1,11 @@
 /** `--secret-rm`, `--secret-add` and their like for configs, in all containers of a service. */
 import { containerSpecs } from "../../client/views/containers.ts";
-import { MAIN_CONTAINER, mapContainers } from "../../lib/docker-api/extra-containers.ts";
+import { MAIN_CONTAINER, mapContainers } from "../../contract/api/extra-containers.ts";
 import type {
   ConfigReference,
   SecretReference,
   ServiceSpec,
-} from "../../lib/docker-api/service-types.ts";
+} from "../../contract/api/service-types.ts";
 
 type Reference = SecretReference | ConfigReference;
 

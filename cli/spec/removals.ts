@@ -1,7 +1,7 @@
 import { containerSpecs, sidecarsIn } from "../../client/views/containers.ts";
-import { entriesOf } from "../../lib/docker-api/host-access.ts";
-import { SECRET_ENV_LABEL } from "../../lib/docker-api/labels.ts";
-import type { NetworkAttachment, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { entriesOf } from "../../contract/api/host-access.ts";
+import { SECRET_ENV_LABEL } from "../../contract/api/labels.ts";
+import type { NetworkAttachment, ServiceSpec } from "../../contract/api/service-types.ts";
 import { splitPair } from "../flags/fields.ts";
 import type { UpdateFlags } from "./service-flags.ts";
 

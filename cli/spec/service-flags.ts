@@ -3,8 +3,8 @@ import type {
   Mount,
   NetworkAttachment,
   Ulimit,
-} from "../../lib/docker-api/service-types.ts";
-import type { Port } from "../../lib/docker-api/types.ts";
+} from "../../contract/api/service-types.ts";
+import type { Port } from "../../contract/api/types.ts";
 import type { ContainerFields } from "../flags/containers.ts";
 import type { FileReference } from "../flags/references.ts";
 

@@ -1,5 +1,5 @@
 import { NS_PER_MS } from "../../lib/units.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { invalid } from "../../lib/errors.ts";
 import type {
   ContainerSpec,
@@ -10,7 +10,7 @@ import type {
   ServiceSpec,
   TaskTemplate,
   UpdateConfig,
-} from "../../lib/docker-api/service-types.ts";
+} from "../../contract/api/service-types.ts";
 import { toMap } from "../flags/fields.ts";
 import { withServiceOptions } from "../flags/skep-options.ts";
 import { given, isAnyGiven, present } from "./present.ts";

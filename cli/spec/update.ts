@@ -2,7 +2,7 @@ import {
   joinAddresses,
   withPortAddresses,
   withPortLabels,
-} from "../../lib/docker-api/port-labels.ts";
+} from "../../contract/api/port-labels.ts";
 import { invalid } from "../../lib/errors.ts";
 import type {
   EndpointSpec,
@@ -15,9 +15,9 @@ import type {
   ConfigReference,
   ContainerSpec,
   SecretReference,
-} from "../../lib/docker-api/service-types.ts";
-import type { Port } from "../../lib/docker-api/types.ts";
-import { PROCESS_IMAGE, withDefaultTag } from "../../lib/docker-api/image.ts";
+} from "../../contract/api/service-types.ts";
+import type { Port } from "../../contract/api/types.ts";
+import { PROCESS_IMAGE, withDefaultTag } from "../../contract/api/image.ts";
 import { editByKey, editMap, editCapabilities, editPairs, editWords } from "./edit.ts";
 import { editFiles } from "./files.ts";
 import { present } from "./present.ts";

@@ -8,7 +8,7 @@ import { recordsIn } from "../../client/stack/previous.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { STICKY, unpinnedVolumes, waitsForVolumes } from "../../client/views/volumes.ts";
 import type { Stack } from "../../client/compose/load.ts";
-import type { Deployed, StackPlan } from "../../lib/docker-api/stack-types.ts";
+import type { Deployed, StackPlan } from "../../contract/api/stack-types.ts";
 import { confirm as askToConfirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";

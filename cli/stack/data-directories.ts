@@ -12,7 +12,7 @@ import type { Stack } from "../../client/compose/load.ts";
 import type { DataDirectory } from "../../client/compose/project-paths.ts";
 import { judgeable, type Prepared } from "../../client/stack/prepared.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
-import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
+import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { tryOr } from "../../lib/errno.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { startProgram, tryProgram } from "../../lib/run-program.ts";

@@ -11,7 +11,7 @@ import { listServices } from "../../client/calls/services.ts";
 import { mountsIn } from "../../client/compose/keys/edit.ts";
 import type { Stack } from "../../client/compose/load.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
-import { isLocalVolumeMount } from "../../lib/local-volume.ts";
+import { isLocalVolumeMount } from "../../contract/local-volume.ts";
 import { printable } from "../render/printable.ts";
 import { onErrno } from "../../lib/errno.ts";
 

@@ -2,11 +2,11 @@ import { hostAccessLines } from "../../client/stack/host-access.ts";
 import { sidecarsIn } from "../../client/views/containers.ts";
 import { extraChanges, shortImage } from "../../client/views/service-changes.ts";
 import { changeText } from "../../client/views/spec-changes.ts";
-import { PROCESS_IMAGE } from "../../lib/docker-api/image.ts";
-import { quotaLines } from "../../lib/docker-api/quotas.ts";
-import type { Resources, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
-import type { ObjectChange, ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.ts";
+import { PROCESS_IMAGE } from "../../contract/api/image.ts";
+import { quotaLines } from "../../contract/api/quotas.ts";
+import type { Resources, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { ServicePlan } from "../../contract/api/skep-types.ts";
+import type { ObjectChange, ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { printable } from "../render/printable.ts";
 

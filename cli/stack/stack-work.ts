@@ -1,6 +1,6 @@
 import type { Api } from "../../client/api.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
-import type { StackStep } from "../../lib/docker-api/stack-types.ts";
+import type { StackStep } from "../../contract/api/stack-types.ts";
 import type { Context } from "../context.ts";
 import { workOf } from "../work.ts";
 

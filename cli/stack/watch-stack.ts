@@ -7,7 +7,7 @@ import { waitForStack } from "../../client/stack/watch.ts";
 import { outdatedWarning } from "../../client/views/outdated-volumes.ts";
 import { releaseText } from "../../client/views/rollout.ts";
 import { byName } from "../../lib/by-name.ts";
-import type { Deployed } from "../../lib/docker-api/stack-types.ts";
+import type { Deployed } from "../../contract/api/stack-types.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
 import { adviceOn } from "../progress/advice.ts";

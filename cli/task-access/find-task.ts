@@ -2,10 +2,10 @@ import type { Option } from "commander";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { send, ifFound, type Api } from "../../client/api.ts";
 import { readNode } from "../../client/calls/nodes.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import { readTask, tasksOf } from "../../client/calls/tasks.ts";
 import { withLostTasks } from "../../client/views/swarm.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { textFlag, uintFlag } from "../flags/option.ts";
 import { chooseTask } from "../../client/views/choose-task.ts";
 

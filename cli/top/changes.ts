@@ -1,5 +1,5 @@
 import type { Api } from "../../client/api.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Finding } from "../../contract/api/skep-types.ts";
 import { verdictsOn } from "../progress/advice.ts";
 
 /** Maximum number of services whose pending tasks the scheduler is asked about per refresh. */

@@ -6,7 +6,7 @@ import { Mirror } from "../../client/follow/mirror.ts";
 import type { Api } from "../../client/api.ts";
 import type { Focus } from "../../client/follow/large-swarm.ts";
 import type { Swarm } from "../../client/views/swarm.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import type { Context } from "../context.ts";
 import { draw, picture } from "./core/draw.ts";
 import { listsOf, type Known } from "./core/lists.ts";

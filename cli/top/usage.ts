@@ -1,14 +1,14 @@
 import type { Readable } from "node:stream";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import type { Clock } from "../../lib/clock.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { callTo, type Api } from "../../client/api.ts";
-import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
+import { CLIENT_HEADER } from "../../contract/api/extensions.ts";
 import { linesOf } from "../../client/transport/lines.ts";
 import type { Context } from "../context.ts";
 import { cpus } from "../../client/views/usage.ts";
 import type { Measured } from "../render/stats-rows.ts";
-import type { Sample } from "../../lib/docker-api/skep-types.ts";
+import type { Sample } from "../../contract/api/skep-types.ts";
 import { isRunning } from "../../client/views/choose-task.ts";
 import type { Usage } from "./core/lists.ts";
 

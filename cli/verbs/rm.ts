@@ -2,7 +2,7 @@ import { send } from "../../client/api.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { actionOnEach } from "./each.ts";
-import type { RouteKey } from "../../lib/routes/table.ts";
+import type { RouteKey } from "../../contract/routes/table.ts";
 
 export interface Removable {
   /** Upper-case noun for the usage line, such as SERVICE. */

@@ -1,4 +1,4 @@
-import type { Node } from "../../lib/docker-api/types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import type { Requests } from "../api.ts";
 import { readNode, writeNode } from "./nodes.ts";
 import { readModifyWrite, type Retrying } from "./read-modify-write.ts";

@@ -1,6 +1,6 @@
 /** Changes of a single part of a service. */
-import { mapContainers } from "../../lib/docker-api/extra-containers.ts";
-import type { ContainerSpec, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { mapContainers } from "../../contract/api/extra-containers.ts";
+import type { ContainerSpec, ServiceSpec } from "../../contract/api/service-types.ts";
 import { invalid } from "../../lib/errors.ts";
 import type { Requests } from "../api.ts";
 import { readModifyWrite, type Retrying } from "./read-modify-write.ts";

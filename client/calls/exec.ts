@@ -10,8 +10,8 @@ import {
 } from "../../lib/frames.ts";
 import { write } from "../../lib/stream-write.ts";
 import { callTo, type Api } from "../api.ts";
-import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
-import type { ExecRequest } from "../../lib/docker-api/request-types.ts";
+import { CLIENT_HEADER } from "../../contract/api/extensions.ts";
+import type { ExecRequest } from "../../contract/api/request-types.ts";
 
 /** How the user's terminal is connected. */
 export interface ExecMode {

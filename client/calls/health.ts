@@ -1,4 +1,4 @@
-import type { Health } from "../../lib/docker-api/skep-types.ts";
+import type { Health } from "../../contract/api/skep-types.ts";
 import { send, ifFound, type Api } from "../api.ts";
 
 const TOO_OLD: Health = {

@@ -1,5 +1,5 @@
-import type { EngineImage } from "../../lib/docker-api/data-types.ts";
-import { withDefaultTag } from "../../lib/docker-api/image.ts";
+import type { EngineImage } from "../../contract/api/data-types.ts";
+import { withDefaultTag } from "../../contract/api/image.ts";
 import { operate, type DataWork, type Uploads } from "./operation.ts";
 
 export interface ImagePush {

@@ -1,12 +1,8 @@
 /** The images and local volumes of all nodes. */
-import type { SwarmImages, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
+import type { SwarmImages, SwarmVolumes } from "../../contract/api/data-types.ts";
 import { send, type Requests } from "../api.ts";
 import { readService } from "./services.ts";
-import type {
-  VolumesQuery,
-  VolumeQuery,
-  RemovalTerms,
-} from "../../lib/docker-api/request-types.ts";
+import type { VolumesQuery, VolumeQuery, RemovalTerms } from "../../contract/api/request-types.ts";
 
 /** A local volume. The node and the runtime are needed only if there are several of that name. */
 export type VolumeRef = VolumeQuery & { readonly name: string };

@@ -1,5 +1,5 @@
 /** What moves and drains would copy and leave behind. Undefined with 0.3.0 managers, which cannot plan this. */
-import type { MovesPlan } from "../../lib/docker-api/data-types.ts";
+import type { MovesPlan } from "../../contract/api/data-types.ts";
 import { hasReason } from "../../lib/errors.ts";
 import { send, type Requests } from "../api.ts";
 import type { Replica } from "./inventory.ts";

@@ -1,6 +1,6 @@
 import { send, ifFound, type Api } from "../api.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Node, Task } from "../../contract/api/types.ts";
 
 /** Names of services and nodes by ID. An object that no longer exists is shown by its ID. */
 export interface Names {

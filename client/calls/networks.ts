@@ -1,6 +1,6 @@
 import { isSwarmError } from "../../lib/errors.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { Network } from "../../lib/docker-api/types.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import type { Network } from "../../contract/api/types.ts";
 import { send, ifFound, type Api, type Filters } from "../api.ts";
 import { scarcities } from "../views/scarcity.ts";
 

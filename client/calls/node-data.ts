@@ -1,5 +1,5 @@
 /** The data that leaves the swarm with a node. */
-import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
+import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { Requests } from "../api.ts";
 import { userText } from "../views/inventory.ts";

@@ -1,5 +1,5 @@
 import { send, type Requests } from "../api.ts";
-import type { Node, NodeSpec } from "../../lib/docker-api/types.ts";
+import type { Node, NodeSpec } from "../../contract/api/types.ts";
 import { nodeName } from "../views/swarm.ts";
 
 /** Reads the node that `name` refers to: an ID, a host name, a prefix of an ID, or `self`. */

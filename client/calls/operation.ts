@@ -1,15 +1,15 @@
 /** Long operations on images and volumes. Each lasts as long as its connection. */
 import type { Duplex } from "node:stream";
 import { linked, onAbort } from "../../lib/abort.ts";
-import type { WorkProgress } from "../../lib/docker-api/data-types.ts";
-import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
+import type { WorkProgress } from "../../contract/api/data-types.ts";
+import { CLIENT_HEADER } from "../../contract/api/extensions.ts";
 import { hasReason, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { encodeFrame, EXEC_FRAMES, EXEC_PAYLOAD_BYTES_MAX } from "../../lib/frames.ts";
 import { write } from "../../lib/stream-write.ts";
 import { callTo, type Api, type Call, type Input } from "../api.ts";
 import type { Work } from "../work.ts";
 import { framesOf } from "./exec.ts";
-import type { RouteKey } from "../../lib/routes/table.ts";
+import type { RouteKey } from "../../contract/routes/table.ts";
 
 export interface DataWork extends Pick<Work, "signal" | "onWarning"> {
   readonly api: Pick<Api, "upgrade">;

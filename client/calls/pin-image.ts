@@ -1,14 +1,14 @@
-import { containersIn, mapContainers } from "../../lib/docker-api/extra-containers.ts";
-import type { NodeImage } from "../../lib/docker-api/data-types.ts";
-import { pinnedId, PROCESS_IMAGE, registryOf, withDefaultTag } from "../../lib/docker-api/image.ts";
-import type { Placement, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { RegistryLogin } from "../../lib/docker-api/stack-types.ts";
+import { containersIn, mapContainers } from "../../contract/api/extra-containers.ts";
+import type { NodeImage } from "../../contract/api/data-types.ts";
+import { pinnedId, PROCESS_IMAGE, registryOf, withDefaultTag } from "../../contract/api/image.ts";
+import type { Placement, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { RegistryLogin } from "../../contract/api/stack-types.ts";
 import { invalid, isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import { send, type Requests } from "../api.ts";
 import type { Work } from "../work.ts";
 import { withContainer } from "./edit-service.ts";
 import { listImages } from "./inventory.ts";
-import type { Distribution } from "../../lib/docker-api/engine-types.ts";
+import type { Distribution } from "../../contract/api/engine-types.ts";
 
 /** Finds the login for a registry: a host, or `https://index.docker.io/v1/`. Undefined if there is none. */
 export type RegistryLogins = (

@@ -1,7 +1,7 @@
 import { text } from "node:stream/consumers";
-import type { SwarmRestoreRequest } from "../../lib/docker-api/request-types.ts";
+import type { SwarmRestoreRequest } from "../../contract/api/request-types.ts";
 import { invalid, unavailable } from "../../lib/errors.ts";
-import type { BackupSummary } from "../../lib/prove-backup.ts";
+import type { BackupSummary } from "../../contract/prove-backup.ts";
 import { write } from "../../lib/stream-write.ts";
 import { callTo, type Api } from "../api.ts";
 

@@ -1,4 +1,4 @@
-import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Requests } from "../api.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import { specChanges } from "../views/spec-changes.ts";

@@ -1,8 +1,8 @@
 import { send, ifFound, type Requests, type Filters } from "../api.ts";
-import type { Revision, ServicePlan } from "../../lib/docker-api/skep-types.ts";
-import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import { omittedLabels } from "../../lib/options/labels.ts";
-import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
+import type { Revision, ServicePlan } from "../../contract/api/skep-types.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import { omittedLabels } from "../../contract/options/labels.ts";
+import { SERVICE_OPTIONS } from "../../contract/options/table.ts";
 
 /** Reads the service that `name` refers to: an ID, a name or a prefix of an ID. */
 export function readService(api: Requests, name: string, insertDefaults = false): Promise<Service> {

@@ -1,7 +1,7 @@
 import { send, type Api } from "../api.ts";
 import { readModifyWrite, type Retrying } from "./read-modify-write.ts";
-import type { SwarmSpec } from "../../lib/docker-api/types.ts";
-import type { QueryOf } from "../../lib/routes/table.ts";
+import type { SwarmSpec } from "../../contract/api/types.ts";
+import type { QueryOf } from "../../contract/routes/table.ts";
 
 /** Reads the swarm's spec, changes it and writes it back. */
 export async function updateSwarm(

@@ -3,7 +3,7 @@ import { byTime } from "../views/by-time.ts";
 import { notFound } from "../transport/errors.ts";
 import { send, ifFound, type Api, type Filters } from "../api.ts";
 import { placeOf } from "../views/task-place.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 
 export function listTasks(api: Api, filters: Filters): Promise<readonly Task[]> {
   return send(api, "GET /tasks", { query: { filters } });

@@ -1,10 +1,10 @@
 /** What a service gets in Compose mode beyond its file: the names that Compose gives it, and safe defaults. */
-import { mayHoldData } from "../../lib/bind-mount.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
-import { NODE_NETWORKS } from "../../lib/docker-api/host-access.ts";
-import { COMPOSE_LABEL, STACK_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Mount, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import { isLocalVolumeMount } from "../../lib/local-volume.ts";
+import { mayHoldData } from "../../contract/bind-mount.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
+import { NODE_NETWORKS } from "../../contract/api/host-access.ts";
+import { COMPOSE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
+import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
+import { isLocalVolumeMount } from "../../contract/local-volume.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { isProcess, mountsIn, withContainer } from "./keys/edit.ts";
 import type { Section } from "./section.ts";

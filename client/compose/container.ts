@@ -3,7 +3,7 @@ import type {
   FileTarget,
   Healthcheck,
   Ulimit,
-} from "../../lib/docker-api/service-types.ts";
+} from "../../contract/api/service-types.ts";
 import { shellWord, splitWords } from "../../lib/words.ts";
 import { environmentOf } from "./environment.ts";
 import { mountsOf } from "./mounts.ts";

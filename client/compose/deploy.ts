@@ -4,7 +4,7 @@ import type {
   RestartPolicy,
   ServiceMode,
   UpdateConfig,
-} from "../../lib/docker-api/service-types.ts";
+} from "../../contract/api/service-types.ts";
 import { parseCpus } from "../../lib/units.ts";
 import { childOf, fieldOf } from "./document.ts";
 import { filled, pick } from "./present.ts";

@@ -1,5 +1,5 @@
-import type { EndpointSpec, NetworkAttachment } from "../../lib/docker-api/service-types.ts";
-import type { Port } from "../../lib/docker-api/types.ts";
+import type { EndpointSpec, NetworkAttachment } from "../../contract/api/service-types.ts";
+import type { Port } from "../../contract/api/types.ts";
 import { comparePorts, onAddress, readPortRange, type PortJson, type PortRange } from "./ports.ts";
 import type { Place } from "./problems.ts";
 import { filled, pick } from "./present.ts";

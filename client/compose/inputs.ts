@@ -2,10 +2,10 @@
  * Records what Compose files took from their surroundings, so that they can be loaded again elsewhere. The record is
  * not a secret, so it has only values that became part of the stack's readable objects. All others become placeholders.
  */
-import { containersIn } from "../../lib/docker-api/extra-containers.ts";
+import { containersIn } from "../../contract/api/extra-containers.ts";
 import { relative } from "node:path/posix";
-import type { Labels } from "../../lib/docker-api/base-types.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { Labels } from "../../contract/api/base-types.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { linesOf } from "../../lib/text-file.ts";
 import type { Mapping, Scalar, Value } from "./document.ts";
 import { labelOfLine } from "./keys/container.ts";

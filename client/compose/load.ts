@@ -1,5 +1,5 @@
-import type { Mount, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import { wrongDnsName } from "../../lib/docker-api/object-rules.ts";
+import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
+import { wrongDnsName } from "../../contract/api/object-rules.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { linesOf } from "../../lib/text-file.ts";
 import { Budget } from "./budget.ts";

@@ -1,5 +1,5 @@
-import { cleanPath } from "../../lib/bind-mount.ts";
-import type { Mount } from "../../lib/docker-api/service-types.ts";
+import { cleanPath } from "../../contract/bind-mount.ts";
+import type { Mount } from "../../contract/api/service-types.ts";
 import type { Value } from "./document.ts";
 import type { Place } from "./problems.ts";
 import { digestOf } from "./name-digest.ts";

@@ -1,6 +1,6 @@
-import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Driver } from "../../lib/docker-api/types.ts";
-import { BYTES_LIMITS, wrongDnsName, wrongFileName } from "../../lib/docker-api/object-rules.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import type { Driver } from "../../contract/api/types.ts";
+import { BYTES_LIMITS, wrongDnsName, wrongFileName } from "../../contract/api/object-rules.ts";
 import { fieldOf, textOf } from "./document.ts";
 import { pick } from "./present.ts";
 import type { Place } from "./problems.ts";

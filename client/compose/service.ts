@@ -1,9 +1,9 @@
-import { containersIn, MAIN_CONTAINER } from "../../lib/docker-api/extra-containers.ts";
-import { withPortLabels } from "../../lib/docker-api/port-labels.ts";
+import { containersIn, MAIN_CONTAINER } from "../../contract/api/extra-containers.ts";
+import { withPortLabels } from "../../contract/api/port-labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import { isSkepLabel, optionOf, unknownLabel } from "../../lib/options/labels.ts";
-import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { isSkepLabel, optionOf, unknownLabel } from "../../contract/options/labels.ts";
+import { SERVICE_OPTIONS } from "../../contract/options/table.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Build } from "./build.ts";
 import { containerSpec } from "./container.ts";
 import { modeOf, placementOf, resourcesOf, restartPolicy, updateConfig } from "./deploy.ts";
@@ -16,7 +16,7 @@ import { NAMESPACE_LABEL, serviceNameOf } from "./objects.ts";
 import { pick } from "./present.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
-import { DEPENDS_LABEL, IMAGE_LABEL } from "../../lib/docker-api/labels.ts";
+import { DEPENDS_LABEL, IMAGE_LABEL } from "../../contract/api/labels.ts";
 
 /** {@link IMAGE_LABEL} for any container of a service. */
 export function imageLabel(container: string): string {

@@ -6,11 +6,11 @@ import {
   SIDECARS,
   SIDECARS_LABEL,
   type ExtraContainer,
-} from "../../lib/docker-api/extra-containers.ts";
-import type { Mount, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import { isContainerOption, isSkepLabel } from "../../lib/options/labels.ts";
-import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
-import { JSON_ENTRIES_MAX } from "../../lib/options/values.ts";
+} from "../../contract/api/extra-containers.ts";
+import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
+import { isContainerOption, isSkepLabel } from "../../contract/options/labels.ts";
+import { SERVICE_OPTIONS } from "../../contract/options/table.ts";
+import { JSON_ENTRIES_MAX } from "../../contract/options/values.ts";
 import { strictest } from "./dependencies.ts";
 import { isProcess, withTask } from "./keys/edit.ts";
 import type { KeyFacts } from "./keys/index.ts";
@@ -19,7 +19,7 @@ import { joinedBy } from "./owners.ts";
 import { filled, pick } from "./present.ts";
 import type { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
-import { DEPENDS_LABEL, IMAGE_LABEL } from "../../lib/docker-api/labels.ts";
+import { DEPENDS_LABEL, IMAGE_LABEL } from "../../contract/api/labels.ts";
 
 /** A service of the files, read as if it ran by itself. */
 export interface ReadService {

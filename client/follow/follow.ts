@@ -1,4 +1,4 @@
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Finding } from "../../contract/api/skep-types.ts";
 import { isSwarmError, messageOf, unavailable } from "../../lib/errors.ts";
 import { callTo, type Api, type Call } from "../api.ts";
 import { readHealth } from "../calls/health.ts";
@@ -7,7 +7,7 @@ import type { Swarm } from "../views/swarm.ts";
 import type { Focus } from "./large-swarm.ts";
 import { Mirror } from "./mirror.ts";
 import { Pacer, type PaceModules } from "./pacer.ts";
-import type { SwarmEvent } from "../../lib/docker-api/types.ts";
+import type { SwarmEvent } from "../../contract/api/types.ts";
 
 const EVENT_TYPES = ["config", "network", "node", "secret", "service"];
 

@@ -1,7 +1,7 @@
-import { TROUBLED_FILTER } from "../../lib/docker-api/extensions.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { NodeLoad } from "../../lib/docker-api/skep-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import { TROUBLED_FILTER } from "../../contract/api/extensions.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { NodeLoad } from "../../contract/api/skep-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { send, type Requests } from "../api.ts";
 import { isJob } from "../views/swarm.ts";
 

@@ -1,4 +1,4 @@
-import type { Node, Task, SwarmEvent } from "../../lib/docker-api/types.ts";
+import type { Node, Task, SwarmEvent } from "../../contract/api/types.ts";
 import { send, type Requests } from "../api.ts";
 import { withLostTasks, type Swarm } from "../views/swarm.ts";
 import { OutdatedTasks, TASK_IDS_MAX } from "./outdated.ts";

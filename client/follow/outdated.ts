@@ -1,7 +1,7 @@
 import { send, type Requests } from "../api.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import type { Swarm } from "../views/swarm.ts";
-import { UP_TO_DATE_FILTER } from "../../lib/docker-api/extensions.ts";
+import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 
 /** The number of task IDs that fit into one URL. */
 export const TASK_IDS_MAX = 200;

@@ -1,6 +1,6 @@
 import type { Api } from "../api.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
-import type { Labels } from "../../lib/docker-api/types.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
+import type { Labels } from "../../contract/api/types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { Limit } from "../../lib/limit.ts";

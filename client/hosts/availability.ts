@@ -13,9 +13,9 @@ import {
   type Swarm,
 } from "../views/swarm.ts";
 import { placeOf } from "../views/task-place.ts";
-import { cleanPath } from "../../lib/bind-mount.ts";
-import type { NodeLoss } from "../../lib/docker-api/skep-types.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
+import { cleanPath } from "../../contract/bind-mount.ts";
+import type { NodeLoss } from "../../contract/api/skep-types.ts";
+import type { Node, Task } from "../../contract/api/types.ts";
 import { readiness } from "./membership.ts";
 
 /** With fewer managers, none can be off without ending the quorum. */

@@ -2,9 +2,9 @@
  * Brings back a swarm whose machines are all lost, once its state is restored on a new one. Each step looks at what is left to do,
  * so that the whole can be repeated after an interruption.
  */
-import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
+import type { NodeVolume } from "../../contract/api/data-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { listVolumes } from "../calls/inventory.ts";

@@ -1,7 +1,7 @@
 /** How the nodes of a swarm are reached. */
 import { parseSshHost, sshHostText } from "../transport/endpoint.ts";
 import { nodeName } from "../views/swarm.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { THIS_HOST } from "./host.ts";

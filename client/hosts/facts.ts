@@ -1,6 +1,6 @@
-import { PRIVATE_MOUNTS_SCRIPT } from "../../lib/engine-mounts.ts";
+import { PRIVATE_MOUNTS_SCRIPT } from "../../contract/engine-mounts.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
-import { PACKAGE_MANAGERS } from "../../lib/host-advice.ts";
+import { PACKAGE_MANAGERS } from "../../contract/host-advice.ts";
 import type { Host } from "./host.ts";
 import type { RemoteHostFacts, Installation, PackageKind } from "./prerequisites.ts";
 

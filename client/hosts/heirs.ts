@@ -1,6 +1,6 @@
 /** Which new machine takes the place of which lost one. Changes nothing. */
 import { byName } from "../../lib/by-name.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
+import type { Node } from "../../contract/api/types.ts";
 
 export interface Succession {
   readonly lost: Node;

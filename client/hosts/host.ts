@@ -4,7 +4,7 @@ import { dialing, missingSsh, STDERR_KEPT, stderrText } from "../transport/dial.
 import { parseSshHost, type SshHost } from "../transport/endpoint.ts";
 import { apiOver } from "../transport/open-api.ts";
 import { scriptLine, sshCommand } from "../transport/ssh.ts";
-import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_SOCKET } from "../../lib/default-paths.ts";
+import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_SOCKET } from "../../contract/default-paths.ts";
 import { failedPrecondition, messageOf } from "../../lib/errors.ts";
 import { startProgram, tryProgram } from "../../lib/run-program.ts";
 import { shellWord } from "../../lib/words.ts";

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { send, type Api } from "../api.ts";
 import { readNode, writeNode } from "../calls/nodes.ts";
-import type { Labels, Node, NodeSpec, SwarmInfo } from "../../lib/docker-api/types.ts";
+import type { Labels, Node, NodeSpec, SwarmInfo } from "../../contract/api/types.ts";
 import { failedPrecondition, messageOf } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { until, type HostWork } from "./until.ts";

@@ -1,12 +1,12 @@
 /** What a machine needs before Skep is installed there. */
-import { dataToolsText } from "../../lib/data-tools.ts";
+import { dataToolsText } from "../../contract/data-tools.ts";
 import {
   PRIVATE_MOUNTS,
   PRIVATE_MOUNTS_EFFECT,
   PRIVATE_MOUNTS_REMEDY,
-} from "../../lib/engine-mounts.ts";
+} from "../../contract/engine-mounts.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
-import { installAdvice } from "../../lib/host-advice.ts";
+import { installAdvice } from "../../contract/host-advice.ts";
 
 export type PackageKind = "deb" | "rpm" | "tar";
 

@@ -1,4 +1,4 @@
-import { CONTAINER_LABEL } from "../../lib/docker-api/extra-containers.ts";
+import { CONTAINER_LABEL } from "../../contract/api/extra-containers.ts";
 import { SwarmError } from "../../lib/errors.ts";
 
 /** Keys of the details that identify the origin of a line. */

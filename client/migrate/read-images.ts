@@ -11,12 +11,12 @@ import {
   nameIn,
   pinnedId,
   PROCESS_IMAGE,
-} from "../../lib/docker-api/image.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+} from "../../contract/api/image.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import type { ImageFacts, ImageOnHost } from "./core/images.ts";
 import type { MovedService } from "./core/snapshot.ts";
-import type { InspectedImage } from "../../lib/docker-api/engine-types.ts";
+import type { InspectedImage } from "../../contract/api/engine-types.ts";
 
 /** Undefined if the engine does not have it. */
 export async function inspectImage(

@@ -7,9 +7,9 @@ import { nodeName } from "../views/swarm.ts";
 import { nodeAddress } from "../hosts/destinations.ts";
 import { forEach } from "../hosts/each.ts";
 import { listNodes, swarmInfo } from "../hosts/membership.ts";
-import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
-import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { Network, Node } from "../../lib/docker-api/types.ts";
+import type { NodeVolume } from "../../contract/api/data-types.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { Network, Node } from "../../contract/api/types.ts";
 import { onCode } from "../../lib/errors.ts";
 import {
   describeNetwork,
@@ -19,7 +19,7 @@ import {
 } from "./core/describe.ts";
 import type { AttachedContainer, MovedFile, MovedNode, Snapshot } from "./core/snapshot.ts";
 import type { KnownCopies, KnownCopy } from "./core/volumes.ts";
-import type { ListedContainer, InspectedContainer } from "../../lib/docker-api/engine-types.ts";
+import type { ListedContainer, InspectedContainer } from "../../contract/api/engine-types.ts";
 
 /** The service that reads secrets. It is no part of the swarm that is moved. */
 export const READER_SERVICE = "skep-migrate-secrets";

@@ -1,5 +1,5 @@
 import { placeOf } from "../views/task-place.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 
 /** The failures in one place of a service: a slot, or a node. */
 export interface Failure {

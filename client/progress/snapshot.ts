@@ -1,7 +1,7 @@
-import { WAITS_FOR_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
+import { WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import { placeOf } from "../views/task-place.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { createdAt, failureText, type Failures } from "./failures.ts";
 
 /** The result of one poll. */

@@ -1,10 +1,10 @@
 import { NS_PER_MS } from "../../lib/units.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
-import type { Service, ServiceMode } from "../../lib/docker-api/service-types.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
+import type { Service, ServiceMode } from "../../contract/api/service-types.ts";
 import { isJobSpec } from "../calls/services.ts";
 import { releaseText, waitsForUser } from "../views/rollout.ts";
 import { placeOf } from "../views/task-place.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { countFailures, type Failures } from "./failures.ts";
 import {
   type ProgressLine,

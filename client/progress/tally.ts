@@ -1,6 +1,6 @@
-import type { ServiceMode } from "../../lib/docker-api/service-types.ts";
+import type { ServiceMode } from "../../contract/api/service-types.ts";
 import { slotOf } from "../views/task-place.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { byName } from "../../lib/by-name.ts";
 import type { Failures } from "./failures.ts";
 import {

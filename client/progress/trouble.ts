@@ -1,6 +1,6 @@
-import { WAITS_FOR_LABEL } from "../../lib/docker-api/labels.ts";
+import { WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
 import { placeOf } from "../views/task-place.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { failureText, type Failure, type Failures } from "./failures.ts";
 import { stateRank, type Snapshot } from "./snapshot.ts";
 

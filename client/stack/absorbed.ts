@@ -1,6 +1,6 @@
 /** Deployed services that become sidecars. */
-import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { sidecarsIn } from "../views/containers.ts";
 import { serviceName } from "../views/swarm.ts";
 import { localVolumes } from "../views/volumes.ts";

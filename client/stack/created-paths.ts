@@ -1,7 +1,7 @@
 /** The directories that the swarm may create for a service, as Compose does for `./data:/data`. */
-import { mayBeDirectory } from "../../lib/bind-mount.ts";
-import { CREATE_PATHS_LABEL, createdPaths } from "../../lib/docker-api/labels.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { mayBeDirectory } from "../../contract/bind-mount.ts";
+import { CREATE_PATHS_LABEL, createdPaths } from "../../contract/api/labels.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { mountsIn } from "../compose/keys/edit.ts";
 
 function sourcesOf(spec: ServiceSpec | undefined): readonly string[] {

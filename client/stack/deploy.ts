@@ -1,6 +1,6 @@
-import type { Deployed } from "../../lib/docker-api/stack-types.ts";
+import type { Deployed } from "../../contract/api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { send } from "../api.ts";

@@ -5,9 +5,9 @@ import type { StackFile } from "../compose/objects.ts";
 import { describePlaceholders, placeholdersIn } from "../compose/placeholder.ts";
 import { Problems } from "../compose/problems.ts";
 import { imageLabel } from "../compose/service.ts";
-import { containersIn } from "../../lib/docker-api/extra-containers.ts";
-import { withDefaultTag } from "../../lib/docker-api/image.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { containersIn } from "../../contract/api/extra-containers.ts";
+import { withDefaultTag } from "../../contract/api/image.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { imageOf, withImages, type Pin } from "../calls/pin-image.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import type { Work } from "../work.ts";
@@ -22,7 +22,7 @@ import {
 import { withOfferedGpus } from "./keys.ts";
 import { mergeSpec } from "./merge-spec.ts";
 import type { StackObjects } from "./stack-objects.ts";
-import { CREATE_PATHS_LABEL } from "../../lib/docker-api/labels.ts";
+import { CREATE_PATHS_LABEL } from "../../contract/api/labels.ts";
 import { withGivenSites } from "./sites.ts";
 
 /** Where an edit began. */

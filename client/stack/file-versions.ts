@@ -1,13 +1,13 @@
-import { mapContainers } from "../../lib/docker-api/extra-containers.ts";
+import { mapContainers } from "../../contract/api/extra-containers.ts";
 import type { Stack } from "../compose/load.ts";
 import { NAMESPACE_LABEL, type StackFile } from "../compose/objects.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { containerSpecs } from "../views/containers.ts";
 import type { StackWork } from "./steps.ts";
-import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import type { SecretOrConfig } from "../../contract/api/types.ts";
 
 /** Versions whose content is compared before a new one is made. */
 const COMPARED_MAX = 5;

@@ -1,9 +1,9 @@
 /** What `--allow-privileged` can give to a service, and how a deployment changes that. */
-import { entriesOf, NODE_NETWORKS, reservedGpus } from "../../lib/docker-api/host-access.ts";
-import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { HostAccessChange } from "../../lib/docker-api/stack-types.ts";
-import { isHarmlessTmpfsOption } from "../../lib/docker-api/tmpfs.ts";
+import { entriesOf, NODE_NETWORKS, reservedGpus } from "../../contract/api/host-access.ts";
+import { SERVICE_OPTIONS } from "../../contract/options/table.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import type { HostAccessChange } from "../../contract/api/stack-types.ts";
+import { isHarmlessTmpfsOption } from "../../contract/api/tmpfs.ts";
 import { extrasIn, hooksIn } from "../views/containers.ts";
 
 function ownAccess(

@@ -1,12 +1,12 @@
 /** The Compose files that a stack was deployed from, kept in a config of the stack so that every client removes them with it. */
 import { isDeepStrictEqual } from "node:util";
-import { NO_REVISION, type KeptFile, type KeptStack } from "../../lib/docker-api/stack-types.ts";
+import { NO_REVISION, type KeptFile, type KeptStack } from "../../contract/api/stack-types.ts";
 import type { StackInputs } from "../compose/inputs.ts";
 import { placeholdersIn } from "../compose/placeholder.ts";
 import type { Stack } from "../compose/load.ts";
 import { NAMESPACE_LABEL } from "../compose/objects.ts";
-import { STACK_FILES_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
-import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import { STACK_FILES_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
+import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import type { Work } from "../work.ts";

@@ -1,8 +1,8 @@
 /** Deployment support for the Compose keys that `docker stack` ignores. */
-import { mapContainers } from "../../lib/docker-api/extra-containers.ts";
+import { mapContainers } from "../../contract/api/extra-containers.ts";
 import type { Stack } from "../compose/load.ts";
-import { GPU_KIND, isGpuKind, reservedGpus } from "../../lib/docker-api/host-access.ts";
-import type { GenericResource, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { GPU_KIND, isGpuKind, reservedGpus } from "../../contract/api/host-access.ts";
+import type { GenericResource, ServiceSpec } from "../../contract/api/service-types.ts";
 import { send, type Api } from "../api.ts";
 import { isJobSpec } from "../calls/services.ts";
 import { serviceChanges } from "../views/service-changes.ts";

@@ -1,14 +1,14 @@
 /** A three-way merge of service specs. */
 import { isDeepStrictEqual } from "node:util";
 import { placeholdersIn } from "../compose/placeholder.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import {
   INIT_STEPS,
   PRE_START_LABEL,
   SIDECARS,
   SIDECARS_LABEL,
   type ExtraContainer,
-} from "../../lib/docker-api/extra-containers.ts";
+} from "../../contract/api/extra-containers.ts";
 import { extrasIn } from "../views/containers.ts";
 
 type Tree = Readonly<Record<string, unknown>>;

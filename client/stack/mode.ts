@@ -1,7 +1,7 @@
 /** A stack remembers whether it is in Compose mode by a label of its services. */
-import { containersIn } from "../../lib/docker-api/extra-containers.ts";
-import { COMPOSE_LABEL, STACK_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Mount, Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { containersIn } from "../../contract/api/extra-containers.ts";
+import { COMPOSE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
+import type { Mount, Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Api } from "../api.ts";
 import { listServices } from "../calls/services.ts";

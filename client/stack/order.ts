@@ -1,6 +1,6 @@
 import { depthFirst } from "../../lib/depth-first.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import { DEPENDS_LABEL } from "../../lib/docker-api/labels.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import { DEPENDS_LABEL } from "../../contract/api/labels.ts";
 
 /** The names of the services that a service waits for when it starts. */
 export function neededBy({ Labels }: ServiceSpec): readonly string[] {

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
-import type { ObjectChange, ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.ts";
+import type { ObjectChange, ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { ServicePlan } from "../../contract/api/skep-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { send, type Api } from "../api.ts";
 import { nodeName, serviceName, tasksByService } from "../views/swarm.ts";
 import type { Work } from "../work.ts";

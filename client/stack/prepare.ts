@@ -1,9 +1,9 @@
-import { containersIn, mapContainers } from "../../lib/docker-api/extra-containers.ts";
-import type { FieldChange } from "../../lib/docker-api/stack-types.ts";
+import { containersIn, mapContainers } from "../../contract/api/extra-containers.ts";
+import type { FieldChange } from "../../contract/api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
 import { imageLabel } from "../compose/service.ts";
-import { PROCESS_IMAGE, withDefaultTag } from "../../lib/docker-api/image.ts";
-import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { PROCESS_IMAGE, withDefaultTag } from "../../contract/api/image.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { Limit } from "../../lib/limit.ts";
 import { withContainer } from "../calls/edit-service.ts";
 import {
@@ -28,7 +28,7 @@ import { givenSites, withGivenSites } from "./sites.ts";
 import { readStackObjects } from "./stack-objects.ts";
 import { validate } from "./validate.ts";
 import type { Prepared, PreparedService } from "./prepared.ts";
-import { STACK_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 
 /** When to resolve image tags at the registry. */
 export type ResolveImage = "always" | "changed" | "never";

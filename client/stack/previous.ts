@@ -3,10 +3,10 @@
  * owner and is removed with it. The specs stay in the revisions of their services, where no client can forge them.
  */
 import { NAMESPACE_LABEL } from "../compose/objects.ts";
-import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { Revision } from "../../lib/docker-api/skep-types.ts";
-import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { Revision } from "../../contract/api/skep-types.ts";
+import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";

@@ -20,7 +20,7 @@ import {
   type Live,
   type Previous,
 } from "./previous.ts";
-import { SCHEDULE_LABEL } from "../../lib/docker-api/labels.ts";
+import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 
 type Action = "write" | "remove";
 

@@ -1,9 +1,9 @@
 import { containerSpecs } from "../views/containers.ts";
-import type { StackStep } from "../../lib/docker-api/stack-types.ts";
+import type { StackStep } from "../../contract/api/stack-types.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Node, Task } from "../../contract/api/types.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { send } from "../api.ts";
 import { polls } from "../progress/poll.ts";
 import { hasEnded } from "../progress/snapshot.ts";

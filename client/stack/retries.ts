@@ -1,6 +1,6 @@
 /** Finds the failed migrations that a repeated deployment runs again, and the updates that they have paused. */
-import { SCHEDULE_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
+import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { ifFound, type Api } from "../api.ts";
 import { isJobSpec, readService } from "../calls/services.ts";

@@ -1,8 +1,8 @@
 /** Returns a stack to what it was before its last deployment (docs/stacks.md, "Rolling back"). */
-import type { Service, ServiceRequest, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
-import type { Deployed, ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.ts";
-import { SCHEDULE_LABEL } from "../../lib/docker-api/labels.ts";
+import type { Service, ServiceRequest, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { ServicePlan } from "../../contract/api/skep-types.ts";
+import type { Deployed, ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
+import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { differs, isSameRelease } from "../calls/rollback-target.ts";

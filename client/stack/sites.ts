@@ -1,7 +1,7 @@
 /** Sites that are given beside the files, with `swarm up --https`. A stack remembers them, so that a later deployment keeps them. */
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { invalid } from "../../lib/errors.ts";
-import { HTTPS_LABEL, SITES } from "../../lib/options/sites.ts";
+import { HTTPS_LABEL, SITES } from "../../contract/options/sites.ts";
 import type { Stack } from "../compose/load.ts";
 import { serviceNameOf } from "../compose/objects.ts";
 

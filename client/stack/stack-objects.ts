@@ -1,8 +1,8 @@
 import { NAMESPACE_LABEL } from "../compose/objects.ts";
 import { send, type Api, type Filters } from "../api.ts";
 import { listNetworks, networkNames } from "../calls/networks.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { SecretOrConfig, Network } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { SecretOrConfig, Network } from "../../contract/api/types.ts";
 import { notFound } from "../transport/errors.ts";
 
 /** Everything in the swarm that belongs to a stack, whoever deployed it. */

@@ -1,4 +1,4 @@
-import type { StackStep } from "../../lib/docker-api/stack-types.ts";
+import type { StackStep } from "../../contract/api/stack-types.ts";
 import type { Work } from "../work.ts";
 
 export interface StackWork extends Work {

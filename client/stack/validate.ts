@@ -1,4 +1,4 @@
-import { checkQuota } from "../../lib/docker-api/quotas.ts";
+import { checkQuota } from "../../contract/api/quotas.ts";
 import { Problems } from "../compose/problems.ts";
 import { isSwarmError, SwarmError, type ErrorCode } from "../../lib/errors.ts";
 import type { Limit } from "../../lib/limit.ts";

@@ -1,9 +1,9 @@
 /** Decides when each service of a deployment runs, or has failed (docs/stacks.md, "Commands"). */
-import { DEFAULTS } from "../../lib/defaults.ts";
-import { SCHEDULE_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Deployed } from "../../lib/docker-api/stack-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
+import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Deployed } from "../../contract/api/stack-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { countFailures, failureText, type Failure } from "../progress/failures.ts";
 import { hasEnded, type Snapshot } from "../progress/snapshot.ts";
 import { isPaused, PROGRESS_START, stepProgress, type ProgressState } from "../progress/step.ts";

@@ -1,11 +1,11 @@
-import type { Deployed } from "../../lib/docker-api/stack-types.ts";
+import type { Deployed } from "../../contract/api/stack-types.ts";
 import { send, type Api } from "../api.ts";
 import { tasksOf, listTasks } from "../calls/tasks.ts";
 import { polls } from "../progress/poll.ts";
 import { needsOtherSpecs, newestTasks, type Snapshot } from "../progress/snapshot.ts";
 import { nodeName, tasksByService } from "../views/swarm.ts";
 import type { Work } from "../work.ts";
-import { UP_TO_DATE_FILTER } from "../../lib/docker-api/extensions.ts";
+import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 import { Verdicts, type ServiceProgress } from "./verdicts.ts";
 
 /** Waits until each deployed service has a verdict, and returns those. `onProgress` is called after each poll. With `isRollback`, a service that is rolled back has not failed. */

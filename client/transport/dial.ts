@@ -5,8 +5,8 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { isErrnoException } from "../../lib/errno.ts";
 import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
-import { installAdvice } from "../../lib/host-advice.ts";
-import { localPackageManager } from "../../lib/local-package-manager.ts";
+import { installAdvice } from "../../contract/host-advice.ts";
+import { localPackageManager } from "../../contract/local-package-manager.ts";
 import { spawn } from "../../lib/spawn.ts";
 import type { Target } from "./exchange.ts";
 

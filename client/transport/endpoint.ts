@@ -1,6 +1,6 @@
 import { invalid } from "../../lib/errors.ts";
 import { hostPortText, PORT_MAX } from "../../lib/host-port.ts";
-import { parseTokenText, tokenText } from "../../lib/token-text.ts";
+import { parseTokenText, tokenText } from "../../contract/token-text.ts";
 
 /** A machine that `ssh` reaches. What is undefined comes from the user's configuration of ssh. */
 export interface SshHost {

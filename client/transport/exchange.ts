@@ -2,11 +2,11 @@ import http from "node:http";
 import type { Duplex, Readable } from "node:stream";
 import { onAbort } from "../../lib/abort.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { pinOf } from "../../lib/token-text.ts";
+import { pinOf } from "../../contract/token-text.ts";
 import type { Certificates } from "./certificates.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { refused, unreachable } from "./errors.ts";
-import { ERROR_HEADER, LEADERLESS_HEADER, TEAM_HEADER } from "../../lib/docker-api/extensions.ts";
+import { ERROR_HEADER, LEADERLESS_HEADER, TEAM_HEADER } from "../../contract/api/extensions.ts";
 import type { Call, ApiStreams } from "../api.ts";
 
 const ERROR_BYTES_MAX = 64 * 1024;

@@ -7,7 +7,7 @@ import { abortable } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { messageOf, unavailable } from "../../lib/errors.ts";
-import { pinOf } from "../../lib/token-text.ts";
+import { pinOf } from "../../contract/token-text.ts";
 import type { Certificates } from "./certificates.ts";
 import { parseEndpoint, type TcpEndpoint } from "./endpoint.ts";
 

@@ -1,6 +1,6 @@
 import type { Readable } from "node:stream";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { pinOf } from "../../lib/token-text.ts";
+import { pinOf } from "../../contract/token-text.ts";
 import { readCertificates } from "./certificates.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { unreachable } from "./errors.ts";

@@ -1,6 +1,6 @@
 import { failedPrecondition } from "../../lib/errors.ts";
 import { slotOf } from "./task-place.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 
 export interface TaskChoice {
   readonly slot?: number;

@@ -1,5 +1,5 @@
-import type { Node, NodeCondition } from "../../lib/docker-api/types.ts";
-import { conditionText } from "../../lib/node-conditions.ts";
+import type { Node, NodeCondition } from "../../contract/api/types.ts";
+import { conditionText } from "../../contract/node-conditions.ts";
 import { nodeVersion } from "./node-versions.ts";
 
 /** The versions that report no conditions. */

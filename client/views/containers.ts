@@ -5,10 +5,10 @@ import {
   PRE_START_LABEL,
   SIDECARS_LABEL,
   type ExtraContainer,
-} from "../../lib/docker-api/extra-containers.ts";
-import type { ContainerSpec, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+} from "../../contract/api/extra-containers.ts";
+import type { ContainerSpec, ServiceSpec } from "../../contract/api/service-types.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import { HOOKS, type Hook } from "../../lib/options/hooks.ts";
+import { HOOKS, type Hook } from "../../contract/options/hooks.ts";
 
 export const HOOK_LABELS = { PostStart: "skep.post-start", PreStop: "skep.pre-stop" } as const;
 

@@ -1,5 +1,5 @@
 import { humanDuration } from "../../lib/ago.ts";
-import type { DataOperation } from "../../lib/docker-api/data-types.ts";
+import type { DataOperation } from "../../contract/api/data-types.ts";
 import { stepText } from "./work-progress.ts";
 
 /** What an operation that has not ended is doing, or waits for. */

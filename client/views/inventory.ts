@@ -1,10 +1,10 @@
 /** The images and volumes of all nodes, and the services that use objects. */
 import { byName } from "../../lib/by-name.ts";
-import type { NodeImage, NodeVolume } from "../../lib/docker-api/data-types.ts";
-import { isCopyTag, pinnedId, withDefaultTag } from "../../lib/docker-api/image.ts";
-import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import type { NodeImage, NodeVolume } from "../../contract/api/data-types.ts";
+import { isCopyTag, pinnedId, withDefaultTag } from "../../contract/api/image.ts";
+import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { containerSpecs } from "./containers.ts";
 
 export interface SwarmImage {

@@ -1,4 +1,4 @@
-import type { NetworkReport, PeerProbe, Problem } from "../../lib/docker-api/skep-types.ts";
+import type { NetworkReport, PeerProbe, Problem } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 
 export interface NodeDiagnosis {

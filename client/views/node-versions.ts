@@ -1,5 +1,5 @@
-import type { Node } from "../../lib/docker-api/types.ts";
-import { VERSION_LABEL } from "../../lib/docker-api/extensions.ts";
+import type { Node } from "../../contract/api/types.ts";
+import { VERSION_LABEL } from "../../contract/api/extensions.ts";
 import { groupBy } from "../../lib/group-by.ts";
 
 const NAMED_MAX = 3;

@@ -1,7 +1,7 @@
 /** Existing volumes whose driver or options differ from the service's spec. */
-import { OUTDATED_VOLUMES_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import { OUTDATED_VOLUMES_LABEL } from "../../contract/api/labels.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { isWanted, serviceName } from "./swarm.ts";
 

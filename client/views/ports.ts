@@ -1,4 +1,4 @@
-import type { Port } from "../../lib/docker-api/types.ts";
+import type { Port } from "../../contract/api/types.ts";
 import { byName } from "../../lib/by-name.ts";
 
 /** Formats published ports in docker's short form, with ranges combined: `*:8080-8081->80-81/tcp`. */

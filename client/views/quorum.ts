@@ -1,4 +1,4 @@
-import type { Node } from "../../lib/docker-api/types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import { quorumOf } from "../../lib/quorum.ts";
 
 /** Numbers of managers: total, reachable, and how many more may fail. */

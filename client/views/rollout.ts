@@ -1,4 +1,4 @@
-import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 
 /** What a user can do about an update that is under way. */
 export type Steering = "continue" | "pause" | "abort";

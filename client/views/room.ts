@@ -1,5 +1,5 @@
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Node, Task } from "../../contract/api/types.ts";
 import { sidecarsIn } from "./containers.ts";
 import { tasksByNode, type Swarm } from "./swarm.ts";
 

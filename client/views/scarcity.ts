@@ -1,4 +1,4 @@
-import type { AddressUsage, KnownFinding, SubnetUsage } from "../../lib/docker-api/skep-types.ts";
+import type { AddressUsage, KnownFinding, SubnetUsage } from "../../contract/api/skep-types.ts";
 import { isScarce } from "../../lib/subnet.ts";
 
 function sum(subnets: readonly SubnetUsage[], key: "Used" | "Free"): number {

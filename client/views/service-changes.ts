@@ -1,15 +1,15 @@
-import type { FieldChange } from "../../lib/docker-api/stack-types.ts";
+import type { FieldChange } from "../../contract/api/stack-types.ts";
 import { isTree } from "../../lib/json-tree.ts";
-import { IMAGE_LABEL } from "../../lib/docker-api/labels.ts";
+import { IMAGE_LABEL } from "../../contract/api/labels.ts";
 import type {
   ConfigReference,
   Mount,
   NetworkAttachment,
   SecretReference,
   ServiceSpec,
-} from "../../lib/docker-api/service-types.ts";
-import type { Port } from "../../lib/docker-api/types.ts";
-import type { ExtraContainer } from "../../lib/docker-api/extra-containers.ts";
+} from "../../contract/api/service-types.ts";
+import type { Port } from "../../contract/api/types.ts";
+import type { ExtraContainer } from "../../contract/api/extra-containers.ts";
 import { commandText, extrasIn, hooksIn, plainLabels, sidecarsIn } from "./containers.ts";
 import { specChanges } from "./spec-changes.ts";
 

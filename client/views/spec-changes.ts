@@ -1,4 +1,4 @@
-import type { FieldChange } from "../../lib/docker-api/stack-types.ts";
+import type { FieldChange } from "../../contract/api/stack-types.ts";
 import { isTree, type Tree } from "../../lib/json-tree.ts";
 
 /** Values longer than this are truncated. */

@@ -3,9 +3,9 @@ import { newestTasks } from "../progress/snapshot.ts";
 import { byName } from "../../lib/by-name.ts";
 import { releaseText } from "./rollout.ts";
 import { inOrder } from "../stack/order.ts";
-import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
-import type { DependencyStatus, Service } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import type { DependencyStatus, Service } from "../../contract/api/service-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import {
   countOf,
   isJob,

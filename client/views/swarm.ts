@@ -2,9 +2,9 @@ import { groupBy } from "../../lib/group-by.ts";
 import { placeOf } from "./task-place.ts";
 import { hasEnded } from "../progress/snapshot.ts";
 import { byName } from "../../lib/by-name.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { NodeLoad } from "../../lib/docker-api/skep-types.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { NodeLoad } from "../../contract/api/skep-types.ts";
+import type { Node, Task } from "../../contract/api/types.ts";
 
 export interface Swarm {
   readonly nodes: readonly Node[];

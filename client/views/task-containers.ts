@@ -1,6 +1,6 @@
 import { counted } from "../../lib/counted.ts";
-import { MAIN_CONTAINER } from "../../lib/docker-api/extra-containers.ts";
-import type { TaskContainer, Task } from "../../lib/docker-api/types.ts";
+import { MAIN_CONTAINER } from "../../contract/api/extra-containers.ts";
+import type { TaskContainer, Task } from "../../contract/api/types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { placeOf } from "./task-place.ts";
 

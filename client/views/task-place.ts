@@ -1,4 +1,4 @@
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 
 /**
  * A task's slot number within its service, from 1, as in container names. The API counts the tasks of a job from 0.

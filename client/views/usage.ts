@@ -1,4 +1,4 @@
-import type { Sample } from "../../lib/docker-api/skep-types.ts";
+import type { Sample } from "../../contract/api/skep-types.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 
 /** CPUs used between two samples; undefined when it is unknown. */

@@ -1,13 +1,13 @@
 /** Services whose data is on one node: those that may leave it, and those that have. */
-import type { Mount, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
-import { mayHoldData } from "../../lib/bind-mount.ts";
+import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { Task } from "../../contract/api/types.ts";
+import { mayHoldData } from "../../contract/bind-mount.ts";
 import {
   LEFT_DIRECTORIES_LABEL,
   LEFT_VOLUMES_LABEL,
   VOLUME_POLICY_LABEL,
-} from "../../lib/docker-api/labels.ts";
-import { boundDirectory, isLocalVolumeMount } from "../../lib/local-volume.ts";
+} from "../../contract/api/labels.ts";
+import { boundDirectory, isLocalVolumeMount } from "../../contract/local-volume.ts";
 import { containerSpecs } from "./containers.ts";
 import { isWanted } from "./swarm.ts";
 

@@ -1,5 +1,5 @@
 import { humanDuration } from "../../lib/ago.ts";
-import type { WorkProgress } from "../../lib/docker-api/data-types.ts";
+import type { WorkProgress } from "../../contract/api/data-types.ts";
 import { formatBytes, NS_PER_MS } from "../../lib/units.ts";
 
 function ageText(ms: number): string {

@@ -1,12 +1,12 @@
 /** Teams, their quotas, role bindings and tokens. */
 import { send } from "../../client/api.ts";
-import type { AccessToken, Grant, RoleBinding, Team } from "../../lib/docker-api/access-types.ts";
+import type { AccessToken, Grant, RoleBinding, Team } from "../../contract/api/access-types.ts";
 import {
   amountText,
   QUOTA_RESOURCES,
   type QuotaRequest,
   type QuotaResource,
-} from "../../lib/docker-api/quotas.ts";
+} from "../../contract/api/quotas.ts";
 import { invalid } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { swarmLine, type Action, type Field, type Values } from "./action.ts";

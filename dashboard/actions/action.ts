@@ -2,7 +2,7 @@ import type { Requests } from "../../client/api.ts";
 import type { Retrying } from "../../client/calls/read-modify-write.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { PairChanges } from "../core/pairs.ts";
-import type { OwnRouteKey } from "../../lib/routes/table.ts";
+import type { OwnRouteKey } from "../../contract/routes/table.ts";
 
 export interface Field {
   readonly name: string;

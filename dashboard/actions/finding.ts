@@ -1,5 +1,5 @@
 import type { Swarm } from "../../client/views/swarm.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Finding } from "../../contract/api/skep-types.ts";
 import type { Action } from "./action.ts";
 import { addNode, drain, retireActions } from "./node.ts";
 import { editEnvironment, restart, rollBack, rolloutActions, scale } from "./service.ts";

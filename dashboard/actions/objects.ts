@@ -3,15 +3,15 @@ import { withReplaced } from "../../client/calls/edit-service.ts";
 import { usesObject } from "../../client/views/inventory.ts";
 import { stackOf } from "../../client/views/stacks.ts";
 import { serviceName, type Swarm } from "../../client/views/swarm.ts";
-import { SHARED_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Network, SecretOrConfig } from "../../lib/docker-api/types.ts";
+import { SHARED_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Network, SecretOrConfig } from "../../contract/api/types.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { plainText } from "../core/text.ts";
 import { namesText, swarmLine, type Action, type ActionWork, type Field } from "./action.ts";
 import { edit } from "./service.ts";
 import { send } from "../../client/api.ts";
-import type { BodyOf } from "../../lib/routes/table.ts";
+import type { BodyOf } from "../../contract/routes/table.ts";
 
 export type ObjectKind = "secret" | "config";
 

@@ -1,5 +1,5 @@
 import { counted } from "../../lib/counted.ts";
-import { MAIN_CONTAINER } from "../../lib/docker-api/extra-containers.ts";
+import { MAIN_CONTAINER } from "../../contract/api/extra-containers.ts";
 import { send, type Requests } from "../../client/api.ts";
 import { editService, scaled, withContainer } from "../../client/calls/edit-service.ts";
 import { pinImages } from "../../client/calls/pin-image.ts";
@@ -13,8 +13,8 @@ import { changeText } from "../../client/views/spec-changes.ts";
 import { stackOf } from "../../client/views/stacks.ts";
 import { isJob, serviceName } from "../../client/views/swarm.ts";
 import { capitalize } from "../../lib/ago.ts";
-import { PROCESS_IMAGE } from "../../lib/docker-api/image.ts";
-import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { PROCESS_IMAGE } from "../../contract/api/image.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { changedEntries, changesOf, editable, linesText, pairOf } from "../core/pairs.ts";
 import { clockText, jsonWithoutBidi } from "../core/text.ts";

@@ -4,7 +4,7 @@ import { linesOf } from "../../client/transport/lines.ts";
 import { isUnused, userName } from "../../client/views/inventory.ts";
 import { nodeName, serviceName, type Swarm } from "../../client/views/swarm.ts";
 import { sentText, stepText } from "../../client/views/work-progress.ts";
-import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
+import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { SwarmError, unavailable } from "../../lib/errors.ts";
 import { chunksOf, ENDED, fetchCall } from "../api.ts";
 import { sizeText } from "../core/text.ts";

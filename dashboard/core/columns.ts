@@ -1,6 +1,6 @@
 import { placeOf } from "../../client/views/task-place.ts";
 import { byName } from "../../lib/by-name.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
+import type { Node, Task } from "../../contract/api/types.ts";
 import { capacityOf, loadsOf, NO_LOAD, type Load, type Room } from "../../client/views/room.ts";
 import { nodeName, reasonOf, tasksByNode, type Swarm } from "../../client/views/swarm.ts";
 

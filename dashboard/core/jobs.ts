@@ -9,10 +9,10 @@ import {
   type Swarm,
 } from "../../client/views/swarm.ts";
 import { byName } from "../../lib/by-name.ts";
-import { SCHEDULE_LABEL } from "../../lib/docker-api/labels.ts";
+import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import { nextRunAt, type Schedule } from "../../lib/cron.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { groupBy } from "../../lib/group-by.ts";
 
 /** One run of a job, as far as its tasks are kept. */

@@ -1,7 +1,7 @@
 import { placeOf } from "../../client/views/task-place.ts";
 import { isRunning } from "../../client/views/choose-task.ts";
 import type { Slot } from "../../client/views/swarm.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 
 /** The running task of a service that comes first in the order of its slots. */
 export function firstRunning(slots: readonly Slot[]): Task | undefined {

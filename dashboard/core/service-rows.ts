@@ -6,8 +6,8 @@ import {
   type Count,
   type Swarm,
 } from "../../client/views/swarm.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Finding } from "../../contract/api/skep-types.ts";
 import { levelsOf, serviceState, type State } from "./states.ts";
 
 export interface ServiceRow extends Count {

@@ -1,10 +1,10 @@
 /** The states that have a colour. Colour is used only for states. */
 import { troublesOf } from "../../client/views/conditions.ts";
 import { hasFailed, isJob, type Count } from "../../client/views/swarm.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
-import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Finding } from "../../contract/api/skep-types.ts";
+import type { NodeVolume } from "../../contract/api/data-types.ts";
+import type { Node, Task } from "../../contract/api/types.ts";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
 

@@ -1,4 +1,4 @@
-import type { Usage } from "../../lib/docker-api/skep-types.ts";
+import type { Usage } from "../../contract/api/skep-types.ts";
 
 /** The last `minutes` of a history. They end at its last point, because the browser's clock may differ. */
 export function lastMinutes(usage: Usage, minutes: number): Usage {

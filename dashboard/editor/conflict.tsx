@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import type { KeptStack } from "../../lib/docker-api/stack-types.ts";
+import type { KeptStack } from "../../contract/api/stack-types.ts";
 import { hunksOf, splitLines } from "../core/merge-text.ts";
 import { Card } from "../ui/layout.tsx";
 import { textIn, textsOf, type Draft } from "./draft.ts";

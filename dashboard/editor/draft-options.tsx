@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import type { KeptFile } from "../../lib/docker-api/stack-types.ts";
+import type { KeptFile } from "../../contract/api/stack-types.ts";
 import { base64Of } from "../core/text.ts";
 import { FormField } from "../ui/field.tsx";
 import type { Draft } from "./draft.ts";

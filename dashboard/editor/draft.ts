@@ -6,12 +6,12 @@ import {
   type KeptFile,
   type KeptStack,
   type StackPlan,
-} from "../../lib/docker-api/stack-types.ts";
+} from "../../contract/api/stack-types.ts";
 import { swarmLine } from "../actions/action.ts";
 import { changeApi } from "../api.ts";
 import { CONFLICT_START, mergeText } from "../core/merge-text.ts";
 import { base64Of, fileText } from "../core/text.ts";
-import type { ResponseOf, BodyOf } from "../../lib/routes/table.ts";
+import type { ResponseOf, BodyOf } from "../../contract/routes/table.ts";
 
 export interface Draft {
   readonly name: string;

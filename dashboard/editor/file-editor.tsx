@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { FileProblem } from "../../lib/docker-api/stack-types.ts";
+import type { FileProblem } from "../../contract/api/stack-types.ts";
 import { ENDED } from "../api.ts";
 import type { Editor } from "./open.ts";
 

@@ -4,7 +4,7 @@ import { HighlightStyle, syntaxHighlighting } from "@codemirror/language";
 import { lintGutter, setDiagnostics } from "@codemirror/lint";
 import { tags } from "@lezer/highlight";
 import { basicSetup, EditorView } from "codemirror";
-import type { FileProblem } from "../../lib/docker-api/stack-types.ts";
+import type { FileProblem } from "../../contract/api/stack-types.ts";
 
 export interface Editor {
   /** Marks errors at their lines, replacing earlier ones. */

@@ -2,8 +2,8 @@ import type { JSX } from "preact";
 import { hostAccessLines } from "../../client/stack/host-access.ts";
 import { extraChanges, shortImage } from "../../client/views/service-changes.ts";
 import { counted } from "../../lib/counted.ts";
-import { quotaLines } from "../../lib/docker-api/quotas.ts";
-import type { ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.ts";
+import { quotaLines } from "../../contract/api/quotas.ts";
+import type { ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
 
 /** A line of the diff: added, removed, changed, or a remark. */
 export type Line = readonly [sign: "+" | "-" | "~" | "", text: string];

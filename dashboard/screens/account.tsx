@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import type { Caller } from "../../lib/docker-api/skep-types.ts";
+import type { Caller } from "../../contract/api/skep-types.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { CLI_LOGIN, logOut } from "../login.ts";
 import { usePage } from "../page-context.ts";

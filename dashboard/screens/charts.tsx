@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Usage, UsagePoint } from "../../lib/docker-api/skep-types.ts";
+import type { Usage, UsagePoint } from "../../contract/api/skep-types.ts";
 import { ENDED } from "../api.ts";
 import { cpusText, sizeText } from "../core/text.ts";
 import { lastMinutes } from "../core/time-range.ts";

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { Finding, Problem } from "../../lib/docker-api/skep-types.ts";
+import type { Finding, Problem } from "../../contract/api/skep-types.ts";
 import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";

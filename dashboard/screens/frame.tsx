@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import type { Caller } from "../../lib/docker-api/skep-types.ts";
+import type { Caller } from "../../contract/api/skep-types.ts";
 import { MENU } from "../menu.ts";
 import { usePage } from "../page-context.ts";
 import type { Route } from "../route.ts";

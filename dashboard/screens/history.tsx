@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { nodeName } from "../../client/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
-import type { Change } from "../../lib/docker-api/skep-types.ts";
+import type { Change } from "../../contract/api/skep-types.ts";
 import { clockText } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { serviceLink } from "../route.ts";

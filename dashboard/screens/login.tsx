@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
-import type { LoginMethods } from "../../lib/dashboard-login.ts";
+import type { LoginMethods } from "../../contract/dashboard-login.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { currentTarget, enter, goToProvider, logIn, loginMethods, watchInput } from "../login.ts";
 import { UNAUTHENTICATED } from "../session.ts";

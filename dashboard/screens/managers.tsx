@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { Manager } from "../../lib/docker-api/skep-types.ts";
+import type { Manager } from "../../contract/api/skep-types.ts";
 import { byName } from "../../lib/by-name.ts";
 import { formatBytes, NS_PER_MS } from "../../lib/units.ts";
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";

@@ -1,10 +1,10 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Finding, SubnetUsage } from "../../lib/docker-api/skep-types.ts";
+import type { Finding, SubnetUsage } from "../../contract/api/skep-types.ts";
 import { diagnosisOf, lost, type NodeDiagnosis } from "../../client/views/network-diagnosis.ts";
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";
 import { capitalize } from "../../lib/ago.ts";
-import type { Network, Node } from "../../lib/docker-api/types.ts";
+import type { Network, Node } from "../../contract/api/types.ts";
 import { addressesOf } from "../core/addresses.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { CREATE_NETWORK, networkActions } from "../actions/objects.ts";

@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { isStackFiles, usesObject } from "../../client/views/inventory.ts";
 import { ago, capitalize } from "../../lib/ago.ts";
-import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { createObject, objectActions, type ObjectKind } from "../actions/objects.ts";
 import { plainText, withoutBidi } from "../core/text.ts";
 import { usePage } from "../page-context.ts";

@@ -3,7 +3,7 @@ import { useMemo } from "preact/hooks";
 import { quorumNow } from "../../client/views/quorum.ts";
 import { fullestNode } from "../../client/views/room.ts";
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import { serviceRows } from "../core/service-rows.ts";
 import type { Tone } from "../core/states.ts";
 import { usePage } from "../page-context.ts";

@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { isRunning } from "../../client/views/choose-task.ts";
 import { serviceName, type Swarm } from "../../client/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
-import type { ReleaseStatus, Service } from "../../lib/docker-api/service-types.ts";
+import type { ReleaseStatus, Service } from "../../contract/api/service-types.ts";
 import { rolloutActions } from "../actions/service.ts";
 import { Actions, Card } from "../ui/layout.tsx";
 

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { formatPorts } from "../../client/views/ports.ts";
-import type { Mount, Resources, Service } from "../../lib/docker-api/service-types.ts";
+import type { Mount, Resources, Service } from "../../contract/api/service-types.ts";
 import { pairOf } from "../core/pairs.ts";
 import { whatRuns } from "../core/service-rows.ts";
 import { cpusText, sizeText } from "../core/text.ts";

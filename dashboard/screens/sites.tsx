@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { capitalize } from "../../lib/ago.ts";
-import type { Site } from "../../lib/docker-api/site-types.ts";
+import type { Site } from "../../contract/api/site-types.ts";
 import type { Tone } from "../core/states.ts";
 import { serviceLink } from "../route.ts";
 import { Title } from "../ui/layout.tsx";

@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import type { SkippedNode } from "../../lib/docker-api/data-types.ts";
+import type { SkippedNode } from "../../contract/api/data-types.ts";
 import { namesText } from "../actions/action.ts";
 import type { Answer } from "../use-answer.ts";
 

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { KeptStack, StackPlan } from "../../lib/docker-api/stack-types.ts";
+import type { KeptStack, StackPlan } from "../../contract/api/stack-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { Conflict } from "../editor/conflict.tsx";
 import { DraftStore } from "../core/draft-store.ts";

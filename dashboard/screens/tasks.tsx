@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { hasFailed, isWanted, reasonOf, type Slot } from "../../client/views/swarm.ts";
 import { containerRemarks } from "../../client/views/task-containers.ts";
 import { ago } from "../../lib/ago.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { taskState } from "../core/states.ts";
 import { clockText } from "../core/text.ts";
 import { nodeLink } from "../route.ts";

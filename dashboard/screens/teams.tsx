@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
-import type { AccessToken, Grant, RoleBinding, Team } from "../../lib/docker-api/access-types.ts";
-import { QUOTA_RESOURCES, useText, type QuotaResource } from "../../lib/docker-api/quotas.ts";
+import type { AccessToken, Grant, RoleBinding, Team } from "../../contract/api/access-types.ts";
+import { QUOTA_RESOURCES, useText, type QuotaResource } from "../../contract/api/quotas.ts";
 import {
   bindingActions,
   CREATE_TEAM,

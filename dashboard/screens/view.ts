@@ -1,5 +1,5 @@
 import type { Swarm } from "../../client/views/swarm.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Finding } from "../../contract/api/skep-types.ts";
 
 export interface View {
   readonly swarm: Swarm;

@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { isUnused, userName, userText } from "../../client/views/inventory.ts";
 import { nodeName } from "../../client/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
-import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
+import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { volumeActions } from "../actions/volume.ts";
 import { copyState } from "../core/states.ts";
 import { sizeText } from "../core/text.ts";

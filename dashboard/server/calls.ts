@@ -1,5 +1,5 @@
-import type { WorkProgress } from "../../lib/docker-api/data-types.ts";
-import { matcherOf, ROUTES, type RouteKey } from "../../lib/routes/table.ts";
+import type { WorkProgress } from "../../contract/api/data-types.ts";
+import { matcherOf, ROUTES, type RouteKey } from "../../contract/routes/table.ts";
 
 const findRoute = matcherOf(ROUTES);
 

@@ -5,7 +5,7 @@ import type {
   NewSession,
   PendingLogin,
   SessionSecrets,
-} from "../../lib/dashboard-login.ts";
+} from "../../contract/dashboard-login.ts";
 import { invalid, isSwarmError, messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
 import { FailedLogins, FAILURE_WINDOW_MS } from "./failed-logins.ts";

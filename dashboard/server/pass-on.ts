@@ -5,10 +5,10 @@ import { createGzip } from "node:zlib";
 import type { ApiStreams, Call } from "../../client/api.ts";
 import { finish, operation } from "../../client/calls/operation.ts";
 import { linked, onAbort } from "../../lib/abort.ts";
-import { CLIENT_HEADER, TEAM_HEADER } from "../../lib/docker-api/extensions.ts";
+import { CLIENT_HEADER, TEAM_HEADER } from "../../contract/api/extensions.ts";
 import { invalid, messageOf, SwarmError } from "../../lib/errors.ts";
 import { readWhole } from "../../lib/read-whole.ts";
-import { ROUTES } from "../../lib/routes/table.ts";
+import { ROUTES } from "../../contract/routes/table.ts";
 import { type OperationLine, pageRoute } from "./calls.ts";
 
 /** The files of a stack have 1 MiB at most, and a third more in base64. */

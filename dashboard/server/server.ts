@@ -2,8 +2,12 @@ import http from "node:http";
 import type { Duplex } from "node:stream";
 import { onAbort } from "../../lib/abort.ts";
 import type { Clock } from "../../lib/clock.ts";
-import { CALLBACK_PATH, splitSessionPath, type SessionSecrets } from "../../lib/dashboard-login.ts";
-import { DASHBOARD_PATH, ERROR_HEADER, TEAM_HEADER } from "../../lib/docker-api/extensions.ts";
+import {
+  CALLBACK_PATH,
+  splitSessionPath,
+  type SessionSecrets,
+} from "../../contract/dashboard-login.ts";
+import { DASHBOARD_PATH, ERROR_HEADER, TEAM_HEADER } from "../../contract/api/extensions.ts";
 import { ERROR_CODES, invalid, messageOf, SwarmError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 import type { ApiStreams } from "../../client/api.ts";

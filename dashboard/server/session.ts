@@ -1,9 +1,9 @@
 import { timingSafeEqual } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import type { Cancel, Clock } from "../../lib/clock.ts";
-import { newSecret, SESSION_IDLE_MS, SESSION_LIFETIME_MS } from "../../lib/dashboard-login.ts";
-import type { SessionSecrets } from "../../lib/dashboard-login.ts";
-import { DASHBOARD_PATH } from "../../lib/docker-api/extensions.ts";
+import { newSecret, SESSION_IDLE_MS, SESSION_LIFETIME_MS } from "../../contract/dashboard-login.ts";
+import type { SessionSecrets } from "../../contract/dashboard-login.ts";
+import { DASHBOARD_PATH } from "../../contract/api/extensions.ts";
 import type { Random } from "../../lib/random.ts";
 
 /** How long the one-time link works, unless it is used. */

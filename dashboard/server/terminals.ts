@@ -2,7 +2,7 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { WebSocketServer, type WebSocket } from "ws";
 import { onAbort } from "../../lib/abort.ts";
-import { containerNameOf, taskIdOf } from "../../lib/docker-api/extra-containers.ts";
+import { containerNameOf, taskIdOf } from "../../contract/api/extra-containers.ts";
 import { invalid, messageOf } from "../../lib/errors.ts";
 import { runExec, startExec } from "../../client/calls/exec.ts";
 import { endTerminal, isCount, PageTerminal } from "./page-terminal.ts";

@@ -15,7 +15,7 @@ import path from "node:path";
 import { KeyStore } from "../../ca/key-store.ts";
 import { sleep, systemClock } from "../../lib/clock.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
-import { parseUnlockKey } from "../../lib/unlock-key.ts";
+import { parseUnlockKey } from "../../contract/unlock-key.ts";
 import type { Call } from "../../proto/call.ts";
 import {
   OffersMessageType,

@@ -1,5 +1,5 @@
 import type { BaseModules } from "../../lib/base-modules.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { Scope } from "../../lib/scope.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { countsConnections, isStopped, replicasOf } from "../../model/scale.ts";

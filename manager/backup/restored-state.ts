@@ -135,7 +135,7 @@ function doubtNodes({ tables }: Backup): readonly Change[] {
   });
 }
 
-/** The restored swarm writes to the off-site repository under a name of its own; see lib/offsite/snapshots.ts. */
+/** The restored swarm writes to the off-site repository under a name of its own; see contract/offsite/snapshots.ts. */
 function noteRestore({ view }: Tables, { timeMs, offsite: given }: Successor): readonly Change[] {
   return [...view.offsite.all()].map((offsite) => {
     const restoredAtMs = [...offsite.restoredAtMs, timeMs];

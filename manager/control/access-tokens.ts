@@ -1,5 +1,5 @@
 /** Tokens of people and programs. Managers store and exchange only their digests. */
-import { ACTIVITY_INTERVAL_MS, SESSION_IDLE_MS } from "../../lib/dashboard-login.ts";
+import { ACTIVITY_INTERVAL_MS, SESSION_IDLE_MS } from "../../contract/dashboard-login.ts";
 import { SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { SerialQueue } from "../../lib/serial-queue.ts";

@@ -1,7 +1,7 @@
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { newId } from "../../lib/ids.ts";
 import type { Random } from "../../lib/random.ts";
-import { UNLOCK_KEY_BYTES } from "../../lib/unlock-key.ts";
+import { UNLOCK_KEY_BYTES } from "../../contract/unlock-key.ts";
 import { make } from "../../proto/codec.ts";
 import {
   NodeMembership,

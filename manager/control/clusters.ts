@@ -1,7 +1,7 @@
 import { base36 } from "../../lib/ids.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
-import { UNLOCK_KEY_BYTES } from "../../lib/unlock-key.ts";
+import { UNLOCK_KEY_BYTES } from "../../contract/unlock-key.ts";
 import type {
   Cluster,
   ClusterSpec,

@@ -1,6 +1,6 @@
 /** Checks the volumes and the image of a service for callers below admin, and notes what its nodes have to check. */
 import { isDeepStrictEqual } from "node:util";
-import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import { isForeignImage } from "../../model/team-images.ts";

@@ -9,7 +9,7 @@ import {
   type TaskSpec,
   type UpdateConfig,
 } from "../../proto/generated.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { CLUSTER_NAME } from "../../model/cluster-name.ts";
 
 const duration = (ms: number): OptionalInt64 => make("OptionalInt64", { value: ms * NS_PER_MS });

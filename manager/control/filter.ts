@@ -1,4 +1,4 @@
-import type { Labels } from "../../lib/docker-api/base-types.ts";
+import type { Labels } from "../../contract/api/base-types.ts";
 import type { ListFilter, Node, Service, Task } from "../../proto/generated.ts";
 import { leftVolumesOf } from "../../model/task-storage.ts";
 import { taskName } from "../../model/task-name.ts";
@@ -9,7 +9,7 @@ import { upToDate } from "../../model/up-to-date.ts";
 import { troubled } from "./troubled-tasks.ts";
 import { invalid } from "./validate/check.ts";
 import { runtimeName } from "../../model/workload.ts";
-import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
 
 type FilterKey = keyof ListFilter;
 type Test<T> = (object: T) => boolean;

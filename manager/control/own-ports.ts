@@ -1,4 +1,4 @@
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { accessAddresses } from "../../model/access.ts";
 import { PortProtocol, type ServiceSpec } from "../../proto/generated.ts";

@@ -1,6 +1,6 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
-import { callWebhook } from "../../lib/webhook.ts";
+import { callWebhook } from "../../contract/webhook.ts";
 import { deliveryAfter } from "../../model/delivery.ts";
 import { bodyOf, formatAt, testNotification } from "../../model/notification.ts";
 import { ownerOf } from "../../model/owner.ts";

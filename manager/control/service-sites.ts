@@ -1,6 +1,6 @@
 /** Admits the sites of a service. The store checks the claims again when it applies the change. */
 import { SwarmError } from "../../lib/errors.ts";
-import { parseSite, siteText } from "../../lib/options/sites.ts";
+import { parseSite, siteText } from "../../contract/options/sites.ts";
 import { shellWord } from "../../lib/words.ts";
 import { ownerOf } from "../../model/owner.ts";
 import { foreignSite, hasSite, isGranted, sitesOf, withSiteParts } from "../../model/sites.ts";

@@ -19,7 +19,7 @@ import { withoutNewEmptySections } from "../../model/empty-sections.ts";
 import { withUserScale } from "./user-scale.ts";
 import { forbidden } from "./validate/check.ts";
 import { isJob, registryAuthOf, withRegistryAuth } from "../../model/workload.ts";
-import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { ownerOf, withLabel } from "../../model/owner.ts";
 
 /** The initial status of a job. A job with a schedule has not run yet. */

@@ -6,7 +6,7 @@ import { withRevisionLabel } from "./revisions.ts";
 import { invalid } from "./validate/check.ts";
 import { PREDEFINED_LABEL } from "./validate/network.ts";
 import { giveVolumes, withTeam } from "./data-access.ts";
-import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
 
 function setLabel(tx: Transaction, { objects, key, value }: SetLabelRequest): void {
   const services = objects.flatMap(({ kind, ref }) =>

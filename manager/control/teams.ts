@@ -1,8 +1,8 @@
-import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
-import { QUOTA_RESOURCES } from "../../lib/docker-api/quotas.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
+import { QUOTA_RESOURCES } from "../../contract/api/quotas.ts";
 import { SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
-import { isSiteName } from "../../lib/options/sites.ts";
+import { isSiteName } from "../../contract/options/sites.ts";
 import { ownerOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
 import type {

@@ -1,5 +1,5 @@
 import type { Clock } from "../../lib/clock.ts";
-import { SLOTS_SHOWN_MAX } from "../../lib/docker-api/extensions.ts";
+import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
 import { inSlices } from "../../lib/in-slices.ts";
 import { leftDirectoriesOf, leftVolumesOf } from "../../model/task-storage.ts";
 import {

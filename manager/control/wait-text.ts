@@ -1,4 +1,4 @@
-import { conditionText } from "../../lib/node-conditions.ts";
+import { conditionText } from "../../contract/node-conditions.ts";
 import { refusingConditions } from "../../model/conditions.ts";
 import { hasEnded, isWanted, notReadyReason, stateOf } from "../../model/task-state.ts";
 import { PREEMPTION, waitReason } from "../../model/wait-reason.ts";

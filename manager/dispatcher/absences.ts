@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import { DEFAULTS } from "../../lib/defaults.ts";
-import { CUT_OFF_MESSAGE } from "../../lib/node-conditions.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
+import { CUT_OFF_MESSAGE } from "../../contract/node-conditions.ts";
 import type { Graces } from "../../model/graces.ts";
 import { NodeState, type NodeStatus } from "../../proto/generated.ts";
 import { Brake, type Census } from "./brake.ts";

@@ -1,4 +1,4 @@
-import { BRAKE_HOLD_MS, BRAKE_STEP_MS, isMany } from "../../lib/brake.ts";
+import { BRAKE_HOLD_MS, BRAKE_STEP_MS, isMany } from "../../contract/brake.ts";
 
 /** How long the brake stays engaged when few nodes are still silent: they are probably about to return too. */
 export const BRAKE_LINGER_MS = 15_000;

@@ -1,5 +1,5 @@
 import type { Clock } from "../../lib/clock.ts";
-import { CLOCK_SKEW_MS_MAX } from "../../lib/node-conditions.ts";
+import { CLOCK_SKEW_MS_MAX } from "../../contract/node-conditions.ts";
 import type { ClockOffset, SwarmTime } from "../../proto/generated.ts";
 
 /** A measurement with a larger error, as after a stall of either side, does not replace the node's last one. */

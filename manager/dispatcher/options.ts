@@ -1,5 +1,5 @@
 import type { BaseModules } from "../../lib/base-modules.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import type { HeartbeatRequest, HeartbeatResponse } from "../../proto/generated.ts";
 import type { RaftNode } from "../../raft/index.ts";
 import type { Store } from "../store/store.ts";

@@ -1,4 +1,4 @@
-import { containerKey } from "../../lib/docker-api/extra-containers.ts";
+import { containerKey } from "../../contract/api/extra-containers.ts";
 import { make } from "../../proto/codec.ts";
 import type { LogMessage, LogPosition } from "../../proto/generated.ts";
 

@@ -1,7 +1,7 @@
 /** The steps of an order at an ACME server (RFC 8555). Each can be repeated, by any leader. */
 import { Agent } from "node:https";
 import { abortable } from "../../lib/abort.ts";
-import { machineTrust } from "../../lib/webhook.ts";
+import { machineTrust } from "../../contract/webhook.ts";
 import type { EnabledProxy } from "../store/site-lookup.ts";
 
 const REQUEST_LIMIT_MS = 30_000;

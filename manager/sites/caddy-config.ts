@@ -1,4 +1,4 @@
-/** Caddy's JSON for the swarm's sites. Users contribute only names, paths and ports that lib/options/sites.ts has accepted. */
+/** Caddy's JSON for the swarm's sites. Users contribute only names, paths and ports that contract/options/sites.ts has accepted. */
 import { createHash, createPublicKey } from "node:crypto";
 import { CERTIFICATES_DIR } from "../../model/sites.ts";
 import type { Host, Route } from "../store/site-lookup.ts";

@@ -5,7 +5,7 @@ import {
   QUOTA_RESOURCES,
   type QuotaChange,
   type QuotaResource,
-} from "../../lib/docker-api/quotas.ts";
+} from "../../contract/api/quotas.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import type { ServiceSpec, Team } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";

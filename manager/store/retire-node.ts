@@ -1,6 +1,6 @@
 import { parseIdentity } from "../../ca/identity.ts";
 import { parseBundle } from "../../ca/root.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import type { BlacklistedCertificate, Cluster, Node } from "../../proto/generated.ts";
 import type { Transaction } from "./transaction.ts";
 

@@ -4,7 +4,7 @@ import { inSlices } from "../../lib/in-slices.ts";
 import type { ClusterCounts } from "../../manager/cluster-counts.ts";
 import { addressUsage, HeldAddresses } from "../../manager/control/network-usage.ts";
 import { TaskTally } from "../../manager/control/service-counts.ts";
-import { CONDITIONS } from "../../lib/node-conditions.ts";
+import { CONDITIONS } from "../../contract/node-conditions.ts";
 import { currentConditions } from "../../model/conditions.ts";
 import { WAIT_REASONS, waitReason } from "../../model/wait-reason.ts";
 import { FILTERS } from "../../manager/scheduler/filters/index.ts";

@@ -2,7 +2,7 @@ import http from "node:http";
 import { collectDefaultMetrics, Registry, type Metric } from "prom-client";
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
-import type { Health } from "../../lib/docker-api/skep-types.ts";
+import type { Health } from "../../contract/api/skep-types.ts";
 import { messageOf, unavailable } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import type { BackupSchedule } from "../backup-schedule.ts";

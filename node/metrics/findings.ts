@@ -1,4 +1,4 @@
-import type { Finding, Health } from "../../lib/docker-api/skep-types.ts";
+import type { Finding, Health } from "../../contract/api/skep-types.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { gauge, type Family, type Sample } from "./family.ts";
 

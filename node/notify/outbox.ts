@@ -1,10 +1,10 @@
 import type { Survey } from "../../api/health/notices/survey.ts";
 import { OPEN_MAX, Tracker, withoutOpen, type Ledger } from "../../api/health/notices/tracker.ts";
 import type { BaseModules } from "../../lib/base-modules.ts";
-import type { Notice } from "../../lib/docker-api/notify-types.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Notice } from "../../contract/api/notify-types.ts";
+import type { Finding } from "../../contract/api/skep-types.ts";
 import { messageOf } from "../../lib/errors.ts";
-import { callWebhook, type Outcome } from "../../lib/webhook.ts";
+import { callWebhook, type Outcome } from "../../contract/webhook.ts";
 import { bodyOf, clipped, notificationOf, type Sender } from "../../model/notification.ts";
 import { targetOf } from "../../model/receiver.ts";
 import type { Receiver } from "../../proto/generated.ts";

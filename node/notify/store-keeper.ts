@@ -1,7 +1,7 @@
 import type { Ledger } from "../../api/health/notices/tracker.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
-import type { Notice } from "../../lib/docker-api/notify-types.ts";
+import type { Notice } from "../../contract/api/notify-types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Store } from "../../manager/store/store.ts";
 import { deliveryAfter } from "../../model/delivery.ts";

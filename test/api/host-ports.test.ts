@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { send, type Api } from "../../client/api.ts";
-import type { Port } from "../../lib/docker-api/types.ts";
+import type { Port } from "../../contract/api/types.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 

@@ -8,7 +8,7 @@ import type { Duplex } from "node:stream";
 import { HUNG_MS, PING_AFTER_MS } from "../../api/local/engine-watch.ts";
 import { ExecStreams } from "../../api/local/exec-streams.ts";
 import { GLANCE_AGAIN_MS, GLANCE_MS, LocalEngine } from "../../api/local/local-engine.ts";
-import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../lib/docker-api/labels.ts";
+import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../contract/api/labels.ts";
 import { silentLog } from "../../lib/log.ts";
 import { FakeContainerEngine } from "../fakes/container-engine.ts";
 import { eventually } from "../fakes/eventually.ts";

@@ -5,7 +5,7 @@ import { privilegesIn } from "../../api/access/operator-rules.ts";
 import { JsonObject } from "../../api/json-object.ts";
 import { readServiceSpec, serviceSpecJson } from "../../api/translate/service-spec.ts";
 import { readSwarmSpec, swarmSpecJson } from "../../api/translate/swarm-spec.ts";
-import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../lib/options/table.ts";
+import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../contract/options/table.ts";
 import { codec, messageType } from "../../proto/codec.ts";
 import { MetricGateComparison, ServiceDependencyCondition } from "../../proto/generated.ts";
 

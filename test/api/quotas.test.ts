@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
-import { quotaLines, useText, type QuotaRequest } from "../../lib/docker-api/quotas.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { quotaLines, useText, type QuotaRequest } from "../../contract/api/quotas.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { recordedChanges } from "../../manager/changes/recorded-changes.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { redacted } from "../../api/local/secret-variables.ts";
-import { SECRET_ENV_LABEL } from "../../lib/docker-api/labels.ts";
+import { SECRET_ENV_LABEL } from "../../contract/api/labels.ts";
 
 describe("an inspected container", () => {
   const container = (Labels: Record<string, string>) => ({

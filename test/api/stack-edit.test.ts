@@ -19,9 +19,9 @@ import { readStackObjects } from "../../client/stack/stack-objects.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { StackRequest } from "../../lib/docker-api/stack-types.ts";
+import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import type { StackRequest } from "../../contract/api/stack-types.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 
 const DIGEST = `@sha256:${"a".repeat(64)}`;

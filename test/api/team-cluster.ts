@@ -5,7 +5,7 @@ import tls from "node:tls";
 import { send, type Api, type Call } from "../../client/api.ts";
 import { apiOver } from "../../client/transport/open-api.ts";
 import { linked } from "../../lib/abort.ts";
-import type { Role } from "../../lib/routes/route.ts";
+import type { Role } from "../../contract/routes/route.ts";
 import { createTestCa } from "../fakes/certificates.ts";
 import { PocketCluster } from "./pocket-cluster.ts";
 

@@ -3,7 +3,7 @@ import { finished } from "node:stream/promises";
 import { digestOf } from "../../api/access/tokens.ts";
 import { callTo, send, type Api } from "../../client/api.ts";
 import { systemClock } from "../../lib/clock.ts";
-import type { RoleBinding } from "../../lib/docker-api/access-types.ts";
+import type { RoleBinding } from "../../contract/api/access-types.ts";
 import { make } from "../../proto/codec.ts";
 import { TokenPurpose, type AccessTokenSpec } from "../../proto/generated.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";

@@ -6,7 +6,7 @@ import { parseIdentity } from "../../ca/identity.ts";
 import { KeyStore } from "../../ca/key-store.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import { parseUnlockKey } from "../../lib/unlock-key.ts";
+import { parseUnlockKey } from "../../contract/unlock-key.ts";
 import type { TlsMaterial } from "../../proto/node-tls.ts";
 import { createTestCa, type TestCa } from "../fakes/certificates.ts";
 

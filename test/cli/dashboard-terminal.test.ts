@@ -5,7 +5,7 @@ import type { Duplex } from "node:stream";
 import { WebSocket, type ClientOptions } from "ws";
 import type { Call, Api } from "../../client/api.ts";
 import { serveDashboard } from "../../cli/dashboard/serve.ts";
-import { SESSION_LIFETIME_MS } from "../../lib/dashboard-login.ts";
+import { SESSION_LIFETIME_MS } from "../../contract/dashboard-login.ts";
 import type { EndMessage } from "../../dashboard/server/terminal-messages.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { encodeFrame, EXEC_FRAMES } from "../../lib/frames.ts";

@@ -9,7 +9,7 @@ import { openBrowser } from "../../cli/dashboard/open-browser.ts";
 import { serveDashboard } from "../../cli/dashboard/serve.ts";
 import { DashboardServer, OWN_SESSIONS_MAX, SESSIONS_MAX } from "../../dashboard/server/server.ts";
 import { LINK_LIFETIME_MS, Session } from "../../dashboard/server/session.ts";
-import { SESSION_IDLE_MS, SESSION_LIFETIME_MS } from "../../lib/dashboard-login.ts";
+import { SESSION_IDLE_MS, SESSION_LIFETIME_MS } from "../../contract/dashboard-login.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { SimClock } from "../fakes/sim-clock.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { scrubbedLog } from "../../cli/doctor/scrubbed-log.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { openLog } from "../../lib/log.ts";
-import type { Finding, Health } from "../../lib/docker-api/skep-types.ts";
+import type { Finding, Health } from "../../contract/api/skep-types.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm } from "./harness.ts";
 

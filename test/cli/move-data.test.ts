@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { interruptionText } from "../../cli/data/move.ts";
-import type { LeftData } from "../../lib/docker-api/data-types.ts";
+import type { LeftData } from "../../contract/api/data-types.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm, words, type Run, type World } from "./harness.ts";
 import { fillSwarm } from "./objects.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { changedLines, progressLines, redraw } from "../../cli/progress/render.ts";
 import { newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
 import {

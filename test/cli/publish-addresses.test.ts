@@ -5,8 +5,8 @@ import { updateServiceSpec } from "../../cli/spec/update.ts";
 import type { UpdateFlags } from "../../cli/spec/service-flags.ts";
 import { JsonObject } from "../../api/json-object.ts";
 import { readServiceSpec, serviceSpecJson } from "../../api/translate/service-spec.ts";
-import { withPortLabels } from "../../lib/docker-api/port-labels.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { withPortLabels } from "../../contract/api/port-labels.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 
 const publishing = (...flags: readonly string[]): ServiceSpec =>
   withPortLabels({

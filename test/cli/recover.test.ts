@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Manager, RecoveryPlan } from "../../lib/docker-api/skep-types.ts";
+import type { Manager, RecoveryPlan } from "../../contract/api/skep-types.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm, type Run, type World } from "./harness.ts";

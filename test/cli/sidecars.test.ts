@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readService } from "../../client/calls/services.ts";
 import { containerSpecs, hooksIn } from "../../client/views/containers.ts";
-import { containersIn } from "../../lib/docker-api/extra-containers.ts";
+import { containersIn } from "../../contract/api/extra-containers.ts";
 import { splitWords } from "../../lib/words.ts";
 import { openTeamCluster, type TeamCluster } from "../api/team-cluster.ts";
 import { runSwarm } from "./harness.ts";

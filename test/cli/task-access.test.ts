@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import net, { type AddressInfo } from "node:net";
 import { PassThrough } from "node:stream";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { parseForward } from "../../cli/flags/forward.ts";
 import { chooseTask } from "../../client/views/choose-task.ts";
 import { join } from "../../cli/task-access/port-forward.ts";

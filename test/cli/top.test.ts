@@ -10,8 +10,8 @@ import {
   type State,
 } from "../../cli/top/core/state.ts";
 import { displayWidth } from "../../cli/render/width.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { findingsIn, MINUTE, node, NOW, SECOND, service, swarm, task } from "../fakes/lists.ts";
 import { runSwarm } from "./harness.ts";

@@ -7,7 +7,7 @@ import { openTeamCluster, type TeamCluster } from "../api/team-cluster.ts";
 import { runSwarm } from "./harness.ts";
 import { contextPaths } from "../../cli/data/node-build.ts";
 import { readKeptStack } from "../../client/stack/kept-files.ts";
-import { createdPaths } from "../../lib/docker-api/labels.ts";
+import { createdPaths } from "../../contract/api/labels.ts";
 import { isWanted, stateOf } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState } from "../../proto/generated.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
+import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm, type World } from "./harness.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { systemClock, type Clock } from "../../lib/clock.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { NO_NAMES } from "../../client/calls/names.ts";
 import { drainLines } from "../../cli/progress/drain.ts";
 import { FakeDockerApi, type Json } from "../fakes/docker-api.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Client, type Followed, type ServiceSpec, type StackPlan } from "../../client/index.ts";
 import { Mirror } from "../../client/follow/mirror.ts";
 import { call } from "../../tools/demo/api.ts";
-import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { PocketCluster } from "../api/pocket-cluster.ts";
 import { eventually } from "../fakes/eventually.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { hostnameOf, successions, toPromote } from "../../client/hosts/heirs.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
+import type { Node } from "../../contract/api/types.ts";
 
 /** A name that ends with `*` is a manager's. */
 const nodes = (names: string) =>

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { containerSpecs } from "../../client/views/containers.ts";
-import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { runSwarm } from "../cli/harness.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 

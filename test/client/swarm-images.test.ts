@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { swarmImages } from "../../client/views/inventory.ts";
-import type { NodeImage } from "../../lib/docker-api/data-types.ts";
+import type { NodeImage } from "../../contract/api/data-types.ts";
 
 describe("the images of a swarm", () => {
   it("are listed under a name only for the nodes that have that name", () => {

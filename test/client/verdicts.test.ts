@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
 import { Verdicts } from "../../client/stack/verdicts.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { service, task } from "../cli/objects.ts";
 
 /** A service at each second. */

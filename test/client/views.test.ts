@@ -10,8 +10,8 @@ import type {
   ReleaseStatus,
   Service,
   ServiceSpec,
-} from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+} from "../../contract/api/service-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { MINUTE, node, service, swarm, task } from "../fakes/lists.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { addressesOf } from "../../dashboard/core/addresses.ts";
 import { columnsOf, tilesOf, TILES_MAX } from "../../dashboard/core/columns.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Task } from "../../contract/api/types.ts";
 import { changedEntries, changesOf, editable, pairOf } from "../../dashboard/core/pairs.ts";
 import { serviceRows } from "../../dashboard/core/service-rows.ts";
 import { base64Of, fileText } from "../../dashboard/core/text.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Usage, UsagePoint } from "../../lib/docker-api/skep-types.ts";
+import type { Usage, UsagePoint } from "../../contract/api/skep-types.ts";
 import { skipWhere } from "../skip-where.ts";
 import { useCluster } from "../system/cluster.ts";
 import { chromiumPath, isLive, linkOf, openBrowser } from "./open-browser.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Swarm } from "../../client/views/swarm.ts";
 import { objectActions } from "../../dashboard/actions/objects.ts";
-import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import type { SecretOrConfig } from "../../contract/api/types.ts";
 
 describe("the actions for a shared secret", () => {
   it("are offered to its team and to admins, and not to other teams", () => {

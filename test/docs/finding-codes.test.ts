@@ -5,7 +5,7 @@ const read = (file: string) => readFileSync(new URL(`../../${file}`, import.meta
 
 describe("docs/troubleshooting.md", () => {
   it("lists exactly the codes of the type FindingCode", () => {
-    const typed = read("lib/docker-api/finding-codes.ts").match(/(?<=\| ")[\w-]+/g);
+    const typed = read("contract/api/finding-codes.ts").match(/(?<=\| ")[\w-]+/g);
     const table = /^\| code \|.*\n(?:\|.*\n)+/m.exec(read("docs/troubleshooting.md"))?.[0];
     const listed = table?.match(/^\| `[^|]+/gm)?.flatMap((cell) => cell.match(/[\w-]+/g) ?? []);
     assert.ok(typed);

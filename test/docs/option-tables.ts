@@ -1,6 +1,6 @@
 /** Generates the tables of `skep.` options in docs/api.md: `npm run docs`. */
 import path from "node:path";
-import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../lib/options/table.ts";
+import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../contract/options/table.ts";
 import { ROOT } from "./blocks.ts";
 
 export const API_FILE = path.join(ROOT, "docs", "api.md");

@@ -212,7 +212,7 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
       "gets its name after it was read back, and is private to its owner",
     ],
     [
-      "test/lib/sealed-stream.test.ts",
+      "test/contract/sealed-stream.test.ts",
       "opens only with its passphrase, even if that is typed in another form",
     ],
   ],

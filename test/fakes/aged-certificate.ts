@@ -7,7 +7,7 @@ import { systemRandom } from "../../lib/random.ts";
 import { Store } from "../../manager/store/store.ts";
 import type { Cluster } from "../../proto/generated.ts";
 import { replayRaft } from "../../raft/shell/offline/replay.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 
 const YEAR_MS = 365 * 24 * 3_600_000;
 

@@ -14,7 +14,7 @@ import {
   type CsiNodeApi,
 } from "../../proto/generated.ts";
 import type { RpcService } from "../../proto/method.ts";
-import type { ControllerDriver } from "../../manager/volumes/controller-driver.ts";
+import type { ControllerDriver } from "../../manager/cluster-volumes/controller-driver.ts";
 import type { NodeDriver } from "../../worker/volumes/node-driver.ts";
 
 /** What a plugin reports about itself. */

@@ -2,7 +2,7 @@ import { onAbort } from "../../lib/abort.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { VolumeInfo } from "../../proto/generated.ts";
-import type { ControllerDriver } from "../../manager/volumes/controller-driver.ts";
+import type { ControllerDriver } from "../../manager/cluster-volumes/controller-driver.ts";
 import type { NodeDriver, NodeVolumeRequest } from "../../worker/volumes/node-driver.ts";
 
 /** Driver name of all fake storage. */

@@ -1,8 +1,8 @@
 import { diagnose } from "../../api/health/diagnose.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Finding } from "../../contract/api/skep-types.ts";
 import type { Swarm } from "../../client/views/swarm.ts";
-import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { Node, Task } from "../../contract/api/types.ts";
 
 export const NOW = Date.parse("2026-01-01T12:00:00Z");
 export const SECOND = 1_000;

@@ -1,7 +1,7 @@
 /** Off-site repositories for tests that need no restic. */
 import assert from "node:assert/strict";
 import { buffer } from "node:stream/consumers";
-import type { Repository, Snapshot, SnapshotLabel } from "../../lib/offsite/repository.ts";
+import type { Repository, Snapshot, SnapshotLabel } from "../../contract/offsite/repository.ts";
 
 const unexpected = () => assert.fail("this swarm makes no off-site copies");
 

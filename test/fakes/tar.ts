@@ -1,4 +1,4 @@
-import { END, tarMember } from "../../lib/volume-archive/tar-blocks.ts";
+import { END, tarMember } from "../../contract/volume-archive/tar-blocks.ts";
 
 /** A tar archive of a directory with these files, made in memory. */
 export function tarOf(files: Readonly<Record<string, string | Buffer>>): Buffer {

@@ -6,8 +6,8 @@ import { buffer } from "node:stream/consumers";
 import dnsPacket from "dns-packet";
 import fc from "fast-check";
 import { isSwarmError } from "../../lib/errors.ts";
-import { withManifest } from "../../lib/volume-archive/archive.ts";
-import { tarMember } from "../../lib/volume-archive/tar-blocks.ts";
+import { withManifest } from "../../contract/volume-archive/archive.ts";
+import { tarMember } from "../../contract/volume-archive/tar-blocks.ts";
 import { inPieces, tarOf } from "../fakes/tar.ts";
 import { mutated, soup, texts, withOddHeaders, withTarChecksums } from "./generators.ts";
 import {

@@ -1,5 +1,5 @@
 /** Input of any size for each parser. `bench/parsers` measures how its cost grows. */
-import { END, tarMember } from "../../lib/volume-archive/tar-blocks.ts";
+import { END, tarMember } from "../../contract/volume-archive/tar-blocks.ts";
 import { tarOf } from "../fakes/tar.ts";
 import { LARGE_STACKS, times, type Growing } from "./large-stacks.ts";
 import {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { inOrder } from "../../client/stack/order.ts";
-import { nameless } from "../../lib/docker-api/image-archive.ts";
-import { END, tarMember } from "../../lib/volume-archive/tar-blocks.ts";
+import { nameless } from "../../contract/api/image-archive.ts";
+import { END, tarMember } from "../../contract/volume-archive/tar-blocks.ts";
 import { BOMBS, LARGE_STACKS, times } from "./large-stacks.ts";
 import { anImage, readCompose, readImage, readTemplate } from "./parsers.ts";
 

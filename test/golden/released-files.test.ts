@@ -10,8 +10,8 @@ import { currentContext, readContext } from "../../cli/contexts/saved-context.ts
 import { Journal } from "../../client/migrate/journal.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
-import { unsealed } from "../../lib/sealed-stream.ts";
-import { verified, verifyArchive } from "../../lib/volume-archive/archive.ts";
+import { unsealed } from "../../contract/sealed-stream.ts";
+import { verified, verifyArchive } from "../../contract/volume-archive/archive.ts";
 import type { AccessToken } from "../../proto/generated.ts";
 import { ImageRecords } from "../../worker/runtime/docker/images/image-records.ts";
 import { LastOutput } from "../../worker/runtime/docker/last-output.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Docker from "dockerode";
 import { systemClock, type Clock } from "../../lib/clock.ts";
-import type { KeptStack, StackPlan } from "../../lib/docker-api/stack-types.ts";
+import type { KeptStack, StackPlan } from "../../contract/api/stack-types.ts";
 import type { SavedMembership } from "../../node/state-dir.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
 import type { Config, Secret, Service, Task } from "../../proto/generated.ts";

@@ -1,6 +1,6 @@
 /** Tracks the acknowledged rows, and those that the user has given up. It checks disks, never volume records. */
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
-import { isIncomingName } from "../../lib/local-volume.ts";
+import type { Finding } from "../../contract/api/skep-types.ts";
+import { isIncomingName } from "../../contract/local-volume.ts";
 import { demand } from "../sim/violation.ts";
 import { volumeOf, type ClusterNode, type Disk, type ServiceName, type Write } from "./world.ts";
 

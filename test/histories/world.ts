@@ -1,5 +1,5 @@
 /** What a history needs of a cluster. The simulation and the whole machines each implement it. */
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Finding } from "../../contract/api/skep-types.ts";
 
 /** The services of a history, and the volumes that they mount. `side` and `job` share the volume of `db`. */
 export const SERVICES = {

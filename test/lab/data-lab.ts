@@ -5,7 +5,7 @@ import { once } from "node:events";
 import fs from "node:fs";
 import path from "node:path";
 import { createInterface } from "node:readline";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { until } from "../system/until.ts";
 import { librariesOf, makeImageTar } from "./app/image.ts";
 import type { Lab, LabImage, LabOptions } from "./lab.ts";

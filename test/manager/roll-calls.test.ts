@@ -1,7 +1,7 @@
 /** The leader's verdicts, with a follower that watches streams to the nodes, in virtual time. */
 import assert from "node:assert/strict";
 import { abortable } from "../../lib/abort.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { silentLog } from "../../lib/log.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { NodeHealth } from "../../manager/dispatcher/node-health.ts";
@@ -10,7 +10,7 @@ import { NodeStreams } from "../../manager/node-streams.ts";
 import { runRollCalls } from "../../manager/roll-calls.ts";
 import { runController } from "../../manager/store/controller.ts";
 import { Store } from "../../manager/store/store.ts";
-import { CUT_OFF_MESSAGE } from "../../lib/node-conditions.ts";
+import { CUT_OFF_MESSAGE } from "../../contract/node-conditions.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeState } from "../../proto/generated.ts";
 import type { ServedStream } from "../../proto/node-stream/server.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Notice } from "../../lib/docker-api/notify-types.ts";
+import type { Notice } from "../../contract/api/notify-types.ts";
 import { bodyOf, inert, notificationOf } from "../../model/notification.ts";
 
 const PIECES = [

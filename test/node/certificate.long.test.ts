@@ -8,7 +8,7 @@ import { isSealed, isSealedBy, sealKey, unsealKey } from "../../ca/sealed-key.ts
 import { call } from "../../tools/demo/api.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { openLog } from "../../lib/log.ts";
-import { parseUnlockKey, unlockKeyText } from "../../lib/unlock-key.ts";
+import { parseUnlockKey, unlockKeyText } from "../../contract/unlock-key.ts";
 import type { SavedMembership } from "../../node/state-dir.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
 import { isLocked } from "../../raft/shell/keys/keyring.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
-import { SYSTEM_SOCKET, SYSTEM_STATE } from "../../lib/default-paths.ts";
+import { SYSTEM_SOCKET, SYSTEM_STATE } from "../../contract/default-paths.ts";
 import { swarmdCommand, type SwarmdOptions } from "../../node/options.ts";
 import { validate } from "../../node/validate.ts";
 import { blockWith, ROOT } from "../docs/blocks.ts";

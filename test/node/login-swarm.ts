@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { send } from "../../client/api.ts";
 import { apiOver } from "../../client/transport/open-api.ts";
-import type { IdentityProviderRequest } from "../../lib/docker-api/oidc-types.ts";
+import type { IdentityProviderRequest } from "../../contract/api/oidc-types.ts";
 import { openLocalSwarmd } from "../fakes/local-swarmd.ts";
 import { reservePort } from "../fakes/reserve-port.ts";
 

@@ -191,10 +191,10 @@ POST /networks/prune filter
   settings/requests: until label label!
 VolumeCreateRequest
   api/routes/volumes: Labels
-  manager/volumes/csi-controller: Name Driver DriverOpts=parameters
+  manager/cluster-volumes/csi-controller: Name Driver DriverOpts=parameters
 ClusterVolumeSpec
   manager/scheduler/filters: Group Scope Sharing Availability
-  manager/volumes/csi-controller: FsType MountFlags Secrets.Key=secrets Secrets.Secret Requisite Preferred RequiredBytes LimitBytes
+  manager/cluster-volumes/csi-controller: FsType MountFlags Secrets.Key=secrets Secrets.Secret Requisite Preferred RequiredBytes LimitBytes
   worker/volumes/csi-node: BlockVolume=block
 PUT /volumes/{name}
   api/routes/volumes: version

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { SeededRandom } from "../../lib/random.ts";
-import { sealed } from "../../lib/sealed-stream.ts";
+import { sealed } from "../../contract/sealed-stream.ts";
 import { FILES } from "./answers.ts";
 import { FLAG_EFFECTS } from "./flag-effects.ts";
 import { perform } from "./stage.ts";

@@ -10,7 +10,7 @@ import type { Endpoint } from "../../client/transport/endpoint.ts";
 import type { Host } from "../../client/hosts/host.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { stateLabel, WHOLE_TAG } from "../../lib/offsite/snapshots.ts";
+import { stateLabel, WHOLE_TAG } from "../../contract/offsite/snapshots.ts";
 import { contextOf, words, type World } from "../cli/harness.ts";
 import { NOW } from "../cli/objects.ts";
 import { MemoryRepository } from "../fakes/repository.ts";

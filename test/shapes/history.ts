@@ -1,7 +1,7 @@
 /** One history: a shape is deployed, goes through operations and faults, and has to converge when they are over. */
 import { send } from "../../client/api.ts";
-import type { DataOperation } from "../../lib/docker-api/data-types.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { DataOperation } from "../../contract/api/data-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import type { Tally } from "../histories/history.ts";
 import { SimCluster } from "../histories/sim/cluster.ts";
 import type { SimNode } from "../histories/sim/node.ts";

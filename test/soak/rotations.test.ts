@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { systemRandom } from "../../lib/random.ts";
-import { parseUnlockKey } from "../../lib/unlock-key.ts";
+import { parseUnlockKey } from "../../contract/unlock-key.ts";
 import { isLocked, openKeyring } from "../../raft/shell/keys/keyring.ts";
 import { until, useCluster } from "../system/cluster.ts";
 import type { SwarmProcess } from "../system/swarm-process.ts";

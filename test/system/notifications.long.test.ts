@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import type { Notification } from "../../lib/docker-api/notify-types.ts";
+import type { Notification } from "../../contract/api/notify-types.ts";
 import { NOTIFICATIONS_FILE } from "../../node/state-dir.ts";
 import { blocksOf } from "../docs/blocks.ts";
 import { FakeWebhook } from "../fakes/webhook.ts";

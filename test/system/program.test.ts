@@ -3,7 +3,7 @@ import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { openListener } from "../../api/listener.ts";
-import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
+import { SWARMD_NODE_FLAGS } from "../../contract/node-flags.ts";
 import { packageVersion } from "../../lib/package-root.ts";
 import { createTestCa } from "../fakes/certificates.ts";
 import { run, SWARM, SWARMD } from "./swarm-process.ts";

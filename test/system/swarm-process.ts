@@ -3,7 +3,7 @@ import { once } from "node:events";
 import fs from "node:fs";
 import path from "node:path";
 import { systemClock } from "../../lib/clock.ts";
-import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
+import { SWARMD_NODE_FLAGS } from "../../contract/node-flags.ts";
 import { taskFileDirOf } from "../../worker/runtime/task-files.ts";
 import { OWN_ADDRESS } from "../fakes/loopback.ts";
 import { TIMEOUT_FACTOR } from "../fakes/timeouts.ts";

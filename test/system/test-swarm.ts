@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { NodeCondition } from "../../lib/docker-api/types.ts";
+import type { NodeCondition } from "../../contract/api/types.ts";
 import { filters, type NodeJson, type ServiceJson, type TaskJson } from "../../tools/demo/api.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { hostPortText } from "../../lib/host-port.ts";

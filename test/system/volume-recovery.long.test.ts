@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
 import { systemClock } from "../../lib/clock.ts";
-import type { VolumeBackups } from "../../lib/docker-api/data-types.ts";
+import type { VolumeBackups } from "../../contract/api/data-types.ts";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { skipWhere } from "../skip-where.ts";
 import { until, useCluster } from "./cluster.ts";

@@ -3,7 +3,7 @@ import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
 import path from "node:path";
-import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
+import { SWARMD_NODE_FLAGS } from "../../contract/node-flags.ts";
 
 const SWARMD = path.join(import.meta.dirname, "..", "node", "main.js");
 /** The `swarm` command. */

@@ -10,6 +10,6 @@ SKEP_PAGES=$(mktemp -d)
 export SKEP_PAGES
 trap 'rm -rf "$SKEP_PAGES"' EXIT
 # The pages link to files all over the checkout, and keep their places.
-git ls-files -z '*.md' LICENSE docs contrib 'proto/*.proto' tools/demo/compose.yaml lib/routes lib/errors.ts test/docs/security-claims.ts |
+git ls-files -z '*.md' LICENSE docs contrib 'proto/*.proto' tools/demo/compose.yaml contract/routes lib/errors.ts test/docs/security-claims.ts |
   xargs -0 cp --parents --target-directory "$SKEP_PAGES"
 mkdocs build --strict --config-file tools/manual/mkdocs.yml --site-dir "$site"

@@ -1,8 +1,8 @@
 /** Builds the OpenAPI document from the rows of the route table. */
 import assert from "node:assert/strict";
-import type { OpenApi, Operation, Parameter, Schema } from "../../lib/routes/openapi.ts";
-import { splitKey, statusOf, type Route } from "../../lib/routes/route.ts";
-import { SKEP_ROUTES } from "../../lib/routes/skep.ts";
+import type { OpenApi, Operation, Parameter, Schema } from "../../contract/routes/openapi.ts";
+import { splitKey, statusOf, type Route } from "../../contract/routes/route.ts";
+import { SKEP_ROUTES } from "../../contract/routes/skep.ts";
 import type { Row, Rows } from "./schemas.ts";
 
 const HEAD = {

@@ -9,9 +9,9 @@ const ROOT = path.join(import.meta.dirname, "../..");
 
 /** The contents of the generated files, by path. */
 export function generate(): ReadonlyMap<string, string> {
-  const document = documentOf(readRows(path.join(ROOT, "lib/routes/skep.ts")));
+  const document = documentOf(readRows(path.join(ROOT, "contract/routes/skep.ts")));
   return new Map([
-    [path.join(ROOT, "lib/routes/openapi.json"), `${JSON.stringify(document, null, 1)}\n`],
+    [path.join(ROOT, "contract/routes/openapi.json"), `${JSON.stringify(document, null, 1)}\n`],
     [path.join(ROOT, "docs/api-reference.md"), referenceOf(document)],
   ]);
 }

@@ -1,9 +1,9 @@
 /** Renders the OpenAPI document as a page of the manual. */
-import type { OpenApi, Operation, Schema } from "../../lib/routes/openapi.ts";
+import type { OpenApi, Operation, Schema } from "../../contract/routes/openapi.ts";
 
 const HEAD = `# API reference
 
-<!-- Generated from lib/routes/skep.ts by \`npm run codegen\`. Do not edit. -->
+<!-- Generated from contract/routes/skep.ts by \`npm run codegen\`. Do not edit. -->
 
 The routes that Skep adds to Docker's API. [HTTP API](api.md) has the rules that they share. A name that ends with \`?\` is optional.`;
 

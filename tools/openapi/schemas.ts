@@ -8,7 +8,7 @@ import {
   SchemaGenerator,
   ts,
 } from "ts-json-schema-generator";
-import type { Schema } from "../../lib/routes/openapi.ts";
+import type { Schema } from "../../contract/routes/openapi.ts";
 
 /** A row of the table, with the JSON Schemas of its `Shape`. */
 export interface Row extends Partial<Record<"query" | "body" | "response", Schema>> {

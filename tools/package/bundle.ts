@@ -2,7 +2,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { BUNDLE_BIN, BUNDLE_NODE } from "../../cli/install/bundle.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
+import { SWARMD_NODE_FLAGS } from "../../contract/node-flags.ts";
 import { writeManPages } from "./man.ts";
 import type { Runtime } from "./runtime.ts";
 import { runTool } from "./tool.ts";

@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { homedir } from "node:os";
 import path from "node:path";
 import { BUNDLE_BIN } from "../../cli/install/bundle.ts";
-import { defaultPaths, SYSTEM_SOCKET, SYSTEM_STATE } from "../../lib/default-paths.ts";
+import { defaultPaths, SYSTEM_SOCKET, SYSTEM_STATE } from "../../contract/default-paths.ts";
 import { runTool } from "./tool.ts";
 
 interface ManPage {

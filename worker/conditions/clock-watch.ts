@@ -1,4 +1,4 @@
-import { CLOCK_SKEW_MS_MAX, skewText } from "../../lib/node-conditions.ts";
+import { CLOCK_SKEW_MS_MAX, skewText } from "../../contract/node-conditions.ts";
 import type { ClockOffset, SwarmTime } from "../../proto/generated.ts";
 import type { Observation } from "./damper.ts";
 

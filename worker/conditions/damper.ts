@@ -1,4 +1,4 @@
-import { CONDITIONS, type ConditionReason } from "../../lib/node-conditions.ts";
+import { CONDITIONS, type ConditionReason } from "../../contract/node-conditions.ts";
 
 /** A condition that returns within this time of its end is flapping. */
 export const FLAP_WINDOW_MS = 60_000;

@@ -1,6 +1,6 @@
 import type { BaseModules } from "../../lib/base-modules.ts";
 import type { Cancel } from "../../lib/clock.ts";
-import { CONDITIONS } from "../../lib/node-conditions.ts";
+import { CONDITIONS } from "../../contract/node-conditions.ts";
 import { make } from "../../proto/codec.ts";
 import type { NodeCondition } from "../../proto/generated.ts";
 import { Damper, keyOf, type Observation } from "./damper.ts";

@@ -1,6 +1,6 @@
 /** Thresholds for disk and memory pressure. Pure. */
 import { formatBytes } from "../../lib/units.ts";
-import type { ConditionReason } from "../../lib/node-conditions.ts";
+import type { ConditionReason } from "../../contract/node-conditions.ts";
 import { keyOf, type Observation } from "./damper.ts";
 
 const MIB = 2 ** 20;

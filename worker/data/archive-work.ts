@@ -1,8 +1,8 @@
 /** Makes and verifies the archives of direct transfers. For one that it relays, the leader does this itself. */
 import { Readable } from "node:stream";
 import { invalid, SwarmError } from "../../lib/errors.ts";
-import { sealedWithKey } from "../../lib/sealed-stream.ts";
-import { verified, withManifest } from "../../lib/volume-archive/archive.ts";
+import { sealedWithKey } from "../../contract/sealed-stream.ts";
+import { verified, withManifest } from "../../contract/volume-archive/archive.ts";
 import type {
   AccessOutput,
   PackArchiveWork,

@@ -7,7 +7,7 @@ import { createReadStream, existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
-import { parseBackupId } from "../../lib/backup-id.ts";
+import { parseBackupId } from "../../contract/backup-id.ts";
 import { CHUNK_BYTES } from "../../lib/chunks.ts";
 import { replaceFile, syncPath } from "../../lib/durable-file.ts";
 import { isErrnoException } from "../../lib/errno.ts";

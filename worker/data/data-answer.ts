@@ -2,10 +2,10 @@ import { PassThrough, type Readable, type Writable } from "node:stream";
 import { onAbort } from "../../lib/abort.ts";
 import type { BaseModules } from "../../lib/base-modules.ts";
 import { CHUNK_BYTES, chunksOf } from "../../lib/chunks.ts";
-import { pinnedTo } from "../../lib/docker-api/image.ts";
+import { pinnedTo } from "../../contract/api/image.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { failedPrecondition, invalid, messageOf, SwarmError } from "../../lib/errors.ts";
-import { Restic } from "../../lib/offsite/restic.ts";
+import { Restic } from "../../contract/offsite/restic.ts";
 import { write } from "../../lib/stream-write.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import type {
@@ -41,7 +41,7 @@ async function* saveImage(
   store: ImageStore,
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {
-  const { withoutLayers } = await import("../../lib/docker-api/image-archive.ts");
+  const { withoutLayers } = await import("../../contract/api/image-archive.ts");
   const archive = await store.save(image?.id ?? "", signal);
   for await (const stdout of chunksOf(withoutLayers(archive, image?.layers ?? [], knownLayers)))
     yield { kind: "stdout", stdout };

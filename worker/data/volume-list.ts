@@ -3,7 +3,7 @@ import { opendir } from "node:fs/promises";
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { messageOf } from "../../lib/errors.ts";
-import { isAnonymousName } from "../../lib/local-volume.ts";
+import { isAnonymousName } from "../../contract/local-volume.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Random } from "../../lib/random.ts";
 import { highestOf } from "../../model/volume-generations.ts";

@@ -1,5 +1,5 @@
 import { sleep, type Clock } from "../../lib/clock.ts";
-import { containerKey } from "../../lib/docker-api/extra-containers.ts";
+import { containerKey } from "../../contract/api/extra-containers.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
 import { containerNames } from "../../model/containers.ts";

@@ -1,5 +1,5 @@
 import type { Clock } from "../../lib/clock.ts";
-import { PRIVATE_MOUNTS_SCRIPT } from "../../lib/engine-mounts.ts";
+import { PRIVATE_MOUNTS_SCRIPT } from "../../contract/engine-mounts.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { DataPlane } from "./data-plane.ts";

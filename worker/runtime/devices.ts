@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import { isGpuKind } from "../../lib/docker-api/host-access.ts";
+import { isGpuKind } from "../../contract/api/host-access.ts";
 import { invalid } from "../../lib/errors.ts";
 import type { GenericResource } from "../../proto/generated.ts";
 

@@ -1,7 +1,7 @@
 /** The node's check of a task's volumes. It also covers those that the leader has no record of. */
-import { SHARED_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { SHARED_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { boundDirectory, isOnDisk } from "../../lib/local-volume.ts";
+import { boundDirectory, isOnDisk } from "../../contract/local-volume.ts";
 import { mountRefusal, TEAM_ID_LABEL } from "../../model/volume-access.ts";
 import type { Mount, Task } from "../../proto/generated.ts";
 import type { VolumeSettings } from "./volume-options.ts";

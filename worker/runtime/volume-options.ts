@@ -1,6 +1,6 @@
 /** A volume keeps the driver and options that it was created with. This decides what happens when a task asks for others. */
 import { isDeepStrictEqual } from "node:util";
-import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { expand, type TemplateScope } from "../../model/template.ts";
 import { MountType, type Mount, type Task } from "../../proto/generated.ts";
 

@@ -16,7 +16,7 @@ import { basename, dirname, join } from "node:path";
 import { syncPath, syncPathSync } from "../../lib/durable-file.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
-import { incomingName, isReplacedName, replacedName } from "../../lib/local-volume.ts";
+import { incomingName, isReplacedName, replacedName } from "../../contract/local-volume.ts";
 import type { StoredVolume, VolumeStore } from "./node-data.ts";
 
 /** Names of replaced volumes have a resolution of one second. */

@@ -1,6 +1,6 @@
 /** Converts the result of one health examination into input for notifications. */
-import type { Finding } from "../../../lib/docker-api/skep-types.ts";
-import { ruleOf } from "../../../lib/node-conditions.ts";
+import type { Finding } from "../../../contract/api/skep-types.ts";
+import { ruleOf } from "../../../contract/node-conditions.ts";
 import { aboutNode, CLUSTER, SHOW_LOG } from "../check.ts";
 import { diagnose } from "../diagnose.ts";
 import type { Facts } from "../facts.ts";

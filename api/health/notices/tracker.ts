@@ -1,5 +1,5 @@
-import type { Notice } from "../../../lib/docker-api/notify-types.ts";
-import type { Finding } from "../../../lib/docker-api/skep-types.ts";
+import type { Notice } from "../../../contract/api/notify-types.ts";
+import type { Finding } from "../../../contract/api/skep-types.ts";
 import type { Survey } from "./survey.ts";
 
 /** How long a finding must be gone before it is resolved. It doubles each time the finding returns, up to the maximum. */

@@ -1,5 +1,5 @@
 import { send } from "../../../client/api.ts";
-import type { IdentityProvider } from "../../../lib/docker-api/oidc-types.ts";
+import type { IdentityProvider } from "../../../contract/api/oidc-types.ts";
 import { textOf } from "../../../lib/text-file.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";

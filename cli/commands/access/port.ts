@@ -1,5 +1,5 @@
 import { send, type Api } from "../../../client/api.ts";
-import type { AccessPort } from "../../../lib/docker-api/access-types.ts";
+import type { AccessPort } from "../../../contract/api/access-types.ts";
 import { invalid, unavailable } from "../../../lib/errors.ts";
 import { hostPortText, PORT_MAX } from "../../../lib/host-port.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";

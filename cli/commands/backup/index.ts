@@ -1,8 +1,8 @@
 import { PassThrough } from "node:stream";
 import { isSwarmError, messageOf, SwarmError, unavailable } from "../../../lib/errors.ts";
-import type { BackupSummary } from "../../../lib/prove-backup.ts";
+import type { BackupSummary } from "../../../contract/prove-backup.ts";
 import { writeProved } from "../../../lib/proved-file.ts";
-import { sealed, unsealed } from "../../../lib/sealed-stream.ts";
+import { sealed, unsealed } from "../../../contract/sealed-stream.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { write } from "../../../lib/stream-write.ts";
 import { callTo, type Api } from "../../../client/api.ts";

@@ -11,9 +11,9 @@ import { swarmInfo } from "../../../client/hosts/membership.ts";
 import { about } from "../../../client/hosts/until.ts";
 import { ago } from "../../../lib/ago.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
-import type { RepositoryAccess } from "../../../lib/offsite/repository.ts";
-import { Restic } from "../../../lib/offsite/restic.ts";
-import { chooseState, FORMAT_TAG, statesAmong } from "../../../lib/offsite/snapshots.ts";
+import type { RepositoryAccess } from "../../../contract/offsite/repository.ts";
+import { Restic } from "../../../contract/offsite/restic.ts";
+import { chooseState, FORMAT_TAG, statesAmong } from "../../../contract/offsite/snapshots.ts";
 import {
   accessBody,
   addRepositoryFlags,

@@ -1,7 +1,7 @@
 import { send } from "../../../client/api.ts";
 import { operate } from "../../../client/calls/operation.ts";
 import { ago } from "../../../lib/ago.ts";
-import type { Offsite } from "../../../lib/docker-api/offsite-types.ts";
+import type { Offsite } from "../../../contract/api/offsite-types.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import {
   accessBody,

@@ -13,7 +13,7 @@ import {
 } from "../../flags/option.ts";
 import { joinAdvice, type Role } from "../../render/join-advice.ts";
 import { send } from "../../../client/api.ts";
-import type { JoinTokenRequest } from "../../../lib/docker-api/request-types.ts";
+import type { JoinTokenRequest } from "../../../contract/api/request-types.ts";
 
 interface CreateFlags {
   readonly availability?: JoinTokenRequest["Availability"];

@@ -1,5 +1,5 @@
 import { readNetwork, scarcityWarnings } from "../../../client/calls/networks.ts";
-import type { Network } from "../../../lib/docker-api/types.ts";
+import type { Network } from "../../../contract/api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";

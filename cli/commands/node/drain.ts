@@ -1,6 +1,6 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { deadline } from "../../../lib/deadline.ts";
-import type { Node } from "../../../lib/docker-api/types.ts";
+import type { Node } from "../../../contract/api/types.ts";
 import { invalid } from "../../../lib/errors.ts";
 import { setAvailability } from "../../../client/calls/availability.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";

@@ -1,5 +1,5 @@
 import { send } from "../../../client/api.ts";
-import type { Node } from "../../../lib/docker-api/types.ts";
+import type { Node } from "../../../contract/api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { groupFilters, addListFlags, type ListFlags } from "../../flags/list.ts";

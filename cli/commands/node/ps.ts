@@ -1,5 +1,5 @@
 import { readNode } from "../../../client/calls/nodes.ts";
-import type { Task } from "../../../lib/docker-api/types.ts";
+import type { Task } from "../../../contract/api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { forEachName } from "../../verbs/each.ts";

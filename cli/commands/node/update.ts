@@ -1,7 +1,7 @@
 import { SwarmError } from "../../../lib/errors.ts";
 import { readNode, writeNode } from "../../../client/calls/nodes.ts";
 import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
-import type { NodeSpec } from "../../../lib/docker-api/types.ts";
+import type { NodeSpec } from "../../../contract/api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { toMap } from "../../flags/fields.ts";

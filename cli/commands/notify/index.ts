@@ -1,5 +1,5 @@
 import { send } from "../../../client/api.ts";
-import type { ReceiverRequest } from "../../../lib/docker-api/request-types.ts";
+import type { ReceiverRequest } from "../../../contract/api/request-types.ts";
 import { failedPrecondition, invalid } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";

@@ -5,7 +5,7 @@ import { toMap } from "../../flags/fields.ts";
 import { listFlag, textFlag } from "../../flags/option.ts";
 import type { SecretKind } from "../../render/secret-rows.ts";
 import { send } from "../../../client/api.ts";
-import type { BodyOf } from "../../../lib/routes/table.ts";
+import type { BodyOf } from "../../../contract/routes/table.ts";
 
 interface CreateFlags {
   readonly driver?: string;

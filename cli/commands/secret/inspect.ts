@@ -1,5 +1,5 @@
 import { send, type Api } from "../../../client/api.ts";
-import type { SecretOrConfig } from "../../../lib/docker-api/types.ts";
+import type { SecretOrConfig } from "../../../contract/api/types.ts";
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { secretText, type SecretKind } from "../../render/secret-rows.ts";

@@ -1,5 +1,5 @@
 import { send } from "../../../client/api.ts";
-import type { LoadScaling } from "../../../lib/docker-api/skep-types.ts";
+import type { LoadScaling } from "../../../contract/api/skep-types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { scaleText } from "../../render/scale-text.ts";

@@ -1,5 +1,5 @@
 import type { Api } from "../../../client/api.ts";
-import type { Service } from "../../../lib/docker-api/service-types.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
 import { networkNames } from "../../../client/calls/networks.ts";
 import { readService } from "../../../client/calls/services.ts";
 import type { SwarmCommand } from "../../command.ts";

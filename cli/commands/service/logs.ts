@@ -3,7 +3,7 @@ import { invalid } from "../../../lib/errors.ts";
 import { callTo, type Api } from "../../../client/api.ts";
 import { slotOf } from "../../../client/views/task-place.ts";
 import { readTask } from "../../../client/calls/tasks.ts";
-import type { Task } from "../../../lib/docker-api/types.ts";
+import type { Task } from "../../../contract/api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { QuietExit } from "../../exit.ts";
@@ -14,7 +14,7 @@ import { parseLogLine } from "../../../client/logs/line.ts";
 import { openLogNames, type LogNameFlags, type LogNames } from "../../logs/names.ts";
 import { findTarget } from "../../task-access/find-task.ts";
 import { forAllNames } from "../../verbs/each.ts";
-import { type Service } from "../../../lib/docker-api/service-types.ts";
+import { type Service } from "../../../contract/api/service-types.ts";
 
 export interface LogFlags extends LogNameFlags {
   readonly container?: string;

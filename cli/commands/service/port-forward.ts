@@ -1,8 +1,8 @@
 import type { Duplex } from "node:stream";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { callTo, type Api } from "../../../client/api.ts";
-import { CLIENT_HEADER } from "../../../lib/docker-api/extensions.ts";
-import type { Task } from "../../../lib/docker-api/types.ts";
+import { CLIENT_HEADER } from "../../../contract/api/extensions.ts";
+import type { Task } from "../../../contract/api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { parseForward } from "../../flags/forward.ts";

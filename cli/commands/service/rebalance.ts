@@ -1,7 +1,7 @@
 import { failedPrecondition, invalid } from "../../../lib/errors.ts";
 import { send, type Api } from "../../../client/api.ts";
 import { readService } from "../../../client/calls/services.ts";
-import type { TaskMove } from "../../../lib/docker-api/skep-types.ts";
+import type { TaskMove } from "../../../contract/api/skep-types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, textFlag, uintFlag } from "../../flags/option.ts";

@@ -1,4 +1,4 @@
-import type { Service } from "../../../lib/docker-api/service-types.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
 import type { Api } from "../../../client/api.ts";
 import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
 import { readService, writeService } from "../../../client/calls/services.ts";

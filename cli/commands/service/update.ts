@@ -1,6 +1,6 @@
 import { send, type Api } from "../../../client/api.ts";
 import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
-import type { Service } from "../../../lib/docker-api/service-types.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
 import { readService, writeService, type WriteOptions } from "../../../client/calls/services.ts";
 import { apiOf, givenFlags, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";

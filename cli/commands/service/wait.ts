@@ -1,7 +1,7 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { SwarmError } from "../../../lib/errors.ts";
-import type { Service } from "../../../lib/docker-api/service-types.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
 import type { Api } from "../../../client/api.ts";
 import { readService, revisionsIfKept } from "../../../client/calls/services.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";

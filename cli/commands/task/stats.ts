@@ -1,19 +1,19 @@
 import { createInterface } from "node:readline";
-import { containerKey } from "../../../lib/docker-api/extra-containers.ts";
+import { containerKey } from "../../../contract/api/extra-containers.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { send, callTo, type Api } from "../../../client/api.ts";
-import { CLIENT_HEADER } from "../../../lib/docker-api/extensions.ts";
+import { CLIENT_HEADER } from "../../../contract/api/extensions.ts";
 import { readNames } from "../../../client/calls/names.ts";
 import { slotOf } from "../../../client/views/task-place.ts";
 import { tasksOf } from "../../../client/calls/tasks.ts";
-import type { Task } from "../../../lib/docker-api/types.ts";
+import type { Task } from "../../../contract/api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import { listOutputFlag } from "../../flags/output.ts";
 import { isTableFormat, renderListing, type ListOptions } from "../../render/listing.ts";
 import { STATS_LISTING, statsRows, type Measured } from "../../render/stats-rows.ts";
-import type { Sample } from "../../../lib/docker-api/skep-types.ts";
+import type { Sample } from "../../../contract/api/skep-types.ts";
 import { isRunning } from "../../../client/views/choose-task.ts";
 import { findTarget } from "../../task-access/find-task.ts";
 

@@ -1,5 +1,5 @@
 import { send } from "../../../client/api.ts";
-import { CLIENT_HEADER } from "../../../lib/docker-api/extensions.ts";
+import { CLIENT_HEADER } from "../../../contract/api/extensions.ts";
 import { readTask } from "../../../client/calls/tasks.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";

@@ -2,7 +2,7 @@ import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/error
 import { send, ifFound, type Api } from "../../../client/api.ts";
 import { placeOf } from "../../../client/views/task-place.ts";
 import { readTask, tasksOf } from "../../../client/calls/tasks.ts";
-import type { Task } from "../../../lib/docker-api/types.ts";
+import type { Task } from "../../../contract/api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { lastOutput } from "../../progress/advice.ts";

@@ -1,9 +1,9 @@
 import { invalid } from "../../../lib/errors.ts";
 import { writeProved } from "../../../lib/proved-file.ts";
-import { sealed, unsealed } from "../../../lib/sealed-stream.ts";
+import { sealed, unsealed } from "../../../contract/sealed-stream.ts";
 import { write } from "../../../lib/stream-write.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { verifyArchive } from "../../../lib/volume-archive/archive.ts";
+import { verifyArchive } from "../../../contract/volume-archive/archive.ts";
 import { addPassphraseFlag, newPassphrase, type PassphraseFlags } from "../../backup/passphrase.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";

@@ -1,12 +1,12 @@
 import { ago } from "../../../lib/ago.ts";
 import { byName } from "../../../lib/by-name.ts";
-import type { VolumeBackup } from "../../../lib/docker-api/data-types.ts";
-import type { Service } from "../../../lib/docker-api/service-types.ts";
+import type { VolumeBackup } from "../../../contract/api/data-types.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
 import { invalid } from "../../../lib/errors.ts";
 import { writeCopy } from "../../../lib/proved-file.ts";
 import { write } from "../../../lib/stream-write.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { verifyArchive } from "../../../lib/volume-archive/archive.ts";
+import { verifyArchive } from "../../../contract/volume-archive/archive.ts";
 import { openArchive } from "../../backup/open-archive.ts";
 import { addPassphraseFlag, type PassphraseFlags } from "../../backup/passphrase.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";

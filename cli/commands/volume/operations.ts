@@ -2,7 +2,7 @@ import { send } from "../../../client/api.ts";
 import { byTime } from "../../../client/views/by-time.ts";
 import { operationText } from "../../../client/views/data-operation.ts";
 import { ago } from "../../../lib/ago.ts";
-import type { DataOperation } from "../../../lib/docker-api/data-types.ts";
+import type { DataOperation } from "../../../contract/api/data-types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { addFormatFlags } from "../../flags/list.ts";

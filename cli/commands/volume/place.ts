@@ -1,7 +1,7 @@
 import { InvalidArgumentError, type Option } from "commander";
 import type { SwarmCommand } from "../../command.ts";
 import { choiceFlag, textFlag } from "../../flags/option.ts";
-import type { VolumeQuery } from "../../../lib/docker-api/request-types.ts";
+import type { VolumeQuery } from "../../../contract/api/request-types.ts";
 
 /** Selects among volumes with the same name. */
 export interface PlaceFlags {

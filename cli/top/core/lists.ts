@@ -1,7 +1,7 @@
 import { troublesOf } from "../../../client/views/conditions.ts";
 import { counted } from "../../../lib/counted.ts";
-import type { Service } from "../../../lib/docker-api/service-types.ts";
-import type { Node, Task } from "../../../lib/docker-api/types.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
+import type { Node, Task } from "../../../contract/api/types.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { shellWord } from "../../../lib/words.ts";
@@ -18,7 +18,7 @@ import {
   inStateSince,
   type Swarm,
 } from "../../../client/views/swarm.ts";
-import type { Finding } from "../../../lib/docker-api/skep-types.ts";
+import type { Finding } from "../../../contract/api/skep-types.ts";
 import { humanDuration } from "../../../lib/ago.ts";
 import { byName } from "../../../lib/by-name.ts";
 import { OBJECT } from "../../render/listing.ts";

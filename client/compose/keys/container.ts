@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { linesOf } from "../../../lib/text-file.ts";
 import { listOf } from "../document.ts";
 import { readDotEnv } from "../dot-env.ts";

@@ -4,8 +4,8 @@ import {
   GPU_KIND,
   reservedGpus,
   wrongDeviceRule,
-} from "../../../lib/docker-api/host-access.ts";
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+} from "../../../contract/api/host-access.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Value } from "../document.ts";
 import { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";

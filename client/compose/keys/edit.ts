@@ -1,11 +1,11 @@
-import { containersIn } from "../../../lib/docker-api/extra-containers.ts";
-import { entriesOf } from "../../../lib/docker-api/host-access.ts";
+import { containersIn } from "../../../contract/api/extra-containers.ts";
+import { entriesOf } from "../../../contract/api/host-access.ts";
 import type {
   ContainerSpec,
   Mount,
   ServiceSpec,
   TaskTemplate,
-} from "../../../lib/docker-api/service-types.ts";
+} from "../../../contract/api/service-types.ts";
 import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
 

@@ -3,10 +3,10 @@ import {
   INIT_STEPS,
   PRE_START_LABEL,
   type ExtraContainer,
-} from "../../../lib/docker-api/extra-containers.ts";
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
-import { isLocalVolumeMount } from "../../../lib/local-volume.ts";
-import { HOOKS, type Hook } from "../../../lib/options/hooks.ts";
+} from "../../../contract/api/extra-containers.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { isLocalVolumeMount } from "../../../contract/local-volume.ts";
+import { HOOKS, type Hook } from "../../../contract/options/hooks.ts";
 import { containerSpec, wordsOf } from "../container.ts";
 import { environmentOf } from "../environment.ts";
 import { pick } from "../present.ts";

@@ -3,9 +3,9 @@ import {
   NODE_NETWORKS,
   PRIVILEGED_LABEL,
   type HostNamespace,
-} from "../../../lib/docker-api/host-access.ts";
-import { PORT_LABEL_PREFIX } from "../../../lib/docker-api/port-labels.ts";
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+} from "../../../contract/api/host-access.ts";
+import { PORT_LABEL_PREFIX } from "../../../contract/api/port-labels.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { joinedBy } from "../owners.ts";
 import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";

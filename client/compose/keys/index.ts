@@ -1,6 +1,6 @@
 /** The keys of a service that `docker stack deploy` ignores. */
-import { reservedGpus } from "../../../lib/docker-api/host-access.ts";
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import { reservedGpus } from "../../../contract/api/host-access.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
 import { withDnsOptions, withGroups, withLabelFiles } from "./container.ts";

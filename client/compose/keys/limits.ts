@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { parseCpus } from "../../../lib/units.ts";
 import { pick } from "../present.ts";
 import type { Section } from "../section.ts";

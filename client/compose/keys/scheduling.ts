@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { RESTART_CONDITIONS } from "../deploy.ts";
 import type { Section } from "../section.ts";
 import { warnOverruled, withTask } from "./edit.ts";

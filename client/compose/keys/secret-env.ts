@@ -1,5 +1,5 @@
 /** `VARIABLE: secret://NAME` in an environment. */
-import type { SecretReference, ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import type { SecretReference, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
 import { withContainer, withEntries } from "./edit.ts";

@@ -1,4 +1,4 @@
-import type { Privileges, ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import type { Privileges, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
 import { isAllowed, withContainer } from "./edit.ts";

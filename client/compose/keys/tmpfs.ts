@@ -1,6 +1,6 @@
-import { entriesOf, HOST_NAMESPACES_LABEL } from "../../../lib/docker-api/host-access.ts";
-import type { Mount, ServiceSpec } from "../../../lib/docker-api/service-types.ts";
-import { isHarmlessTmpfsOption } from "../../../lib/docker-api/tmpfs.ts";
+import { entriesOf, HOST_NAMESPACES_LABEL } from "../../../contract/api/host-access.ts";
+import type { Mount, ServiceSpec } from "../../../contract/api/service-types.ts";
+import { isHarmlessTmpfsOption } from "../../../contract/api/tmpfs.ts";
 import { filled, pick } from "../present.ts";
 import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";

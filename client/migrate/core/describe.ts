@@ -1,8 +1,8 @@
 /** Turns the answers of Docker's API into the parts of a snapshot. */
 import { byTime } from "../../views/by-time.ts";
 import { isWanted } from "../../views/swarm.ts";
-import type { Service, ServiceSpec } from "../../../lib/docker-api/service-types.ts";
-import type { Network, Port, Task } from "../../../lib/docker-api/types.ts";
+import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { Network, Port, Task } from "../../../contract/api/types.ts";
 import { isJob, type MovedNetwork, type MovedService } from "./snapshot.ts";
 import { copiesOfSlot, onlyHost, recordedHost, type KnownCopies } from "./volumes.ts";
 

@@ -1,12 +1,12 @@
 /** Obstacles to a migration, and warnings about it. */
-import { PRE_START_LABEL, SIDECARS_LABEL } from "../../../lib/docker-api/extra-containers.ts";
+import { PRE_START_LABEL, SIDECARS_LABEL } from "../../../contract/api/extra-containers.ts";
 import { extrasIn } from "../../views/containers.ts";
-import { isDockersTmpfsOption } from "../../../lib/docker-api/tmpfs.ts";
+import { isDockersTmpfsOption } from "../../../contract/api/tmpfs.ts";
 import { STICKY, unpinnedVolumes } from "../../views/volumes.ts";
 import type { Obstacle } from "../../hosts/prerequisites.ts";
-import { isSkepLabel, optionOf } from "../../../lib/options/labels.ts";
-import { SERVICE_OPTIONS } from "../../../lib/options/table.ts";
-import { STACK_LABEL } from "../../../lib/docker-api/labels.ts";
+import { isSkepLabel, optionOf } from "../../../contract/options/labels.ts";
+import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
+import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import {
   constraintsOf,
   dataOf,

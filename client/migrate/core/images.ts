@@ -3,7 +3,7 @@
  * `name@sha256:ID` for the digest of a registry.
  */
 import type { Obstacle } from "../../hosts/prerequisites.ts";
-import { copyTag, pinnedId } from "../../../lib/docker-api/image.ts";
+import { copyTag, pinnedId } from "../../../contract/api/image.ts";
 
 export interface ImageOnHost {
   readonly hostname: string;

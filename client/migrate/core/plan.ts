@@ -1,5 +1,5 @@
 import type { Obstacle } from "../../hosts/prerequisites.ts";
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { notesOf } from "./findings.ts";
 import {

@@ -1,7 +1,7 @@
 /** A snapshot of the swarm to migrate. Nodes and networks are referenced by name, because their ids change. */
-import type { VolumeState } from "../../../lib/docker-api/data-types.ts";
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
-import type { Driver, Ipam, Labels, NodeSpec, SwarmSpec } from "../../../lib/docker-api/types.ts";
+import type { VolumeState } from "../../../contract/api/data-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { Driver, Ipam, Labels, NodeSpec, SwarmSpec } from "../../../contract/api/types.ts";
 
 export type Product = "docker" | "skep";
 

@@ -1,8 +1,8 @@
 /** Turns the parts of a snapshot into requests to the new swarm. */
 import { isDeepStrictEqual } from "node:util";
 import { changeText, specChanges } from "../../views/spec-changes.ts";
-import { TEAM_LABEL } from "../../../lib/docker-api/labels.ts";
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import { TEAM_LABEL } from "../../../contract/api/labels.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import {
   constraintsOf,
   isAboutRole,

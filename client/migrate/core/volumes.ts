@@ -1,6 +1,6 @@
 /** Which hosts have the local volumes of a service, and which of them has the data of a replica. */
 import { localVolumes } from "../../views/volumes.ts";
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { MovedService, VolumeCopy } from "./snapshot.ts";
 
 /** A volume copy, with the replicas that own it according to Skep's records. */

@@ -6,7 +6,7 @@ import { send, type Api } from "../../api.ts";
 import type { Migration } from "../move.ts";
 import { anonymousMounts, SERVICE_NAME } from "../read-swarm.ts";
 import { emptyImage } from "./empty-image.ts";
-import type { ListedContainer } from "../../../lib/docker-api/engine-types.ts";
+import type { ListedContainer } from "../../../contract/api/engine-types.ts";
 
 /** Labels of a holder: the volume, and the container and path at which it was. */
 const VOLUME = "skep.migrate.volume";

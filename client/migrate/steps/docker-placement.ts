@@ -9,7 +9,7 @@ import { forEach } from "../../hosts/each.ts";
 import { changeNode } from "../../hosts/membership.ts";
 import { until } from "../../hosts/until.ts";
 import { deadline } from "../../../lib/deadline.ts";
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { failedPrecondition, messageOf } from "../../../lib/errors.ts";
 import { hasStarted } from "../core/describe.ts";
 import { replicasOf, type MovedNode, type MovedService } from "../core/snapshot.ts";

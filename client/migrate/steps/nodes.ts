@@ -13,7 +13,7 @@ import {
 import { setUp } from "../../hosts/package.ts";
 import type { RemoteHostFacts } from "../../hosts/prerequisites.ts";
 import { about, until } from "../../hosts/until.ts";
-import type { Network, NodeSpec } from "../../../lib/docker-api/types.ts";
+import type { Network, NodeSpec } from "../../../contract/api/types.ts";
 import { unavailable } from "../../../lib/errors.ts";
 import { hostPortText, splitHostPort } from "../../../lib/host-port.ts";
 import { shellWord } from "../../../lib/words.ts";

@@ -6,7 +6,7 @@ import { createService, listServices } from "../../calls/services.ts";
 import { isWanted } from "../../views/swarm.ts";
 import { forEach } from "../../hosts/each.ts";
 import { about, SETTLE_MS, until } from "../../hosts/until.ts";
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { slotsOf } from "../core/describe.ts";
 import { graceMsOf, stoppingOrder } from "../core/plan.ts";
@@ -22,7 +22,7 @@ import {
 import type { Migration } from "../move.ts";
 import { readCopies, readNodes, readSwarm, SERVICE_NAME } from "../read-swarm.ts";
 import { placeInDocker, withReplicas } from "./docker-placement.ts";
-import type { ListedContainer } from "../../../lib/docker-api/engine-types.ts";
+import type { ListedContainer } from "../../../contract/api/engine-types.ts";
 
 /** The new swarm's ids for the objects that specs refer to. */
 export async function newIdsOf(move: Migration, manager: Api): Promise<NewIds> {

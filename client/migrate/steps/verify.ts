@@ -4,7 +4,7 @@ import { readHealth } from "../../calls/health.ts";
 import { isWanted } from "../../views/swarm.ts";
 import { listNodes, readiness } from "../../hosts/membership.ts";
 import { until } from "../../hosts/until.ts";
-import type { Task } from "../../../lib/docker-api/types.ts";
+import type { Task } from "../../../contract/api/types.ts";
 import { isSwarmError, messageOf } from "../../../lib/errors.ts";
 import { hasData, type MovedService } from "../core/snapshot.ts";
 import { specDifferences, specFor, translateSpec } from "../core/translate.ts";

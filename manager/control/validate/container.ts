@@ -11,7 +11,7 @@ import {
   type SecretReference,
   type Driver,
 } from "../../../proto/generated.ts";
-import { HOST_NAMESPACES, wrongDeviceRule } from "../../../lib/docker-api/host-access.ts";
+import { HOST_NAMESPACES, wrongDeviceRule } from "../../../contract/api/host-access.ts";
 import { duplicate, invalid, checkEnum } from "./check.ts";
 import { checkTemplate } from "./template.ts";
 import { ULIMIT_NAMES } from "../../../model/ulimits.ts";

@@ -1,4 +1,4 @@
-import { MAIN_CONTAINER } from "../../../lib/docker-api/extra-containers.ts";
+import { MAIN_CONTAINER } from "../../../contract/api/extra-containers.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { extrasOf, stepContainer } from "../../../model/containers.ts";
 import { serviceSteps } from "../../../model/pre-start.ts";

@@ -1,4 +1,4 @@
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import { formatDuration, NS_PER_MS } from "../../../lib/units.ts";
 import type { Grace } from "../../../proto/generated.ts";
 import { invalid } from "./check.ts";

@@ -1,4 +1,4 @@
-import { wrongDnsName, wrongFileName } from "../../../lib/docker-api/object-rules.ts";
+import { wrongDnsName, wrongFileName } from "../../../contract/api/object-rules.ts";
 import type { Annotations } from "../../../proto/generated.ts";
 import { invalid } from "./check.ts";
 

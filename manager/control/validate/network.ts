@@ -1,5 +1,5 @@
 import ipaddr from "ipaddr.js";
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import { SwarmError, invalid } from "../../../lib/errors.ts";
 import { parseSubnet } from "../../../lib/subnet.ts";
 import type { IpamConfig, NetworkSpec } from "../../../proto/generated.ts";

@@ -1,4 +1,4 @@
-import { parseProbeHeaders, parseProbeTarget } from "../../../lib/options/probe.ts";
+import { parseProbeHeaders, parseProbeTarget } from "../../../contract/options/probe.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { isJob } from "../../../model/workload.ts";
 import type { ServiceSpec } from "../../../proto/generated.ts";

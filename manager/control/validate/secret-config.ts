@@ -1,4 +1,4 @@
-import { BYTES_LIMITS } from "../../../lib/docker-api/object-rules.ts";
+import { BYTES_LIMITS } from "../../../contract/api/object-rules.ts";
 import type { ConfigSpec, Driver, SecretSpec } from "../../../proto/generated.ts";
 import { invalid } from "./check.ts";
 import { checkFileName } from "./names.ts";

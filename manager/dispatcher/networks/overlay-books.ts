@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { COMPOSE_LABEL } from "../../../lib/docker-api/labels.ts";
+import { COMPOSE_LABEL } from "../../../contract/api/labels.ts";
 import { labelOf } from "../../../model/owner.ts";
 import { isLost } from "../../../model/task-state.ts";
 import {

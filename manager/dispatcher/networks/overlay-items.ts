@@ -1,4 +1,4 @@
-import { COMPOSE_LABEL } from "../../../lib/docker-api/labels.ts";
+import { COMPOSE_LABEL } from "../../../contract/api/labels.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   Departure,
@@ -18,7 +18,7 @@ import {
   type Task,
   type TaskSpec,
 } from "../../../proto/generated.ts";
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import { parseSubnet } from "../../../lib/subnet.ts";
 import { currentShare } from "../../../model/release.ts";
 import { countsConnections, holdsClients } from "../../../model/scale.ts";

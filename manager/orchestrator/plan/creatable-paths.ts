@@ -2,8 +2,8 @@
  * Which missing directories a new task may create. One that has ever had data must not be created: the replica would start
  * empty, as after a mount that has failed. In doubt, the node rejects the task and names the path.
  */
-import { cleanPath } from "../../../lib/bind-mount.ts";
-import { createdPaths, MAY_CREATE_LABEL } from "../../../lib/docker-api/labels.ts";
+import { cleanPath } from "../../../contract/bind-mount.ts";
+import { createdPaths, MAY_CREATE_LABEL } from "../../../contract/api/labels.ts";
 import type { VolumeLookup } from "../../../model/volume-copies.ts";
 import type { Annotations, Service, TaskOrigin } from "../../../proto/generated.ts";
 import { isForSpec } from "./update-origin.ts";

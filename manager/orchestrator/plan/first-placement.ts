@@ -1,5 +1,5 @@
 /** Where a replica goes that has no data of its own yet: to the services that it is linked with, or to its filled directory. */
-import { createdPaths, STACK_LABEL } from "../../../lib/docker-api/labels.ts";
+import { createdPaths, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { bindSourcesOf, reportOn, storageAt } from "../../../model/bind-sources.ts";
 import { nodeFits } from "../../../model/constraint.ts";
 import { missingDevices } from "../../../model/devices.ts";

@@ -1,5 +1,5 @@
 /** When to replace a task that was interrupted by its node. */
-import { BRAKE_STEP_MS } from "../../../lib/brake.ts";
+import { BRAKE_STEP_MS } from "../../../contract/brake.ts";
 import { hasEngineFailed } from "../../../model/conditions.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
 import { isAbandoned } from "../../../model/stop-rule.ts";

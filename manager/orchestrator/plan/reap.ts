@@ -1,5 +1,5 @@
 import { newestOf, orderOf } from "../../../model/newest-task.ts";
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import { hasEnded, isWanted, stateOf } from "../../../model/task-state.ts";
 import { isSticky } from "../../../model/volume-binding.ts";
 import { hasStarted, isRecorded } from "../../../model/volume-use.ts";

@@ -1,4 +1,4 @@
-import { stepName } from "../../../lib/docker-api/extra-containers.ts";
+import { stepName } from "../../../contract/api/extra-containers.ts";
 import { timeAsId } from "../../../lib/timeline.ts";
 import { briefDuration, NS_PER_MS } from "../../../lib/units.ts";
 import { awaitsSteps, digestOf } from "../../../model/pre-start.ts";

@@ -1,4 +1,4 @@
-import { conditionText, type ConditionType } from "../../../lib/node-conditions.ts";
+import { conditionText, type ConditionType } from "../../../contract/node-conditions.ts";
 import { refusingConditions } from "../../../model/conditions.ts";
 import type { NodeCondition, Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";

@@ -1,7 +1,7 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { readClocks, type Clock } from "../../../lib/clock.ts";
 import { Timeline } from "../../../lib/timeline.ts";
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import { NodeState, type Node, type RebalanceConfig } from "../../../proto/generated.ts";
 import { runController, type Controller } from "../../store/controller.ts";
 import type { Store } from "../../store/store.ts";

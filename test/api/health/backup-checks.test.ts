@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { diagnose } from "../../../api/health/diagnose.ts";
-import type { DataOperation } from "../../../lib/docker-api/data-types.ts";
-import type { Finding } from "../../../lib/docker-api/skep-types.ts";
-import type { Service } from "../../../lib/docker-api/service-types.ts";
+import type { DataOperation } from "../../../contract/api/data-types.ts";
+import type { Finding } from "../../../contract/api/skep-types.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
 import { at, findingsIn, MINUTE, NOW, SECOND, service, swarm } from "../../fakes/lists.ts";
 
 const HOUR = 60 * MINUTE;

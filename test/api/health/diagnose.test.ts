@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import type { Manager } from "../../../lib/docker-api/skep-types.ts";
-import type { Node } from "../../../lib/docker-api/types.ts";
+import type { Manager } from "../../../contract/api/skep-types.ts";
+import type { Node } from "../../../contract/api/types.ts";
 import { diagnose } from "../../../api/health/diagnose.ts";
 import type { Facts } from "../../../api/health/facts.ts";
 import { dataTools } from "../../../api/health/host-checks.ts";
-import { CUT_OFF_MESSAGE } from "../../../lib/node-conditions.ts";
+import { CUT_OFF_MESSAGE } from "../../../contract/node-conditions.ts";
 
 const NOW = Date.parse("2026-12-24T18:00:00Z");
 const DAY_MS = 24 * 3600 * 1000;

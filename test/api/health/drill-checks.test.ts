@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Service } from "../../../lib/docker-api/service-types.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
 import { at, findingsIn, MINUTE, service, swarm } from "../../fakes/lists.ts";
 
 const HOUR = 60 * MINUTE;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { KeptImage } from "../../../lib/docker-api/data-types.ts";
+import type { KeptImage } from "../../../contract/api/data-types.ts";
 import { findingsIn, service, swarm } from "../../fakes/lists.ts";
 
 function found(Image: string, more: Partial<KeptImage>, state = "ready"): readonly string[] {

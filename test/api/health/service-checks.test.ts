@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Swarm } from "../../../client/views/swarm.ts";
-import { SLOTS_SHOWN_MAX } from "../../../lib/docker-api/extensions.ts";
-import type { ReleaseStatus, Service } from "../../../lib/docker-api/service-types.ts";
+import { SLOTS_SHOWN_MAX } from "../../../contract/api/extensions.ts";
+import type { ReleaseStatus, Service } from "../../../contract/api/service-types.ts";
 import { at, findingsIn, MINUTE, node, SECOND, service, swarm, task } from "../../fakes/lists.ts";
 
 const told = (given: Partial<Swarm>): readonly (readonly string[])[] =>

@@ -1,5 +1,5 @@
 /** Compares two OpenAPI documents from the point of view of a client of the older one. */
-import type { OpenApi, Operation, Schema } from "../../../lib/routes/openapi.ts";
+import type { OpenApi, Operation, Schema } from "../../../contract/routes/openapi.ts";
 
 type Pair<T> = readonly [old: T, now: T];
 type Content = Operation["responses"][string]["content"];

@@ -1,9 +1,9 @@
 /** Checks real responses against the OpenAPI document. */
 import assert from "node:assert/strict";
 import { Ajv2020 } from "ajv/dist/2020.js";
-import { OPENAPI, operationOf, type Schema } from "../../../lib/routes/openapi.ts";
-import { SKEP_ROUTES } from "../../../lib/routes/skep.ts";
-import { matcherOf } from "../../../lib/routes/table.ts";
+import { OPENAPI, operationOf, type Schema } from "../../../contract/routes/openapi.ts";
+import { SKEP_ROUTES } from "../../../contract/routes/skep.ts";
+import { matcherOf } from "../../../contract/routes/table.ts";
 
 interface Received {
   readonly status: number;

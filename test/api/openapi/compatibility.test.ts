@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
-import { OPENAPI, type OpenApi } from "../../../lib/routes/openapi.ts";
+import { OPENAPI, type OpenApi } from "../../../contract/routes/openapi.ts";
 import { breakingChanges } from "./breaking-changes.ts";
 
 const GOLDEN = path.join(import.meta.dirname, "../../golden");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import { OPENAPI, resolved, type Schema } from "../../../lib/routes/openapi.ts";
+import { OPENAPI, resolved, type Schema } from "../../../contract/routes/openapi.ts";
 import { generate } from "../../../tools/openapi/main.ts";
 import { checkResponse } from "./check-response.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { JsonObject } from "../../../api/json-object.ts";
 import { readInput, type RouteInput } from "../../../api/route-input.ts";
-import type { RouteKey } from "../../../lib/routes/table.ts";
+import type { RouteKey } from "../../../contract/routes/table.ts";
 
 const TOKEN = "POST /skep/v1/join-tokens";
 const STACK = "POST /skep/v1/stacks/:name";

@@ -6,11 +6,11 @@ import { hasRole, type Person } from "../../../api/access/person.ts";
 import { send, type Api, type Call } from "../../../client/api.ts";
 import { linked } from "../../../lib/abort.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
-import { SERVICE_OPTIONS } from "../../../lib/options/table.ts";
-import { splitKey } from "../../../lib/routes/route.ts";
-import { ROUTES, type RouteKey } from "../../../lib/routes/table.ts";
+import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
+import { splitKey } from "../../../contract/routes/route.ts";
+import { ROUTES, type RouteKey } from "../../../contract/routes/table.ts";
 import { versionOf } from "../../../manager/store/table.ts";
-import { untilStored } from "../../../manager/data/until-stored.ts";
+import { untilStored } from "../../../manager/node-storage/until-stored.ts";
 import { openTeamCluster, type TeamCluster } from "../team-cluster.ts";
 import {
   OPTION_TRIALS,

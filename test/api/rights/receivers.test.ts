@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { LOCAL } from "../../../api/access/person.ts";
 import { send, type Api } from "../../../client/api.ts";
 import { systemClock } from "../../../lib/clock.ts";
-import type { Notification } from "../../../lib/docker-api/notify-types.ts";
+import type { Notification } from "../../../contract/api/notify-types.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { Notifier } from "../../../node/notify/notifier.ts";
 import { make } from "../../../proto/codec.ts";

@@ -1,7 +1,7 @@
 /** The quick part of matrix.long.test.ts. */
 import assert from "node:assert/strict";
-import { SERVICE_OPTIONS } from "../../../lib/options/table.ts";
-import { ROUTES, type RouteKey } from "../../../lib/routes/table.ts";
+import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
+import { ROUTES, type RouteKey } from "../../../contract/routes/table.ts";
 import { OPTION_TRIALS, ROUTE_TRIALS } from "./trials.ts";
 
 describe("the trials of rights", () => {

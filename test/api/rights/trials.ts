@@ -1,6 +1,6 @@
 /** Who may use each route and option, stated independently of the tables. A new row of those needs a line here. */
 import type { Query } from "../../../client/api.ts";
-import type { RouteKey } from "../../../lib/routes/table.ts";
+import type { RouteKey } from "../../../contract/routes/table.ts";
 import { systemClock } from "../../../lib/clock.ts";
 
 export type Kind = "service" | "task" | "network" | "secret" | "config";
@@ -43,7 +43,7 @@ const ANYONE = view();
 const UNLIMITED = view({ limited: "none" });
 /** These consist of other requests. ownership.test.ts tries them on foreign stacks. */
 const STACK = operate();
-/** The leader limits these to what the team owns: see test/manager/data/team-scope.test.ts. */
+/** The leader limits these to what the team owns: see test/manager/node-storage/team-scope.test.ts. */
 const DATA_LIST = view({ limited: "teams" });
 const DATA_WORK = operate({ needsTeam: true });
 /** receivers.test.ts tries them on those of others. */

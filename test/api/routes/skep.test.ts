@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { NodeLoss } from "../../../lib/docker-api/skep-types.ts";
+import type { NodeLoss } from "../../../contract/api/skep-types.ts";
 import { Departure, NodeState, TaskState } from "../../../proto/generated.ts";
 import { make } from "../../../proto/codec.ts";
 import { createTestCa } from "../../fakes/certificates.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { specChanges, changeText } from "../../../client/views/spec-changes.ts";
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { loadText } from "./load-text.ts";
 
 const files = { "/project/profile.json": '{ "a": 1 }', "/project/labels": '# c\na=1\nb="2"\n' };

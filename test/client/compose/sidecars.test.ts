@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { hooksIn } from "../../../client/views/containers.ts";
-import { containersIn } from "../../../lib/docker-api/extra-containers.ts";
+import { containersIn } from "../../../contract/api/extra-containers.ts";
 import { loadText } from "./load-text.ts";
 
 const file = (web: string, side = "", more = ""): string => `services:

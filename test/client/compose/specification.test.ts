@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { loadText } from "./load-text.ts";
 
 type Options = Parameters<typeof loadText>[1];

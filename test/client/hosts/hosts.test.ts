@@ -11,7 +11,7 @@ import {
   portObstacles,
   type RemoteHostFacts,
 } from "../../../client/hosts/prerequisites.ts";
-import type { Node } from "../../../lib/docker-api/types.ts";
+import type { Node } from "../../../contract/api/types.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 
 const FIT: RemoteHostFacts = {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { Service, ServiceSpec } from "../../../lib/docker-api/service-types.ts";
-import type { Task } from "../../../lib/docker-api/types.ts";
+import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { Task } from "../../../contract/api/types.ts";
 import { describeNetwork, describeService } from "../../../client/migrate/core/describe.ts";
 import type { MovedService } from "../../../client/migrate/core/snapshot.ts";
 import { specDifferences, specFor, translateSpec } from "../../../client/migrate/core/translate.ts";

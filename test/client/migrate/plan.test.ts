@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { planText } from "../../../cli/render/migration-text.ts";
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { blockersOf } from "../../../client/migrate/core/findings.ts";
 import { planOf } from "../../../client/migrate/core/plan.ts";
 import type { Product, Snapshot } from "../../../client/migrate/core/snapshot.ts";

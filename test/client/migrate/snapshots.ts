@@ -1,4 +1,4 @@
-import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { MovedNode, MovedService, Snapshot } from "../../../client/migrate/core/snapshot.ts";
 
 export const aMovedNode = (

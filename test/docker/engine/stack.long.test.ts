@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { call } from "../../../tools/demo/api.ts";
-import type { Service } from "../../../lib/docker-api/service-types.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
 import { PocketCluster } from "../../api/pocket-cluster.ts";
 import { missingForMachines } from "../../lab/image.ts";
 import { skipWhere } from "../../skip-where.ts";

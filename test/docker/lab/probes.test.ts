@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Task } from "../../../lib/docker-api/types.ts";
+import type { Task } from "../../../contract/api/types.ts";
 import { useLab } from "../../lab/lab.ts";
 import { OverlayLab } from "../../lab/overlay-lab.ts";
 import { until } from "../../system/cluster.ts";

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Health, Manager } from "../../../lib/docker-api/skep-types.ts";
+import type { Health, Manager } from "../../../contract/api/skep-types.ts";
 import { useLab } from "../../lab/lab.ts";
 import { until } from "../../system/until.ts";
 import { IMAGE } from "../busybox-image.ts";

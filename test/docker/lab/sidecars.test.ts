@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import path from "node:path";
-import type { Task } from "../../../lib/docker-api/types.ts";
+import type { Task } from "../../../contract/api/types.ts";
 import { blockWith, ROOT } from "../../docs/blocks.ts";
 import { swarm } from "../../lab/data-lab.ts";
 import { useLab } from "../../lab/lab.ts";

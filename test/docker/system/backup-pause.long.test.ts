@@ -4,7 +4,7 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { SIDECARS } from "../../../lib/docker-api/extra-containers.ts";
+import { SIDECARS } from "../../../contract/api/extra-containers.ts";
 import { tryOr } from "../../../lib/errno.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { until, useCluster } from "../../system/cluster.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { SwarmVolumes } from "../../../lib/docker-api/data-types.ts";
-import type { Manager } from "../../../lib/docker-api/skep-types.ts";
+import type { SwarmVolumes } from "../../../contract/api/data-types.ts";
+import type { Manager } from "../../../contract/api/skep-types.ts";
 import { until, useCluster } from "../../system/cluster.ts";
 import { useEngine } from "../engine.ts";
 

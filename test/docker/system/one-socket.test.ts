@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Port } from "../../../lib/docker-api/types.ts";
+import type { Port } from "../../../contract/api/types.ts";
 import { SystemCluster, until } from "../../system/cluster.ts";
 import type { SwarmProcess } from "../../system/swarm-process.ts";
 import { runDocker } from "../docker-cli.ts";

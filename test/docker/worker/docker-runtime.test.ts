@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "../../../lib/clock.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
-import { replacedName } from "../../../lib/local-volume.ts";
+import { replacedName } from "../../../contract/local-volume.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { retry } from "../../../lib/retry.ts";

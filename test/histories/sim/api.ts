@@ -9,7 +9,7 @@ import { JsonText, type Reply } from "../../../api/route.ts";
 import { findRoute } from "../../../api/router.ts";
 import type { Api, Call } from "../../../client/api.ts";
 import { refused } from "../../../client/transport/errors.ts";
-import { ERROR_HEADER } from "../../../lib/docker-api/extensions.ts";
+import { ERROR_HEADER } from "../../../contract/api/extensions.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { CLUSTER_ID } from "../../sim/swarm/cluster.ts";

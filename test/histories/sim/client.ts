@@ -8,7 +8,7 @@ import { stepText } from "../../../client/views/work-progress.ts";
 import type { Facts } from "../../../api/health/facts.ts";
 import { volumes as volumeCheck } from "../../../api/health/volume-checks.ts";
 import type { Clock } from "../../../lib/clock.ts";
-import type { Finding } from "../../../lib/docker-api/skep-types.ts";
+import type { Finding } from "../../../contract/api/skep-types.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make, type Fields } from "../../../proto/codec.ts";

@@ -1,6 +1,6 @@
 /** A node's volumes and backups in memory, and its answers to the leader. It follows worker/data, without tar and rsync. */
 import { SwarmError } from "../../../lib/errors.ts";
-import { incomingName, replacedName } from "../../../lib/local-volume.ts";
+import { incomingName, replacedName } from "../../../contract/local-volume.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   VolumeWorkStep as Step,

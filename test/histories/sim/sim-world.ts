@@ -1,6 +1,6 @@
 /** The simulated cluster as the world of a history of volumes. */
 import { onAbort } from "../../../lib/abort.ts";
-import type { Finding } from "../../../lib/docker-api/skep-types.ts";
+import type { Finding } from "../../../contract/api/skep-types.ts";
 import type { Exploration } from "../explore.ts";
 import type {
   ClusterNode,

@@ -3,7 +3,7 @@ import {
   ACTIVITY_INTERVAL_MS,
   SESSION_IDLE_MS,
   SESSION_LIFETIME_MS,
-} from "../../../lib/dashboard-login.ts";
+} from "../../../contract/dashboard-login.ts";
 import { make } from "../../../proto/codec.ts";
 import { ReadConsistency, TokenPurpose } from "../../../proto/generated.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";

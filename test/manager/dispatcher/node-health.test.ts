@@ -4,7 +4,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { connectAllMs } from "../../../manager/dispatcher/admission.ts";
-import { BRAKE_HOLD_MS, BRAKE_STEP_MS } from "../../../lib/brake.ts";
+import { BRAKE_HOLD_MS, BRAKE_STEP_MS } from "../../../contract/brake.ts";
 import { BRAKE_LINGER_MS } from "../../../manager/dispatcher/brake.ts";
 import { NodeHealth } from "../../../manager/dispatcher/node-health.ts";
 import {

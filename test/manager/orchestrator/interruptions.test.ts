@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { ConditionReason } from "../../../lib/node-conditions.ts";
-import { CONDITIONS } from "../../../lib/node-conditions.ts";
+import type { ConditionReason } from "../../../contract/node-conditions.ts";
+import { CONDITIONS } from "../../../contract/node-conditions.ts";
 import { waitText } from "../../../manager/control/wait-text.ts";
 import { ORCHESTRATORS } from "../../../manager/orchestrator/orchestrators.ts";
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";

@@ -5,8 +5,8 @@ import {
   createdPaths,
   MAY_CREATE_LABEL,
   STACK_LABEL,
-} from "../../../lib/docker-api/labels.ts";
-import { obstacleOn } from "../../../manager/data/replicas.ts";
+} from "../../../contract/api/labels.ts";
+import { obstacleOn } from "../../../manager/node-storage/replicas.ts";
 import { leftDirectoriesOf, storageOf } from "../../../model/task-storage.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeAvailability, NodeState, type Mount } from "../../../proto/generated.ts";

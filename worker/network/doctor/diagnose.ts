@@ -3,8 +3,8 @@ import {
   PRIVATE_MOUNTS_COMMAND,
   PRIVATE_MOUNTS_EFFECT,
   PRIVATE_MOUNTS_REMEDY,
-} from "../../../lib/engine-mounts.ts";
-import type { ConditionReason } from "../../../lib/node-conditions.ts";
+} from "../../../contract/engine-mounts.ts";
+import type { ConditionReason } from "../../../contract/node-conditions.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   FindingLevel,

@@ -1,4 +1,4 @@
-import type { ConditionReason } from "../../../lib/node-conditions.ts";
+import type { ConditionReason } from "../../../contract/node-conditions.ts";
 import type { NetworkFinding } from "../../../proto/generated.ts";
 import type { Observation } from "../../conditions/damper.ts";
 

@@ -7,7 +7,7 @@ import { sleep, type Clock } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { messageOf, unavailable } from "../../../lib/errors.ts";
-import { FABRIC_NODE_FLAGS } from "../../../lib/node-flags.ts";
+import { FABRIC_NODE_FLAGS } from "../../../contract/node-flags.ts";
 import { buildVersion } from "../../../lib/version.ts";
 import { namespaceOf } from "../../runtime/proc.ts";
 import { Detached } from "../keeper.ts";

@@ -5,7 +5,7 @@ import {
   PRIVATE_MOUNTS,
   PRIVATE_MOUNTS_EFFECT,
   PRIVATE_MOUNTS_REMEDY,
-} from "../../../lib/engine-mounts.ts";
+} from "../../../contract/engine-mounts.ts";
 import { failedPrecondition, messageOf, unavailable } from "../../../lib/errors.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
 import { isEncrypted } from "../../../model/overlay.ts";

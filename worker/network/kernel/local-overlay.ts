@@ -1,5 +1,5 @@
 import { isIP, isIPv4, isIPv6 } from "node:net";
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import { isEncrypted } from "../../../model/overlay.ts";
 import type { OverlayNode } from "../../../proto/generated.ts";
 import type { Overlay } from "../overlays.ts";

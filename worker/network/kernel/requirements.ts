@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
-import { installAdvice } from "../../../lib/host-advice.ts";
-import { localPackageManager } from "../../../lib/local-package-manager.ts";
+import { installAdvice } from "../../../contract/host-advice.ts";
+import { localPackageManager } from "../../../contract/local-package-manager.ts";
 import { IPV4, IPV6, type Family } from "./family.ts";
 import { FABRIC_TABLE } from "./nft/fabric-table.ts";
 import { HOST_TABLE } from "./nft/host-table.ts";

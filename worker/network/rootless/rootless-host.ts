@@ -1,5 +1,5 @@
 import type { Clock } from "../../../lib/clock.ts";
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { splitHostPort } from "../../../lib/host-port.ts";
 import type { Underlay } from "../kernel/devices/devices.ts";

@@ -1,7 +1,7 @@
-import { CONTAINER_LABEL, containerKey } from "../../../lib/docker-api/extra-containers.ts";
+import { CONTAINER_LABEL, containerKey } from "../../../contract/api/extra-containers.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import type { ContainerCreateOptions, HealthConfig as EngineHealth } from "dockerode";
-import { NODE_ID_LABEL, TASK_ID_LABEL, SECRET_ENV_LABEL } from "../../../lib/docker-api/labels.ts";
+import { NODE_ID_LABEL, TASK_ID_LABEL, SECRET_ENV_LABEL } from "../../../contract/api/labels.ts";
 import { failedPrecondition, invalid } from "../../../lib/errors.ts";
 import type { ContainerSpec, HealthConfig, Task } from "../../../proto/generated.ts";
 import { slotOf, taskName } from "../../../model/task-name.ts";
@@ -12,7 +12,7 @@ import { expand, type TemplateScope } from "../../../model/template.ts";
 import { networkMode, UNJOINED, type ContainerNetworks } from "./container-networks.ts";
 import { portBindings, toHostConfig } from "./host-config.ts";
 import { toMounts, toTmpfs } from "./mounts.ts";
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import { secretValue, targetOf, variableOf } from "../../../model/secret-env.ts";
 
 /** The container spec of a task. Throws `failed-precondition` if the task is of another kind. */

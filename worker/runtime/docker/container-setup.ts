@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import type Docker from "dockerode";
 import type { ContainerCreateOptions, ContainerInspectInfo } from "dockerode";
 import { abortable } from "../../../lib/abort.ts";
-import { TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
+import { TASK_ID_LABEL } from "../../../contract/api/labels.ts";
 import {
   failedPrecondition,
   invalid,

@@ -4,7 +4,7 @@ import { abortable, onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
 import { every, type Clock } from "../../../lib/clock.ts";
 import { messageOf, unavailable, onCode } from "../../../lib/errors.ts";
-import { SECRET_ENV_LABEL } from "../../../lib/docker-api/labels.ts";
+import { SECRET_ENV_LABEL } from "../../../contract/api/labels.ts";
 import { quoteCheck, WITHHELD } from "../check-output.ts";
 import type { TaskExit } from "../runtime.ts";
 import { engineCall, isShortage } from "./engine-client.ts";

@@ -3,7 +3,7 @@ import type Docker from "dockerode";
 import { onAbort } from "../../../lib/abort.ts";
 import type { BaseModules } from "../../../lib/base-modules.ts";
 import { every, sleep } from "../../../lib/clock.ts";
-import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
+import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../contract/api/labels.ts";
 import { messageOf } from "../../../lib/errors.ts";
 import { engineCall } from "./engine-client.ts";
 

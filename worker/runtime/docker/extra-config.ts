@@ -1,8 +1,8 @@
 /** How a sidecar or an init step differs from the main container of its task. */
 import { posix } from "node:path";
 import type { ContainerCreateOptions, ContainerInspectInfo, MountSettings } from "dockerode";
-import { CONTAINER_LABEL } from "../../../lib/docker-api/extra-containers.ts";
-import { isAnonymousName } from "../../../lib/local-volume.ts";
+import { CONTAINER_LABEL } from "../../../contract/api/extra-containers.ts";
+import { isAnonymousName } from "../../../contract/local-volume.ts";
 import { stepContainer } from "../../../model/containers.ts";
 import { registryAuthFor } from "../../../model/registry-logins.ts";
 import { make } from "../../../proto/codec.ts";

@@ -1,5 +1,5 @@
 import type { ContainerInspectInfo, DeviceRequest, HostConfig } from "dockerode";
-import type { HostNamespace } from "../../../lib/docker-api/host-access.ts";
+import type { HostNamespace } from "../../../contract/api/host-access.ts";
 import { isRestricted } from "../../../model/restricted-ports.ts";
 import { PortProtocol, PublishMode, type TaskSpec } from "../../../proto/generated.ts";
 import type {

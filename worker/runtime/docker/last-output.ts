@@ -1,7 +1,7 @@
 import { mkdir, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { deadline } from "../../../lib/deadline.ts";
-import { taskIdOf } from "../../../lib/docker-api/extra-containers.ts";
+import { taskIdOf } from "../../../contract/api/extra-containers.ts";
 import { replaceFile } from "../../../lib/durable-file.ts";
 import { onErrno } from "../../../lib/errno.ts";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";

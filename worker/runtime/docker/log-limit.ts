@@ -1,7 +1,7 @@
 import type Docker from "dockerode";
 import type { ContainerCreateOptions } from "dockerode";
 import { abortable } from "../../../lib/abort.ts";
-import { NODE_ID_LABEL } from "../../../lib/docker-api/labels.ts";
+import { NODE_ID_LABEL } from "../../../contract/api/labels.ts";
 import { isRetryable, isSwarmError } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
 import { engineCall } from "./engine-client.ts";

@@ -8,7 +8,7 @@ import type {
   MountType,
 } from "dockerode";
 import type Docker from "dockerode";
-import { createdPaths, MAY_CREATE_LABEL } from "../../../lib/docker-api/labels.ts";
+import { createdPaths, MAY_CREATE_LABEL } from "../../../contract/api/labels.ts";
 import { make } from "../../../proto/codec.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { MountType as Type, type Mount } from "../../../proto/generated.ts";

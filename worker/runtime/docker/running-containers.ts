@@ -1,5 +1,5 @@
 import { linked, onAbort } from "../../../lib/abort.ts";
-import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
+import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../contract/api/labels.ts";
 import { engineCall } from "./engine-client.ts";
 import { ALL_SUBJECTS, type EngineEvents, type EngineModules } from "./engine-events.ts";
 

@@ -1,5 +1,5 @@
 /** Tells a proxy in front of the main container from a sidecar that the main container needs until its end. */
-import { parseProbeTarget } from "../../../lib/options/probe.ts";
+import { parseProbeTarget } from "../../../contract/options/probe.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { TableSocket } from "../listened-ports.ts";
 

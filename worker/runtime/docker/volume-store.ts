@@ -1,7 +1,7 @@
 import type Docker from "dockerode";
 import type { ContainerInfo } from "dockerode";
-import { TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
-import { boundDirectory, isAnonymousName, isOnDisk } from "../../../lib/local-volume.ts";
+import { TASK_ID_LABEL } from "../../../contract/api/labels.ts";
+import { boundDirectory, isAnonymousName, isOnDisk } from "../../../contract/local-volume.ts";
 import type { StoredVolume, VolumeStore } from "../node-data.ts";
 import { engineCall, engineCallIfFound } from "./engine-client.ts";
 

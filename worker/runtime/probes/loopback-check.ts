@@ -1,4 +1,4 @@
-import { parseProbeTarget } from "../../../lib/options/probe.ts";
+import { parseProbeTarget } from "../../../contract/options/probe.ts";
 import { effectiveContainers } from "../../../model/containers.ts";
 import { isAvailable } from "../../../model/task-state.ts";
 import { PortProtocol, type Task } from "../../../proto/generated.ts";

@@ -1,11 +1,11 @@
 /** Turns the results of single probes into a verdict. */
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import {
   parseProbeHeaders,
   parseProbeTarget,
   type ProbeHeader,
   type ProbeTarget,
-} from "../../../lib/options/probe.ts";
+} from "../../../contract/options/probe.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import type { Probe } from "../../../proto/generated.ts";
 

@@ -5,7 +5,7 @@ import type { HealthConfig } from "../../../proto/generated.ts";
 import { signalGroup } from "../proc.ts";
 import { quoteCheck } from "../check-output.ts";
 import type { CommandLine } from "./sandbox.ts";
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import { spawn } from "../../../lib/spawn.ts";
 
 /** Maximum characters kept of a check's output; the rest is discarded. */

@@ -1,4 +1,4 @@
-import { DEFAULT_CAPABILITIES, isNamespacedSysctl } from "../../../lib/docker-api/host-access.ts";
+import { DEFAULT_CAPABILITIES, isNamespacedSysctl } from "../../../contract/api/host-access.ts";
 import { invalid } from "../../../lib/errors.ts";
 import { ULIMIT_NAMES } from "../../../model/ulimits.ts";
 import type { Ulimit } from "../../../proto/generated.ts";

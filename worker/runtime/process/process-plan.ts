@@ -1,7 +1,7 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { constants as os } from "node:os";
 import { isAbsolute } from "node:path";
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import { failedPrecondition, invalid, SwarmError } from "../../../lib/errors.ts";
 import { refusalOfProcess } from "../../../model/native-network.ts";
 import { asksForRootOrGroups } from "../../../model/confinement.ts";

@@ -2,7 +2,7 @@ import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync } from "nod
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { SwarmError } from "../../../lib/errors.ts";
-import { boundDirectory, isOnDisk } from "../../../lib/local-volume.ts";
+import { boundDirectory, isOnDisk } from "../../../contract/local-volume.ts";
 import type { MountVolumeOptions, Task } from "../../../proto/generated.ts";
 import type { StoredVolume, VolumeStore } from "../node-data.ts";
 import type { Identity } from "../identity.ts";

@@ -1,6 +1,6 @@
 /** Faults of the managers and of the paths to them. What Skep reports is compared with what happens (docs/testing.md). */
 import assert from "node:assert/strict";
-import type { Finding, Health } from "../../../../lib/docker-api/skep-types.ts";
+import type { Finding, Health } from "../../../../contract/api/skep-types.ts";
 import { useLab } from "../../../lab/lab.ts";
 import { until } from "../../../system/until.ts";
 import { IMAGE } from "../../busybox-image.ts";

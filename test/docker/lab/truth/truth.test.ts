@@ -1,6 +1,6 @@
 /** After each fault of a table, what Skep reports is compared with what an observer finds (docs/testing.md). */
 import assert from "node:assert/strict";
-import type { Finding, Health } from "../../../../lib/docker-api/skep-types.ts";
+import type { Finding, Health } from "../../../../contract/api/skep-types.ts";
 import { useLab } from "../../../lab/lab.ts";
 import { until } from "../../../system/until.ts";
 import { IMAGE } from "../../busybox-image.ts";

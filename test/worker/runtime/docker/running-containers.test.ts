@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import type Docker from "dockerode";
-import { TASK_ID_LABEL } from "../../../../lib/docker-api/labels.ts";
+import { TASK_ID_LABEL } from "../../../../contract/api/labels.ts";
 import { silentLog } from "../../../../lib/log.ts";
 import type { EventListener } from "../../../../worker/runtime/docker/engine-events.ts";
 import { watchRunning } from "../../../../worker/runtime/docker/running-containers.ts";

@@ -1,4 +1,4 @@
-import { SHARED_LABEL, STACK_LABEL } from "../../../../lib/docker-api/labels.ts";
+import { SHARED_LABEL, STACK_LABEL } from "../../../../contract/api/labels.ts";
 import type { OverlayTask } from "../../../../proto/generated.ts";
 import type { OverlayDelta, OverlayMaps } from "../../overlays.ts";
 import { OverlayNames } from "./overlay-names.ts";

@@ -14,7 +14,7 @@ import {
   configsOf,
   DOCUMENT_BYTES_MAX,
   type ReadBlob,
-} from "../../../../lib/docker-api/image-config.ts";
+} from "../../../../contract/api/image-config.ts";
 import {
   aliasTag,
   copyTag,
@@ -22,7 +22,7 @@ import {
   nameIn,
   pinnedId,
   splitTag,
-} from "../../../../lib/docker-api/image.ts";
+} from "../../../../contract/api/image.ts";
 import { isErrnoException } from "../../../../lib/errno.ts";
 import { Limit } from "../../../../lib/limit.ts";
 import { make } from "../../../../proto/codec.ts";
@@ -178,7 +178,7 @@ export class EngineImages {
   /** Fallback without access to containerd's files. It outlives an aborted caller, so the next gets the result. */
   #scan(id: string): Promise<string> {
     const read = async ({ signal } = new AbortController()): Promise<string> => {
-      const { documentsIn } = await import("../../../../lib/docker-api/image-archive.ts");
+      const { documentsIn } = await import("../../../../contract/api/image-archive.ts");
       const documents = await engineCall(
         async () => documentsIn(await this.save(id, signal)),
         signal,

@@ -3,7 +3,7 @@ import type Docker from "dockerode";
 import type { BaseModules } from "../../../../lib/base-modules.ts";
 import { readClocks, sleep } from "../../../../lib/clock.ts";
 import { deadline } from "../../../../lib/deadline.ts";
-import { isCopyTag } from "../../../../lib/docker-api/image.ts";
+import { isCopyTag } from "../../../../contract/api/image.ts";
 import { isSwarmError } from "../../../../lib/errors.ts";
 import { make } from "../../../../proto/codec.ts";
 import type { FindUnneeded } from "../../node-data.ts";

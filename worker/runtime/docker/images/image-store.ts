@@ -1,8 +1,8 @@
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { BoundedMap } from "../../../../lib/bounded-map.ts";
-import { configsOf, Documents } from "../../../../lib/docker-api/image-config.ts";
-import { aliasTag, copyTag, isCopyTag, pinnedTo } from "../../../../lib/docker-api/image.ts";
+import { configsOf, Documents } from "../../../../contract/api/image-config.ts";
+import { aliasTag, copyTag, isCopyTag, pinnedTo } from "../../../../contract/api/image.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../../lib/errors.ts";
 import { make } from "../../../../proto/codec.ts";
 import type { BuildImageWork, LoadImageWork, NodeImage } from "../../../../proto/generated.ts";
@@ -147,7 +147,7 @@ export class EngineImageStore implements ImageStore {
     signal: AbortSignal,
   ): Promise<string> {
     const { docker } = this.#modules;
-    const { nameless } = await import("../../../../lib/docker-api/image-archive.ts");
+    const { nameless } = await import("../../../../contract/api/image-archive.ts");
     const body = nameless(archive, documents);
     const broken = new Promise<never>((_, reject) => body.once("error", reject));
     const options = { quiet: true, abortSignal: signal };

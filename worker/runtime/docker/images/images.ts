@@ -2,7 +2,7 @@ import type Docker from "dockerode";
 import type { ImageInspectInfo } from "dockerode";
 import { abortable, cancelled } from "../../../../lib/abort.ts";
 import type { BaseModules } from "../../../../lib/base-modules.ts";
-import { pinnedId } from "../../../../lib/docker-api/image.ts";
+import { pinnedId } from "../../../../contract/api/image.ts";
 import { isSwarmError, unavailable } from "../../../../lib/errors.ts";
 import type { NodeImage } from "../../../../proto/generated.ts";
 import type { FindUnneeded, ObtainImage } from "../../node-data.ts";

@@ -1,0 +1,70 @@
+/** A repository for off-site copies, and what Skep needs of it. */
+import { invalid } from "../../lib/errors.ts";
+
+export interface RepositoryAccess {
+  readonly repository: string;
+  readonly password: string;
+  readonly env: Readonly<Record<string, string>>;
+}
+
+/** What a snapshot is found by. Each of Skep's has one file. */
+export interface SnapshotLabel {
+  readonly host: string;
+  readonly file: string;
+  readonly tags: readonly string[];
+}
+
+export interface Snapshot extends SnapshotLabel {
+  readonly id: string;
+}
+
+export interface Repository {
+  /** Throws `not-found` if there is no repository at that place, and another error if it cannot be opened. */
+  open(signal: AbortSignal): Promise<void>;
+  create(signal: AbortSignal): Promise<void>;
+  list(tag: string, signal: AbortSignal): Promise<readonly Snapshot[]>;
+  /** If this process dies meanwhile, a snapshot with only the beginning of `content` may be left. */
+  save(
+    label: SnapshotLabel,
+    content: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<Snapshot>;
+  read(snapshot: Pick<Snapshot, "id" | "file">, signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /** The snapshots get new IDs. */
+  addTag(tag: string, ids: readonly string[], signal: AbortSignal): Promise<void>;
+  forget(ids: readonly string[], signal: AbortSignal): Promise<void>;
+  /** Deletes the data of forgotten snapshots, and checks that the others have theirs. */
+  pruneAndCheck(signal: AbortSignal): Promise<void>;
+}
+
+export type OpenRepository = (access: RepositoryAccess) => Repository;
+
+const ACCESS_CHARS_MAX = 64 << 10;
+
+/** The variables of restic's backends. Others could make it run another program, or use another repository. */
+const VARIABLE =
+  /^((AWS|AZURE|B2|GOOGLE|OS|RCLONE|ST|RESTIC_AWS|RESTIC_REST)_\w+|RESTIC_(CACERT|CACHE_DIR|COMPRESSION|PACK_SIZE|TLS_CLIENT_CERT)|(HTTPS?|NO)_PROXY)$/;
+
+function problemOf(access: RepositoryAccess): string {
+  const { repository, password, env } = access;
+  if (JSON.stringify(access).length > ACCESS_CHARS_MAX)
+    return `the repository's settings are larger than ${ACCESS_CHARS_MAX >> 10} KiB`;
+  if ([repository, password, ...Object.values(env)].some((text) => text.includes("\0")))
+    return "the repository's settings contain a zero byte";
+  // A relative path would mean another directory to each program.
+  if (!/^(\/|local:\/|(?!local:)[a-z][a-z0-9]+:.)/.test(repository))
+    return "invalid repository: use one of restic's, such as s3:https://HOST/BUCKET or sftp:USER@HOST:/PATH, or an absolute path";
+  if (/:\/\/[^/@]*:[^/]*@/.test(repository))
+    return "the repository's address is shown to users, so it must not contain a password: give the credentials with --env-file";
+  if (password === "") return "the repository's password is empty";
+  const other = Object.keys(env).find((name) => !VARIABLE.test(name));
+  return other === undefined
+    ? ""
+    : `${other} is not a variable of restic's backends, such as AWS_ACCESS_KEY_ID: remove it from the --env-file`;
+}
+
+/** Throws `invalid` unless the settings can be passed to restic. */
+export function checkAccess(access: RepositoryAccess): void {
+  const problem = problemOf(access);
+  if (problem !== "") throw invalid(problem);
+}

@@ -1,0 +1,60 @@
+import { constants, setPriority } from "node:os";
+import { Readable, type Writable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { isErrnoException } from "../lib/errno.ts";
+import { invalid } from "../lib/errors.ts";
+import { startProgram } from "../lib/run-program.ts";
+
+/** The unencrypted description of a backup. */
+export interface BackupOrigin {
+  readonly clusterId: string;
+  /** Milliseconds since the epoch. */
+  readonly takenAtMs: number;
+  /** The manager that made the backup. */
+  readonly nodeId: string;
+  readonly hostname: string;
+  /** Addresses of the managers, `host:port`. */
+  readonly managers: readonly string[];
+  /** Raft index of the last change in the backup. */
+  readonly index: number;
+  /**
+   * Whether the backup contains everything that was committed when it was made. Without a quorum this is unknown;
+   * the backup then contains the state of one manager.
+   */
+  readonly isCurrent: boolean;
+}
+
+export interface BackupSummary extends BackupOrigin {
+  /** Number of objects of each kind: node, service, task … */
+  readonly objects: Readonly<Record<string, number>>;
+}
+
+/**
+ * Verifies a backup by restoring it in memory, in a separate process of low priority, so that this process needs
+ * neither the memory nor the time.
+ * @param swarmd the swarmd program and its first arguments
+ * @param backup unencrypted
+ * @throws SwarmError `invalid` when it cannot be restored, with the reason
+ */
+export async function proveBackup(
+  swarmd: readonly string[],
+  backup: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): Promise<BackupSummary> {
+  signal.throwIfAborted();
+  let out = "";
+  const command = [...swarmd, "verify-backup"];
+  const { child, messages, exit } = startProgram(command, { signal }, (text) => (out += text));
+  try {
+    if (child.pid !== undefined) setPriority(child.pid, constants.priority.PRIORITY_LOW);
+    await pipeline(Readable.from(backup), child.stdin as Writable).catch((error: unknown) => {
+      // The process stops reading when it finds an error.
+      if (!isErrnoException(error, "EPIPE", "ECONNRESET")) throw error;
+    });
+    if ((await exit) === 0) return JSON.parse(out) as BackupSummary;
+    const reason = messages().replace(/^swarmd: /, "");
+    throw invalid(reason || "the backup could not be verified: swarmd was terminated");
+  } finally {
+    child.kill();
+  }
+}

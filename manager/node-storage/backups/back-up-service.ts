@@ -1,0 +1,141 @@
+/** One attempt at the backup of a service: a set for each replica, one after the other. */
+import { ID_PRECISION_MS } from "../../../contract/backup-id.ts";
+import { sleep } from "../../../lib/clock.ts";
+import { failedPrecondition, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { shellWord } from "../../../lib/words.ts";
+import { nameOf } from "../../../model/owner.ts";
+import { copyId } from "../../../model/volume-copies.ts";
+import { make } from "../../../proto/codec.ts";
+import type { AccessInput, DataOperation, ReachApi, Service } from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
+import type { Transaction } from "../../store/transaction.ts";
+import { isBusy } from "../leases.ts";
+import type { DataModules } from "../modules.ts";
+import { untilConfirmed } from "../records/until-confirmed.ts";
+import { TEXT_CHARS_MAX, withWarning, type Attempt } from "./attempt.ts";
+import { readCatalog } from "./catalog.ts";
+import type { Exec } from "./command.ts";
+import { hasEnded } from "./operation-table.ts";
+import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
+import { ScheduledSet } from "./store-set.ts";
+
+export interface SwarmState {
+  readonly backUp: (signal: AbortSignal) => Promise<AsyncIterable<Uint8Array>>;
+  /** Throws unless a backup can be restored. */
+  readonly prove: (backup: AsyncIterable<Uint8Array>, signal: AbortSignal) => Promise<unknown>;
+}
+
+export interface LeaderParts {
+  /** This manager. */
+  readonly nodeId: string;
+  /** Runs commands in tasks, and records them in the audit log. */
+  readonly taskAccess: Pick<ReachApi, "open">;
+  readonly state: SwarmState;
+}
+
+function execFor(service: Service, { nodeId, taskAccess }: LeaderParts, signal: AbortSignal): Exec {
+  const caller = { nodeId, role: "manager", clusterId: "", addr: "" } as const;
+  return (_, ask) => {
+    async function* inputs(): AsyncIterable<AccessInput> {
+      yield { kind: "ask", ask: { ...ask, client: `backup schedule of ${nameOf(service)}` } };
+    }
+    return taskAccess.open(inputs(), { caller, signal });
+  };
+}
+
+function mustHaveNode(view: StoreView, { nodeId, volumes: [volume] }: ReplicaVolumes): void {
+  if (!volume || view.node.get(nodeId)) return;
+  const hostname = view.volumeCopy.get(copyId(nodeId, volume))?.hostname || nodeId;
+  const text = `volume ${volume.name} is on node ${hostname}, which was removed. Next: swarm volume recover ${shellWord(hostname)}`;
+  throw failedPrecondition(text);
+}
+
+/** Whether a restore of the service may make another attempt, which needs the set that it began with. */
+function isBeingRestored(view: StoreView, { id }: Service): boolean {
+  return [...view.dataOperation.all()].some(
+    (one) => one.restore && one.serviceId === id && !hasEnded(one),
+  );
+}
+
+/** Makes the sets that the operation lacks. A replica that fails does not keep the others from being saved. */
+export async function backUpService(
+  operation: DataOperation,
+  modules: DataModules & LeaderParts,
+  attempt: Attempt,
+): Promise<void> {
+  const { store, clock } = modules;
+  const service = store.view.service.get(operation.serviceId);
+  const rule = service?.spec?.volumeBackup;
+  if (!rule)
+    throw new SwarmError(
+      "cancelled",
+      `service ${operation.subject} or its backup schedule was removed`,
+    );
+  const triedAtMs = clock.now();
+  // A user may have made the backup while this one waited for another attempt.
+  const lastMs = service.backupStatus?.madeAtMs ?? 0;
+  if (operation.attempts > 0 && operation.dueAtMs < lastMs && lastMs <= triedAtMs) return;
+  await untilConfirmed(service, modules, attempt.signal);
+  const replicas = replicaVolumesOf(store.view, service);
+  const catalog = await readCatalog(modules, nameOf(service), attempt.signal);
+  const doneBefore = operation.backup?.doneSlots ?? [];
+  const doneSlots = [...doneBefore];
+  const made: ScheduledSet[] = [];
+  const failures: unknown[] = [];
+  // What an earlier attempt has said about its sets still holds.
+  const earlier = doneBefore.length > 0 ? service.backupStatus : null;
+  let notCopied = earlier?.notCopied ?? "";
+  if (replicas.length === 0)
+    failures.push(failedPrecondition("none of its replicas has a volume yet"));
+  for (const own of replicas.filter(({ place }) => !doneBefore.includes(place))) {
+    const scheduled = {
+      replica: { serviceId: service.id, slot: own.slot },
+      exec: (signal: AbortSignal): Exec => execFor(service, modules, signal),
+      timeoutNs: rule.timeoutNs,
+    };
+    const set = new ScheduledSet(
+      { service: nameOf(service), own, rule, scheduled, catalog, leaderId: modules.nodeId },
+      modules,
+      attempt,
+    );
+    try {
+      mustHaveNode(store.view, own);
+      // While a stand-in runs, a replica has data on two nodes. Their sets must not get the same ID.
+      if (doneSlots.includes(own.place)) await sleep(clock, ID_PRECISION_MS, attempt.signal);
+      const why = await set.make();
+      notCopied ||= why;
+      made.push(set);
+      doneSlots.push(own.place);
+      if (set.startError) {
+        failures.push(set.startError);
+        // Unlike the error, this outlasts the next attempt, which has nothing left to do.
+        const message = `${nameOf(service)}.${own.place} did not start again, so its set may hold damaged data`;
+        attempt.report({ step: "warning", message });
+      }
+    } catch (error) {
+      attempt.signal.throwIfAborted();
+      failures.push(error);
+    }
+  }
+  const failure = failures.find((error) => !isBusy(error)) ?? failures[0];
+  const noteStatus = (tx: Transaction): void => {
+    const now = tx.view.service.get(service.id);
+    // A volume that another operation has in use is tried again in a moment.
+    if (!now || isBusy(failure)) return;
+    const error = failure === undefined ? "" : messageOf(failure).slice(0, TEXT_CHARS_MAX);
+    const madeAtMs = error === "" ? triedAtMs : (now.backupStatus?.madeAtMs ?? 0);
+    const status = {
+      ...now.backupStatus,
+      triedAtMs,
+      madeAtMs,
+      error,
+      notCopied,
+      warning: withWarning(earlier?.warning ?? "", attempt.warning),
+    };
+    tx.update("service", { ...now, backupStatus: make("BackupStatus", status) });
+  };
+  // Old sets expire only now. If this write is refused, the attempt is repeated, and each repetition would displace one.
+  await attempt.record((one) => ({ ...one, backup: { doneSlots } }), noteStatus);
+  if (!isBeingRestored(store.view, service)) for (const set of made) await set.expireOlder();
+  if (failure !== undefined) throw failure;
+}

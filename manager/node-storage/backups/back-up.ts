@@ -1,0 +1,227 @@
+/** Brings volumes to one moment, at which they are read. */
+import { deadline } from "../../../lib/deadline.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
+import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
+import { briefDuration, NS_PER_MS } from "../../../lib/units.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { stateOf } from "../../../model/task-state.ts";
+import {
+  TaskState,
+  VolumeWorkStep,
+  type Task,
+  type UserVolumeWork,
+  type VolumeBackup,
+} from "../../../proto/generated.ts";
+import { leaseVolume } from "../incoming.ts";
+import { Busy, LeaseSet } from "../leases.ts";
+import type { Client, DataModules } from "../modules.ts";
+import { volumeWork } from "../node-calls.ts";
+import { replicaName } from "../replicas.ts";
+import { mustOwnAlone } from "../team-scope.ts";
+import { withConfinement } from "../../store/confined-commands.ts";
+import {
+  containerForCommand,
+  runBackupCommand,
+  taskForCommand,
+  type Exec,
+  type Replica,
+} from "./command.ts";
+import { existingCopy, type FoundVolume } from "./find-copy.ts";
+import { mustSupportPause, PausedReplicas } from "./paused-replicas.ts";
+import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
+import { archiveOf, tarOf, type Source } from "./transfer.ts";
+
+/** The schedule that requests a backup. It has rights only over its own service. */
+export interface Scheduled {
+  readonly replica: Replica;
+  /** Records the command in the audit log. */
+  readonly exec: (signal: AbortSignal) => Exec;
+  /** How long the command may take; 0 = the default. */
+  readonly timeoutNs: number;
+}
+
+export interface BackupOptions
+  extends
+    Pick<UserVolumeWork, "command" | "stop">,
+    Partial<Pick<VolumeBackup, "pause" | "pauseLimitNs">> {
+  readonly scheduled?: Scheduled;
+  readonly commandTaskIds?: UserVolumeWork["commandTaskIds"];
+}
+
+/** The backup of volumes on one node, with one command and one stop or pause for all of them. */
+export class Backup {
+  readonly #volumes: readonly FoundVolume[];
+  readonly #options: BackupOptions;
+  readonly #modules: DataModules;
+  readonly #client: Client;
+
+  constructor(
+    volumes: readonly FoundVolume[],
+    options: BackupOptions,
+    modules: DataModules,
+    client: Client,
+  ) {
+    this.#volumes = volumes;
+    this.#options = options;
+    this.#modules = modules;
+    this.#client = client;
+  }
+
+  /** Calls `read` for each volume. Replicas that were stopped or paused for the backup run again when this resolves. */
+  async make(read: (source: Source) => Promise<void>): Promise<void> {
+    const { command, stop, pause = false, pauseLimitNs = 0, scheduled } = this.#options;
+    const modules = this.#modules;
+    using leases = new LeaseSet();
+    for (const found of this.#volumes) leases.add(leaseVolume(modules, found));
+    using stopped = new StoppedReplicas(modules, this.#client);
+    using paused = new PausedReplicas(modules, this.#client);
+    for (const found of stop ? this.#volumes : []) mustOwnAlone(modules, found);
+    if (scheduled && (stop || pause)) this.#mustHaveStarted(scheduled);
+    for (const found of pause ? this.#volumes : []) mustSupportPause(modules, found.nodeId);
+    for (const found of stop || pause || command !== "" ? this.#volumes : [])
+      await this.#mustBeReadable(found);
+    const hasDump = command !== "" && (await this.#runCommand());
+    // Another service may have started on them meanwhile.
+    for (const found of stop ? this.#volumes : []) mustOwnAlone(modules, found);
+    const isOwn = (task: Task): boolean =>
+      !scheduled || task.serviceId === scheduled.replica.serviceId;
+    const sources = this.#volumes.map((found) => {
+      const others = stop || pause ? tasksOn(modules, found).filter((task) => !isOwn(task)) : [];
+      if (others.length > 0)
+        this.#warn(
+          [found],
+          `it was in use by ${others.map(replicaName).join(", ")}: a schedule ${stop ? "stops" : "pauses"} only its own service`,
+        );
+      return { ...found, requireUnmounted: stop && others.length === 0 };
+    });
+    const own = this.#users().filter(isOwn);
+    await stopped.stop(stop ? own : []);
+    const started = own.filter((task) => stateOf(task) >= TaskState.STARTING);
+    const freezeId = await paused.pause(pause ? started : [], this.#volumes, pauseLimitNs);
+    // A command is how users get a dump, which is consistent whatever the other files do.
+    const isLive = !stop && freezeId === undefined && (pause || !hasDump);
+    const before = isLive ? await this.#fingerprints() : [];
+    for (const source of sources) await read({ ...source, freezeId });
+    if (isLive) await this.#warnOfChanges(before);
+    await paused.resume();
+    await stopped.start();
+  }
+
+  /** A database that is interrupted while it sets itself up may stay broken for good. */
+  #mustHaveStarted({ replica }: Scheduled): void {
+    const starting = this.#users().find(
+      (task) => task.serviceId === replica.serviceId && stateOf(task) === TaskState.STARTING,
+    );
+    if (!starting) return;
+    const text = `${replicaName(starting)} is still starting: try again when it is ready`;
+    throw new Busy("failed-precondition", text);
+  }
+
+  /** One for each volume; empty if its node is too old. */
+  async #fingerprints(): Promise<readonly string[]> {
+    const { store, nodes } = this.#modules;
+    const all: string[] = [];
+    for (const { nodeId, volume } of this.#volumes) {
+      const work = volumeWork({ step: VolumeWorkStep.FINGERPRINT, volume });
+      let text = "";
+      if (hasFeature(store.view.node.get(nodeId), "backup-pause"))
+        for await (const output of nodes.outputs({ nodeId, work }, this.#client.signal))
+          if (output.kind === "stdout") text += Buffer.from(output.stdout).toString();
+      all.push(text);
+    }
+    return all;
+  }
+
+  /** tar notices only a file that changes while that one file is read. */
+  async #warnOfChanges(before: readonly string[]): Promise<void> {
+    const after = await this.#fingerprints();
+    const changed = this.#volumes.filter((_, at) => before[at] !== after[at]);
+    if (changed.length === 0) return;
+    const remedy = this.#options.scheduled ? "skep.backup.pause or skep.backup.stop" : "--stop";
+    this.#warn(
+      changed,
+      `files have changed during the backup, so a database may not start from it, or have wrong data. Use ${remedy}`,
+    );
+  }
+
+  #users(): readonly Task[] {
+    return [...new Set(this.#volumes.flatMap((found) => tasksOn(this.#modules, found)))];
+  }
+
+  #warn(volumes: readonly FoundVolume[], what: string): void {
+    this.#client.report({
+      step: "warning",
+      message: `volume ${namesOf(volumes).join(", ")}: ${what}`,
+    });
+  }
+
+  /** Starts reading the volume, so that any error of its node is known before a replica is stopped. */
+  async #mustBeReadable(found: FoundVolume): Promise<void> {
+    for await (const _ of tarOf({ ...found, requireUnmounted: false }, this.#modules, this.#client))
+      return;
+    const text = `tar on node ${this.#modules.nodes.nameOf(found.nodeId)} writes nothing: install GNU tar there`;
+    throw failedPrecondition(text);
+  }
+
+  /** Returns whether there was a task to run it in. */
+  async #runCommand(): Promise<boolean> {
+    const { command, scheduled, commandTaskIds } = this.#options;
+    const { nodes, store, clock, team } = this.#modules;
+    const client = this.#client;
+    const names = namesOf(this.#volumes);
+    const users = this.#users().filter(
+      ({ id }) => !team || scheduled || commandTaskIds?.includes(id),
+    );
+    const task = taskForCommand(users, scheduled?.replica);
+    if (!task && scheduled) {
+      this.#warn(this.#volumes, "its replica does not run, so the command was not run");
+      return false;
+    }
+    const text = `no running task uses volume ${names.join(", ")}, so the command cannot be run`;
+    if (!task) throw failedPrecondition(text);
+    client.report({ step: "command", subject: replicaName(task), node: nodes.nameOf(task.nodeId) });
+    const container = containerForCommand(task, store.view.node.get(task.nodeId), names);
+    if (!scheduled) {
+      // Outside teams, only admins may name a command.
+      const exec: Exec = (nodeId, ask) =>
+        nodes.ask(
+          nodeId,
+          withConfinement(store.view, ask, team ? "operator" : "admin"),
+          client.signal,
+        );
+      await runBackupCommand(command, task, exec, container);
+      return true;
+    }
+    const limitNs = scheduled.timeoutNs || DEFAULTS.backupCommandMs * NS_PER_MS;
+    const late = `the command in ${replicaName(task)} has not ended within ${briefDuration(limitNs)} (skep.backup.timeout), so no backup was made`;
+    using limit = deadline(
+      clock,
+      limitNs / NS_PER_MS,
+      client.signal,
+      new SwarmError("deadline", late),
+    );
+    const exec: Exec = (nodeId, ask) =>
+      scheduled.exec(limit.signal)(nodeId, withConfinement(store.view, ask, "service"));
+    await runBackupCommand(command, task, exec, container).catch((error: unknown) => {
+      limit.signal.throwIfAborted();
+      throw error;
+    });
+    return true;
+  }
+}
+
+function namesOf(volumes: readonly FoundVolume[]): readonly string[] {
+  return volumes.map(({ volume }) => volume.name);
+}
+
+export async function backUpVolume(
+  request: UserVolumeWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const found = await existingCopy(request, modules, client.signal);
+  await new Backup([found], request, modules, client).make(async (source) => {
+    for await (const stdout of archiveOf(source, modules, client))
+      await client.send({ kind: "stdout", stdout });
+  });
+}

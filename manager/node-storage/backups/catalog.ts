@@ -1,0 +1,244 @@
+/** The scheduled backups on all nodes. The files are the only record of them, so they outlive the cluster's state. */
+import { parseBackupId, parseSetId } from "../../../contract/backup-id.ts";
+import { deadline } from "../../../lib/deadline.ts";
+import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { Limit } from "../../../lib/limit.ts";
+import { setOf } from "../../../model/backup-sets.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { make, type Fields } from "../../../proto/codec.ts";
+import {
+  BackupFileWorkStep as Step,
+  NodeState,
+  type BackupFileWork,
+  type Node,
+  type StoredBackup,
+  type StoredBackupWork,
+  type UnaskedNode,
+} from "../../../proto/generated.ts";
+import type { Client, DataModules } from "../modules.ts";
+import { hostnameOf, type End } from "../node-calls.ts";
+import {
+  backupsAmong,
+  listSnapshots,
+  OFFSITE,
+  readCopy,
+  requireSite,
+  siteOf,
+} from "../offsite/copies.ts";
+
+const ASKED_AT_ONCE = 32;
+const LIST_WAIT_MS = 60_000;
+/** Maximum number of backups that one node may list. */
+const NODE_BACKUPS_MAX = 200_000;
+/** Maximum number of backups in one message. */
+const LISTED_AT_ONCE = 1_000;
+
+export interface Keeper {
+  readonly node: Node;
+  readonly hasBackupDir: boolean;
+}
+
+export interface Catalog {
+  /** One entry for each node that has the file. */
+  readonly backups: readonly StoredBackup[];
+  readonly keepers: readonly Keeper[];
+  readonly unasked: readonly UnaskedNode[];
+}
+
+/** A request about the backups on a node. */
+export function onFiles(nodeId: string, fields: Fields<BackupFileWork>): End {
+  return { nodeId, work: { kind: "backupFile", backupFile: make("BackupFileWork", fields) } };
+}
+
+async function listNode(
+  { nodes, clock, team }: DataModules,
+  node: Node,
+  service: string,
+  signal: AbortSignal,
+): Promise<Partial<Catalog>> {
+  const [nodeId, hostname] = [node.id, hostnameOf(node)];
+  const unasked = (reason: string, isOlder = false): Partial<Catalog> => ({
+    unasked: [{ nodeId, reason, isOlder }],
+  });
+  if (node.status?.state !== NodeState.READY) return unasked(`node ${hostname} is not ready`);
+  if (!hasFeature(node, "backups"))
+    return unasked(`swarmd on node ${hostname} is too old to list backups`, true);
+  using limit = deadline(clock, LIST_WAIT_MS, signal);
+  const backups: StoredBackup[] = [];
+  let hasBackupDir = false;
+  try {
+    const end = onFiles(nodeId, { step: Step.LIST, service });
+    for await (const output of nodes.outputs(end, limit.signal)) {
+      if (output.kind !== "inventory") continue;
+      hasBackupDir = output.inventory.hasBackupDir;
+      for (const backup of output.inventory.backups)
+        if (parseBackupId(backup.id) && (!team || backup.teamId === team.id))
+          backups.push({ ...backup, nodeId, hostname });
+      if (backups.length > NODE_BACKUPS_MAX)
+        return unasked(`node ${hostname} has more than ${NODE_BACKUPS_MAX} backups`);
+    }
+  } catch (error) {
+    if (signal.aborted || !isSwarmError(error)) throw error;
+    return unasked(limit.signal.aborted ? `node ${hostname}: ${error.message}` : error.message);
+  }
+  return { backups, keepers: [{ node, hasBackupDir }] };
+}
+
+/** Asks all nodes for their backups of one service; empty = all services. */
+export async function readCatalog(
+  modules: DataModules,
+  service: string,
+  signal: AbortSignal,
+): Promise<Catalog> {
+  const limit = new Limit(ASKED_AT_ONCE);
+  const all = await Promise.all(
+    [...modules.store.view.node.all()].map((node) =>
+      limit.run(() => listNode(modules, node, service, signal), signal),
+    ),
+  );
+  return {
+    backups: all.flatMap(({ backups = [] }) => backups),
+    keepers: all.flatMap(({ keepers = [] }) => keepers),
+    unasked: all.flatMap(({ unasked = [] }) => unasked),
+  };
+}
+
+async function listOffsite(
+  modules: DataModules,
+  service: string,
+  signal: AbortSignal,
+): Promise<Partial<Catalog>> {
+  const { clock, team } = modules;
+  const site = siteOf(modules);
+  if (!site) return {};
+  using limit = deadline(clock, LIST_WAIT_MS, signal);
+  const isWanted = ({ id, teamId }: StoredBackup): boolean =>
+    (service === "" || parseBackupId(id)?.service === service) && (!team || teamId === team.id);
+  try {
+    return { backups: backupsAmong(await listSnapshots(site, limit.signal)).filter(isWanted) };
+  } catch (error) {
+    if (signal.aborted || !isSwarmError(error)) throw error;
+    // Restic's messages name the repository, which only admins may know.
+    const reason = `the off-site repository cannot be read${team ? "" : `: ${error.message}`}`;
+    return { unasked: [{ nodeId: OFFSITE, reason, isOlder: false }] };
+  }
+}
+
+/** Like {@link readCatalog}, with the off-site copies after the nodes' files. Making a backup never waits for that repository. */
+export async function findBackups(
+  modules: DataModules,
+  service: string,
+  signal: AbortSignal,
+): Promise<Catalog> {
+  const [onNodes, { backups = [], unasked = [] }] = await Promise.all([
+    readCatalog(modules, service, signal),
+    listOffsite(modules, service, signal),
+  ]);
+  return {
+    ...onNodes,
+    backups: [...onNodes.backups, ...backups],
+    unasked: [...onNodes.unasked, ...unasked],
+  };
+}
+
+/** Reads the file of a backup. Throws at the end if it has changed. */
+export async function* readFile(
+  modules: DataModules,
+  backup: StoredBackup,
+  signal: AbortSignal,
+): AsyncIterable<Uint8Array> {
+  if (backup.nodeId === OFFSITE) return yield* readCopy(modules, backup, signal);
+  const end = onFiles(backup.nodeId, { step: Step.READ, backup });
+  for await (const output of modules.nodes.outputs(end, signal))
+    if (output.kind === "stdout") yield output.stdout;
+}
+
+/** Deletes the file of a backup on one node, or its off-site copy. */
+export async function removeFile(
+  modules: DataModules,
+  backup: StoredBackup,
+  signal: AbortSignal,
+): Promise<void> {
+  if (backup.nodeId === OFFSITE)
+    await requireSite(modules).repository.forget([backup.snapshotId], signal);
+  else await modules.nodes.call(onFiles(backup.nodeId, { step: Step.REMOVE, backup }), signal);
+}
+
+/** Sends the client the backups of one volume; empty = all volumes. */
+export async function listBackups(
+  volume: string,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { backups: all, unasked } = await findBackups(modules, "", client.signal);
+  const wanted = all.filter(({ id }) => volume === "" || parseBackupId(id)?.volume === volume);
+  await client.send({ kind: "inventory", inventory: make("Inventory", { unasked }) });
+  for (let at = 0; at < wanted.length; at += LISTED_AT_ONCE) {
+    const backups = wanted.slice(at, at + LISTED_AT_ONCE);
+    await client.send({ kind: "inventory", inventory: make("Inventory", { backups }) });
+  }
+}
+
+async function filesOf(
+  { id, node }: StoredBackupWork,
+  modules: DataModules,
+  { signal }: Client,
+): Promise<{
+  readonly files: readonly [StoredBackup, ...StoredBackup[]];
+  readonly silent: readonly UnaskedNode[];
+}> {
+  const name = parseBackupId(id) ?? parseSetId(id);
+  if (!name) throw invalid(`"${id}" is not the ID of a backup. Next: swarm volume backups`);
+  const only = node === "" || node === OFFSITE ? node : modules.store.view.node.resolve(node).id;
+  const isMeant = ({ nodeId }: { readonly nodeId: string }): boolean =>
+    only === "" || nodeId === only;
+  const { backups, unasked } = await findBackups(modules, name.service, signal);
+  const [first, ...others] = backups.filter(
+    (backup) => [backup.id, setOf(backup)].includes(id) && isMeant(backup),
+  );
+  const silent = unasked.filter(isMeant);
+  if (first) return { files: [first, ...others], silent };
+  const but = silent[0] ? `, but ${silent[0].reason}` : "";
+  const text = `no backup ${id} was found${but}. Next: swarm volume backups`;
+  throw new SwarmError("not-found", text);
+}
+
+export async function sendBackup(
+  request: StoredBackupWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  if (parseSetId(request.id))
+    throw invalid(`${request.id} is a set: name one of its backups. Next: swarm volume backups`);
+  const [file, other] = (await filesOf(request, modules, client)).files;
+  if (file.nodeId === OFFSITE && parseBackupId(file.id)?.isEncrypted)
+    client.report({
+      step: "warning",
+      message: "This archive comes from the off-site repository, so it is not encrypted.",
+    });
+  try {
+    for await (const stdout of readFile(modules, file, client.signal))
+      await client.send({ kind: "stdout", stdout });
+  } catch (cause) {
+    if (!other || !isSwarmError(cause, "invalid")) throw cause;
+    throw invalid(`${cause.message}. Try --node ${other.hostname}`, { cause });
+  }
+}
+
+/** Deletes a backup on all nodes that answer, and sends the client the nodes that do not. */
+export async function removeBackup(
+  request: StoredBackupWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { files, silent } = await filesOf(request, modules, client);
+  // After a rehearsal of a restore, the original swarm still relies on the copies from before it.
+  const sinceMs = siteOf(modules)?.writer.sinceMs ?? 0;
+  const isInherited = ({ id, nodeId }: StoredBackup): boolean =>
+    nodeId === OFFSITE && request.node !== OFFSITE && (parseBackupId(id)?.madeAtMs ?? 0) < sinceMs;
+  for (const file of files) if (!isInherited(file)) await removeFile(modules, file, client.signal);
+  const reason = `its off-site copy is from before this swarm was restored, and another swarm may need it. To delete it, add --node ${OFFSITE}`;
+  const kept = files.some(isInherited) ? [{ nodeId: OFFSITE, reason, isOlder: false }] : [];
+  const inventory = make("Inventory", { unasked: [...silent, ...kept] });
+  await client.send({ kind: "inventory", inventory });
+}

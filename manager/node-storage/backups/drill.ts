@@ -1,0 +1,195 @@
+/** One attempt at a restore drill: the latest set of each replica is restored into scratch volumes, and checked there. */
+import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
+import { failedPrecondition, isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { shellWord } from "../../../lib/words.ts";
+import { chooseFiles, completeAmong, setOf } from "../../../model/backup-sets.ts";
+import { nodeFits } from "../../../model/constraint.ts";
+import { nameOf } from "../../../model/owner.ts";
+import { copyId } from "../../../model/volume-copies.ts";
+import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
+import { make, type Fields } from "../../../proto/codec.ts";
+import {
+  NodeAvailability,
+  NodeState,
+  type DataOperation,
+  type DrillFailure,
+  type DrillStatus,
+  type Service,
+  type StoredBackup,
+} from "../../../proto/generated.ts";
+import type { DataModules } from "../modules.ts";
+import { TEXT_CHARS_MAX, type Attempt } from "./attempt.ts";
+import { readCatalog, type Catalog } from "./catalog.ts";
+import { runCheck } from "./drill-check.ts";
+import { noteDrill } from "./drill-status.ts";
+import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
+import { madeAtMs, newestFirst } from "./retention.ts";
+import { ScratchVolumes } from "./scratch-volumes.ts";
+
+/** The sets that have passed, up to the first one that has failed. */
+interface Result {
+  readonly passedSets: readonly string[];
+  readonly failure?: DrillFailure;
+}
+
+class Drill {
+  readonly #service: Service;
+  readonly #replicas: readonly ReplicaVolumes[];
+  readonly #modules: DataModules;
+  readonly #attempt: Attempt;
+
+  constructor(service: Service, modules: DataModules, attempt: Attempt) {
+    this.#service = service;
+    this.#replicas = replicaVolumesOf(modules.store.view, service);
+    this.#modules = modules;
+    this.#attempt = attempt;
+  }
+
+  /** Throws if there is no result. A replica that cannot be tested does not hide the failure of another. */
+  async make(): Promise<Result> {
+    const { signal, report } = this.#attempt;
+    if (this.#replicas.length === 0) throw failedPrecondition("none of its replicas has a volume");
+    const catalog = await readCatalog(this.#modules, nameOf(this.#service), signal);
+    const passedSets: string[] = [];
+    const errors: unknown[] = [];
+    for (const own of this.#replicas)
+      try {
+        const volumes = this.#volumesOf(own);
+        const files = this.#latestFiles(own, [...new Set(volumes.values())], catalog);
+        // Besides its own set, a replica may mount a volume that is saved with another one.
+        const ownFile = files.find(({ id }) => parseBackupId(id)?.slot === own.place);
+        const set = ownFile ? setOf(ownFile) : "";
+        const copies = files.map(({ id }) => catalog.backups.filter((one) => one.id === id));
+        const failure = await this.#test(own, volumes, copies);
+        const atMs = this.#modules.clock.now();
+        if (failure)
+          return { passedSets, failure: make("DrillFailure", { ...failure, set, atMs }) };
+        passedSets.push(set);
+        report({ step: "checked", subject: set });
+      } catch (error) {
+        signal.throwIfAborted();
+        errors.push(error);
+      }
+    if (errors.length > 0) throw errors[0];
+    return { passedSets };
+  }
+
+  /** The names of the replica's volumes, by the sources of its mounts. */
+  #volumesOf({ slot, nodeId }: ReplicaVolumes): ReadonlyMap<string, string> {
+    const task = replicaOf(this.#service, slot);
+    const scope = nodeScopeOf(this.#modules.store.view.node.get(nodeId), { nodeId, hostname: "" });
+    return new Map(volumeSources(task.spec).map((one) => [one, volumeAt(one, task, scope).name]));
+  }
+
+  /** A file for each of `volumes`. An older set never stands in for the latest one. */
+  #latestFiles(
+    own: ReplicaVolumes,
+    volumes: readonly string[],
+    { backups, unasked: [silent] }: Catalog,
+  ): readonly StoredBackup[] {
+    const { view } = this.#modules.store;
+    const all = newestFirst(completeAmong(backups), this.#modules.clock.now());
+    const filesOf = (volume: string): readonly StoredBackup[] => {
+      const saver = this.#replicas.find(
+        (one) => one.nodeId === own.nodeId && one.volumes.some(({ name }) => name === volume),
+      );
+      // A removed service of the same name may have left backups, which may be another team's.
+      const copy = view.volumeCopy.get(copyId(own.nodeId, { runtime: "docker", name: volume }));
+      return all.filter(({ id, dataId }) => {
+        const name = parseBackupId(id);
+        const isOwn = dataId !== "" && dataId === copy?.dataId;
+        return isOwn && name?.volume === volume && name.slot === (saver ?? own).place;
+      });
+    };
+    const chosen = chooseFiles(new Map(volumes.map((volume) => [volume, filesOf(volume)])));
+    const latestMs = (this.#service.backupStatus?.madeAtMs ?? 0) - ID_PRECISION_MS;
+    return volumes.map((volume) => {
+      const file = chosen.get(volume);
+      if (file && (!silent || madeAtMs(file) > latestMs)) return file;
+      const text = silent
+        ? `the latest backup of volume ${volume} was not found, and ${silent.reason}`
+        : `volume ${volume} has no backup. Next: swarm service backup ${shellWord(nameOf(this.#service))}`;
+      throw new SwarmError("not-found", text);
+    });
+  }
+
+  /** The replica's node, then those that store the set and could run the service. So no further node gets the data. */
+  #nodesFor(own: ReplicaVolumes, files: readonly StoredBackup[]): readonly string[] {
+    const { store, nodes } = this.#modules;
+    const constraints = this.#service.spec?.task?.placement?.constraints ?? [];
+    const usable = [...new Set([own, ...files].map(({ nodeId }) => nodeId))].filter((id) => {
+      const node = store.view.node.get(id);
+      return (
+        node?.status?.state === NodeState.READY &&
+        node.spec?.availability === NodeAvailability.ACTIVE &&
+        node.description?.runtimes.includes("docker") &&
+        nodeFits(node, constraints)
+      );
+    });
+    if (usable.length > 0) return usable;
+    const text = `neither node ${nodes.nameOf(own.nodeId)} nor one with the backup can run the service now. Next: swarm node ls`;
+    throw failedPrecondition(text);
+  }
+
+  async #test(
+    own: ReplicaVolumes,
+    volumes: ReadonlyMap<string, string>,
+    copies: readonly (readonly StoredBackup[])[],
+  ): Promise<Fields<DrillFailure> | undefined> {
+    const { store, nodes } = this.#modules;
+    await using scratch = new ScratchVolumes(this.#modules, this.#attempt);
+    let nodeId: string;
+    try {
+      nodeId = await scratch.fill(copies, this.#nodesFor(own, copies.flat()));
+    } catch (error) {
+      if (!isSwarmError(error, "invalid")) throw error;
+      return { reason: error.message.slice(0, TEXT_CHARS_MAX) };
+    }
+    const subject = `a restored copy of ${nameOf(this.#service)}.${own.place}`;
+    this.#attempt.report({ step: "command", subject, node: nodes.nameOf(nodeId) });
+    const site = {
+      id: scratch.id,
+      nodeId,
+      slot: own.slot,
+      home: store.view.node.get(own.nodeId),
+      volumes: new Map([...volumes].map(([source, name]) => [source, scratch.nameFor(name)])),
+      bridgeId: store.view.network.resolve("bridge").id,
+    };
+    return await runCheck(this.#service, site, this.#modules, this.#attempt.signal);
+  }
+}
+
+/**
+ * Makes the drill, and stores its outcome with the service.
+ * @throws SwarmError with the reason `drill-failed` if a set has failed. Any other error means that there is no result.
+ */
+export async function drillService(
+  { serviceId, subject }: DataOperation,
+  modules: DataModules,
+  attempt: Attempt,
+): Promise<void> {
+  const { store, clock } = modules;
+  const service = store.view.service.get(serviceId);
+  if (!service?.spec?.volumeBackup?.check)
+    throw new SwarmError("cancelled", `service ${subject} or its check was removed`);
+  const tried = { triedAtMs: clock.now(), backupAtMs: service.backupStatus?.madeAtMs ?? 0 };
+  const note = (change: Partial<DrillStatus>): Promise<void> =>
+    attempt.record(
+      (one) => one,
+      (tx) => noteDrill(tx, service, (status) => ({ ...status, ...tried, ...change })),
+    );
+  const { passedSets, failure } = await new Drill(service, modules, attempt)
+    .make()
+    .catch(async (error: unknown) => {
+      attempt.signal.throwIfAborted();
+      await note({ error: messageOf(error).slice(0, TEXT_CHARS_MAX) });
+      throw error;
+    });
+  const done = { dueSinceMs: 0, error: "" };
+  if (!failure) return note({ ...done, failure: null, passedAtMs: clock.now(), passedSets });
+  await note({ ...done, failure });
+  const printed = failure.output === "" ? "" : `:\n${failure.output}`;
+  throw failedPrecondition(`set ${failure.set} has failed its drill: ${failure.reason}${printed}`, {
+    details: { reason: "drill-failed" },
+  });
+}

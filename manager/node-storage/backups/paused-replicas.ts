@@ -1,0 +1,114 @@
+import { linked, type Linked } from "../../../lib/abort.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
+import { messageOf, SwarmError } from "../../../lib/errors.ts";
+import { newId } from "../../../lib/ids.ts";
+import { NS_PER_MS } from "../../../lib/units.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { serves } from "../../../model/task-state.ts";
+import type { AccessOutput, Task } from "../../../proto/generated.ts";
+import type { PlacedVolume } from "../incoming.ts";
+import type { Client, DataModules } from "../modules.ts";
+import { Feed } from "../node-calls.ts";
+import { mustStayAvailable, replicaName } from "../replicas.ts";
+
+/** How long the leader waits for the node to resume the tasks and to remove its clones. */
+const END_MS_MAX = 300_000;
+
+/** Throws if the node is too old to pause a task. */
+export function mustSupportPause({ store, nodes }: DataModules, nodeId: string): void {
+  if (hasFeature(store.view.node.get(nodeId), "backup-pause")) return;
+  const text = `the swarmd of node ${nodes.nameOf(nodeId)} is too old for skep.backup.pause: upgrade it, or use skep.backup.stop`;
+  throw new SwarmError("unimplemented", text);
+}
+
+/** Replicas of one service on one node that are paused for a backup. Their node resumes them on disposal at the latest. */
+export class PausedReplicas implements Disposable {
+  readonly #modules: DataModules;
+  readonly #client: Client;
+  readonly #session: Linked;
+  readonly #feed = new Feed();
+  #outputs: AsyncIterator<AccessOutput> | undefined;
+  /** Those that are paused now. */
+  #tasks: readonly Task[] = [];
+
+  constructor(modules: DataModules, client: Client) {
+    this.#modules = modules;
+    this.#client = client;
+    this.#session = linked(client.signal);
+  }
+
+  /**
+   * Fixes `volumes` at one moment. Returns the id under which they are read; undefined without `tasks`.
+   * @param limitNs 0 = the default
+   */
+  async pause(
+    tasks: readonly Task[],
+    volumes: readonly PlacedVolume[],
+    limitNs: number,
+  ): Promise<string | undefined> {
+    const { store, nodes, random } = this.#modules;
+    const [first] = tasks;
+    if (!first) return undefined;
+    mustStayAvailable(this.#modules, tasks);
+    const others = [...store.view.task.by("service", first.serviceId)].filter(
+      (other) => !tasks.some(({ id }) => id === other.id),
+    );
+    const freeze = {
+      id: newId(random),
+      serviceId: first.serviceId,
+      runtime: volumes[0]?.volume.runtime ?? "",
+      volumes: volumes.map(({ volume }) => volume.name),
+      limitNs: limitNs || DEFAULTS.backupPauseMs * NS_PER_MS,
+      // If no other replica can answer, waiting is better for clients than being refused.
+      keepsTraffic: !others.some((other) => serves(other, (id) => store.view.node.get(id))),
+    };
+    this.#tasks = tasks;
+    this.#report("pause");
+    const { signal } = this.#session;
+    const end = { nodeId: first.nodeId, work: { kind: "freeze", freeze } } as const;
+    this.#outputs = nodes.outputs(end, signal, this.#feed.inputs(signal))[Symbol.asyncIterator]();
+    const answer = await this.#outputs.next();
+    if (answer.done || answer.value.kind !== "progress")
+      throw new SwarmError("internal", `node ${nodes.nameOf(first.nodeId)} has paused nothing`);
+    if (answer.value.progress.step === "resume") this.#reportResume();
+    return freeze.id;
+  }
+
+  /** Waits until they run again. A failure is only a warning: the backup is complete, and the node keeps trying. */
+  async resume(): Promise<void> {
+    if (!this.#outputs) return;
+    const cancel = this.#modules.clock.after(END_MS_MAX, () =>
+      this.#session.abort(new SwarmError("deadline", "its node does not answer")),
+    );
+    try {
+      this.#reportResume();
+      this.#feed.end();
+      while (!(await this.#outputs.next()).done);
+    } catch (error) {
+      this.#client.signal.throwIfAborted();
+      const message = `the end of the pause was not confirmed: ${messageOf(error)}`;
+      this.#client.report({ step: "warning", message });
+    } finally {
+      cancel();
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#reportResume();
+    this.#session.abort();
+    this.#session[Symbol.dispose]();
+    this.#outputs?.return?.().catch(() => {});
+  }
+
+  #reportResume(): void {
+    this.#report("resume");
+    this.#tasks = [];
+  }
+
+  #report(step: "pause" | "resume"): void {
+    for (const task of this.#tasks) {
+      const node = this.#modules.nodes.nameOf(task.nodeId);
+      this.#client.report({ step, subject: replicaName(task), node });
+    }
+  }
+}

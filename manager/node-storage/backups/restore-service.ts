@@ -1,0 +1,272 @@
+/** Restores a set of scheduled backups over the volumes of a service's replicas. */
+import { parseBackupId } from "../../../contract/backup-id.ts";
+import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
+import { shellWord } from "../../../lib/words.ts";
+import { nameOf } from "../../../model/owner.ts";
+import { isLost, isWanted } from "../../../model/task-state.ts";
+import { copyId, replicaKey } from "../../../model/volume-copies.ts";
+import { replicaOf } from "../../../model/volume-mounts.ts";
+import type {
+  DataOperation,
+  RestoreOperation,
+  Service,
+  StoredBackup,
+  Task,
+} from "../../../proto/generated.ts";
+import type { Transaction } from "../../store/transaction.ts";
+import { discardIncoming, leaseVolume, type PlacedVolume } from "../incoming.ts";
+import { LeaseSet, slotLease } from "../leases.ts";
+import type { DataModules } from "../modules.ts";
+import { neededBy } from "../records/needs.ts";
+import {
+  mustBeHoldable,
+  mustStayAvailable,
+  replicaName,
+  tasksInSlot,
+  untilRunsAgain,
+} from "../replicas.ts";
+import { mustOwnAlone } from "../team-scope.ts";
+import type { Attempt } from "./attempt.ts";
+import { findBackups } from "./catalog.ts";
+import { fillFromSets } from "./fill-set.ts";
+import { changeHolds, releaseHolds } from "./recover-switch.ts";
+import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
+import { commitIncoming, noteRestore, refreshRecords } from "./restore.ts";
+import { madeAtMs, newestFirst } from "./retention.ts";
+import { chooseFiles, completeAmong, misfitOf } from "../../../model/backup-sets.ts";
+import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
+
+/** `SlotHold.is_pinned`; see `Store.heldBack`. */
+const PIN_FIELD = "SlotHold.660";
+
+type Candidates = Map<PlacedVolume, readonly StoredBackup[]>;
+
+function replicasToRestore(
+  service: Service,
+  { slot }: RestoreOperation,
+  { store, nodes }: DataModules,
+): readonly ReplicaVolumes[] {
+  const name = nameOf(service);
+  if (service.spec?.mode !== "replicated")
+    throw failedPrecondition(
+      `service ${name} is not replicated. Restore each volume with "swarm volume backups save" and "swarm volume restore"`,
+    );
+  const replicas = replicaVolumesOf(store.view, service).filter(
+    (own) => slot === 0 || own.slot === slot,
+  );
+  if (replicas.length === 0)
+    throw new SwarmError(
+      "not-found",
+      `${slot === 0 ? name : `${name}.${slot}`} does not exist, or has no local volumes. Next: swarm volume ls`,
+    );
+  const lost = replicas.find(({ nodeId }) => isLost(store.view.node.get(nodeId)));
+  if (!lost) return replicas;
+  const node = nodes.nameOf(lost.nodeId);
+  throw failedPrecondition(
+    `the volumes of ${name}.${lost.slot} are on node ${node}, which is down. If it is lost: swarm volume recover ${shellWord(node)}`,
+  );
+}
+
+/** The files of the one set that a replica gets. A user who names a time must not get an older set because of damage. */
+function filesFor(
+  own: ReplicaVolumes,
+  service: Service,
+  which: RestoreOperation,
+  all: readonly StoredBackup[],
+): Candidates {
+  const isMeant = (file: StoredBackup, volume: string): boolean => {
+    const name = parseBackupId(file.id);
+    // Before sets, the volumes of a replica were saved one after the other, so none has the exact time of another.
+    const isInTime =
+      which.isExact && file.setVolumes.length > 0
+        ? madeAtMs(file) === which.latestMs
+        : madeAtMs(file) <= which.latestMs;
+    return name?.slot === own.place && name.volume === volume && isInTime;
+  };
+  const candidates: Candidates = new Map(
+    own.volumes.map((volume) => [
+      { nodeId: own.nodeId, volume },
+      all.filter((file) => isMeant(file, volume.name)),
+    ]),
+  );
+  const chosen = chooseFiles(candidates);
+  const isFound = [...chosen.values()].some(
+    (file) => !which.isExact || madeAtMs(file) === which.latestMs,
+  );
+  for (const [to, files] of candidates) {
+    if (!chosen.has(to) || !isFound) {
+      const text = `${nameOf(service)}.${own.slot} has no such backup of volume ${to.volume.name}. Next: swarm volume backups`;
+      throw new SwarmError("not-found", text);
+    }
+    candidates.set(
+      to,
+      files.filter(({ id }) => id === chosen.get(to)?.id),
+    );
+  }
+  return candidates;
+}
+
+/** The replicas that have their data in these volumes, but do not run. Unless a task of theirs waits, their `nodeId` is empty. */
+function idleOn(volumes: readonly PlacedVolume[], { store }: DataModules): readonly Task[] {
+  const { view } = store;
+  const idle = new Map<string, Task>();
+  for (const { nodeId, volume } of volumes) {
+    const copy = view.volumeCopy.get(copyId(nodeId, volume));
+    for (const claim of copy ? neededBy(view, copy) : []) {
+      const [service] = view.service.named(claim.service);
+      if (claim.hasLeft || service?.spec?.mode !== "replicated") continue;
+      if (service.holds.some(({ slot }) => slot === claim.slot)) continue;
+      const replica = replicaOf(service, claim.slot);
+      const isWaiting = tasksInSlot(view, replica).some(isWanted);
+      idle.set(replicaKey(claim), { ...replica, nodeId: isWaiting ? nodeId : "" });
+    }
+  }
+  return [...idle.values()];
+}
+
+/** Keeps the replicas from starting, whatever becomes of the operation and its leader. */
+function pin(tx: Transaction, replicas: readonly Task[]): void {
+  changeHolds(tx, replicas, (holds, own) => [
+    ...holds.filter((hold) => !own.some(({ slot }) => slot === hold.slot)),
+    ...own.map(({ slot, nodeId }) => ({ slot, nodeId, isReleased: false, isPinned: true })),
+  ]);
+}
+
+/** An older manager would drop the pin, and start the replica on a part of its set. */
+function mustBePinnable(replicas: readonly ReplicaVolumes[], { store }: DataModules): void {
+  if (!store.heldBack.has(PIN_FIELD) || replicas.every(({ volumes }) => volumes.length === 1))
+    return;
+  const text =
+    "restoring several volumes of a replica together needs Skep 0.5.0 on all managers. Next: swarm info";
+  throw failedPrecondition(text);
+}
+
+/** The replicas on these volumes that an earlier attempt has left stopped. */
+function pinnedOn(volumes: readonly PlacedVolume[], { store }: DataModules): readonly Task[] {
+  const isRestored = ({ nodeId, volumes: own }: ReplicaVolumes): boolean =>
+    volumes.some(
+      (one) => one.nodeId === nodeId && own.some(({ name }) => name === one.volume.name),
+    );
+  const services = [...store.view.service.all()].filter(({ holds }) =>
+    holds.some(({ isPinned }) => isPinned),
+  );
+  return services.flatMap((service) => {
+    const slots = replicaVolumesOf(store.view, service)
+      .filter(isRestored)
+      .map(({ slot }) => slot);
+    const holds = service.holds.filter(({ slot, isPinned }) => isPinned && slots.includes(slot));
+    return holds.map(({ slot, nodeId }) => ({ ...replicaOf(service, slot), nodeId }));
+  });
+}
+
+/** Removes what an interrupted attempt has unpacked, and throws. */
+async function giveUp(replicas: readonly ReplicaVolumes[], modules: DataModules): Promise<never> {
+  for (const { nodeId, volumes } of replicas)
+    for (const volume of volumes) {
+      using _ = leaseVolume(modules, { nodeId, volume });
+      await discardIncoming(modules, { nodeId, volume });
+    }
+  const text =
+    "it was interrupted, and no replica waits for it. If you still want it, run the command again";
+  throw new SwarmError("cancelled", text);
+}
+
+/**
+ * One attempt. All data is unpacked and verified while the replicas still run. Then they stop, the volumes are exchanged,
+ * and they start again. The data that is replaced is kept.
+ */
+export async function restoreService(
+  { serviceId, subject }: DataOperation,
+  which: RestoreOperation,
+  modules: DataModules,
+  client: Attempt,
+): Promise<void> {
+  const { store, clock, nodes } = modules;
+  const warn = (message: string): void => client.report({ step: "warning", message });
+  if (which.isDone) return;
+  const service = store.view.service.get(serviceId);
+  if (!service) throw new SwarmError("cancelled", `service ${subject} was removed`);
+  // Without its user, a restore only finishes what it has begun. Otherwise it could undo hours of later writes.
+  const isPinned = ({ slot }: ReplicaVolumes): boolean =>
+    service.holds.some((hold) => hold.slot === slot && hold.isPinned);
+  const meant = replicasToRestore(service, which, modules);
+  const replicas = meant.filter((own) => client.hasClient || isPinned(own));
+  if (replicas.length === 0) return await giveUp(meant, modules);
+  mustBePinnable(replicas, modules);
+  const { backups, unasked } = await findBackups(modules, subject, client.signal);
+  for (const { reason } of unasked) warn(`There may be other backups, but ${reason}.`);
+  const all = newestFirst(completeAmong(backups), clock.now());
+  const sets = replicas.map((own) => ({ own, files: filesFor(own, service, which, all) }));
+  const volumes = sets.flatMap(({ files }) => [...files.keys()]);
+  const users = (): readonly Task[] => [...new Set(volumes.flatMap((to) => tasksOn(modules, to)))];
+  for (const to of volumes) mustOwnAlone(modules, to);
+  const pinned = pinnedOn(volumes, modules);
+  for (const task of users()) mustBeHoldable(modules, task);
+  mustStayAvailable(modules, users());
+
+  using stopped = new StoppedReplicas(modules, client);
+  let held = pinned;
+  const restored = new Map<PlacedVolume, StoredBackup>();
+  {
+    // Ending the leases unlocks the copies, so that must happen before the replicas start.
+    using leases = new LeaseSet();
+    for (const to of volumes) leases.add(leaseVolume(modules, to));
+    for (const task of pinned)
+      leases.add(modules.leases.take(slotLease(task.serviceId, task.slot), replicaName(task)));
+    try {
+      for (const { own, files } of sets) {
+        const filled = await fillFromSets(files, modules, client);
+        for (const [to, file] of filled) restored.set(to, file);
+        const misfit = misfitOf(`${subject}.${own.slot}`, [...filled.values()]);
+        if (misfit !== "") warn(misfit);
+      }
+      for (const to of volumes) mustOwnAlone(modules, to);
+      const running = users();
+      await stopped.stop(running);
+      held = [...pinned, ...running, ...idleOn(volumes, modules)];
+      // If this leader is lost between two volumes, the replicas stay stopped until the next one has restored all.
+      client.mustFinish();
+      await client.record(
+        (one) => one,
+        (tx) => pin(tx, held),
+      );
+      for (const [to, file] of restored) {
+        await commitIncoming(to, { overwrite: true }, modules, client);
+        await noteRestore(
+          {
+            ...to,
+            teamId: store.view.volumeCopy.get(copyId(to.nodeId, to.volume))?.teamId ?? file.teamId,
+          },
+          file.dataId,
+          modules,
+          client,
+        );
+      }
+    } finally {
+      for (const to of volumes) await discardIncoming(modules, to);
+    }
+  }
+  for (const [{ nodeId, volume }, file] of restored)
+    client.report({
+      step: "recovered",
+      subject: volume.name,
+      node: nodes.nameOf(nodeId),
+      backup: file.id,
+      ageMs: clock.now() - madeAtMs(file),
+    });
+  for (const nodeId of new Set(volumes.map((to) => to.nodeId)))
+    await refreshRecords(modules, nodeId, client);
+  // Once a replica may write again, the restore must never be repeated. So both are one write.
+  await client.record(
+    (one) => ({ ...one, restore: { ...which, isDone: true } }),
+    (tx) => releaseHolds(tx, held),
+  );
+  for (const task of held.filter(({ nodeId }) => nodeId !== ""))
+    await untilRunsAgain(modules, { task, nodeId: task.nodeId }, client).catch((error: unknown) => {
+      if (!client.signal.aborted)
+        warn(
+          "If the set holds damaged data, restore an earlier one with --set: swarm volume backups",
+        );
+      throw error;
+    });
+}

@@ -1,0 +1,228 @@
+import { TEAM_LABEL } from "../../../contract/api/labels.ts";
+import { invalid, SwarmError } from "../../../lib/errors.ts";
+import { newId } from "../../../lib/ids.ts";
+import { originalName } from "../../../contract/local-volume.ts";
+import { plainFiles } from "../../../contract/volume-archive/plain-files.ts";
+import { verified, type Manifest } from "../../../contract/volume-archive/archive.ts";
+import { shellWord } from "../../../lib/words.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { hasKnownOwner, TEAM_ID_LABEL } from "../../../model/volume-access.ts";
+import { activeClaims, copyId, volumeKey } from "../../../model/volume-copies.ts";
+import { generationAbove } from "../../../model/volume-generations.ts";
+import type { Fields } from "../../../proto/codec.ts";
+import {
+  VolumeCopyState,
+  VolumeWorkStep as Step,
+  type UserVolumeWork,
+  type VolumeCopy,
+  type VolumeWork,
+} from "../../../proto/generated.ts";
+import { decidedBy } from "../../store/asker.ts";
+import type { StoreView } from "../../store/tables.ts";
+import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { discardIncoming, leaseVolume, type PlacedVolume } from "../incoming.ts";
+import type { Client, DataModules } from "../modules.ts";
+import { volumeWork } from "../node-calls.ts";
+import { placeOf } from "../records/copy-draft.ts";
+import { noteRestored } from "../records/handover.ts";
+import { mustBeHoldable } from "../replicas.ts";
+import { mustOwnAlone, mustOwnServices } from "../team-scope.ts";
+import { findCopy } from "./find-copy.ts";
+import { mustBeUnused, StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
+import { upload } from "./upload.ts";
+
+const USE_STOP = "add --stop to stop it while the data is replaced";
+
+type StepFields = Omit<Fields<VolumeWork>, "step" | "volume">;
+
+/** Unpacks a backup beside the volume, which is not changed. Throws unless the backup is intact. */
+export async function fillIncoming(
+  { nodeId, volume }: PlacedVolume,
+  backup: StepFields & { readonly content: (signal: AbortSignal) => AsyncIterable<Uint8Array> },
+  modules: DataModules,
+  client: Client,
+): Promise<Manifest | undefined> {
+  const { content, ...fields } = backup;
+  const endOf = (step: Step) => ({ nodeId, work: volumeWork({ step, volume, ...fields }) });
+  const progress = { step: "restore", subject: volume.name, node: modules.nodes.nameOf(nodeId) };
+  let manifest: Manifest | undefined;
+  async function* counted(signal: AbortSignal): AsyncIterable<Uint8Array> {
+    let doneBytes = 0;
+    for await (const chunk of verified(content(signal), (found) => (manifest = found))) {
+      doneBytes += chunk.length;
+      client.report({ ...progress, totalBytes: fields.neededBytes ?? 0, doneBytes });
+      yield chunk;
+    }
+  }
+  await modules.nodes.call(endOf(Step.PREPARE), client.signal);
+  await upload(modules, endOf(Step.IMPORT), counted, client.signal);
+  return manifest;
+}
+
+/** Commits what {@link fillIncoming} unpacked, and reports where the old data is. The caller holds the lease. */
+export async function commitIncoming(
+  placed: PlacedVolume,
+  fields: Pick<StepFields, "overwrite" | "labels">,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { nodeId, volume } = placed;
+  await modules.records.lock(placed, client.signal);
+  mustBeUnused(modules, placed, "it has started meanwhile. Try again");
+  const { view, version } = modules.store;
+  const generation = generationAbove(view.volumeCopy.by("volume", volumeKey(volume)), version);
+  const commit = { step: Step.COMMIT, generation };
+  const work = volumeWork({ ...commit, volume, ...fields, requireUnmounted: true });
+  const { volumes } = await modules.nodes.call({ nodeId, work }, client.signal);
+  const node = modules.nodes.nameOf(nodeId);
+  for (const kept of volumes) client.report({ step: "replaced", subject: kept.volume?.name, node });
+}
+
+/** Brings the records up to date after volumes have changed. If that fails, the node's next heartbeat does it. */
+export async function refreshRecords(
+  { records }: DataModules,
+  nodeId: string,
+  { signal }: Client,
+): Promise<void> {
+  await records.refresh(nodeId, signal).catch(() => signal.throwIfAborted());
+}
+
+/** Where a volume that does not exist yet is restored. */
+function newPlace(request: UserVolumeWork, { store }: DataModules): PlacedVolume {
+  const { name = "", runtime = "" } = request.volume ?? {};
+  const [only, other] = store.view.node.all();
+  const node =
+    request.node === "" ? (other ? undefined : only) : store.view.node.resolve(request.node);
+  if (!node) throw invalid(`no node has a volume ${name} yet: choose one with --node`);
+  const usual = node.description?.runtimes.includes("docker") ? "docker" : "process";
+  return { nodeId: node.id, volume: { runtime: runtime || usual, name } };
+}
+
+function otherCopies(view: StoreView, { nodeId, volume }: PlacedVolume): readonly VolumeCopy[] {
+  const all = [...view.volumeCopy.by("volume", volumeKey(volume))];
+  return all.filter((copy) => copy.nodeId !== nodeId && copy.state === VolumeCopyState.CURRENT);
+}
+
+/** A volume keeps its team. A new one gets that of all other copies, or else of all services that mount it. */
+function teamAfter(view: StoreView, placed: PlacedVolume): string {
+  const copy = view.volumeCopy.get(copyId(placed.nodeId, placed.volume));
+  if (copy && (copy.isPresent || copy.teamId !== "")) return copy.teamId;
+  const others = otherCopies(view, placed);
+  const users = [...view.service.by("volume", placed.volume.name)].map(
+    ({ volumeAccess }) => volumeAccess,
+  );
+  const [only = "", second] = new Set(
+    (others.length > 0 ? others : users).map((one) => one?.teamId ?? ""),
+  );
+  return second === undefined ? only : "";
+}
+
+/** The restored data continues the lineage of its backup (`known`, if not empty), unless another copy continues it. */
+export async function noteRestore(
+  placed: PlacedVolume & { readonly teamId: string },
+  known: string,
+  { store, clock, random, records }: DataModules,
+  { signal }: Client,
+): Promise<void> {
+  if (!records.areKept) return;
+  await store.update(
+    (tx) => {
+      const isFree = otherCopies(tx.view, placed).every(({ dataId }) => dataId !== known);
+      const dataId = (isFree && known) || newId(random);
+      noteRestored(tx, placed, { dataId, teamId: placed.teamId, nowMs: clock.now() });
+    },
+    decidedBy("a restore of a volume", signal),
+  );
+}
+
+function warnIfUnused(placed: PlacedVolume, { store }: DataModules, client: Client): void {
+  const copy = store.view.volumeCopy.get(copyId(placed.nodeId, placed.volume));
+  const used = otherCopies(store.view, placed).find((other) => activeClaims(other).length > 0);
+  if (!copy || !used || activeClaims(copy).length > 0) return;
+  const message = `Replicas go on with the copy on ${used.hostname}. To use the restored one: swarm volume choose ${shellWord(copy.name)} --node ${shellWord(copy.hostname)}`;
+  client.report({ step: "warning", message });
+}
+
+async function* sentBy({ inputs }: Client): AsyncIterable<Uint8Array> {
+  for await (const input of inputs)
+    if (input.kind === "data") yield input.data;
+    else if (input.kind === "end") return;
+  throw new SwarmError("aborted", "the client has not sent all of the archive");
+}
+
+/** A member may only create a volume, as by mounting a new name. Other teams' names are taken even before their volumes exist. */
+function mustBeNew(
+  { stop, overwrite }: UserVolumeWork,
+  placed: PlacedVolume,
+  modules: DataModules,
+): void {
+  const { view } = modules.store;
+  const { name, runtime } = placed.volume;
+  const isTaken = [...view.volumeCopy.by("volume", volumeKey(placed.volume))].some(hasKnownOwner);
+  if (stop || overwrite || isTaken || runtime !== "docker" || originalName(name) !== name)
+    throw new SwarmError(
+      "denied",
+      `only an admin may restore into ${name}: a team can fill only a new volume of containers`,
+    );
+  mustOwnAlone(modules, placed);
+  mustOwnServices(modules, volumeLookupOf(view).mounting(placed.volume));
+}
+
+/** Fills the volume from the client's archive. Its data is replaced only when all new data is verified and on disk. */
+export async function restoreVolume(
+  request: UserVolumeWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { stop, overwrite, sizeBytes: neededBytes } = request;
+  const { team } = modules;
+  const { found, recorded } = await findCopy(request, modules, false, client.signal);
+  const placed = found ?? (recorded ? placeOf(recorded) : newPlace(request, modules));
+  const node = modules.nodes.nameOf(placed.nodeId);
+  if (team) {
+    modules.records.mustBeKept();
+    // The node may have a volume that it has not reported yet, and that the member's search does not show.
+    await modules.records.refresh(placed.nodeId, client.signal);
+    mustBeNew(request, placed, modules);
+  }
+  if (stop) for (const task of tasksOn(modules, placed)) mustBeHoldable(modules, task);
+  else mustBeUnused(modules, placed, USE_STOP);
+  if (
+    found &&
+    overwrite &&
+    !hasFeature(modules.store.view.node.get(found.nodeId), "keeps-replaced")
+  ) {
+    const message = `The replaced data will not be kept, because swarmd on ${node} is too old for that.`;
+    client.report({ step: "warning", message });
+  }
+  using stopped = new StoppedReplicas(modules, client);
+  {
+    // Ending the lease unlocks the copy, so that must happen before the replicas start.
+    using _ = leaseVolume(modules, placed);
+    try {
+      const backup = {
+        overwrite,
+        requireUnmounted: !stop,
+        neededBytes,
+        content: () => (team ? plainFiles(verified(sentBy(client))) : sentBy(client)),
+      };
+      const manifest = await fillIncoming(placed, backup, modules, client);
+      if (stop) await stopped.stop(tasksOn(modules, placed));
+      if (team) mustBeNew(request, placed, modules);
+      const teamId = team?.id ?? teamAfter(modules.store.view, placed);
+      const labels = team && {
+        [TEAM_LABEL]: team.spec?.annotations?.name ?? "",
+        [TEAM_ID_LABEL]: teamId,
+      };
+      await commitIncoming(placed, { overwrite, labels }, modules, client);
+      const known = manifest?.volume === placed.volume.name ? manifest.dataId : "";
+      await noteRestore({ ...placed, teamId }, known, modules, client);
+    } finally {
+      await discardIncoming(modules, placed);
+    }
+  }
+  await refreshRecords(modules, placed.nodeId, client);
+  await stopped.start();
+  client.report({ step: "restored", subject: placed.volume.name, node, totalBytes: neededBytes });
+  warnIfUnused(placed, modules, client);
+}

@@ -1,0 +1,224 @@
+/** `swarm volume choose PATH`: says which node has the current data of a bind mount. It copies and deletes nothing. */
+import { cleanPath } from "../../contract/bind-mount.ts";
+import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
+import { askedPath, parentsOf, reportOn } from "../../model/bind-sources.ts";
+import { replicasOf } from "../../model/scale.ts";
+import { hasEnded, hostnameOf, isWanted } from "../../model/task-state.ts";
+import { storageOf } from "../../model/task-storage.ts";
+import { holdsData } from "../../model/volume-copies.ts";
+import { slotCount } from "../../model/volume-location.ts";
+import { replicaOf } from "../../model/volume-mounts.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  BindSourceState,
+  type ChooseVolumeWork,
+  type Node,
+  type Service,
+} from "../../proto/generated.ts";
+import { decidedBy } from "../store/asker.ts";
+import { recordDirectory } from "../store/directory-record.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
+import { isElsewhere, mustFit, setHolds, tasksOf } from "./choose.ts";
+import { LeaseSet, slotLease } from "./leases.ts";
+import type { Client, DataModules } from "./modules.ts";
+import type { ChosenReplica } from "./records/choice.ts";
+import { mustStayAvailable, replicaName, untilRunsAgain } from "./replicas.ts";
+import { untilStored } from "./until-stored.ts";
+
+const OCCASION = "the choice of a directory's node";
+
+function nameOf({ service, slot }: ChosenReplica): string {
+  return replicaName(replicaOf(service, slot));
+}
+
+/** How many replicas the service has, or had before it was scaled to 0. */
+function slotsOf(view: StoreView, service: Service): number {
+  let slots = slotCount(service);
+  if (slots > 0) return slots;
+  for (const { slot } of view.task.by("service", service.id)) slots = Math.max(slots, slot);
+  return slots;
+}
+
+/** The named replica, or otherwise all services that write to the directory. They have to stay together. */
+function replicasOn(
+  view: StoreView,
+  path: string,
+  request: ChooseVolumeWork,
+): readonly ChosenReplica[] {
+  const named = request.service === "" ? undefined : view.service.resolve(request.service);
+  const writers = [...view.service.by("bindSource", askedPath(path))].filter(
+    (one) => !one.isOneOff && storageOf(one.spec?.task).directories.includes(path),
+  );
+  if (named ? !writers.includes(named) : writers.length === 0 && !view.directory.get(path))
+    throw new SwarmError("not-found", `no such replica keeps data in a bind mount of ${path}`);
+  if (named && slotsOf(view, named) > 1) {
+    if (request.slot > 0 && request.slot <= slotCount(named))
+      return [{ service: named, slot: request.slot }];
+    const text = `name one of the ${slotCount(named)} replicas of ${request.service} with --replica SERVICE.SLOT. It must not be scaled away`;
+    throw invalid(text);
+  }
+  const single = writers.filter((one) => slotsOf(view, one) <= 1);
+  // A share is the same for all replicas, so it can be given up for all.
+  if (!named && single.length < writers.length && !view.directory.get(path)?.isShared)
+    throw failedPrecondition(
+      `several replicas have their own ${path}: name one with --replica SERVICE.SLOT`,
+    );
+  return [...single, ...followersOf(view, path, writers)].map((service) => ({ service, slot: 1 }));
+}
+
+/** The other services with one replica that mount the directory or a part of it. They would go on with the old copy. */
+function followersOf(
+  view: StoreView,
+  path: string,
+  writers: readonly Service[],
+): readonly Service[] {
+  const isSingle = (one: Service): boolean =>
+    one.spec?.mode === "replicated" && !one.isOneOff && slotsOf(view, one) <= 1;
+  for (const parent of parentsOf(path)) {
+    const owner = [...view.service.by("bindSource", parent)].find(
+      (one) => isSingle(one) && storageOf(one.spec?.task).directories.includes(parent),
+    );
+    if (owner)
+      throw failedPrecondition(
+        `${path} is a part of ${parent}, in which service ${owner.spec?.annotations?.name} keeps data: choose that directory`,
+      );
+  }
+  if (view.directory.get(path)?.isShared) return [];
+  const mounting = new Set([
+    ...view.service.by("bindSource", path),
+    ...view.service.by("bindParent", path),
+  ]);
+  return [...mounting].filter((one) => isSingle(one) && !writers.includes(one));
+}
+
+/** A replica that runs elsewhere on a local volume would start without that. */
+function mustHaveVolumes(view: StoreView, replica: ChosenReplica, node: Node): void {
+  const copies = [...view.volumeCopy.by("replica", nameOf(replica))].filter(holdsData);
+  const away = copies.find(
+    ({ name, isBound, isRemote }) =>
+      !isBound && !isRemote && !copies.some((one) => one.name === name && one.nodeId === node.id),
+  );
+  if (away)
+    throw failedPrecondition(
+      `${nameOf(replica)} has to go with the directory, but its volume ${away.name} is on node ${away.hostname}. ` +
+        `Next: swarm service move ${nameOf(replica)} --to ${node.description?.hostname} --leave-data`,
+    );
+}
+
+function mustHaveData(node: Node, path: string, { empty }: ChooseVolumeWork): void {
+  const state = reportOn(node, path)?.state ?? BindSourceState.FILLED;
+  if (empty || state === BindSourceState.FILLED) return;
+  throw failedPrecondition(
+    `node ${node.description?.hostname} has reported no files in ${path}. If you have just copied them, ` +
+      "try again in 20 seconds. To start without data, use --empty",
+  );
+}
+
+/** The recorded directories within `path` that are on a node's own disk. */
+function partsOf(view: StoreView, path: string): readonly string[] {
+  return [...view.directory.all()]
+    .filter(({ id, isShared }) => !isShared && id.startsWith(`${path}/`))
+    .map(({ id }) => id);
+}
+
+/** Makes the node the only one that the replicas' tasks and the directory's record name. */
+function forgetOthers(
+  tx: Transaction,
+  path: string,
+  replicas: readonly ChosenReplica[],
+  { id: nodeId }: Node,
+): void {
+  const node = tx.view.node.get(nodeId);
+  const chosen = { nodeId, hostname: hostnameOf(nodeId, () => node) };
+  if (replicas.every(({ service }) => slotsOf(tx.view, service) <= 1))
+    for (const one of [path, ...partsOf(tx.view, path)])
+      recordDirectory(tx, one, reportOn(node, one)?.isNetwork ? null : chosen);
+  for (const replica of replicas) {
+    const tasks = tasksOf(tx.view, replica);
+    // The next task of a stopped replica would follow the last one. Without that, it goes by the record.
+    if (slotCount(replica.service) === 0)
+      for (const task of tasks.filter(hasEnded)) tx.remove("task", task);
+    else
+      for (const task of tasks.filter(isWanted))
+        if (task.nodeId === nodeId || task.nodeId === "")
+          tx.update("task", {
+            ...task,
+            origin: make("TaskOrigin", { ...task.origin, writtenNodes: [chosen] }),
+          });
+  }
+}
+
+/** See `ChooseVolumeWork`. Resolves when the replicas that should run do so on the chosen node. */
+export async function chooseDirectory(
+  request: ChooseVolumeWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { store, leases, nodes } = modules;
+  const path = cleanPath(request.volume?.name ?? "");
+  if (modules.team)
+    throw new SwarmError("denied", "only an admin can choose a directory of a node");
+  const node = store.view.node.resolve(request.node);
+  const replicas = replicasOn(store.view, path, request);
+  mustHaveData(node, path, request);
+  const moving = replicas.filter(
+    (one) =>
+      replicasOf(one.service) > 0 &&
+      !tasksOf(store.view, one).some((task) => isWanted(task) && task.nodeId === node.id),
+  );
+  const stopping = replicas.find(
+    (one) => slotCount(one.service) === 0 && !tasksOf(store.view, one).every(hasEnded),
+  );
+  if (stopping)
+    throw failedPrecondition(
+      `${nameOf(stopping)} has not stopped yet, and its files may still change. If its node is gone: swarm node rm`,
+    );
+  const signal = decidedBy(OCCASION, client.signal);
+  for (const replica of replicas) mustHaveVolumes(store.view, replica, node);
+  mustStayAvailable(
+    modules,
+    moving.flatMap((one) => tasksOf(store.view, one).filter(isWanted)),
+  );
+  // The scheduler would refuse the directory as a missing mount.
+  const share = store.view.directory.get(path);
+  if (share?.isShared) await store.update((tx) => forgetOthers(tx, path, replicas, node), signal);
+  try {
+    for (const replica of moving) mustFit(modules, replica, node.id);
+  } catch (error) {
+    // A command that is refused must not give up the share.
+    if (share?.isShared)
+      await store.update(
+        (tx) =>
+          tx.update("directory", { ...share, meta: tx.view.directory.get(path)?.meta ?? null }),
+        signal,
+      );
+    throw error;
+  }
+  {
+    // If the command ends early, its leases end too, and the replicas start again where they were.
+    using taken = new LeaseSet();
+    for (const one of moving) {
+      taken.add(leases.take(slotLease(one.service.id, one.slot), nameOf(one)));
+      client.report({ step: "stop-replica", subject: nameOf(one) });
+    }
+    await store.update((tx) => setHolds(tx, moving, undefined), signal);
+    const haveStopped = (view: StoreView): true | undefined =>
+      moving.every(
+        (one) => !isElsewhere(view, one, node.id) && !tasksOf(view, one).some(isWanted),
+      ) || undefined;
+    await untilStored(store, haveStopped, client.signal);
+    await store.update((tx) => setHolds(tx, moving, node.id), signal);
+  }
+  for (const one of moving)
+    if (
+      await untilRunsAgain(
+        modules,
+        { task: replicaOf(one.service, one.slot), nodeId: node.id },
+        client,
+      )
+    )
+      client.report({ step: "moved", subject: nameOf(one), node: nodes.nameOf(node.id) });
+  await store.update((tx) => forgetOthers(tx, path, replicas, node), signal);
+  client.report({ step: "chosen-directory", subject: path, node: nodes.nameOf(node.id) });
+}

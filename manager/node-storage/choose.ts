@@ -1,0 +1,223 @@
+/** `swarm volume choose`: makes one copy the current one, and restarts the replicas that run on others. It deletes nothing. */
+import { failedPrecondition, invalid, SwarmError, unavailable } from "../../lib/errors.ts";
+import { newId } from "../../lib/ids.ts";
+import { isIncomingName, isReplacedName } from "../../contract/local-volume.ts";
+import { leftVolumesOf } from "../../model/task-storage.ts";
+import { hasEnded, isLost, isWanted } from "../../model/task-state.ts";
+import { isOutdated, volumeKey } from "../../model/volume-copies.ts";
+import { replicaOf, volumeRuntime } from "../../model/volume-mounts.ts";
+import { isRecorded } from "../../model/volume-use.ts";
+import { make } from "../../proto/codec.ts";
+import { NodeState, type ChooseVolumeWork, type Task } from "../../proto/generated.ts";
+import { factsOf } from "../scheduler/cluster-facts.ts";
+import { outdatedCopyFilter } from "../scheduler/filters/volume-copies.ts";
+import { NodeInfo } from "../scheduler/node-info.ts";
+import { judge } from "../scheduler/verdict.ts";
+import { decidedBy } from "../store/asker.ts";
+import { slotKey } from "../store/schema.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
+import { leaseVolume } from "./incoming.ts";
+import { LeaseSet, slotLease } from "./leases.ts";
+import type { Client, DataModules } from "./modules.ts";
+import { noteChoice, type Choice, type ChosenReplica, type Outcome } from "./records/choice.ts";
+import { CopyDraft, placeOf } from "./records/copy-draft.ts";
+import { mustStayAvailable, untilRunsAgain } from "./replicas.ts";
+import { untilStored } from "./until-stored.ts";
+import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
+
+const OCCASION = "the choice of a volume's copy";
+
+function nameOf({ service, slot }: ChosenReplica): string {
+  return `${service.spec?.annotations?.name}.${slot}`;
+}
+
+export function tasksOf(view: StoreView, { service, slot }: ChosenReplica): readonly Task[] {
+  return [...view.task.by("slot", slotKey({ serviceId: service.id, slot, nodeId: "" }))];
+}
+
+/** Whether the replica has a running or starting task on another node. A task on a down node does not stop. */
+export function isElsewhere(view: StoreView, replica: ChosenReplica, nodeId: string): boolean {
+  return tasksOf(view, replica).some((task) => {
+    if (task.nodeId === nodeId || hasEnded(task)) return false;
+    // The orchestrator rebinds a task that waits for its data.
+    if (task.nodeId === "") return isWanted(task) && task.volumeNodeId === "" && !task.volumeWait;
+    return isWanted(task) || !isLost(view.node.get(task.nodeId));
+  });
+}
+
+function choiceOf(
+  view: StoreView,
+  { volume, node, service, slot, empty }: ChooseVolumeWork,
+): Choice {
+  const { name = "", runtime = "" } = volume ?? {};
+  if (name === "" || node === "") throw invalid("name a volume and its node");
+  if (isIncomingName(name) || isReplacedName(name))
+    throw failedPrecondition(
+      `no service mounts volume ${name}. To use its data, back it up and restore that`,
+    );
+  const { id: nodeId } = view.node.resolve(node);
+  const copies = [...view.volumeCopy.named(name)].filter((copy) => copy.name === name);
+  const here = copies.filter((copy) => copy.nodeId === nodeId);
+  const services = [...view.service.by("volume", name)].map(({ spec }) =>
+    volumeRuntime(spec?.task),
+  );
+  const known = (here.length > 0 ? here : copies).map((copy) => copy.runtime);
+  const [only, other] = new Set(runtime ? [runtime] : known.length > 0 ? known : services);
+  if (!only)
+    throw new SwarmError("not-found", `no node has a volume ${name}. Next: swarm volume ls`);
+  if (other) throw invalid(`both runtimes have a volume ${name}: choose one with --runtime`);
+  const replica = service === "" ? undefined : { service, slot: slot || 1 };
+  return { nodeId, volume: { runtime: only, name }, replica, empty };
+}
+
+/** Throws unless the replica could run on the node once the choice is made. */
+export function mustFit({ store }: DataModules, replica: ChosenReplica, nodeId: string): void {
+  const node = store.view.node.resolve(nodeId);
+  const info = new NodeInfo(node, factsOf(store));
+  const own = tasksOf(store.view, replica);
+  for (const task of store.view.task.by("node", nodeId)) if (!own.includes(task)) info.add(task);
+  const { service, slot } = replica;
+  const endpoint = make("Endpoint", { spec: service.spec?.endpoint ?? null });
+  const lacks = judge({ ...replicaOf(service, slot), endpoint }, info).lacks.filter(
+    ({ filter }) => filter !== outdatedCopyFilter.name,
+  );
+  if (lacks.length === 0) return;
+  const changes = lacks.map(({ change }) => change).join(", and ");
+  throw failedPrecondition(
+    `${nameOf(replica)} cannot run on node ${node.description?.hostname}. First ${changes}`,
+  );
+}
+
+/** Adds the holds of replicas, or releases them for `nodeId`. */
+export function setHolds(
+  tx: Transaction,
+  replicas: readonly ChosenReplica[],
+  nodeId: string | undefined,
+): void {
+  for (const id of new Set(replicas.map(({ service }) => service.id))) {
+    const service = tx.view.service.resolve(id);
+    const own = replicas.filter((one) => one.service.id === id);
+    const holds = own.map((one) => ({
+      slot: one.slot,
+      nodeId: nodeId ?? tasksOf(tx.view, one).find(isWanted)?.nodeId ?? "",
+      isReleased: nodeId !== undefined,
+      isPinned: false,
+    }));
+    const others = service.holds.filter((hold) => !own.some(({ slot }) => slot === hold.slot));
+    tx.update("service", { ...service, holds: [...others, ...holds] });
+  }
+}
+
+/** {@link noteChoice}, if it concerns only what the caller owns. Its errors name replicas, so some checks come first. */
+function ownChoice(choice: Choice, draft: CopyDraft, modules: DataModules): Outcome {
+  const { view } = draft;
+  for (const copy of view.volumeCopy.by("volume", volumeKey(choice.volume)))
+    mustOwnAlone(modules, placeOf(copy));
+  mustOwnServices(modules, [...view.service.by("volume", choice.volume.name)]);
+  if (modules.team && choice.replica)
+    mustOwnServices(modules, [view.service.resolve(choice.replica.service)]);
+  const outcome = noteChoice(choice, draft, () => newId(modules.random));
+  mustOwnServices(
+    modules,
+    outcome.replicas.map(({ service }) => service),
+  );
+  for (const copy of [...outcome.current, ...outcome.others]) mustOwnAlone(modules, placeOf(copy));
+  return outcome;
+}
+
+/** Writes the choice, if no replica has started elsewhere since the held ones have stopped. */
+function commit(
+  tx: Transaction,
+  choice: Choice,
+  held: readonly ChosenReplica[],
+  modules: DataModules,
+): Outcome {
+  const draft = new CopyDraft(tx.view);
+  const outcome = ownChoice(choice, draft, modules);
+  for (const replica of outcome.replicas) {
+    if (isElsewhere(tx.view, replica, choice.nodeId))
+      throw failedPrecondition(`${nameOf(replica)} has just started on another node: try again`);
+    // Clears the task's note that it has left its data.
+    for (const task of tasksOf(tx.view, replica))
+      if (task.nodeId === choice.nodeId && isWanted(task) && leftVolumesOf(task))
+        tx.update("task", {
+          ...task,
+          volumeNodeId: task.nodeId,
+          origin: task.origin && { ...task.origin, leftVolumes: null },
+        });
+  }
+  draft.write(tx);
+  setHolds(tx, held, choice.nodeId);
+  return outcome;
+}
+
+/** Stops the replicas that run elsewhere, then writes the choice. If that fails, they restart where they were. */
+async function switchOver(
+  choice: Choice,
+  planned: Outcome,
+  modules: DataModules,
+  client: Client,
+): Promise<Outcome> {
+  const { store, records, leases } = modules;
+  const { signal } = client;
+  const held = planned.replicas.filter((one) => isElsewhere(store.view, one, choice.nodeId));
+  const job = held.find(({ service }) => service.spec?.mode !== "replicated");
+  if (job)
+    throw failedPrecondition(
+      `${nameOf(job)} is running on another copy: try again when it has ended`,
+    );
+  mustStayAvailable(
+    modules,
+    held.flatMap((one) => tasksOf(store.view, one).filter(isWanted)),
+  );
+  using taken = new LeaseSet();
+  for (const copy of [...planned.current, ...planned.others])
+    taken.add(leaseVolume(modules, placeOf(copy)));
+  for (const one of held) taken.add(leases.take(slotLease(one.service.id, one.slot), nameOf(one)));
+  for (const copy of planned.others.filter(isOutdated)) await records.lock(placeOf(copy), signal);
+  for (const one of held) client.report({ step: "stop-replica", subject: nameOf(one) });
+  await store.update((tx) => setHolds(tx, held, undefined), decidedBy(OCCASION, signal));
+  const isSettled = (view: StoreView): true | undefined =>
+    (held.every(
+      (one) => !isElsewhere(view, one, choice.nodeId) && !tasksOf(view, one).some(isWanted),
+    ) &&
+      planned.replicas.every((one) => tasksOf(view, one).every(isRecorded))) ||
+    undefined;
+  await untilStored(store, isSettled, signal);
+  return await store.update((tx) => commit(tx, choice, held, modules), decidedBy(OCCASION, signal));
+}
+
+/** See `ChooseVolumeWork`. Resolves when the replicas that should run do so on the chosen copy. */
+export async function chooseVolume(
+  request: ChooseVolumeWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { store, records, nodes } = modules;
+  records.mustBeKept();
+  const { id: nodeId, status } = store.view.node.resolve(request.node);
+  const node = nodes.nameOf(nodeId);
+  if (status?.state !== NodeState.READY)
+    throw unavailable(
+      `node ${node} is not ready, so its copy cannot be checked. Next: swarm node ls`,
+    );
+  await records.refresh(nodeId, client.signal);
+  const choice = choiceOf(store.view, request);
+  const planned = ownChoice(choice, new CopyDraft(store.view), modules);
+  const starting = planned.replicas.filter((one) =>
+    tasksOf(store.view, one).some(
+      (task) => isWanted(task) && !hasEnded(task) && task.nodeId !== nodeId,
+    ),
+  );
+  for (const replica of starting) mustFit(modules, replica, nodeId);
+  const { current, others } = await switchOver(choice, planned, modules, client);
+  for (const { name } of current) client.report({ step: "chosen", subject: name, node });
+  for (const { name, hostname } of others.filter(isOutdated))
+    client.report({ step: "superseded", subject: name, node: hostname });
+  for (const replica of starting.filter(({ service }) => service.spec?.mode === "replicated")) {
+    const task = replicaOf(replica.service, replica.slot);
+    if (await untilRunsAgain(modules, { task, nodeId }, client))
+      client.report({ step: "moved", subject: nameOf(replica), node });
+  }
+}

@@ -1,0 +1,33 @@
+import type { BaseModules } from "../../lib/base-modules.ts";
+import type { OpenRepository } from "../../contract/offsite/repository.ts";
+import type { Fields } from "../../proto/codec.ts";
+import type { AccessInput, AccessOutput, WorkProgress, Team } from "../../proto/generated.ts";
+import type { Store } from "../store/store.ts";
+import type { Leases } from "./leases.ts";
+import type { NodeCalls } from "./node-calls.ts";
+import type { VolumeRecords } from "./records/volume-records.ts";
+
+export interface DataModules extends BaseModules {
+  readonly store: Store;
+  readonly nodes: NodeCalls;
+  readonly leases: Leases;
+  readonly records: VolumeRecords;
+  readonly openRepository: OpenRepository;
+  /** Set for the operation of a member, which is limited to what this team owns. */
+  readonly team?: Team | undefined;
+  /** Set for an operation that may stop replicas although their services fall below `min_available`. */
+  readonly isForced?: boolean;
+  /** Reads the passphrase of scheduled backups. @default they are not encrypted */
+  readonly backupPassphrase?: (() => Promise<string | undefined>) | undefined;
+}
+
+export interface Client {
+  /** Aborts when the client disconnects, or the leadership ends. */
+  readonly signal: AbortSignal;
+  /** Its messages after the request. */
+  readonly inputs: AsyncIterable<AccessInput>;
+  /** Resolves when there is room for more. */
+  send(output: AccessOutput): Promise<void>;
+  /** Reports progress on a step. Further reports on the same step are throttled. */
+  readonly report: (progress: Fields<WorkProgress>) => void;
+}

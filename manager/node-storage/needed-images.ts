@@ -1,0 +1,45 @@
+import { isCopyTag, listedName, splitTag } from "../../contract/api/image.ts";
+import { shortId } from "../../lib/ids.ts";
+import { codec } from "../../proto/codec.ts";
+import type { NodeImage, TaskSpec } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import { imagesOf } from "../../model/containers.ts";
+
+/** The images of all services, of what they can be rolled back to, and of all tasks. */
+function referencesIn(view: StoreView): readonly string[] {
+  const references = new Set<string>();
+  const add = (spec: TaskSpec | null | undefined): void => {
+    for (const image of imagesOf(spec)) references.add(image);
+  };
+  for (const { spec, previousSpec, revisions } of view.service.all()) {
+    add(spec?.task);
+    add(previousSpec?.task);
+    for (const revision of revisions) add(codec("ServiceSpec").decode(revision.spec).task);
+  }
+  for (const task of view.task.all()) add(task.spec);
+  return [...references];
+}
+
+/** Whether `reference` may refer to the image. An unpinned name may refer to any copy in its repository. */
+function mayMean(reference: string, { id, configId, tags }: NodeImage): boolean {
+  const copies = tags.filter(isCopyTag).map(splitTag);
+  const ids = [id, configId, ...copies.map(([, tag]) => tag)]
+    .filter((one) => one !== "")
+    .map((one) => one.replace(/^(?:sha256:|skep-)/, ""));
+  if (ids.some((digits) => reference.includes(shortId(digits)))) return true;
+  if (ids.some((digits) => digits.startsWith(reference.replace("sha256:", "")))) return true;
+  if (reference.includes("@")) return false;
+  const name = listedName(reference);
+  return (
+    tags.some((tag) => listedName(tag) === name) ||
+    copies.some(([repository]) => listedName(repository) === listedName(splitTag(name)[0]))
+  );
+}
+
+/** The ids of those `images` that nothing in the swarm can need any more. */
+export function unneededImages(view: StoreView, images: readonly NodeImage[]): readonly string[] {
+  const references = referencesIn(view);
+  return images
+    .filter((image) => !references.some((reference) => mayMean(reference, image)))
+    .map(({ id }) => id);
+}

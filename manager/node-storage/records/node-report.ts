@@ -1,0 +1,232 @@
+/** Reconciles the records of a node with the volumes that it has listed. */
+import { STACK_LABEL, SHARED_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
+import { isAnonymousName, isIncomingName, isReplacedName } from "../../../contract/local-volume.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import {
+  activeClaims,
+  claimOf,
+  copyId,
+  holdsData,
+  isDeleted,
+  isOutdated,
+  isRestored,
+  liveClaims,
+  replicaKey,
+  replicaOfTask,
+  volumeKey,
+  withClaims,
+} from "../../../model/volume-copies.ts";
+import { highestOf } from "../../../model/volume-generations.ts";
+import { nodeScopeOf } from "../../../model/volume-mounts.ts";
+import {
+  NodeState,
+  VolumeCopyState as State,
+  VolumeUse,
+  type NodeVolume,
+  type VolumeCopy,
+  type VolumeName,
+} from "../../../proto/generated.ts";
+import { versionOf } from "../../store/table.ts";
+import type { StoreView } from "../../store/tables.ts";
+import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import type { CopyDraft } from "./copy-draft.ts";
+import { claimed, leave, type Moment } from "./task-use.ts";
+import { TEAM_ID_LABEL } from "../../../model/volume-access.ts";
+
+export const RECORD_CHANGES_MAX = 250;
+
+export interface NodeReport {
+  readonly nodeId: string;
+  readonly runtimes: readonly string[];
+  /** The only name that the node was asked for; empty = all. */
+  readonly name: string;
+  readonly volumes: readonly NodeVolume[];
+  /** The version of the store before the node was asked. Records that have changed since may be newer than the report. */
+  readonly version: number;
+  /** Whether an operation is working on the copy with that id, so that it may be missing for a moment. */
+  readonly isBusy: (id: string) => boolean;
+}
+
+function stateByName({ name }: VolumeName): State {
+  if (isIncomingName(name)) return State.INCOMING;
+  return isReplacedName(name) ? State.SUPERSEDED : State.CURRENT;
+}
+
+function found(copy: VolumeCopy, listed: NodeVolume, { newId }: Moment): VolumeCopy {
+  const { isEmpty, isRemote, instanceId, labels } = listed;
+  // Backups of new data must not displace those of the deleted data.
+  const dataId = isDeleted(copy) && !isEmpty ? newId() : copy.dataId;
+  const owner = copy.owner || (labels[STACK_LABEL] ?? "");
+  const next = { ...copy, owner, dataId, isPresent: true, isEmpty, isRemote, instanceId };
+  // Nothing was left behind in a copy that a task has never filled.
+  const hasNothing = isRemote || (isEmpty && copy.lastUsedAtMs === 0);
+  return hasNothing ? withClaims(next, activeClaims(next)) : next;
+}
+
+/** The superseded copies with earlier states of the copy's data, the latest first. */
+function predecessorsOf(copy: VolumeCopy, { view }: CopyDraft): readonly VolumeCopy[] {
+  return [...view.volumeCopy.by("volume", volumeKey(copy))]
+    .filter((other) => other.state === State.SUPERSEDED && other.dataId === copy.dataId)
+    .filter((other) => other.isPresent && view.node.get(other.nodeId))
+    .toSorted((a, b) => b.generation - a.generation);
+}
+
+/** The record of a volume that its node does not have; undefined if there is nothing to remember. */
+function missing(copy: VolumeCopy, draft: CopyDraft, nowMs: number): VolumeCopy | undefined {
+  const claims = liveClaims(copy, volumeLookupOf(draft.view));
+  if (claims.length === 0 || isOutdated(copy) || copy.isRemote) return undefined;
+  const hadData = copy.lastUsedAtMs > 0 || (copy.isPresent && !copy.isEmpty);
+  const absent = { ...copy, isPresent: false, generation: 0 };
+  // The machine may be back at a snapshot from before the volume was moved there.
+  const hasGoneBack = copy.hasGoneBack || predecessorsOf(copy, draft).some(holdsData);
+  if (hadData || copy.lostAtMs > 0)
+    return { ...absent, hasGoneBack, lostAtMs: copy.lostAtMs || nowMs };
+  // A task is about to create it.
+  return claims.some(({ hasLeft }) => !hasLeft) ? absent : undefined;
+}
+
+/**
+ * The record with the generation on its disk. If that has fallen, the disk was put back to a snapshot. Its replicas then
+ * return to a copy that they have used since the snapshot. Without one they stay, and the loss is a finding.
+ */
+function withGeneration(
+  copy: VolumeCopy,
+  { generations, instanceId }: NodeVolume,
+  draft: CopyDraft,
+  nowMs: number,
+): VolumeCopy {
+  const generation = highestOf(generations);
+  // A restored record keeps what it has known until it is confirmed.
+  if (generation >= copy.generation) return isRestored(copy) ? copy : { ...copy, generation };
+  const isAnother = generation === 0 && instanceId !== copy.instanceId;
+  if (isAnother || activeClaims(copy).length === 0) return { ...copy, generation };
+  let older = { ...copy, generation, instanceId, hasGoneBack: true };
+  let [newer] = predecessorsOf(copy, draft);
+  if (!newer || newer.generation <= generation) return { ...older, lostAtMs: nowMs };
+  for (const replica of activeClaims(copy)) {
+    newer = claimed(newer, replica, false);
+    older = leave(older, replica);
+  }
+  draft.put(newer);
+  return older;
+}
+
+/** The record of the same volume from before its machine has left the swarm and joined again. */
+export function earlierSelf(copy: VolumeCopy, view: StoreView): VolumeCopy | undefined {
+  if (copy.instanceId === "" || !view.node.get(copy.nodeId)) return undefined;
+  return [...view.volumeCopy.by("volume", volumeKey(copy))].find(
+    ({ instanceId, nodeId }) =>
+      instanceId === copy.instanceId &&
+      nodeId !== copy.nodeId &&
+      view.node.get(nodeId)?.status?.state !== NodeState.READY,
+  );
+}
+
+/**
+ * Takes over the volume's earlier record once that node is removed. Until then the machine may be a clone with older data,
+ * so it only learns that its copy is outdated.
+ */
+export function rejoined(copy: VolumeCopy, draft: CopyDraft): VolumeCopy {
+  const earlier = earlierSelf(copy, draft.view);
+  if (!earlier) return copy;
+  const { state, owner, teamId, dataId, restoredVersion, generation, hasGoneBack } = earlier;
+  const isUsed = copy.claims.length > 0 || copy.state !== State.CURRENT;
+  const known = isUsed ? copy : { ...copy, state, restoredVersion, generation, hasGoneBack };
+  if (draft.view.node.get(earlier.nodeId)) return isOutdated(earlier) ? { ...known, dataId } : copy;
+  draft.remove(earlier);
+  const lastUsedAtMs = Math.max(earlier.lastUsedAtMs, copy.lastUsedAtMs);
+  const claims = [...earlier.claims.filter((claim) => !claimOf(copy, claim)), ...copy.claims];
+  return withClaims({ ...known, owner, teamId, dataId, lastUsedAtMs }, claims);
+}
+
+/**
+ * An unknown copy on which a replica has once run is not one that a user has put there for it. It may have returned with
+ * a snapshot, or with a machine whose records were dropped, so it counts as left behind.
+ */
+export function leftByFormerUsers(
+  copy: VolumeCopy,
+  notes: NodeVolume["generations"],
+  { view }: CopyDraft,
+): VolumeCopy {
+  if (copy.claims.length > 0 || copy.state !== State.CURRENT || copy.isEmpty) return copy;
+  if (earlierSelf(copy, view)) return copy;
+  // The start of a task that is there now may not have been recorded yet.
+  const open = [...view.task.by("node", copy.nodeId)].filter(
+    (task) => task.volumeUse < VolumeUse.ENDED,
+  );
+  const here = new Set(open.map((task) => replicaKey(replicaOfTask(task))));
+  return [...view.volumeCopy.by("volume", volumeKey(copy))]
+    .flatMap(activeClaims)
+    .filter((replica) => replicaKey(replica) in notes && !here.has(replicaKey(replica)))
+    .reduce(leave, copy);
+}
+
+/** The record that belongs to the listed volume, which may not be the one that `copy` was made for. */
+function identified(
+  copy: VolumeCopy,
+  { instanceId }: NodeVolume,
+  draft: CopyDraft,
+  moment: Moment,
+): VolumeCopy {
+  if (instanceId === "" || instanceId === copy.instanceId) return copy;
+  if (copy.instanceId === "") return rejoined({ ...copy, instanceId }, draft);
+  // It was deleted and created again since the last report.
+  if (copy.isEmpty || isOutdated(copy)) return copy;
+  return missing(copy, draft, moment.nowMs) ?? withClaims({ ...copy, dataId: moment.newId() }, []);
+}
+
+/** The record's team holds as long as the node has the same volume. Otherwise the labels decide. */
+function withAccess(copy: VolumeCopy, listed: NodeVolume, { view }: CopyDraft): VolumeCopy {
+  const { labels, instanceId, isLocal, isRemote, bindsDirectory } = listed;
+  const isAnother =
+    instanceId && copy.instanceId ? instanceId !== copy.instanceId : isDeleted(copy);
+  const [named] = view.team.named(labels[TEAM_LABEL] ?? "");
+  const teamId = (isAnother ? "" : copy.teamId) || (labels[TEAM_ID_LABEL] ?? named?.id ?? "");
+  return {
+    ...copy,
+    teamId,
+    isShared: labels[SHARED_LABEL] === "true",
+    isBound: bindsDirectory || (!isLocal && !isRemote),
+  };
+}
+
+/** Adds the differences to the draft until it is full. Returns whether all of them were added. */
+export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment): boolean {
+  const { nodeId, runtimes, name, version, isBusy } = report;
+  const node = draft.view.node.get(nodeId);
+  if (!node) return true;
+  const { hostname } = nodeScopeOf(node);
+  const hasGenerations = hasFeature(node, "volume-generations");
+  const listed = new Set<string>();
+  for (const one of report.volumes) {
+    if (!one.volume || isAnonymousName(one.volume.name)) continue;
+    listed.add(copyId(nodeId, one.volume));
+    const known = draft.getOrMake({ nodeId, volume: one.volume }, moment.newId);
+    if (versionOf(known) > version) continue;
+    const copy = withAccess(
+      known.meta ? known : { ...known, state: stateByName(known) },
+      one,
+      draft,
+    );
+    const dated = hasGenerations
+      ? withGeneration(copy, one, draft, moment.nowMs)
+      : { ...copy, generation: 0 };
+    const next = { ...found(identified(dated, one, draft, moment), one, moment), hostname };
+    // While records are restored, the copy may be a newer one, which the comparison finds out.
+    const isUnknown =
+      !known.meta && ![...draft.view.volumeCopy.by("volume", volumeKey(next))].some(isRestored);
+    draft.put(isUnknown ? leftByFormerUsers(next, one.generations, draft) : next);
+    if (draft.size >= RECORD_CHANGES_MAX) return false;
+  }
+  const { volumeCopy: table } = draft.view;
+  const asked = runtimes.flatMap((runtime) => table.get(copyId(nodeId, { runtime, name })) ?? []);
+  for (const copy of name === "" ? table.by("node", nodeId) : asked) {
+    if (listed.has(copy.id) || !runtimes.includes(copy.runtime)) continue;
+    if (versionOf(copy) > version || isBusy(copy.id)) continue;
+    const rest = missing(copy, draft, moment.nowMs);
+    if (rest) draft.put({ ...rest, hostname });
+    else draft.remove(copy);
+    if (draft.size >= RECORD_CHANGES_MAX) return false;
+  }
+  return true;
+}

@@ -1,0 +1,81 @@
+/** Which copies of volumes may be removed without an explicit flag, and which are pruned. */
+import { isAnonymousName, originalName } from "../../../contract/local-volume.ts";
+import { holdsData, isOutdated, volumeKey } from "../../../model/volume-copies.ts";
+import {
+  NodeState,
+  PruneClass,
+  VolumeCopyState,
+  type NodeVolume,
+  type VolumeCopy,
+  type VolumeName,
+} from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
+import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { neededBy } from "./needs.ts";
+
+export type ListedVolume = NodeVolume & { readonly volume: VolumeName };
+
+/** The original volume of a copy; an incoming or replaced copy has a different name. */
+export function originalOf({ runtime, name }: VolumeName): VolumeName {
+  return { runtime, name: originalName(name) };
+}
+
+/** The copies that the replicas use instead of an outdated one. */
+export function successorsOf(view: StoreView, volume: VolumeName): readonly VolumeCopy[] {
+  const copies = view.volumeCopy.by("volume", volumeKey(originalOf(volume)));
+  return [...copies].filter((copy) => !isOutdated(copy));
+}
+
+function isIntact(view: StoreView, { nodeId, isPresent, lostAtMs }: VolumeCopy): boolean {
+  return isPresent && lostAtMs === 0 && view.node.get(nodeId)?.status?.state === NodeState.READY;
+}
+
+/** Whether an outdated copy may be the last of its data: a newer one is deleted, empty or unreachable, or its record may be wrong. */
+function mayBeLastCopy(view: StoreView, copy: VolumeCopy): boolean {
+  if (!isOutdated(copy) || !holdsData(copy)) return false;
+  if (copy.restoredVersion > 0) return true;
+  const successors = successorsOf(view, copy);
+  return (
+    !successors.some((one) => isIntact(view, one) && !one.isEmpty) ||
+    successors.some((one) => !isIntact(view, one) && neededBy(view, one).length > 0)
+  );
+}
+
+/** The existing services that mount the volume, or the one whose data it holds. */
+function servicesMounting(view: StoreView, volume: VolumeName): readonly string[] {
+  const services = volumeLookupOf(view).mounting(originalOf(volume));
+  return services.map(({ spec }) => spec?.annotations?.name ?? "");
+}
+
+/** Whether the data may be needed although no replica is known to use it. */
+function mayBeNeeded(
+  view: StoreView,
+  { volume, record, isEmpty, isRemote }: ListedVolume,
+): boolean {
+  if (record) return mayBeLastCopy(view, record);
+  // Some manager cannot store records yet, so any copy may be the current one.
+  return !isAnonymousName(volume.name) && !isEmpty && !isRemote;
+}
+
+/** The replicas (`service.slot`), or else the services, that need the copy's data. If any do, removal needs a flag. */
+export function protectorsOf(view: StoreView, listed: ListedVolume): readonly string[] {
+  if (!listed.isProtected && !mayBeNeeded(view, listed)) return [];
+  const replicas = listed.users.map(({ serviceName, slot }) =>
+    slot === 0 ? serviceName : `${serviceName}.${slot}`,
+  );
+  return replicas.length > 0 ? replicas : servicesMounting(view, listed.volume);
+}
+
+/** Whether pruning removes the copy. As in Docker, it keeps the volumes of plugins and those with driver options. */
+export function pruneClassOf(view: StoreView, listed: ListedVolume): PruneClass {
+  const { volume, record, users, isMounted, hasStoppedContainer, isLocal, isUnlisted } = listed;
+  const isUsed = users.length > 0 || isMounted || hasStoppedContainer;
+  if (isUsed || !isLocal || isUnlisted || protectorsOf(view, listed).length > 0)
+    return PruneClass.KEPT;
+  if (record && isOutdated(record))
+    return mayBeLastCopy(view, record) && record.state !== VolumeCopyState.INCOMING
+      ? PruneClass.UNUSED
+      : PruneClass.OUTDATED;
+  const isMountable = !isAnonymousName(volume.name) && servicesMounting(view, volume).length > 0;
+  return isMountable ? PruneClass.KEPT : PruneClass.UNUSED;
+}

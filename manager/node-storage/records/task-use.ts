@@ -1,0 +1,240 @@
+/** How a task's life cycle changes the records of its local volumes. */
+import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import { newestOf } from "../../../model/newest-task.ts";
+import { leftVolumesOf } from "../../../model/task-storage.ts";
+import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
+import {
+  activeClaims,
+  claimOf,
+  isDeleted,
+  isOutdated,
+  isSameReplica,
+  namesCopy,
+  replicaOfTask,
+  withClaims,
+  type Replica,
+} from "../../../model/volume-copies.ts";
+import { nodeScopeOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
+import { hasLeftInVain, hasStarted, volumeUseOf } from "../../../model/volume-use.ts";
+import {
+  TaskState,
+  VolumeCopyState,
+  VolumeUse,
+  type Task,
+  type VolumeCopy,
+} from "../../../proto/generated.ts";
+import { slotKey } from "../../store/schema.ts";
+import type { CopyDraft, PlacedVolume } from "./copy-draft.ts";
+
+/** Maximum number of claims on one copy. The oldest is dropped first; its replica is then placed like a new one. */
+const CLAIMS_MAX = 1_000;
+
+/** The time of a change, and the source of ids for new data. */
+export interface Moment {
+  readonly nowMs: number;
+  readonly newId: () => string;
+}
+
+/** The copy with the replica's claim added or changed. */
+export function claimed(
+  copy: VolumeCopy,
+  { service, slot }: Replica,
+  hasLeft: boolean,
+): VolumeCopy {
+  const claim = { service, slot, hasLeft };
+  if (claimOf(copy, claim)?.hasLeft === hasLeft) return withClaims(copy, copy.claims);
+  return withClaims(copy, [...unclaimed(copy, claim).claims, claim].slice(-CLAIMS_MAX));
+}
+
+export function unclaimed(copy: VolumeCopy, replica: Replica): VolumeCopy {
+  return withClaims(
+    copy,
+    copy.claims.filter((claim) => !isSameReplica(claim, replica)),
+  );
+}
+
+/** The copy, left behind by the replica after something went back in time. That is a finding, and nothing removes it until a user has chosen. */
+export function leave(copy: VolumeCopy, replica: Replica): VolumeCopy {
+  const next = claimed(copy, replica, true);
+  if (activeClaims(next).length > 0) return next;
+  // Nobody knows how its data relates to that of the current copy. The doctor says so for a copy without a lineage.
+  const dataId = copy.state === VolumeCopyState.LEFT_BEHIND ? next.dataId : "";
+  return { ...next, state: VolumeCopyState.LEFT_BEHIND, dataId };
+}
+
+class MountUse {
+  readonly #task: Task;
+  readonly #source: string;
+  readonly #draft: CopyDraft;
+  readonly #moment: Moment;
+  readonly #replica: Replica;
+  readonly #placed: PlacedVolume;
+
+  constructor(task: Task, source: string, draft: CopyDraft, moment: Moment) {
+    this.#task = task;
+    this.#source = source;
+    this.#draft = draft;
+    this.#moment = moment;
+    this.#replica = replicaOfTask(task);
+    this.#placed = this.#placeOn(task.nodeId);
+  }
+
+  note(use: VolumeUse): void {
+    const task = this.#task;
+    if (this.#placed.volume.name === "") return;
+    // No data is left behind when a replica changes between nodes that share a directory.
+    const isShared =
+      task.spec?.placement?.sharedDirectories && this.#draft.get(this.#placed)?.isBound;
+    if (isShared) this.#touch();
+    else if (task.volumeUse === VolumeUse.STARTED && hasLeftInVain(task)) this.#undoStart();
+    else if (task.volumeUse >= VolumeUse.STARTED || this.#isOneOff) this.#touch();
+    else if (hasStarted(task)) this.#noteStart();
+    else if (use === VolumeUse.ASSIGNED) this.#noteAssignment();
+    // It is unknown what an orphaned task has done.
+    else if (stateOf(task) !== TaskState.ORPHANED) this.#noteUnused();
+  }
+
+  get #isOneOff(): boolean {
+    return this.#draft.view.service.get(this.#task.serviceId)?.isOneOff ?? false;
+  }
+
+  #placeOn(nodeId: string, hostname = ""): PlacedVolume {
+    const scope = nodeScopeOf(this.#draft.view.node.get(nodeId), { nodeId, hostname });
+    return { nodeId, volume: volumeAt(this.#source, this.#task, scope) };
+  }
+
+  /** The replica's copies of this volume on other nodes. Those of a global service belong to other replicas. */
+  #elsewhere(): readonly VolumeCopy[] {
+    const task = this.#task;
+    const lookup = { node: (id: string) => this.#draft.view.node.get(id) };
+    return (task.slot === 0 ? [] : this.#draft.claimedBy(this.#replica)).filter(
+      (copy) => copy.nodeId !== task.nodeId && namesCopy(this.#source, task, copy, lookup),
+    );
+  }
+
+  #copy(): VolumeCopy {
+    const copy = this.#draft.getOrMake(this.#placed, this.#moment.newId);
+    const owner = this.#task.serviceAnnotations?.labels[STACK_LABEL] ?? this.#replica.service;
+    return { ...copy, owner: copy.owner || owner };
+  }
+
+  #touch(): void {
+    const copy = this.#draft.get(this.#placed);
+    // It is unknown when an orphaned task ended.
+    if (copy && stateOf(this.#task) !== TaskState.ORPHANED)
+      this.#draft.put({ ...copy, lastUsedAtMs: this.#moment.nowMs });
+  }
+
+  /** A replica's first task claims its copy at once: it may write before its node reports that it has started. */
+  #noteAssignment(): void {
+    const copy = this.#copy();
+    const isFirst = this.#elsewhere().length === 0 && leftVolumesOf(this.#task) === null;
+    if (isFirst && !isOutdated(copy) && !claimOf(copy, this.#replica))
+      this.#draft.put(claimed(copy, this.#replica, false));
+  }
+
+  #noteUnused(): void {
+    const copy = this.#draft.get(this.#placed);
+    if (!copy || copy.lastUsedAtMs > 0 || this.#task.volumeNodeId === copy.nodeId) return;
+    if (claimOf(copy, this.#replica)?.hasLeft !== false) return;
+    const rest = unclaimed(copy, this.#replica);
+    if (rest.isPresent || rest.claims.length > 0) this.#draft.put(rest);
+    else this.#draft.remove(rest);
+  }
+
+  #noteStart(): void {
+    const [draft, replica, { nowMs, newId }] = [this.#draft, this.#replica, this.#moment];
+    const others = this.#elsewhere();
+    const used = others.filter((other) => claimOf(other, replica)?.hasLeft === false);
+    const copy = this.#copy();
+    const isOvertaken = this.#isOvertaken();
+    // The task predates the records. Its data may have been moved or left behind, so the copy gets no claim.
+    if (isOvertaken && this.#task.volumeUse === VolumeUse.NONE) return;
+    if (isOvertaken || (used.length > 0 && this.#isDoubtful)) return this.#noteSide(copy);
+    for (const other of used) draft.put(claimed(other, replica, true));
+    if (others.length === 0 && !claimOf(copy, replica)) this.#noteLeft();
+    // The runtime has created a deleted volume again.
+    const fresh = isDeleted(copy)
+      ? {
+          dataId: newId(),
+          isPresent: true,
+          isEmpty: true,
+          instanceId: "",
+          teamId: this.#task.volumeAccess?.teamId ?? "",
+        }
+      : {};
+    draft.put({ ...claimed(copy, replica, false), ...fresh, lastUsedAtMs: nowMs });
+  }
+
+  /** The recorded start has failed, so the replica's data is still where it was. */
+  #undoStart(): void {
+    const [draft, task, replica] = [this.#draft, this.#task, this.#replica];
+    const copy = draft.get(this.#placed);
+    const left = this.#elsewhere().find(({ nodeId }) => nodeId === leftVolumesOf(task)?.nodeId);
+    // A user's choice or a later task may have decided since.
+    if (!copy || claimOf(copy, replica)?.hasLeft !== false || this.#hasStartedSince()) return;
+    if (!left || left.state === VolumeCopyState.SUPERSEDED) return;
+    draft.put(claimed(left, replica, false));
+    const isNew = (copy.meta?.createdAtMs ?? 0) >= (task.meta?.createdAtMs ?? 0);
+    const rest = unclaimed(copy, replica);
+    if (!isNew && !copy.isEmpty) draft.put(claimed(copy, replica, true));
+    else if (rest.claims.length > 0) draft.put(rest);
+    else if (rest.isPresent) draft.put({ ...rest, lastUsedAtMs: 0 });
+    else draft.remove(rest);
+  }
+
+  /** Whether a later task of the replica has started on any node. */
+  #hasStartedSince(): boolean {
+    const task = this.#task;
+    const started = [...this.#draft.view.task.by("slot", slotKey(task))].filter(hasStarted);
+    return newestOf([task, ...started])?.id !== task.id;
+  }
+
+  /** Whether the task was given up before it took over, or was stopped before it was seen to start. */
+  get #isDoubtful(): boolean {
+    const task = this.#task;
+    const wasPrepared = task.volumeUse === VolumeUse.ASSIGNED && stateOf(task) > TaskState.RUNNING;
+    const hasRun = stateOf(task) === TaskState.COMPLETE || stateOf(task) === TaskState.FAILED;
+    return isStandIn(task) || (wasPrepared && !hasRun);
+  }
+
+  /** Whether a later task of the replica has started with this mount, as when the report comes from a node that was away. */
+  #isOvertaken(): boolean {
+    const task = this.#task;
+    if (task.slot === 0 || isWanted(task)) return false;
+    const started = [...this.#draft.view.task.by("slot", slotKey(task))].filter(
+      (one) => hasStarted(one) && !isStandIn(one) && volumeSources(one.spec).includes(this.#source),
+    );
+    return (newestOf([task, ...started])?.nodeId ?? task.nodeId) !== task.nodeId;
+  }
+
+  /** The task may have written to its copy, but the replica continues with another one. */
+  #noteSide(copy: VolumeCopy): void {
+    const isKnown = copy.meta !== null || this.#draft.view.node.get(copy.nodeId) !== undefined;
+    if (isKnown && !isOutdated(copy) && !claimOf(copy, this.#replica))
+      this.#draft.put(claimed(copy, this.#replica, true));
+  }
+
+  /** The replica's first task was meant for data on another node, and has started without it. */
+  #noteLeft(): void {
+    const left = leftVolumesOf(this.#task);
+    if (!left) return;
+    const placed = this.#placeOn(left.nodeId, left.hostname);
+    const copy = this.#draft.getOrMake(placed, this.#moment.newId);
+    const hostname = (copy.meta ? "" : left.hostname) || copy.hostname;
+    if (!isOutdated(copy)) this.#draft.put({ ...claimed(copy, this.#replica, true), hostname });
+  }
+}
+
+/** Whether the task has done something that the records do not include yet. */
+export function hasNewUse(task: Task): boolean {
+  return task.volumeUse < volumeUseOf(task);
+}
+
+/** Adds the task's volume use since it was last recorded to the draft. Returns the task, marked as recorded. */
+export function noteUse(task: Task, draft: CopyDraft, moment: Moment): Task {
+  const volumeUse = volumeUseOf(task);
+  for (const source of volumeSources(task.spec))
+    new MountUse(task, source, draft, moment).note(volumeUse);
+  return { ...task, volumeUse };
+}

@@ -1,0 +1,235 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { SwarmError } from "../../../../lib/errors.ts";
+import { statesAmong } from "../../../../contract/offsite/snapshots.ts";
+import { findBackups, removeBackup } from "../../../../manager/node-storage/backups/catalog.ts";
+import type { Operations } from "../../../../manager/node-storage/backups/operations.ts";
+import { backupsAmong } from "../../../../manager/node-storage/offsite/copies.ts";
+import {
+  copyNow,
+  isRunDue,
+  OFFSITE_RUN,
+} from "../../../../manager/node-storage/offsite/schedule.ts";
+import { setOffsite } from "../../../../manager/node-storage/offsite/settings.ts";
+import { make, type Fields } from "../../../../proto/codec.ts";
+import {
+  DataOperationPhase as Phase,
+  type DataOperation,
+  type Offsite,
+} from "../../../../proto/generated.ts";
+import { BackupWorld } from "./backup-world.ts";
+
+const SPEC = { repository: "/srv/repository", password: "sesame", env: {} };
+const HOUR_MS = 3_600_000;
+
+describe("off-site copies", () => {
+  let world: BackupWorld;
+  let operations: Operations;
+
+  const offsite = () => [...world.store.view.offsite.all()][0] ?? assert.fail("it is not set");
+  const change = (fields: Partial<Offsite>) =>
+    world.store.update((tx) => tx.update("offsite", { ...offsite(), ...fields }));
+  const copy = () => copyNow(operations, world.modules, world.client());
+  const copies = () =>
+    backupsAmong(world.repository.snapshots)
+      .map(({ id }) => id)
+      .sort();
+  const onNodes = () => world.backupsOn("m1").map((file) => file.split("/volumes/").at(-1));
+  const failAt = (call: string, nth = 1) => {
+    let count = 0;
+    world.repository.before = (one) => {
+      if (one === call && ++count === nth)
+        throw new SwarmError("failed-precondition", "the storage is down");
+    };
+  };
+  async function backUp(rows: string): Promise<void> {
+    for (const name of ["data", "wal"]) await world.fill("w1", name, rows, "db");
+    await world.backUp("db", "w1", ["data", "wal"]);
+  }
+
+  beforeEach(async () => {
+    world = new BackupWorld();
+    await world.addNodes("m1", "w1", "w2");
+    await world.addService("db", ["data", "wal"]);
+    await world.store.update((tx) => {
+      const service = tx.view.service.resolve("db");
+      const volumeBackup = make("VolumeBackup", { cron: "0 3 * * *", keep: 2 });
+      tx.update("service", {
+        ...service,
+        spec: make("ServiceSpec", { ...service.spec, volumeBackup }),
+      });
+      tx.create("cluster", make("Cluster", { id: "c1" }));
+    });
+    operations = await world.lead();
+    await setOffsite(SPEC, world.modules, "m1", world.client());
+    await backUp("first");
+  });
+  afterEach(() => world.close());
+
+  it("have the state and the kept sets, each once", async () => {
+    for (const rows of ["second", "third"]) {
+      await copy();
+      await backUp(rows);
+    }
+    await copy();
+    assert.equal(copies().length, 4);
+    assert.deepEqual(copies(), onNodes());
+    const before = backupsAmong(world.repository.snapshots);
+    await copy();
+    assert.deepEqual(backupsAmong(world.repository.snapshots), before);
+    // The latest three, and the last of the day before.
+    assert.equal(statesAmong(world.repository.snapshots).length, 4);
+    assert.equal(offsite().status?.copiedAtMs, world.clock.now());
+  });
+
+  it("stay when the nodes lose their files, and recover an encrypted set without its passphrase", async () => {
+    world.passphrase = "local";
+    await backUp("second");
+    await copy();
+    world.passphrase = undefined;
+    fs.rmSync(world.path("m1/backups"), { recursive: true });
+    await world.lose("w1");
+    await copy();
+    assert.equal(copies().length, 4);
+    await world.recover({ to: "w2" });
+    assert.deepEqual(world.rowsOn("w2"), { data: "second", wal: "second" });
+  });
+
+  it("never count a part of a set, delete nothing for it, and clean it up", async () => {
+    await backUp("second");
+    await copy();
+    const [before, { status }] = [copies(), offsite()];
+    await backUp("third");
+    // The state, the first volume, and then the second.
+    failAt("save", 3);
+    await assert.rejects(copy(), /node m1: the storage is down/);
+    assert.deepEqual(copies(), before);
+    assert.deepEqual(offsite().status, { ...status, error: "node m1: the storage is down" });
+    await copy();
+    assert.deepEqual(copies(), onNodes());
+    assert.ok(world.repository.snapshots.every(({ tags }) => tags.includes("whole")));
+    assert.equal(offsite().status?.error, "");
+  });
+
+  it("leave out a damaged set, say so, and copy the others", async () => {
+    await backUp("second");
+    fs.appendFileSync(world.backupsOn("m1").at(-1) ?? "", "damage");
+    await assert.rejects(copy(), /backup db\.1\/wal\/\w+\.tar cannot be read/);
+    assert.deepEqual(copies(), [onNodes()[0], onNodes()[2]]);
+    assert.equal(offsite().status?.copiedAtMs, 0);
+  });
+
+  it("are not called whole while the latest backup is on a node that is down", async () => {
+    await world.store.update((tx) => {
+      const backupStatus = make("BackupStatus", { madeAtMs: world.clock.now() });
+      tx.update("service", { ...tx.view.service.resolve("db"), backupStatus });
+    });
+    await world.lose("m1");
+    await assert.rejects(
+      copy(),
+      /latest backup of service db cannot be found, and node m1 is not ready/,
+    );
+  });
+
+  it("of the original swarm do not expire through a restored one, whose own the original never reads", async () => {
+    await copy();
+    const original = world.repository.snapshots.map(({ id }) => id);
+    await change({ restoredAtMs: [world.clock.now()] });
+    for (const rows of ["a", "b", "c", "d"]) {
+      await backUp(rows);
+      await copy();
+    }
+    assert.deepEqual(world.repository.snapshots.map(({ id }) => id).slice(0, 3), original);
+    assert.equal(copies().length, 6);
+    await change({ restoredAtMs: [] });
+    const { backups } = await findBackups(world.modules, "db", world.client().signal);
+    assert.equal(backups.filter(({ nodeId }) => nodeId === "off-site").length, 2);
+  });
+
+  it("from before a restore are deleted only if they are named", async () => {
+    await copy();
+    await change({ restoredAtMs: [world.clock.now() + 1_000] });
+    const id = copies()[0]?.replace(/\/data|\.tar/g, "") ?? "";
+    await removeBackup({ id, node: "" }, world.modules, world.client());
+    assert.deepEqual([copies().length, onNodes()], [2, []]);
+    await removeBackup({ id, node: "off-site" }, world.modules, world.client());
+    assert.deepEqual(copies(), []);
+  });
+
+  it("are made on request after a scheduled run that is not yet stored as running", async () => {
+    const { table } = operations;
+    const store = table.change.bind(table);
+    let outcome = "";
+    table.change = async (...args) => {
+      table.change = store;
+      copy().then(
+        () => (outcome = "made"),
+        (error) => (outcome = error.message),
+      );
+      await world.clock.advance(0);
+      return store(...args);
+    };
+    await operations.begin(OFFSITE_RUN, new AbortController().signal);
+    while (outcome === "") await world.clock.advance(250);
+    assert.equal(outcome, "made");
+  });
+
+  it("are not made while the swarm is being restored", async () => {
+    await change({ isRestoring: true });
+    await assert.rejects(copy(), /is being restored/);
+    assert.deepEqual(world.repository.snapshots, []);
+  });
+
+  it("are deleted with their set, and hidden from another team", async () => {
+    await copy();
+    const team = make("Team", { id: "red" });
+    assert.deepEqual(
+      (await findBackups({ ...world.modules, team }, "", world.client().signal)).backups,
+      [],
+    );
+    const id = copies()[0]?.replace(/\/data|\.tar/g, "") ?? "";
+    await removeBackup({ id, node: "" }, world.modules, world.client());
+    assert.deepEqual([copies(), onNodes()], [[], []]);
+  });
+
+  it("do not keep backups from being made or listed while the repository is down", async () => {
+    world.repository.before = () => Promise.reject(new SwarmError("deadline", "no answer"));
+    await backUp("second");
+    const { backups, unasked } = await findBackups(world.modules, "db", world.client().signal);
+    assert.equal(backups.length, 4);
+    assert.match(unasked[0]?.reason ?? "", /off-site repository cannot be read: no answer/);
+  });
+
+  it("keep their repository if another one cannot be opened", async () => {
+    failAt("open");
+    const other = { ...SPEC, repository: "/srv/other" };
+    await assert.rejects(setOffsite(other, world.modules, "m1", world.client()), /storage is down/);
+    assert.deepEqual(offsite().spec, SPEC);
+  });
+
+  it("report a repository that fails its daily check", async () => {
+    failAt("pruneAndCheck");
+    await assert.rejects(copy(), /storage is down/);
+    assert.equal(offsite().status?.checkedAtMs, 0);
+  });
+});
+
+describe("a run that copies backups off-site", () => {
+  const operation = (kind: string, fields: Fields<DataOperation>) =>
+    make("DataOperation", { kind, phase: Phase.SUCCEEDED, ...fields });
+  const NOW_MS = 10 * HOUR_MS;
+  const run = operation("offsite", { dueAtMs: NOW_MS - 1_000 });
+
+  it("is due at first, after a backup, after a new setting, and every hour", () => {
+    assert.ok(isRunDue([], 1, NOW_MS));
+    assert.ok(isRunDue([run, operation("backup", { untilMs: NOW_MS })], 1, NOW_MS));
+    assert.ok(isRunDue([run], NOW_MS, NOW_MS));
+    assert.ok(isRunDue([run], 1, NOW_MS + HOUR_MS));
+    assert.ok(!isRunDue([run, operation("backup", { untilMs: NOW_MS - 2_000 })], 1, NOW_MS));
+  });
+
+  it("is not delayed by a run from the future, and leaves a failed one to its retries", () => {
+    assert.ok(isRunDue([{ ...run, dueAtMs: 2 * NOW_MS }], 1, NOW_MS));
+    assert.ok(!isRunDue([{ ...run, phase: Phase.WAITING }], 1, 2 * NOW_MS));
+  });
+});

@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { backupId } from "../../../../contract/backup-id.ts";
+import {
+  backupsOf,
+  expired,
+  latestPlausibleMs,
+  madeAtMs,
+} from "../../../../manager/node-storage/backups/retention.ts";
+import { isDue } from "../../../../manager/node-storage/backups/schedule.ts";
+import { make, type Fields } from "../../../../proto/codec.ts";
+import type { StoredBackup } from "../../../../proto/generated.ts";
+
+const DAY_MS = 86_400_000;
+const NOW_MS = 10 * DAY_MS;
+const OLD = { dataId: "", sourceNodeId: "" };
+
+function on(day: number, fields: Fields<StoredBackup> = {}, volume = "data"): StoredBackup {
+  const id = backupId({
+    service: "db",
+    slot: "1",
+    volume,
+    madeAtMs: day * DAY_MS,
+    isEncrypted: false,
+  });
+  return make("StoredBackup", { id, dataId: "own", sourceNodeId: "w1", nodeId: "m1", ...fields });
+}
+
+const days = (backups: readonly StoredBackup[]): number[] =>
+  backups.map((one) => madeAtMs(one) / DAY_MS);
+
+describe("the retention of backups", () => {
+  const dropped = (
+    made: StoredBackup,
+    others: readonly StoredBackup[],
+    keep = 1,
+    lostOn: string[] = [],
+  ): number[] =>
+    days(
+      expired([...others, made], {
+        made: [made],
+        keep,
+        lostOn: () => new Set(lostOn),
+        nowMs: NOW_MS,
+      }),
+    );
+
+  it("counts a backup once, and removes all its files", () => {
+    const twice = (day: number) => [on(day), on(day, { nodeId: "m2" })];
+    assert.deepEqual(dropped(on(10), [...twice(8), ...twice(9)], 2), [8, 8]);
+  });
+
+  it("keeps or removes a set as a whole, and does not count one that is incomplete", () => {
+    const setVolumes = ["data", "wal"];
+    const set = (day: number, isEmpty = false) => [
+      on(day, { setVolumes }),
+      on(day, { setVolumes, dataId: "log", isEmpty }, "wal"),
+    ];
+    const [made, remnant] = [set(10, true), set(9)[0]!];
+    const all = [...set(6), ...set(7), ...set(8, true), remnant, ...made];
+    // Day 7 has the last backup of the second volume that is not empty.
+    assert.deepEqual(
+      days(expired(all, { made, keep: 2, lostOn: () => new Set(), nowMs: NOW_MS })),
+      [6, 6, 9],
+    );
+  });
+
+  it("does not touch other lineages, which are identified by node if there are no records", () => {
+    assert.deepEqual(dropped(on(10), [on(8, { dataId: "lost" }), on(9)]), [9]);
+    const unrecorded = [on(8, { dataId: "", sourceNodeId: "w2" }), on(9, { dataId: "" })];
+    assert.deepEqual(dropped(on(10, { dataId: "" }), unrecorded), [9]);
+  });
+
+  it("keeps the last backup of a copy that was left behind, also after its recovery", () => {
+    assert.deepEqual(dropped(on(10, { sourceNodeId: "w2" }), [on(8), on(9)], 1, ["w1"]), [8]);
+  });
+
+  it("keeps the last backup with data, and the last one on another machine", () => {
+    assert.deepEqual(dropped(on(10, { isEmpty: true }), [on(8), on(9)]), [8]);
+    assert.deepEqual(dropped(on(10, { nodeId: "w1" }), [on(8), on(9)]), [8]);
+  });
+
+  it("keeps the last backup made by Skep 0.3.0, and all of them if data was lost", () => {
+    assert.deepEqual(dropped(on(10), [on(8, OLD), on(9, OLD)]), [8]);
+    assert.deepEqual(dropped(on(10), [on(8, OLD), on(9, OLD)], 1, ["w2"]), []);
+  });
+
+  it("treats a backup dated in the future as the oldest", () => {
+    const copy = make("VolumeCopy", { name: "data", dataId: "own" });
+    assert.deepEqual(dropped(on(10), [on(9), on(17)], 2), [17]);
+    assert.deepEqual(days(backupsOf(copy, [on(17), on(8), on(9)], NOW_MS)), [9, 8, 17]);
+  });
+
+  it("treats a future-dated backup as the latest if the schedule has made none since", () => {
+    const copy = make("VolumeCopy", { name: "data", dataId: "own" });
+    const bestAfter = (day: number): number | undefined => {
+      const spec = make("ServiceSpec", { volumeBackup: make("VolumeBackup") });
+      const backupStatus = make("BackupStatus", { madeAtMs: day * DAY_MS });
+      const limitMs = latestPlausibleMs([make("Service", { spec, backupStatus })], NOW_MS);
+      return days(backupsOf(copy, [on(11), on(9)], limitMs))[0];
+    };
+    assert.deepEqual([11, 9].map(bestAfter), [11, 9]);
+  });
+});
+
+describe("a scheduled backup", () => {
+  const isDueAfter = (day: number): boolean =>
+    isDue(make("VolumeBackup", { cron: "0 0 * * *" }), day * DAY_MS, NOW_MS);
+
+  it("is due on schedule, and at once after the clock was ahead", () => {
+    assert.deepEqual([9, 10, 17].map(isDueAfter), [true, false, true]);
+  });
+});
