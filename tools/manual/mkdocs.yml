@@ -58,6 +58,7 @@ nav:
           - docs/operations.md
           - docs/hosts.md
           - docs/monitoring.md
+          - docs/log-store.md
           - docs/notifications.md
           - docs/dashboard.md
           - docs/troubleshooting.md
