@@ -98,8 +98,8 @@ describe("the example of scaling to zero", function () {
     );
   });
 
-  it("networks.md: inspecting the namespace of a rootless node", async () => {
-    const look = example("docs/networks.md", "nsenter").next();
+  it("worker/network/README.md: inspecting the namespace of a rootless node", async () => {
+    const look = example("worker/network/README.md", "nsenter").next();
     const node = NODES.find(({ plane }) => plane === "rootless") as Node;
     assert.match(await (machines.get(node.plane) as Machine).run(on(node, look)), /^uplink@/m);
   });
