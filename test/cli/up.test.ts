@@ -11,6 +11,8 @@ import { createdPaths } from "../../contract/api/labels.ts";
 import { isWanted, stateOf } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState } from "../../proto/generated.ts";
+import { blockWith } from "../docs/blocks.ts";
+import { assertHasExcerpt } from "../docs/example.ts";
 import { eventually } from "../fakes/eventually.ts";
 
 const GOLDEN = new URL("../golden/stack-files-3/shop.json", import.meta.url);
@@ -59,6 +61,15 @@ describe("swarm up", function () {
     write("key.pem", "private", 0o600);
   });
   afterEach(() => fs.rmSync(dirname(folder), { recursive: true }));
+
+  it("prints what docs/up.md shows for its example", async () => {
+    write("compose.yaml", blockWith("docs/up.md", "services:").text);
+    write("nginx.conf", "events {}");
+    const { text, output } = blockWith("docs/up.md", "swarm up");
+    assert.ok(output);
+    const command = text.replace(/^swarm /, "");
+    assertHasExcerpt(await succeeds(`${command} --resolve-image never -p shop -f`), output);
+  });
 
   it("names the stack after the folder, says what becomes of each path, and versions its files", async () => {
     const said = await succeeds(`${UP} -f`);

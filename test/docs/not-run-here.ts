@@ -14,6 +14,7 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/install.md", test: "test/package/server.test.ts" },
   { page: "docs/swarmd.md", words: "backup-every: 1h", test: "test/node/config-file.test.ts" },
   { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
+  { page: "docs/up.md", test: "test/cli/up.test.ts" },
   { page: "docs/sidecars.md", test: "test/docker/lab/sidecars.test.ts" },
   { page: "docs/hosts.md", test: "test/docker/lab/add-nodes.test.ts" },
   ...["node reboot --all", "etcd"].map((words) => ({

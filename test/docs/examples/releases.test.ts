@@ -94,8 +94,8 @@ describe("the examples of releases, scaling and stacks", function () {
     assert.equal(await m.run("swarm service ls --quiet"), "");
   });
 
-  it("stacks.md: processes", async () => {
-    m.write("/root/compose.yaml", example("docs/stacks.md", "image: process").rest());
+  it("processes.md: a Compose file", async () => {
+    m.write("/root/compose.yaml", example("docs/processes.md", "image: process").rest());
     await m.run("swarm stack deploy -c compose.yaml plain");
     await untilPrints(m, "swarm stack logs plain", /(?:server\.js listens[^]*){3}/);
   });
