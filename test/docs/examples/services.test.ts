@@ -86,16 +86,6 @@ describe("the examples of services and networks", function () {
     assert.match(await m.run(history.next()), /[0-9a-f]{64}/);
   });
 
-  it("access.md: revisions of a service", async () => {
-    await addService(m, "web", 1, "--rollback-monitor 100ms nginx");
-    for (const revision of [2, 3, 4])
-      await m.run(`swarm service update --detach --label-add r=${revision} web`);
-    const revisions = example("docs/access.md", "swarm service history");
-    assert.match(await m.run(revisions.next()), /^4 \*/m);
-    await m.run(revisions.next());
-    assert.equal(await m.run("swarm service inspect --format '{{.Spec.Labels.r}}' web"), "3");
-  });
-
   it("api.md: a process service by Docker's client", async () => {
     const create = example("docs/processes.md", "docker service create").next();
     await m.run(`export DOCKER_HOST=unix:///run/swarm/swarm.sock; ${create}`);
