@@ -67,6 +67,8 @@ export const DEVELOPER_COMMANDS: readonly Blocks[] = [
   { page: "CONTRIBUTING.md" },
   { page: "docs/testing.md" },
   { page: "docs/benchmarks.md" },
+  { page: "bench/README.md" },
+  { page: "test/README.md" },
   { page: "test/sim/README.md" },
 ];
 

@@ -1,4 +1,4 @@
-/** What Skep promises (docs/testing.md, "Shapes and operations"). The oracle sees machines and disks, and never the store. */
+/** What Skep promises (test/README.md, "Shapes and operations"). The oracle sees machines and disks, and never the store. */
 import { demand } from "../sim/violation.ts";
 import {
   qualityOf,
