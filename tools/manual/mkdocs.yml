@@ -27,6 +27,7 @@ nav:
       - docs/migrating.md
   - Guides:
       - Applications:
+          - docs/up.md
           - docs/services.md
           - docs/stacks.md
           - docs/jobs.md
@@ -78,6 +79,10 @@ nav:
       - docs/api-reference.md
       - docs/client.md
       - docs/docker-parity.md
+      - docs/application-reference.md
+      - docs/data-reference.md
+      - docs/network-reference.md
+      - docs/operations-reference.md
       - docs/failures.md
       - docs/conditions.md
       - docs/mixed-versions.md
