@@ -6,7 +6,7 @@ import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { joinAdvice, tokenOf, type Role } from "../../render/join-advice.ts";
-import { addJoinTokenRm } from "./rm.ts";
+import { addRm } from "../../verbs/rm.ts";
 
 interface JoinTokenFlags {
   readonly quiet?: boolean;
@@ -34,7 +34,11 @@ export function addJoinToken(command: SwarmCommand, context: Context): void {
     (await import("./ls.ts")).addJoinTokenLs(ls, context);
   });
   list.alias("list");
-  addJoinTokenRm(command, context);
+  addRm(command, context, {
+    noun: "JOIN-TOKEN",
+    route: "DELETE /skep/v1/join-tokens/:id",
+    description: "Revoke one or more join tokens that users created",
+  });
 }
 
 async function runJoinToken(

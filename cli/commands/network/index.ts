@@ -1,10 +1,16 @@
-import type { SwarmCommand } from "../../command.ts";
+import { send } from "../../../client/api.ts";
+import { listNetworks, readNetwork, scarcityWarnings } from "../../../client/calls/networks.ts";
+import type { Network } from "../../../contract/api/types.ts";
+import { invalid } from "../../../lib/errors.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
+import { groupFilters, addListFlags, type ListFlags } from "../../flags/list.ts";
+import { boolFlag, listFlag } from "../../flags/option.ts";
+import { renderListing } from "../../render/listing.ts";
+import { NETWORK_LISTING, networkRows } from "../../render/network-rows.ts";
+import { addInspectFlags, inspectEach, type InspectFlags } from "../../verbs/inspect.ts";
 import { addNetworkCreate } from "./create.ts";
-import { addNetworkInspect } from "./inspect.ts";
-import { addNetworkLs } from "./ls.ts";
 import { addNetworkRm } from "./rm.ts";
-import { addNetworkUpdate } from "./update.ts";
 
 export function addNetworkCommands(network: SwarmCommand, context: Context): void {
   addNetworkCreate(network, context);
@@ -15,4 +21,52 @@ export function addNetworkCommands(network: SwarmCommand, context: Context): voi
   addNetworkLs(network, context);
   addNetworkRm(network, context);
   addNetworkUpdate(network, context);
+}
+
+function addNetworkInspect(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("inspect")
+    .description("Display detailed information on one or more networks");
+  addInspectFlags(command, false)
+    .addOption(boolFlag("v,verbose", "Verbose output for diagnostics"))
+    .actionOnNames("NETWORK", async (names, flags: InspectFlags & { verbose?: boolean }) => {
+      const api = await apiOf(command, context);
+      const read = (name: string): Promise<Network> => readNetwork(api, name, flags.verbose);
+      await inspectEach(names, flags, { read }, context);
+      for (const name of names) context.err.write(await scarcityWarnings(api, name));
+    });
+}
+
+function addNetworkLs(parent: SwarmCommand, context: Context): void {
+  const command = parent.command("ls").alias("list").description("List networks");
+  addListFlags(command, "Only display network IDs")
+    .addOption(boolFlag("no-trunc", "Do not truncate the output"))
+    .action(async (flags: ListFlags & { readonly trunc?: boolean }) => {
+      const api = await apiOf(command, context);
+      const { networks, missing } = await listNetworks(api, groupFilters(flags.filter));
+      if (missing !== "") context.err.write(`WARNING: ${missing}\n`);
+      const rows = networkRows(networks, flags.trunc === false);
+      context.out.write(renderListing(NETWORK_LISTING, rows, flags));
+      if (!flags.quiet) context.err.write(await scarcityWarnings(api));
+    });
+}
+
+interface NetworkUpdateFlags {
+  readonly subnetAdd?: readonly string[];
+}
+
+function addNetworkUpdate(parent: SwarmCommand, context: Context): void {
+  const command = parent.command("update").description("Update a network").argument("NETWORK");
+  command
+    .addOption(listFlag("subnet-add", "Add a subnet in CIDR format", "strings"))
+    .action(async (name: string, { subnetAdd = [] }: NetworkUpdateFlags) => {
+      if (subnetAdd.length === 0)
+        throw invalid("nothing to update: name a subnet with --subnet-add");
+      const api = await apiOf(command, context);
+      await send(api, "POST /skep/v1/networks/:id/update", {
+        id: name,
+        body: { AddSubnets: subnetAdd.map((Subnet) => ({ Subnet })) },
+      });
+      context.out.write(`${name}\n`);
+    });
 }

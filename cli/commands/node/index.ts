@@ -1,9 +1,10 @@
-import type { SwarmCommand } from "../../command.ts";
+import { readNode } from "../../../client/calls/nodes.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { addNodeDemote } from "./demote.ts";
-import { addNodeInspect } from "./inspect.ts";
+import { nodeText } from "../../render/node-text.ts";
+import { addInspectFlags, inspectEach, type InspectFlags } from "../../verbs/inspect.ts";
 import { addNodeLs } from "./ls.ts";
-import { addNodePromote } from "./promote.ts";
+import { addNodeDemote, addNodePromote } from "./role.ts";
 import { addNodePs } from "./ps.ts";
 import { addNodeRm } from "./rm.ts";
 import { addNodeUpdate } from "./update.ts";
@@ -37,4 +38,23 @@ export function addNodeCommands(node: SwarmCommand, context: Context): void {
   addNodeRm(node, context);
   addNodeUpdate(node, context);
   addNodeWhatIf(node, context);
+}
+
+function addNodeInspect(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("inspect")
+    .description("Display detailed information on one or more nodes")
+    .argument("self|NODE")
+    .argument("[NODE...]");
+  addInspectFlags(command, true).action(
+    async (first: string, rest: readonly string[], flags: InspectFlags) => {
+      const api = await apiOf(command, context);
+      await inspectEach(
+        [first, ...rest],
+        flags,
+        { read: (name) => readNode(api, name), pretty: nodeText },
+        context,
+      );
+    },
+  );
 }

@@ -4,7 +4,7 @@ import type { Context } from "../../context.ts";
 import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
 import { applyStack, type ApplyFlags } from "../../stack/apply.ts";
 import { openStack } from "../../stack/open-stack.ts";
-import type { StackSource } from "../../stack/read-stack.ts";
+import { readStack, type StackSource } from "../../stack/read-stack.ts";
 
 export function addSourceFlags(command: SwarmCommand): SwarmCommand {
   return addReadingFlags(
@@ -74,4 +74,39 @@ export function addStackDeploy(parent: SwarmCommand, context: Context): void {
     (name: string | undefined, flags: StackSource & ApplyFlags) =>
       deploy(command, name ?? "", flags, context),
   );
+}
+
+export function addStackDiff(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("diff")
+    .description("Show what deploying a stack would change")
+    .argument("[STACK]");
+  addSourceFlags(command).action(async (name: string | undefined, flags: StackSource) => {
+    const { api, stack } = await openStack(
+      command,
+      { ...flags, name: name ?? "", building: "none" },
+      context,
+    );
+    await applyStack(api, stack, { ...flags, plan: true, resolveImage: "changed" }, context);
+  });
+}
+
+/** `swarm stack config`: prints what `deploy` would send, without the content of secrets. */
+export function addStackConfig(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("config")
+    .description("Check Compose files, and print the services that they describe")
+    .argument("[STACK]");
+  addSourceFlags(command).action(async (name: string | undefined, flags: StackSource) => {
+    const { services, networks, secrets, configs } = await readStack(name ?? "", flags, context, {
+      unnamed: "stack",
+    });
+    const text = {
+      Services: services,
+      Networks: networks.filter(({ isExternal }) => !isExternal).map(({ create }) => create),
+      Secrets: secrets.map((secret) => secret.name),
+      Configs: configs.map((config) => config.name),
+    };
+    context.out.write(`${JSON.stringify(text, null, 2)}\n`);
+  });
 }

@@ -1,15 +1,10 @@
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { addStackCat } from "./cat.ts";
-import { addStackConfig } from "./config.ts";
-import { addStackDeploy } from "./deploy.ts";
-import { addStackDiff } from "./diff.ts";
-import { addStackLogs } from "./logs.ts";
+import { addStackConfig, addStackDeploy, addStackDiff } from "./deploy.ts";
 import { addStackLs } from "./ls.ts";
-import { addStackPs } from "./ps.ts";
+import { addStackCat, addStackLogs, addStackPs, addStackServices } from "./show.ts";
 import { addStackRm } from "./rm.ts";
 import { addStackRollback } from "./rollback.ts";
-import { addStackServices } from "./services.ts";
 
 export function addStackCommands(stack: SwarmCommand, context: Context): void {
   addStackCat(stack, context);

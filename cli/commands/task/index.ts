@@ -1,22 +1,29 @@
-import type { SwarmCommand } from "../../command.ts";
+import { readTask } from "../../../client/calls/tasks.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
+import { addInspect } from "../../verbs/inspect.ts";
+import { addTaskListFlags, listTasks, type TaskListFlags } from "../../verbs/list-tasks.ts";
 import { addExec } from "../service/exec.ts";
 import { addLogs } from "../service/logs.ts";
-import { addTaskInspect } from "./inspect.ts";
-import { addTaskLs } from "./ls.ts";
 import { addTaskStats } from "./stats.ts";
 import { addTaskTop } from "./top.ts";
-import { addTaskWhyNot } from "./why-not.ts";
-import { addTaskWhy } from "./why.ts";
+import { addTaskWhy, addTaskWhyNot } from "./why.ts";
 
 /** `swarm task …`. Docker shows tasks only by service and by node. */
 export function addTaskCommands(task: SwarmCommand, context: Context): void {
   addExec(task, context, "TASK");
-  addTaskInspect(task, context);
+  addInspect(task, context, "task", readTask);
   addLogs(task, context, "TASK");
   addTaskLs(task, context);
   addTaskStats(task, context);
   addTaskTop(task, context);
   addTaskWhy(task, context);
   addTaskWhyNot(task, context);
+}
+
+function addTaskLs(parent: SwarmCommand, context: Context): void {
+  const command = parent.command("ls").alias("list").description("List the tasks of the swarm");
+  addTaskListFlags(command).action(async (flags: TaskListFlags) => {
+    await listTasks([], flags, await apiOf(command, context), context);
+  });
 }

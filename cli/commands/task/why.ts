@@ -1,5 +1,6 @@
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
-import { send, ifFound, type Api } from "../../../client/api.ts";
+import { ifFound, send, type Api } from "../../../client/api.ts";
+import { readNode } from "../../../client/calls/nodes.ts";
 import { placeOf } from "../../../client/views/task-place.ts";
 import { readTask, tasksOf } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../contract/api/types.ts";
@@ -8,7 +9,7 @@ import type { Context } from "../../context.ts";
 import { lastOutput } from "../../progress/advice.ts";
 import { countFailures, failureText } from "../../../client/progress/failures.ts";
 import { hasEnded, newestTasks } from "../../../client/progress/snapshot.ts";
-import { whyText } from "../../render/forecast-text.ts";
+import { whyNotText, whyText } from "../../render/forecast-text.ts";
 import { printable } from "../../render/printable.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answer.ts";
 
@@ -61,4 +62,19 @@ async function failuresText(api: Api, task: Task): Promise<string> {
   const output = await lastOutput(api, failure.task);
   const printed = output.map((line) => `${printable(line)}\n`).join("");
   return `\nIt ${printable(failureText(failure))}\n${printed}Full output: swarm task logs ${failure.task.ID}\n`;
+}
+
+export function addTaskWhyNot(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("why-not")
+    .description("Explain why a task is not on a given node")
+    .argument("TASK")
+    .argument("NODE");
+  addAnswerFlags(command).action(async (name: string, node: string, flags: AnswerFlags) => {
+    const api = await apiOf(command, context);
+    const { ID } = await readTask(api, name);
+    const query = { node: (await readNode(api, node)).ID };
+    const verdicts = await send(api, "GET /skep/v1/tasks/:id/why", { id: ID, query });
+    printAnswer(verdicts, flags, whyNotText, context);
+  });
 }

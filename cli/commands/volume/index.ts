@@ -1,4 +1,4 @@
-import { listVolumes } from "../../../client/calls/inventory.ts";
+import { listVolumes, removeVolume } from "../../../client/calls/inventory.ts";
 import { isUnused } from "../../../client/views/inventory.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -7,8 +7,10 @@ import { addFormatFlags } from "../../flags/list.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import { VOLUME_LISTING, volumeRows } from "../../render/data-rows.ts";
 import { renderListing, type ListOptions } from "../../render/listing.ts";
-import { addVolumeRm } from "./rm.ts";
 import { readNodeNames } from "../../../client/calls/nodes.ts";
+import { actionOnEach } from "../../verbs/each.ts";
+import { rmCommand } from "../../verbs/rm.ts";
+import { addPlaceFlags, type PlaceFlags } from "./place.ts";
 
 interface LsFlags extends ListOptions {
   readonly node?: string;
@@ -77,4 +79,19 @@ function addLs(parent: SwarmCommand, context: Context): void {
       warnOfSkipped(SkippedNodes, context);
     },
   );
+}
+
+interface RmFlags extends PlaceFlags {
+  readonly force?: boolean;
+}
+
+function addVolumeRm(parent: SwarmCommand, context: Context): void {
+  const command = rmCommand(parent, "Remove volumes that nothing uses, with their data");
+  addPlaceFlags(command).addOption(
+    boolFlag("f,force", "Also delete data that a service needs, or drop the record of a lost copy"),
+  );
+  actionOnEach(command, "VOLUME", context, async (api, name, { node, runtime, force }: RmFlags) => {
+    await removeVolume(api, { name, node, runtime }, { force });
+    context.out.write(`${name}\n`);
+  });
 }

@@ -17,7 +17,7 @@ export function addNodePromote(parent: SwarmCommand, context: Context): void {
 }
 
 /** Adds arguments and action to a command that gives nodes a role. `done` returns the message for a changed node. */
-export function changeRole(
+function changeRole(
   command: SwarmCommand,
   context: Context,
   role: "manager" | "worker",
@@ -32,4 +32,11 @@ export function changeRole(
     }, context);
     context.out.write(`${isChanged ? done(name) : `Node ${name} is already a ${role}.`}\n`);
   });
+}
+
+export function addNodeDemote(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("demote")
+    .description("Demote one or more nodes from manager in the swarm");
+  changeRole(command, context, "worker", (name) => `Manager ${name} demoted in the swarm.`);
 }
