@@ -8,8 +8,8 @@ export class QuietExit extends Error {
   override readonly name: string = "QuietExit";
   readonly exit: number;
 
-  constructor(exit: number, message = `exit status ${exit}`) {
-    super(message);
+  constructor(exit: number) {
+    super(`exit status ${exit}`);
     this.exit = exit;
   }
 }

@@ -1,6 +1,14 @@
-import { isSwarmError } from "../lib/errors.ts";
+import { isSwarmError, type SwarmError } from "../lib/errors.ts";
 import { defaultHost } from "./connection.ts";
 import type { Context } from "./context.ts";
+
+/** Whether a request failed because nothing listens on the socket. */
+export function isAbsent(error: unknown): error is SwarmError {
+  return (
+    isSwarmError(error, "unavailable") &&
+    ["ENOENT", "ENOTDIR", "ECONNREFUSED"].includes(error.details["errno"] ?? "")
+  );
+}
 
 /** Advice for a user who has no swarmd of their own on a machine where root runs one. */
 export async function systemSwarmdAdvice(
@@ -8,9 +16,7 @@ export async function systemSwarmdAdvice(
   context: Context,
 ): Promise<string | undefined> {
   const own = defaultHost(context);
-  if (!isSwarmError(error, "unavailable") || error.details["endpoint"] !== own) return undefined;
-  if (!["ENOENT", "ENOTDIR", "ECONNREFUSED"].includes(error.details["errno"] ?? ""))
-    return undefined;
+  if (!isAbsent(error) || error.details["endpoint"] !== own) return undefined;
   const socket = await context.systemSocket();
   if (socket === undefined) return undefined;
   return (

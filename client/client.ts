@@ -13,8 +13,7 @@ import { readInput } from "../lib/read-input.ts";
 import { send, type Api, type Filters, type Inputs } from "./api.ts";
 import { readHealth } from "./calls/health.ts";
 import { readNode } from "./calls/nodes.ts";
-import { readModifyWrite } from "./calls/read-modify-write.ts";
-import { createService, listServices, readService, writeService } from "./calls/services.ts";
+import { createService, listServices, readService } from "./calls/services.ts";
 import { readTask } from "./calls/tasks.ts";
 import { followSwarm, type Followed } from "./follow/follow.ts";
 import { deployStack, type PlannedOptions } from "./stack/deploy.ts";
@@ -29,6 +28,7 @@ import { waitForStack } from "./stack/watch.ts";
 import { parseEndpoint, tokenEndpoint, type CertificateFiles } from "./transport/endpoint.ts";
 import { openApi } from "./transport/open-api.ts";
 import type { RouteKey, ResponseOf } from "../contract/routes/table.ts";
+import { editService } from "./calls/edit-service.ts";
 
 export interface ConnectOptions {
   /** `unix:///path`, `ssh://user@host` or `tcp://host:port`. @default `SWARM_HOST`, or else the user's default socket */
@@ -140,12 +140,10 @@ export class Client {
 
   /** `change` is called again if somebody else has changed the service meanwhile. */
   async updateService(name: string, change: (spec: ServiceSpec) => ServiceSpec): Promise<void> {
-    const write = async (): Promise<readonly string[]> => {
-      const service = await this.service(name);
-      return writeService(this.api, service, change(service.Spec), { registryAuthFrom: "spec" });
-    };
     const retrying = { ...this.#work, random: () => Promise.resolve(systemRandom) };
-    for (const warning of await readModifyWrite(write, retrying)) this.#work.onWarning(warning);
+    const options = { registryAuthFrom: "spec" } as const;
+    const { warnings } = await editService(this.api, name, change, retrying, options);
+    for (const warning of warnings) this.#work.onWarning(warning);
   }
 
   async removeService(name: string): Promise<void> {

@@ -34,12 +34,13 @@ export async function knownPassphrase(
   return checked(await context.ask(`Passphrase of ${file}: `, context.signal, true));
 }
 
-/** Returns a passphrase to encrypt with. The prompt asks for it twice. */
+/** The passphrase to encrypt with; undefined unless a flag asks for encryption. The prompt asks for it twice. */
 export async function newPassphrase(
-  { passphraseFile }: PassphraseFlags,
+  { encrypt, passphraseFile }: PassphraseFlags & { readonly encrypt?: boolean },
   context: Context,
-): Promise<string> {
+): Promise<string | undefined> {
   if (passphraseFile !== undefined) return fromFile(passphraseFile, context);
+  if (!encrypt) return undefined;
   const first = checked(await context.ask("Passphrase: ", context.signal, true));
   if (!context.terminal.isInputTTY) return first;
   if ((await context.ask("Repeat the passphrase: ", context.signal, true)) === first) return first;

@@ -15,6 +15,7 @@ import { connectionFlags, type SwarmCommand } from "../command.ts";
 import { defaultHost, nodeEndpointOf, isNamed } from "../connection.ts";
 import type { Context } from "../context.ts";
 import { textFlag, choiceFlag } from "../flags/option.ts";
+import { isAbsent } from "../system-swarmd.ts";
 import type { StartedDaemon } from "./start.ts";
 
 /** Flags for a swarmd that the command starts. They have no effect on one that runs already. */
@@ -131,13 +132,6 @@ function announce(started: StartedDaemon, endpoint: Endpoint, context: Context):
     context.err.write(`Reach it with: export SWARM_HOST=${endpoint.url}\n`);
   const advice = lingerAdvice(currentUser(context.env));
   context.err.write(advice === "" ? "\n" : `${advice}\n\n`);
-}
-
-function isAbsent(error: unknown): boolean {
-  return (
-    isSwarmError(error, "unavailable") &&
-    ["ENOENT", "ENOTDIR", "ECONNREFUSED"].includes(error.details["errno"] ?? "")
-  );
 }
 
 /** With a state directory and no named engine, the socket is in that directory. */

@@ -13,9 +13,7 @@ export interface LogNameFlags {
 }
 
 /** Names the origin of lines, such as `web.1.k2j3h4k5j6h7@node1`. */
-export interface LogNames {
-  of(line: LogLine): Promise<string>;
-}
+export type LogNames = (line: LogLine) => Promise<string>;
 
 /** Reads each task once. Objects that no longer exist are shown by their IDs. */
 export function openLogNames(api: Api, flags: LogNameFlags, slotDigits: number): LogNames {
@@ -34,11 +32,9 @@ export function openLogNames(api: Api, flags: LogNameFlags, slotDigits: number):
     const padding = " ".repeat(Math.max(slotDigits - place.length, 0));
     return `${full}@${node?.Description.Hostname ?? line.nodeId}${padding}`;
   };
-  return {
-    of(line) {
-      let name = known.get(line.taskId);
-      if (!name) known.set(line.taskId, (name = nameOf(line)));
-      return name;
-    },
+  return (line) => {
+    let name = known.get(line.taskId);
+    if (!name) known.set(line.taskId, (name = nameOf(line)));
+    return name;
   };
 }

@@ -1,13 +1,12 @@
 import type { LoadScaling } from "../../contract/api/skep-types.ts";
 import { ago } from "../../lib/ago.ts";
+import { counted } from "../../lib/counted.ts";
 import { renderTable } from "./table.ts";
 
-const tasks = (count: number): string => `${count} ${count === 1 ? "task" : "tasks"}`;
-
 function planText({ Setting, Replicas, Planned }: LoadScaling): string {
-  if (Planned === Replicas) return `keeps its ${tasks(Replicas)}`;
+  if (Planned === Replicas) return `keeps its ${counted(Replicas, "task")}`;
   const isDryRun = Setting.split(",").includes("dry-run");
-  return `${isDryRun ? "would go" : "goes"} from ${Replicas} to ${tasks(Planned)}`;
+  return `${isDryRun ? "would go" : "goes"} from ${Replicas} to ${counted(Planned, "task")}`;
 }
 
 /** `swarm service autoscale`: what the load of service `name` would change now and why, and the latest steps. */

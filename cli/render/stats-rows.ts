@@ -2,6 +2,7 @@ import { shortId } from "../../lib/ids.ts";
 import { cpus } from "../../client/views/usage.ts";
 import type { Sample } from "../../contract/api/skep-types.ts";
 import { byName } from "../../lib/by-name.ts";
+import { formatBytes } from "../../lib/units.ts";
 import type { Listing, Row } from "./listing.ts";
 
 /** `task stats`: docker's columns, and the node. */
@@ -35,27 +36,21 @@ export interface Measured {
 
 const UNKNOWN = "--";
 
-const BINARY_UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
-
 const DECIMAL_UNITS = ["B", "kB", "MB", "GB", "TB", "PB"];
 
-/** Formats a size in the largest unit in which it is at least 1, with the given number of significant digits. */
-function size(bytes: number, step: number, units: readonly string[], digits: number): string {
-  let value = bytes;
-  let unit = 0;
-  while (value >= step && unit < units.length - 1) {
-    value /= step;
-    unit++;
-  }
-  return `${Number(value.toPrecision(digits))}${units[unit]}`;
-}
-
 function binary(bytes: number | undefined): string {
-  return bytes === undefined ? UNKNOWN : size(bytes, 1024, BINARY_UNITS, 4);
+  return bytes === undefined ? UNKNOWN : formatBytes(bytes);
 }
 
 function decimal(bytes: number | undefined): string {
-  return bytes === undefined ? UNKNOWN : size(bytes, 1000, DECIMAL_UNITS, 3);
+  if (bytes === undefined) return UNKNOWN;
+  let value = bytes;
+  let unit = 0;
+  while (value >= 1000 && unit < DECIMAL_UNITS.length - 1) {
+    value /= 1000;
+    unit++;
+  }
+  return `${Number(value.toPrecision(3))}${DECIMAL_UNITS[unit]}`;
 }
 
 function percent(share: number | undefined): string {

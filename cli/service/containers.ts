@@ -15,11 +15,11 @@ import { withDefaultTag } from "../../contract/api/image.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { invalid } from "../../lib/errors.ts";
 import { HOOKS, type Hook } from "../../contract/options/hooks.ts";
-import type { Context } from "../context.ts";
+import { fromEnvironment, type Context } from "../context.ts";
 import type { ContainerFields } from "../flags/containers.ts";
 import { editByKey, editPairs } from "../spec/edit.ts";
 import type { CreateFlags, UpdateFlags } from "../spec/service-flags.ts";
-import { fromEnvironment, resolveConfigs, resolveSecrets } from "./lookups.ts";
+import { resolveConfigs, resolveSecrets } from "./lookups.ts";
 
 /** `{ [key]: the last value }`, or nothing if the field was not given. */
 function last<K extends string, T>(
@@ -28,9 +28,6 @@ function last<K extends string, T>(
 ): Partial<Record<K, T>> {
   return (values ? { [key]: values.at(-1) } : {}) as Partial<Record<K, T>>;
 }
-
-const envOf = ({ env = [] }: ContainerFields, context: Context): readonly string[] =>
-  env.flatMap((item) => fromEnvironment(item, context));
 
 async function containerOf(
   fields: ContainerFields,
@@ -54,7 +51,7 @@ async function containerOf(
     ...(check !== undefined && {
       Healthcheck: { ...own.Healthcheck, Test: check ? ["CMD-SHELL", check] : [] },
     }),
-    Env: editPairs(own.Env, envOf(fields, context)),
+    Env: editPairs(own.Env, fromEnvironment(fields.env ?? [], context)),
     Mounts: editByKey(own.Mounts, ({ Target = "" }) => Target, fields.volume),
     Secrets: editByKey(
       own.Secrets,
@@ -132,7 +129,7 @@ export async function withContainerFlags(
   };
   const hookOf = (fields: ContainerFields): Hook => ({
     command: fields.command?.at(-1) ?? [],
-    env: envOf(fields, context),
+    env: fromEnvironment(fields.env ?? [], context),
     user: fields.user?.at(-1) ?? "",
     dir: fields.workdir?.at(-1) ?? "",
     privileged: fields.privileged?.at(-1) ?? false,

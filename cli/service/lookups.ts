@@ -7,7 +7,7 @@ import type {
   NetworkAttachment,
   SecretReference,
 } from "../../contract/api/service-types.ts";
-import { readText, type Context } from "../context.ts";
+import { fromEnvironment, readText, type Context } from "../context.ts";
 import type { FileReference } from "../flags/references.ts";
 
 export function resolveNetworks(
@@ -87,15 +87,8 @@ export async function readEnvFiles(
         throw invalid(`${path} line ${index + 1}: there is no name before the "="`);
       if (/^[^=]*\s[^=]*(=|$)/.test(line.split("=")[0] ?? ""))
         throw invalid(`${path} line ${index + 1}: a variable's name has no white space`);
-      lines.push(...fromEnvironment(line, context));
+      lines.push(...fromEnvironment([line], context));
     }
   }
   return lines;
-}
-
-/** Expands a bare `KEY` from this process's environment, or drops it if it is unset. */
-export function fromEnvironment(item: string, { env }: Context): readonly string[] {
-  if (item.includes("=")) return [item];
-  const value = env[item];
-  return value === undefined ? [] : [`${item}=${value}`];
 }

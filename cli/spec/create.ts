@@ -10,7 +10,7 @@ import type {
   ServiceSpec,
 } from "../../contract/api/service-types.ts";
 import { lastOfEachKey, toMap } from "../flags/fields.ts";
-import { present } from "./present.ts";
+import { given, present } from "./present.ts";
 import type { CreateFlags } from "./service-flags.ts";
 import { applyShared } from "./shared.ts";
 
@@ -107,20 +107,13 @@ function serviceMode(flags: CreateFlags): ServiceMode {
       return { GlobalJob: {} };
     case "replicated-job":
       return {
-        ReplicatedJob: {
-          ...(flags.replicas === undefined
-            ? {}
-            : {
-                MaxConcurrent: flags.maxConcurrent ?? flags.replicas,
-                TotalCompletions: flags.replicas,
-              }),
-          ...(flags.maxConcurrent === undefined ? {} : { MaxConcurrent: flags.maxConcurrent }),
-        },
+        ReplicatedJob: given({
+          MaxConcurrent: flags.maxConcurrent ?? flags.replicas,
+          TotalCompletions: flags.replicas,
+        }),
       };
     default:
-      return {
-        Replicated: flags.replicas === undefined ? {} : { Replicas: flags.replicas },
-      };
+      return { Replicated: given({ Replicas: flags.replicas }) };
   }
 }
 

@@ -15,28 +15,32 @@ export function editByKey<T>(
   return [...byKey.values()];
 }
 
+/** Like {@link editByKey}, for a flag that removes items by their keys. */
+export function editNamed<T>(
+  items: readonly T[] | undefined,
+  keyOf: (item: T) => string,
+  added: readonly T[] | undefined,
+  removed: readonly string[] = [],
+): readonly T[] {
+  return editByKey(items, keyOf, added, (item) => removed.includes(keyOf(item)));
+}
+
 /** Edits a list of strings with `--x-add` and `--x-rm`. */
 export function editWords(
   items: readonly string[] | undefined,
   added: readonly string[] | undefined,
-  removed: readonly string[] = [],
+  removed?: readonly string[],
 ): readonly string[] {
-  return editByKey(
-    items,
-    (item) => item,
-    added,
-    (item) => removed.includes(item),
-  );
+  return editNamed(items, (item) => item, added, removed);
 }
 
 /** Edits a list of `key=value` strings with `--x-add key=value` and `--x-rm key`. */
 export function editPairs(
   items: readonly string[] | undefined,
   added: readonly string[] | undefined,
-  removed: readonly string[] = [],
+  removed?: readonly string[],
 ): readonly string[] {
-  const keyOf = (item: string): string => splitPair(item)[0];
-  return editByKey(items, keyOf, added, (item) => removed.includes(keyOf(item)));
+  return editNamed(items, (item) => splitPair(item)[0], added, removed);
 }
 
 /** Edits a map with `--x-add key=value` and `--x-rm key`. */

@@ -18,7 +18,7 @@ import type {
 } from "../../contract/api/service-types.ts";
 import type { Port } from "../../contract/api/types.ts";
 import { PROCESS_IMAGE, withDefaultTag } from "../../contract/api/image.ts";
-import { editByKey, editMap, editCapabilities, editPairs, editWords } from "./edit.ts";
+import { editByKey, editCapabilities, editMap, editNamed, editPairs, editWords } from "./edit.ts";
 import { editFiles } from "./files.ts";
 import { present } from "./present.ts";
 import {
@@ -33,7 +33,9 @@ import type { UpdateFlags } from "./service-flags.ts";
 import { applyShared } from "./shared.ts";
 
 /** The objects that the flags name, looked up through the API. */
-export interface UpdateLookups extends UpdateReferences {
+export interface UpdateLookups {
+  readonly secretsAdd: readonly SecretReference[];
+  readonly configsAdd: readonly ConfigReference[];
   readonly networksAdd: readonly NetworkAttachment[];
   /** The networks of `--network-rm`. */
   readonly networksRm: readonly Attached[];
@@ -73,11 +75,11 @@ function updateTask(task: TaskTemplate, flags: UpdateFlags, lookups: UpdateLooku
       ...task.Resources,
       Reservations: present({
         ...task.Resources?.Reservations,
-        GenericResources: editByKey(
+        GenericResources: editNamed(
           task.Resources?.Reservations?.GenericResources,
           resourceKind,
           flags.genericResourceAdd,
-          (resource) => flags.genericResourceRm?.includes(resourceKind(resource)) ?? false,
+          flags.genericResourceRm,
         ),
       }),
     },
@@ -99,22 +101,19 @@ function resourceKind(resource: GenericResource): string {
 }
 
 function updatePlacement(placement: Placement | undefined, flags: UpdateFlags): Placement {
-  const descriptorOf = (preference: { readonly Spread: { readonly SpreadDescriptor: string } }) =>
-    preference.Spread.SpreadDescriptor;
   return present({
     ...placement,
-    Constraints: editByKey(
+    Constraints: editNamed(
       placement?.Constraints,
       plainConstraint,
       flags.constraintAdd,
-      (text) =>
-        flags.constraintRm?.some((one) => plainConstraint(one) === plainConstraint(text)) ?? false,
+      flags.constraintRm?.map(plainConstraint),
     ),
-    Preferences: editByKey(
+    Preferences: editNamed(
       placement?.Preferences,
-      descriptorOf,
+      ({ Spread }) => Spread.SpreadDescriptor,
       flags.placementPrefAdd?.map((descriptor) => ({ Spread: { SpreadDescriptor: descriptor } })),
-      (preference) => flags.placementPrefRm?.includes(descriptorOf(preference)) ?? false,
+      flags.placementPrefRm,
     ),
   });
 }
@@ -166,12 +165,6 @@ function isSamePort(port: Port, named: Port): boolean {
   );
 }
 
-/** Secrets and configs to add, with their IDs. */
-export interface UpdateReferences {
-  readonly secretsAdd: readonly SecretReference[];
-  readonly configsAdd: readonly ConfigReference[];
-}
-
 /** Applies the `-add`, `-rm` and replacing flags of `service update` to a container spec. */
 export function updateContainer(container: ContainerSpec, flags: UpdateFlags): ContainerSpec {
   const changed: ContainerSpec = {
@@ -181,12 +174,7 @@ export function updateContainer(container: ContainerSpec, flags: UpdateFlags): C
     Labels: editMap(container.Labels, flags.containerLabelAdd, flags.containerLabelRm),
     Env: editPairs(container.Env, flags.envAdd, flags.envRm),
     Groups: editWords(container.Groups, flags.groupAdd, flags.groupRm),
-    Mounts: editByKey(
-      container.Mounts,
-      (mount) => mount.Target ?? "",
-      flags.mountAdd,
-      (mount) => flags.mountRm?.includes(mount.Target ?? "") ?? false,
-    ),
+    Mounts: editNamed(container.Mounts, ({ Target = "" }) => Target, flags.mountAdd, flags.mountRm),
     Hosts: updateHosts(container.Hosts, flags),
     DNSConfig: {
       ...present({
@@ -196,12 +184,7 @@ export function updateContainer(container: ContainerSpec, flags: UpdateFlags): C
       }),
     },
     Sysctls: editMap(container.Sysctls, flags.sysctlAdd, flags.sysctlRm),
-    Ulimits: editByKey(
-      container.Ulimits,
-      (ulimit) => ulimit.Name,
-      flags.ulimitAdd,
-      (ulimit) => flags.ulimitRm?.includes(ulimit.Name) ?? false,
-    ),
+    Ulimits: editNamed(container.Ulimits, ({ Name }) => Name, flags.ulimitAdd, flags.ulimitRm),
     ...updateCapabilities(container, flags),
   };
   return present(changed);

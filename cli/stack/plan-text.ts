@@ -7,6 +7,7 @@ import { quotaLines } from "../../contract/api/quotas.ts";
 import type { Resources, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { ServicePlan } from "../../contract/api/skep-types.ts";
 import type { ObjectChange, ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
+import { counted } from "../../lib/counted.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { printable } from "../render/printable.ts";
 
@@ -22,9 +23,6 @@ const NANO = 1e9;
 /** Longer commands are cut off. */
 const COMMAND_CHARS_MAX = 60;
 const NO_NEEDS: Needs = { tasks: 0, nanoCpus: 0, bytes: 0, others: new Map() };
-
-const count = (number: number, noun: string): string =>
-  `${number} ${noun}${number === 1 ? "" : "s"}`;
 
 function needsOf(tasks: number, spec: ServiceSpec): Needs {
   const each = [spec, ...sidecarsIn(spec)].map((one) =>
@@ -61,7 +59,7 @@ function sum(all: readonly Needs[]): Needs {
 
 function reservesText({ nanoCpus, bytes, others }: Needs): string {
   const parts = [
-    ...(nanoCpus > 0 ? [count(nanoCpus / NANO, "CPU")] : []),
+    ...(nanoCpus > 0 ? [counted(nanoCpus / NANO, "CPU")] : []),
     ...(bytes > 0 ? [formatBytes(bytes)] : []),
     ...[...others].map(([kind, amount]) => `${amount} ${kind}`),
   ];
@@ -112,21 +110,21 @@ function taskLines(spec: ServiceSpec, plan: ServicePlan, present: Places): reado
   const atOnce = Math.min(Replaced, spec.UpdateConfig?.Parallelism ?? 1) || Replaced;
   const meanwhile =
     surge.tasks > 0
-      ? `${count(surge.tasks, "task")} more, reserving ${reservesText(surge)}`
-      : `no more resources; up to ${count(atOnce, "task")} at once not running`;
+      ? `${counted(surge.tasks, "task")} more, reserving ${reservesText(surge)}`
+      : `no more resources; up to ${counted(atOnce, "task")} at once not running`;
   return [
     `tasks: ${parts.join(", ") || "none"}${now}${then}`,
     ...(Replaced > 0 ? [`meanwhile: ${meanwhile}`] : []),
     ...waitLines(plan),
     ...(plan.Preempted
-      ? [`${count(plan.Preempted, "task")} with a lower priority would be preempted`]
+      ? [`${counted(plan.Preempted, "task")} with a lower priority would be preempted`]
       : []),
     ...(Waiting === 0 && Explanation !== "" ? [Explanation] : []),
   ];
 }
 
 function waitLines({ Waiting, Explanation }: ServicePlan): readonly string[] {
-  return Waiting === 0 ? [] : [`${count(Waiting, "task")} would wait: ${Explanation}`];
+  return Waiting === 0 ? [] : [`${counted(Waiting, "task")} would wait: ${Explanation}`];
 }
 
 function whatRuns({ TaskTemplate: { ContainerSpec: container } }: ServiceSpec): string {

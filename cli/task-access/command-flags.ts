@@ -1,7 +1,7 @@
 import type { Command } from "../../client/calls/exec.ts";
 import { invalid } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
-import type { Context } from "../context.ts";
+import { fromEnvironment, type Context } from "../context.ts";
 import { boolFlag, listFlag, textFlag } from "../flags/option.ts";
 
 export interface CommandFlags {
@@ -30,15 +30,6 @@ export function addCommandFlags(
     );
 }
 
-/** `KEY` without a value takes the value from this process's environment, and is dropped when it is not set there. */
-function environment(entries: readonly string[], env: Context["env"]): readonly string[] {
-  return entries.flatMap((entry) => {
-    if (entry.includes("=")) return [entry];
-    const value = env[entry];
-    return value === undefined ? [] : [`${entry}=${value}`];
-  });
-}
-
 /** The command that the user means. Its words may begin with `--`. */
 export function commandOf(
   given: readonly string[],
@@ -50,5 +41,5 @@ export function commandOf(
   if (words.length === 0) throw invalid("name the command to run");
   if (stdin && tty && !terminal.isInputTTY)
     throw invalid("the input is not a terminal: omit --tty");
-  return { words, env: environment(flags.env ?? [], env), user, dir, stdin, tty };
+  return { words, env: fromEnvironment(flags.env ?? [], { env }), user, dir, stdin, tty };
 }

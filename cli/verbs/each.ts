@@ -4,15 +4,6 @@ import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { errorText, QuietExit } from "../exit.ts";
 
-/** Some of the named objects failed. Each failure has been printed already. */
-export class PartialFailure extends QuietExit {
-  override readonly name = "PartialFailure";
-
-  constructor(exit: number) {
-    super(exit, "some of the objects failed");
-  }
-}
-
 /**
  * Runs `work` for each of `names` in turn and prints each failure. Throws at the end if there was one. Ctrl-C ends
  * the loop at once.
@@ -27,7 +18,7 @@ export async function forEachName<T>(
     const status = await statusOf(work(name), context);
     exit ||= status;
   }
-  if (exit !== 0) throw new PartialFailure(exit);
+  if (exit !== 0) throw new QuietExit(exit);
 }
 
 /** Makes `command` take one or more names, and run `work` for each as {@link forEachName} does. */
@@ -51,7 +42,7 @@ export async function forAllNames(
 ): Promise<void> {
   const exits = await Promise.all(names.map((name) => statusOf(work(name), context)));
   const failed = exits.filter((status) => status !== 0);
-  if (failed.length > 0) throw new PartialFailure(Math.min(...failed));
+  if (failed.length > 0) throw new QuietExit(Math.min(...failed));
 }
 
 /** The exit status of `work`, whose failure is printed. */

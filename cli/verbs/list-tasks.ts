@@ -16,7 +16,7 @@ import { printable } from "../render/printable.ts";
 import { isTableFormat, renderListing } from "../render/listing.ts";
 import { TASK_LISTING, taskName, taskRows, withContainerRows } from "../render/task-rows.ts";
 import { releaseText } from "../../client/views/rollout.ts";
-import { PartialFailure } from "./each.ts";
+import { QuietExit } from "../exit.ts";
 
 export interface TaskListFlags extends ListFlags {
   /** False for `--no-resolve`. */
@@ -97,7 +97,7 @@ export async function listTasks(
     if (!flags.quiet && !flags.format) printReleases(services, context);
   }
   for (const text of missing) context.err.write(`swarm: ${text}\n`);
-  if (missing.length > 0) throw new PartialFailure(1);
+  if (missing.length > 0) throw new QuietExit(1);
 }
 
 /** Prints the progress of releases to standard error, so that the table matches Docker's. */

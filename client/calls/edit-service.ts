@@ -4,7 +4,7 @@ import type { ContainerSpec, ServiceSpec } from "../../contract/api/service-type
 import { invalid } from "../../lib/errors.ts";
 import type { Requests } from "../api.ts";
 import { readModifyWrite, type Retrying } from "./read-modify-write.ts";
-import { readService, writeService } from "./services.ts";
+import { readService, writeService, type WriteOptions } from "./services.ts";
 
 /** Applies `edit` to the current spec and writes it. Returns the service's id and the manager's warnings. */
 export function editService(
@@ -12,10 +12,12 @@ export function editService(
   name: string,
   edit: (spec: ServiceSpec) => ServiceSpec | Promise<ServiceSpec>,
   retrying: Retrying,
+  options?: WriteOptions,
 ): Promise<{ readonly id: string; readonly warnings: readonly string[] }> {
   return readModifyWrite(async () => {
     const service = await readService(api, name);
-    return { id: service.ID, warnings: await writeService(api, service, await edit(service.Spec)) };
+    const warnings = await writeService(api, service, await edit(service.Spec), options);
+    return { id: service.ID, warnings };
   }, retrying);
 }
 

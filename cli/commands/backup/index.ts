@@ -49,8 +49,7 @@ async function runBackup(
   context: Context,
 ): Promise<void> {
   const api = await apiOf(command, context);
-  const isSealed = flags.encrypt === true || flags.passphraseFile !== undefined;
-  const passphrase = isSealed ? await newPassphrase(flags, context) : undefined;
+  const passphrase = await newPassphrase(flags, context);
   const report = (text: string): void => {
     if (!flags.quiet) context.err.write(text);
   };
@@ -72,7 +71,7 @@ async function runBackup(
     );
     context.out.write(`Backed up to ${file} (${formatBytes(size)}).\n${backupText(proof)}`);
   }
-  if (!isSealed) report(IN_CLEAR);
+  if (passphrase === undefined) report(IN_CLEAR);
 }
 
 async function readState(api: Api, { signal }: Context): Promise<AsyncIterable<Uint8Array>> {

@@ -1,6 +1,6 @@
 import type { Api } from "../../../client/api.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
-import type { Context } from "../../context.ts";
+import { fromEnvironment, type Context } from "../../context.ts";
 import { parseSidecar } from "../../flags/containers.ts";
 import { parseMount } from "../../flags/mount.ts";
 import { choiceFlag, listFlag, repeatedFlag, textFlag } from "../../flags/option.ts";
@@ -18,7 +18,6 @@ import { watchService } from "../../progress/watch.ts";
 import { withContainerFlags } from "../../service/containers.ts";
 import { addSharedFlags, type RunFlags } from "../../service/flags.ts";
 import {
-  fromEnvironment,
   readEnvFiles,
   resolveConfigs,
   resolveNetworks,
@@ -100,7 +99,7 @@ async function runCreate(
   api: Api,
   context: Context,
 ): Promise<void> {
-  const flags = { ...given, env: given.env?.flatMap((item) => fromEnvironment(item, context)) };
+  const flags = { ...given, env: given.env && fromEnvironment(given.env, context) };
   const fileEnv = await readEnvFiles(flags.envFile, context);
   // Contradictory flags are refused before any request is sent.
   buildServiceSpec(flags as CreateFlags, operands, {

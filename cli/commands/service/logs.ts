@@ -164,9 +164,9 @@ async function printFrames(
   if (!isComplete) throw new QuietExit(1);
 }
 
-async function formatLine(text: string, flags: LogFlags, names: LogNames): Promise<string> {
+async function formatLine(text: string, flags: LogFlags, originOf: LogNames): Promise<string> {
   const line = parseLogLine(text, flags.timestamps === true);
-  const prefix = await names.of(line);
+  const prefix = await originOf(line);
   const stamp = line.timestamp === undefined ? "" : `${line.timestamp} `;
   const details = flags.details && line.details !== "" ? `${line.details} ` : "";
   const container = line.container ? ` [${line.container}]` : "";

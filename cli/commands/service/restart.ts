@@ -1,7 +1,5 @@
-import type { Service } from "../../../contract/api/service-types.ts";
-import type { Api } from "../../../client/api.ts";
-import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
-import { readService, writeService } from "../../../client/calls/services.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { editService } from "../../../client/calls/edit-service.ts";
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { watchService } from "../../progress/watch.ts";
@@ -12,20 +10,15 @@ import { actionOnEach } from "../../verbs/each.ts";
 export function addServiceRestart(command: SwarmCommand, context: Context): void {
   addDetachFlags(command);
   actionOnEach(command, "SERVICE", context, async (api, name, flags: RunFlags) => {
-    const { ID } = await readModifyWrite(() => restart(api, name, context), context);
+    const options = { registryAuthFrom: "spec" } as const;
+    const { id, warnings } = await editService(api, name, restarted, context, options);
+    for (const warning of warnings) context.err.write(`${warning}\n`);
     context.out.write(`${name}\n`);
-    if (!flags.detach) await watchService(api, ID, context, { isQuiet: flags.quiet === true });
+    if (!flags.detach) await watchService(api, id, context, { isQuiet: flags.quiet === true });
   });
 }
 
-async function restart(api: Api, name: string, { err }: Context): Promise<Service> {
-  const service = await readService(api, name);
-  const { TaskTemplate } = service.Spec;
-  const spec = {
-    ...service.Spec,
-    TaskTemplate: { ...TaskTemplate, ForceUpdate: (TaskTemplate.ForceUpdate ?? 0) + 1 },
-  };
-  const warnings = await writeService(api, service, spec, { registryAuthFrom: "spec" });
-  for (const warning of warnings) err.write(`${warning}\n`);
-  return service;
+function restarted(spec: ServiceSpec): ServiceSpec {
+  const { TaskTemplate: task } = spec;
+  return { ...spec, TaskTemplate: { ...task, ForceUpdate: (task.ForceUpdate ?? 0) + 1 } };
 }

@@ -3,7 +3,7 @@ import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import { readService, writeService, type WriteOptions } from "../../../client/calls/services.ts";
 import { apiOf, givenFlags, type SwarmCommand } from "../../command.ts";
-import type { Context } from "../../context.ts";
+import { fromEnvironment, type Context } from "../../context.ts";
 import { parseSidecar } from "../../flags/containers.ts";
 import { parseMount } from "../../flags/mount.ts";
 import { boolFlag, listFlag, repeatedFlag, textFlag, valueFlag } from "../../flags/option.ts";
@@ -22,12 +22,7 @@ import { splitWords } from "../../../lib/words.ts";
 import { watchService } from "../../progress/watch.ts";
 import { containersToPin, withContainerFlags } from "../../service/containers.ts";
 import { addSharedFlags, type RunFlags } from "../../service/flags.ts";
-import {
-  fromEnvironment,
-  resolveConfigs,
-  resolveNetworks,
-  resolveSecrets,
-} from "../../service/lookups.ts";
+import { resolveConfigs, resolveNetworks, resolveSecrets } from "../../service/lookups.ts";
 import { pinImages, registryHeaders } from "../../../client/calls/pin-image.ts";
 import { printPlan } from "../../service/plan.ts";
 import { readLogins } from "../../service/registry-logins.ts";
@@ -50,12 +45,7 @@ export function addServiceUpdate(command: SwarmCommand, context: Context): void 
 }
 
 async function runUpdate(name: string, given: AllFlags, api: Api, context: Context): Promise<void> {
-  const flags: AllFlags = {
-    ...given,
-    ...(given.envAdd
-      ? { envAdd: given.envAdd.flatMap((item) => fromEnvironment(item, context)) }
-      : {}),
-  };
+  const flags = { ...given, envAdd: given.envAdd && fromEnvironment(given.envAdd, context) };
   if (flags.plan) {
     const service = await readService(api, name);
     const { spec } = await specOf(service, flags, await readLookups(api, flags), api, context);

@@ -59,8 +59,7 @@ async function backUp(
   if (path === "-" && context.out.isTTY)
     throw invalid("standard output is a terminal: redirect it, or name a file");
   const api = await apiOf(command, context);
-  const isSealed = flags.encrypt === true || flags.passphraseFile !== undefined;
-  const passphrase = isSealed ? await newPassphrase(flags, context) : undefined;
+  const passphrase = await newPassphrase(flags, context);
   const random = await context.random();
   using work = dataWorkOf(api, context, flags);
   const query = { node: flags.node, runtime: flags.runtime };
