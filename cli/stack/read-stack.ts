@@ -1,5 +1,6 @@
 import { basename, dirname, resolve } from "node:path";
-import { readIfThere, readStackFiles } from "../../client/stack/load.ts";
+import { ifFound } from "../../client/api.ts";
+import { readStackFiles } from "../../client/stack/load.ts";
 import type { Stack } from "../../client/compose/load.ts";
 import { readDotEnv } from "../../client/compose/dot-env.ts";
 import { Problems, problemText } from "../../client/compose/problems.ts";
@@ -94,7 +95,7 @@ function projectNameOf(file: string): string {
 
 /** The files in `COMPOSE_FILE`, which may also be set in `.env`. */
 async function filesOfVariable({ env, readFile }: Context): Promise<readonly string[]> {
-  const bytes = (await readIfThere(readFile, resolve(".env"))) ?? new Uint8Array();
+  const bytes = (await ifFound(readFile(resolve(".env")))) ?? new Uint8Array();
   // The loader reports the problems of this file.
   const values = readDotEnv(textOf(bytes, ".env"), ".env", (name) => env[name], new Problems());
   const get = (name: string): string | undefined => env[name] ?? values.get(name);
@@ -102,7 +103,7 @@ async function filesOfVariable({ env, readFile }: Context): Promise<readonly str
 }
 
 async function firstThere(names: readonly string[], context: Context): Promise<string | undefined> {
-  for (const name of names) if (await readIfThere(context.readFile, name)) return name;
+  for (const name of names) if (await ifFound(context.readFile(name))) return name;
   return undefined;
 }
 

@@ -5,6 +5,7 @@ import { isJobSpec } from "../calls/services.ts";
 import { releaseText, waitsForUser } from "../views/rollout.ts";
 import { placeOf } from "../views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
+import { isRunning } from "../views/choose-task.ts";
 import { countFailures, type Failures } from "./failures.ts";
 import {
   type ProgressLine,
@@ -171,6 +172,10 @@ function endedOutcome(snapshot: Snapshot): Outcome {
   return { kind: "failed", message };
 }
 
+export function isUpdating({ UpdateStatus: update }: Service): boolean {
+  return update?.State === "updating" || update?.State === "rollback_started";
+}
+
 export function isPaused({ UpdateStatus: update }: Service): boolean {
   return update?.State === "paused" || update?.State === "rollback_paused";
 }
@@ -224,8 +229,7 @@ export interface Ended {
  * has ended. Undefined while there is still something to wait for.
  */
 export function endedTasks(snapshot: Snapshot): Ended | undefined {
-  const { UpdateStatus: update, Spec: spec } = snapshot.service;
-  if (update?.State === "updating" || update?.State === "rollback_started") return undefined;
+  if (isUpdating(snapshot.service)) return undefined;
   // A backup or a move starts its replicas again by itself. A restore that was cut off may not.
   if (snapshot.service.HeldSlots && !snapshot.service.HalfRestoredSlots) return undefined;
   const ofThisSpec = snapshot.tasks.filter(
@@ -234,7 +238,7 @@ export function endedTasks(snapshot: Snapshot): Ended | undefined {
   const tasks = [...newestTasks(ofThisSpec).values()];
   // If the newest task has another spec, or was not listed with the others, its successor is still to come.
   if (tasks.some((task) => snapshot.newest.get(placeOf(task))?.ID !== task.ID)) return undefined;
-  const total = wantedTasks(spec.Mode) ?? tasks.length;
+  const total = wantedTasks(snapshot.service.Spec.Mode) ?? tasks.length;
   const ended = tasks.filter(isOver);
   const isAll = tasks.length === total && tasks.every((task) => isOver(task) || isRunning(task));
   if (!isAll || ended.length === 0) return undefined;
@@ -255,8 +259,4 @@ function wantedTasks(mode: ServiceMode | undefined): number | undefined {
 function isOver({ DesiredState: desired, Status: { State: state } }: Task): boolean {
   if (state === "complete") return stateRank(desired) >= stateRank("complete");
   return stateRank(state) > stateRank("complete") && stateRank(desired) > stateRank("complete");
-}
-
-function isRunning({ DesiredState: desired, Status: { State: state } }: Task): boolean {
-  return state === "running" && desired === "running";
 }

@@ -6,14 +6,6 @@ import { ifFound } from "../api.ts";
 /** Reads a file; `-` is standard input. Throws `not-found` if there is none. */
 export type ReadFile = (path: string) => Promise<Uint8Array>;
 
-/** The file, or undefined when there is none; one that cannot be read is an error. */
-export async function readIfThere(
-  readFile: ReadFile,
-  path: string,
-): Promise<Uint8Array | undefined> {
-  return ifFound(readFile(path));
-}
-
 /**
  * Reads a stack from Compose files, with everything that they refer to. Paths in them are relative to the first one.
  * @throws SwarmError `invalid` with every error
@@ -34,7 +26,7 @@ export async function readStackFiles(
   const known = new Map<string, Uint8Array | undefined>();
   // The loader is synchronous, so it runs until all files that it asks for have been read.
   for (let asked = new Set([join(directory, ".env"), ...(options.envFiles ?? [])]); ;) {
-    for (const path of asked) known.set(path, await readIfThere(readFile, path));
+    for (const path of asked) known.set(path, await ifFound(readFile(path)));
     const missing = new Set<string>();
     const lookUp = (path: string): Uint8Array | undefined => {
       if (!known.has(path)) missing.add(path);

@@ -9,13 +9,11 @@ import {
   SIDECARS_LABEL,
   type ExtraContainer,
 } from "../../contract/api/extra-containers.ts";
+import { isTree } from "../../lib/json-tree.ts";
 import { extrasIn } from "../views/containers.ts";
 
-type Tree = Readonly<Record<string, unknown>>;
 type KeyOf = (item: unknown) => string;
 
-const isTree = (value: unknown): value is Tree =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
 const fieldOf = (value: unknown, key: string): unknown =>
   isTree(value) && Object.hasOwn(value, key) ? value[key] : undefined;
 

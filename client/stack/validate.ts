@@ -1,6 +1,6 @@
 import { checkQuota } from "../../contract/api/quotas.ts";
 import { Problems } from "../compose/problems.ts";
-import { isSwarmError, SwarmError, type ErrorCode } from "../../lib/errors.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import type { Limit } from "../../lib/limit.ts";
 import { readNetwork } from "../calls/networks.ts";
 import type { Work } from "../work.ts";
@@ -9,9 +9,6 @@ import { whyNotAbsorbed } from "./absorbed.ts";
 import { ingressPorts, judgeable, type Prepared } from "./prepared.ts";
 import { send, ifFound } from "../api.ts";
 import { planService } from "../calls/services.ts";
-
-/** Errors caused by the Compose files. */
-const REFUSALS: readonly ErrorCode[] = ["invalid", "exists", "failed-precondition"];
 
 type Refuse = (kind: string, name: string, why: string) => void;
 
@@ -107,7 +104,8 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
     const error: unknown = result.reason;
     if (isSwarmError(error, "denied"))
       throw new SwarmError("denied", `service ${services[at]?.name}: ${error.message}`);
-    if (!isSwarmError(error) || !REFUSALS.includes(error.code)) throw error;
+    // Only these errors are caused by the Compose files.
+    if (!isSwarmError(error, "invalid", "exists", "failed-precondition")) throw error;
     refuse("service", services[at]?.name ?? "", error.message);
   }
   await checkNames(work, prepared, refuse);

@@ -6,7 +6,13 @@ import type { Deployed } from "../../contract/api/stack-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { countFailures, failureText, type Failure } from "../progress/failures.ts";
 import { hasEnded, type Snapshot } from "../progress/snapshot.ts";
-import { isPaused, PROGRESS_START, stepProgress, type ProgressState } from "../progress/step.ts";
+import {
+  isPaused,
+  isUpdating,
+  PROGRESS_START,
+  stepProgress,
+  type ProgressState,
+} from "../progress/step.ts";
 import { tally } from "../progress/tally.ts";
 import { isUnplaced, PLACEMENT_PATIENCE_MS, type Trouble } from "../progress/trouble.ts";
 import { outdatedVolumes, type OutdatedVolume } from "../views/outdated-volumes.ts";
@@ -157,10 +163,6 @@ class Watched {
   #end(state: ServiceProgress["state"], reason = ""): void {
     this.progress = { ...this.progress, state, reason };
   }
-}
-
-function isUpdating({ UpdateStatus: update }: Service): boolean {
-  return update?.State === "updating" || update?.State === "rollback_started";
 }
 
 /** Whether a node is starting the task, or running it as part of a job. */

@@ -3,7 +3,8 @@ import { byTime } from "../../views/by-time.ts";
 import { isWanted } from "../../views/swarm.ts";
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Network, Port, Task } from "../../../contract/api/types.ts";
-import { isJob, type MovedNetwork, type MovedService } from "./snapshot.ts";
+import { isJobSpec } from "../../calls/services.ts";
+import type { MovedNetwork, MovedService } from "./snapshot.ts";
 import { copiesOfSlot, onlyHost, recordedHost, type KnownCopies } from "./volumes.ts";
 
 /** Each swarm assigns its own VXLAN ids. */
@@ -116,7 +117,7 @@ export function slotsOf(
 }
 
 function completionsOf(service: Service, tasks: readonly Task[]): number | undefined {
-  if (!isJob(service.Spec)) return undefined;
+  if (!isJobSpec(service.Spec)) return undefined;
   const iteration = service.JobStatus?.JobIteration.Index ?? 0;
   const run = tasks.filter(({ JobIteration }) => (JobIteration?.Index ?? 0) === iteration);
   if (run.some(isWanted)) return undefined;

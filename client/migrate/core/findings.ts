@@ -7,12 +7,12 @@ import type { Obstacle } from "../../hosts/prerequisites.ts";
 import { isSkepLabel, optionOf } from "../../../contract/options/labels.ts";
 import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import { isJobSpec } from "../../calls/services.ts";
 import {
   constraintsOf,
   dataOf,
   hasData,
   isAboutRole,
-  isJob,
   PRODUCT_NAMES,
   replicasOf,
   sourceOf,
@@ -56,7 +56,7 @@ function serviceBlockers(service: MovedService, target: Product): readonly Obsta
   return applied(`service ${name}`, [
     [service.isUpdating, "an update is under way", `wait for its end: ${cli} service ps ${name}`],
     [
-      isJob(spec) && completions === undefined,
+      isJobSpec(spec) && completions === undefined,
       "the job is running, and would start again",
       `wait for its end, or: ${cli} service rm ${name}`,
     ],

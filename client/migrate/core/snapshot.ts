@@ -107,10 +107,6 @@ export function sourceOf(target: Product): Product {
   return target === "skep" ? "docker" : "skep";
 }
 
-export function isJob({ Mode }: ServiceSpec): boolean {
-  return Boolean(Mode?.ReplicatedJob ?? Mode?.GlobalJob);
-}
-
 /** The volumes and directories that a service writes to. A socket holds no data. */
 export function dataOf({ TaskTemplate }: ServiceSpec): readonly string[] {
   return (TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap(({ Type, Source = "", ReadOnly }) => {
