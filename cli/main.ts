@@ -6,7 +6,7 @@ import type { Interface } from "node:readline/promises";
 import { cancelled } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
 import { defaultPaths, SYSTEM_SOCKET } from "../contract/default-paths.ts";
-import { SwarmError } from "../lib/errors.ts";
+import { invalid, SwarmError } from "../lib/errors.ts";
 import { currentUser } from "../lib/current-user.ts";
 import type { Context, Output } from "./context.ts";
 import { isScreen, processTerminal } from "./process-terminal.ts";
@@ -62,7 +62,7 @@ async function openInput(path: string): Promise<AsyncIterable<Uint8Array>> {
   const file = await open(path).catch(unreadable(path));
   if (!(await file.stat()).isDirectory()) return file.createReadStream();
   await file.close();
-  throw new SwarmError("invalid", `cannot read ${path}: it is a directory`);
+  throw invalid(`cannot read ${path}: it is a directory`);
 }
 
 async function readFile(path: string, signal: AbortSignal): Promise<Buffer> {

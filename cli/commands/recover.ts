@@ -1,5 +1,5 @@
 import { sleep } from "../../lib/clock.ts";
-import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, onCode, SwarmError } from "../../lib/errors.ts";
 import { undoAdvice } from "../../contract/advice.ts";
 import { send, type Api } from "../../client/api.ts";
 import type { Manager } from "../../contract/api/skep-types.ts";
@@ -84,7 +84,7 @@ async function waitForManagers(
   const endMs = clock.monotonic() + JOIN_LIMIT_MS;
   let missing = survivors;
   while (clock.monotonic() < endMs) {
-    const present = await managersOf(api);
+    const present = await managersOf(api).catch(onCode(new Set<string>()));
     missing = survivors.filter((id) => !present.has(id));
     if (missing.length === 0) return [];
     await sleep(clock, POLL_PERIOD_MS, signal);
@@ -94,14 +94,9 @@ async function waitForManagers(
 
 /** The managers that follow a leader; none while this node is joining. */
 async function managersOf(api: Api): Promise<ReadonlySet<string>> {
-  try {
-    const { Swarm } = await send(api, "GET /info");
-    if (!Swarm.ControlAvailable || Swarm.Error) return new Set();
-    const all = await send(api, "GET /skep/v1/managers");
-    const isIn = ({ Report, Learner }: Manager): boolean => Boolean(Report?.LeaderID) && !Learner;
-    return new Set(all.filter(isIn).map(({ NodeID }) => NodeID));
-  } catch (error) {
-    if (isSwarmError(error)) return new Set();
-    throw error;
-  }
+  const { Swarm } = await send(api, "GET /info");
+  if (!Swarm.ControlAvailable || Swarm.Error) return new Set();
+  const all = await send(api, "GET /skep/v1/managers");
+  const isIn = ({ Report, Learner }: Manager): boolean => Boolean(Report?.LeaderID) && !Learner;
+  return new Set(all.filter(isIn).map(({ NodeID }) => NodeID));
 }

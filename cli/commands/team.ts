@@ -1,7 +1,7 @@
 import { send } from "../../client/api.ts";
 import type { Team } from "../../contract/api/access-types.ts";
 import { useText, type QuotaRequest } from "../../contract/api/quotas.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { invalid } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addFormatFlags } from "../flags/list.ts";
@@ -73,14 +73,14 @@ function withQuotaFlags(parent: SwarmCommand, verb: string, description: string)
 
 function quotaOf({ cpus, memory, tasks, ports, priority }: QuotaRequest): QuotaRequest {
   if ([cpus, memory, tasks, ports, priority].includes(""))
-    throw new SwarmError("invalid", "a quota is empty: give an amount, or none");
+    throw invalid("a quota is empty: give an amount, or none");
   return { cpus, memory, tasks, ports, priority };
 }
 
 function kindOf<K extends string>(word: string, kinds: readonly K[]): K {
   const kind = kinds.find((one) => one === word);
   if (kind) return kind;
-  throw new SwarmError("invalid", `invalid kind "${word}": use ${kinds.join(", ")}`);
+  throw invalid(`invalid kind "${word}": use ${kinds.join(", ")}`);
 }
 
 const SHARED_KINDS = ["network", "secret", "config"] as const;
@@ -89,8 +89,7 @@ function addOwnerCommands(team: SwarmCommand, context: Context): void {
   const add = (verb: string, description: string): SwarmCommand =>
     team.command(verb).description(description).argument("KIND").argument("NAME");
   const setOwner = async (kind: string, Name: string, owner?: string): Promise<void> => {
-    if (owner === "")
-      throw new SwarmError("invalid", "the team is empty: name one, or use swarm team unassign");
+    if (owner === "") throw invalid("the team is empty: name one, or use swarm team unassign");
     const body = { Kind: kindOf(kind, ["stack", "service", ...SHARED_KINDS]), Name, Team: owner };
     await send(await apiOf(team, context), "POST /skep/v1/ownership", { body });
     context.out.write(`${Name}\n`);

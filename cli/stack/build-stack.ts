@@ -8,7 +8,7 @@ import { imageLabel, withImageLabels } from "../../client/compose/service.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import { withDefaultTag } from "../../contract/api/image.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 import { dataWorkOf } from "../data/data-work.ts";
 import { buildOnNode } from "../data/node-build.ts";
@@ -21,8 +21,7 @@ export type Building = "all" | "missing" | "none";
 async function distribute(api: Api, name: string, context: Context): Promise<Pin> {
   const upload = await ownImage(name, context);
   if (!upload)
-    throw new SwarmError(
-      "failed-precondition",
+    throw failedPrecondition(
       `the builder has not loaded ${name} into your engine. Next: docker buildx use default`,
     );
   using work = dataWorkOf(api, context, {});
@@ -62,7 +61,7 @@ export async function buildStack(
 ): Promise<Stack> {
   const { builds = [] } = stack;
   if (builds.length === 0 && !stack.compose)
-    throw new SwarmError("invalid", `no service of ${stack.name} has build: omit --build`);
+    throw invalid(`no service of ${stack.name} has build: omit --build`);
   const deployed =
     building === "all" ? new Map<string, Pin>() : await deployedPins(api, stack.name);
   const pins = new Map(builds.map(({ image }) => [image, deployed.get(withDefaultTag(image))]));

@@ -14,7 +14,7 @@ import { judgeable, type Prepared } from "../../client/stack/prepared.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { tryOr } from "../../lib/errno.ts";
-import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { startProgram, tryProgram } from "../../lib/run-program.ts";
 import type { Context } from "../context.ts";
 import { dataWorkOf } from "../data/data-work.ts";
@@ -73,8 +73,7 @@ export async function checkComposeIsDown(
   const ran = await tryProgram(command, { env, signal }).catch(() => undefined);
   if (ran?.code !== 0 || ran.out.trim() === "") return;
   const text = `project ${name} still runs under Compose on this machine. Next: docker compose down`;
-  if (compose?.directories.some(({ path }) => hasFiles(path)))
-    throw new SwarmError("failed-precondition", text);
+  if (compose?.directories.some(({ path }) => hasFiles(path))) throw failedPrecondition(text);
   err.write(`Note: ${text}\n`);
 }
 
@@ -96,8 +95,7 @@ async function* archiveOf(
     const tar = startProgram(["tar", "--numeric-owner", "-cf", "-", ...parts], options);
     yield* tar.child.stdout as Readable;
     if ((await tar.exit) === 0) return;
-    throw new SwarmError(
-      "failed-precondition",
+    throw failedPrecondition(
       `${path} could not be copied, so nothing was deployed: ${tar.messages()}. ` +
         "Stop what writes to it, as with docker compose down, and run this as a user who may read it",
     );
@@ -134,10 +132,7 @@ async function nodeFor(api: Api, volume: string, prepared: Prepared): Promise<st
     TaskTemplate,
   });
   if (Placements[0]) return Placements[0].NodeID;
-  throw new SwarmError(
-    "failed-precondition",
-    `no node can have the volume ${volume}: ${Explanation}`,
-  );
+  throw failedPrecondition(`no node can have the volume ${volume}: ${Explanation}`);
 }
 
 /** Refuses to start on a volume that nothing uses, if the folder has gone on since, as it does under Compose. */
@@ -154,8 +149,7 @@ async function mustNotBeNewer(
   if (!Number.isFinite(changedMs)) return;
   const newer = await newerFile(path, changedMs + 2_000, context);
   if (newer === "") return;
-  throw new SwarmError(
-    "failed-precondition",
+  throw failedPrecondition(
     `${newer} is newer than everything in the volume ${volume}, so nothing was deployed. ` +
       `To go on with the volume, move the folder away. To delete what the swarm has written and copy the folder again: swarm volume rm ${volume}`,
   );
@@ -171,8 +165,7 @@ export async function mustHaveNoVolumes(api: Api, { name, services }: Stack): Pr
     ({ Name }) => Name.startsWith(`${name}_dir.`) || Name.startsWith(`${name}_dir-`),
   );
   if (left)
-    throw new SwarmError(
-      "failed-precondition",
+    throw failedPrecondition(
       `swarm up has left data of stack ${name} in the volume ${left.Name}. Add --compose to use it, or --compose=false to do without`,
     );
 }

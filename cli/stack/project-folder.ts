@@ -7,7 +7,7 @@ import {
   type Project,
   type ProjectFile,
 } from "../../client/compose/project-paths.ts";
-import { messageOf, SwarmError } from "../../lib/errors.ts";
+import { invalid, messageOf } from "../../lib/errors.ts";
 
 /** Ends the search in a folder with very many directories, or with links in a circle. */
 const ENTRIES_MAX = 10_000;
@@ -16,7 +16,7 @@ function statOf(path: string): Stats | undefined {
   try {
     return statSync(path, { throwIfNoEntry: false });
   } catch (error) {
-    throw new SwarmError("invalid", `cannot read ${path}: ${messageOf(error)}`);
+    throw invalid(`cannot read ${path}: ${messageOf(error)}`);
   }
 }
 
@@ -39,10 +39,7 @@ function filesIn(root: string, except: readonly string[]): readonly ProjectFile[
     for (const name of stat?.isDirectory() ? readdirSync(full).toSorted() : [])
       paths.push(join(Path, name));
     if (paths.length > ENTRIES_MAX)
-      throw new SwarmError(
-        "invalid",
-        `${root} has more than ${ENTRIES_MAX} entries: build it into an image`,
-      );
+      throw invalid(`${root} has more than ${ENTRIES_MAX} entries: build it into an image`);
   }
   return files;
 }

@@ -1,4 +1,4 @@
-import { isSwarmError } from "../../lib/errors.ts";
+import { isSwarmError, onCode } from "../../lib/errors.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Network } from "../../contract/api/types.ts";
 import { send, ifFound, type Api, type Filters } from "../api.ts";
@@ -52,17 +52,13 @@ async function nameOfNetwork(api: Api, id: string): Promise<string> {
  * Empty on nodes that cannot tell.
  */
 export async function scarcityWarnings(api: Api, name?: string): Promise<string> {
-  try {
-    const usage = await send(api, "GET /skep/v1/networks/usage");
-    const networks = usage.Networks.filter(
-      ({ ID, Name }) => name === undefined || Name === name || ID.startsWith(name),
-    );
-    const wanted = { Networks: networks, Pools: name === undefined ? usage.Pools : [] };
-    return scarcities(wanted)
-      .map(({ Cause, Evidence, Next }) => `WARNING: ${Cause}: ${Evidence}. Next: ${Next}\n`)
-      .join("");
-  } catch (error) {
-    if (isSwarmError(error)) return "";
-    throw error;
-  }
+  const usage = await send(api, "GET /skep/v1/networks/usage").catch(onCode(undefined));
+  if (!usage) return "";
+  const networks = usage.Networks.filter(
+    ({ ID, Name }) => name === undefined || Name === name || ID.startsWith(name),
+  );
+  const wanted = { Networks: networks, Pools: name === undefined ? usage.Pools : [] };
+  return scarcities(wanted)
+    .map(({ Cause, Evidence, Next }) => `WARNING: ${Cause}: ${Evidence}. Next: ${Next}\n`)
+    .join("");
 }

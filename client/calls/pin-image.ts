@@ -3,7 +3,7 @@ import type { NodeImage } from "../../contract/api/data-types.ts";
 import { pinnedId, PROCESS_IMAGE, registryOf, withDefaultTag } from "../../contract/api/image.ts";
 import type { Placement, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { RegistryLogin } from "../../contract/api/stack-types.ts";
-import { invalid, isSwarmError, type SwarmError } from "../../lib/errors.ts";
+import { invalid, isSwarmError, onCode, type SwarmError } from "../../lib/errors.ts";
 import { send, type Requests } from "../api.ts";
 import type { Work } from "../work.ts";
 import { withContainer } from "./edit-service.ts";
@@ -172,10 +172,7 @@ async function findPin(
 }
 
 /** The manager may be older, or the user may not list images. */
-function orNothing(error: unknown): undefined {
-  if (!isSwarmError(error)) throw error;
-  return undefined;
-}
+const orNothing = onCode(undefined);
 
 /** The nodes' copies of an image; none unless every node could fetch one. */
 async function copiesOf(api: Requests, reference: string): Promise<readonly NodeImage[]> {

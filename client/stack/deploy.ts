@@ -1,7 +1,7 @@
 import type { Deployed } from "../../contract/api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
 import type { Service } from "../../contract/api/service-types.ts";
-import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { send } from "../api.ts";
 import {
@@ -57,8 +57,7 @@ export async function deployStack(
   const prepared = await prepare(work, stack, options);
   const { planned, edit } = options;
   if (planned !== undefined && planIdOf(prepared) !== planned)
-    throw new SwarmError(
-      "failed-precondition",
+    throw failedPrecondition(
       `the files or the swarm have changed since plan ${planned} was made, so nothing was deployed: ` +
         "review the new plan",
     );

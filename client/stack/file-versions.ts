@@ -1,7 +1,7 @@
 import { mapContainers } from "../../contract/api/extra-containers.ts";
 import type { Stack } from "../compose/load.ts";
 import { NAMESPACE_LABEL, type StackFile } from "../compose/objects.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { isSwarmError, onCode } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
@@ -197,15 +197,9 @@ export async function removeOldVersions(
   for (const id of serviceIds)
     specs.push(...(await revisionsIfKept(api, id)).map(({ Spec }) => Spec));
   const needed = filesUsedBy(specs);
-  for (const { kind, id } of old) {
-    if (needed.has(id)) continue;
-    try {
-      await send(api, `DELETE /${kind}/:id`, { id });
-    } catch (error) {
-      // Another service uses it.
-      if (!isSwarmError(error, "invalid") && !isSwarmError(error, "not-found")) throw error;
-    }
-  }
+  // The manager refuses to remove one that a service outside the stack uses.
+  for (const { kind, id } of old.filter((one) => !needed.has(one.id)))
+    await send(api, `DELETE /${kind}/:id`, { id }).catch(onCode(undefined, "invalid", "not-found"));
 }
 
 /** Ids of the secrets and configs in the specs. */

@@ -7,7 +7,7 @@ import type { Stack } from "../compose/load.ts";
 import { NAMESPACE_LABEL } from "../compose/objects.ts";
 import { STACK_FILES_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
-import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import type { Work } from "../work.ts";
 import type { StackEdit } from "./edit.ts";
@@ -204,8 +204,7 @@ export function readJson<T>({ Spec }: SecretOrConfig): T | null {
 function parse(config: SecretOrConfig): Kept {
   const kept = readJson<Kept>(config);
   if (kept && kept.Format === formatOf(kept.Inputs) && Array.isArray(kept.Files)) return kept;
-  throw new SwarmError(
-    "failed-precondition",
+  throw failedPrecondition(
     `config ${config.Spec.Name} is damaged, or was written by a newer version: deploy the stack again, or upgrade`,
   );
 }

@@ -2,7 +2,7 @@
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Mount, Service, ServiceSpec } from "../../contract/api/service-types.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
 import type { Api } from "../api.ts";
 import { listServices } from "../calls/services.ts";
 import type { Stack } from "../compose/load.ts";
@@ -45,8 +45,7 @@ export function checkMode(
   const { name } = stack;
   const isChange = changesMode(stack, live);
   if (isChange && !isConfirmed)
-    throw new SwarmError(
-      "failed-precondition",
+    throw failedPrecondition(
       `stack ${name} is ${stack.compose ? "not " : ""}in Compose mode, so nothing was deployed. ` +
         "Deploy it with swarm up or swarm stack deploy, which ask before they change that",
     );
@@ -54,8 +53,7 @@ export function checkMode(
   const named = new Set(stack.services.map(({ Name }) => Name));
   const left = live.find((one) => isCompose(one) && !named.has(one.Spec.Name));
   if (left && !stack.compose && !prune)
-    throw new SwarmError(
-      "failed-precondition",
+    throw failedPrecondition(
       `service ${left.Spec.Name} would keep stack ${name} in Compose mode: add --prune`,
     );
   for (const spec of stack.services) {
@@ -65,8 +63,7 @@ export function checkMode(
       if (!old?.Source || old.ReadOnly || old.Source === Source) continue;
       const isRegrouped = Boolean(VolumeOptions?.Subpath ?? old.VolumeOptions?.Subpath);
       if (isChange ? old.Type !== Type : isRegrouped)
-        throw new SwarmError(
-          "failed-precondition",
+        throw failedPrecondition(
           `service ${spec.Name} would use ${Source} instead of its data in ${old.Source}, so nothing was deployed. ` +
             `Save that data into the project's folder, run swarm stack rm ${name}, and deploy again`,
         );

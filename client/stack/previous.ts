@@ -7,7 +7,7 @@ import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Revision } from "../../contract/api/skep-types.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { onCode } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";
 import type { Snapshot } from "../progress/snapshot.ts";
@@ -125,13 +125,9 @@ export async function isTrusted(
 ): Promise<boolean> {
   const caller = await send(api, "GET /skep/v1/whoami");
   if (caller.Label !== "") return true;
-  try {
-    const query = { kind: "config", name: config.Spec.Name };
-    const { Changes } = await send(api, "GET /skep/v1/changes", { query });
-    const creation = Changes.find(({ ID, Action }) => ID === config.ID && Action === "create");
-    return !IsForeign && creation?.Person === caller.Name;
-  } catch (error) {
-    if (!isSwarmError(error, "unavailable")) throw error;
-    return false;
-  }
+  const query = { kind: "config", name: config.Spec.Name };
+  const log = await send(api, "GET /skep/v1/changes", { query }).catch(onCode(null, "unavailable"));
+  if (!log) return false;
+  const creation = log.Changes.find(({ ID, Action }) => ID === config.ID && Action === "create");
+  return !IsForeign && creation?.Person === caller.Name;
 }

@@ -1,7 +1,7 @@
 /** Finds the failed migrations that a repeated deployment runs again, and the updates that they have paused. */
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
 import { ifFound, type Api } from "../api.ts";
 import { isJobSpec, readService } from "../calls/services.ts";
 import { tasksOf } from "../calls/tasks.ts";
@@ -34,8 +34,7 @@ async function pausedRetry(api: Api, service: Service): Promise<string | undefin
 export async function mustHaveRetriedStep(api: Api, before: Service): Promise<void> {
   const { PreStart: step } = before;
   if (!step?.Error || (await readService(api, before.ID)).PreStart?.Job !== step.Job) return;
-  throw new SwarmError(
-    "failed-precondition",
+  throw failedPrecondition(
     `init step ${step.Step} of service ${before.Spec.Name} was not retried, because a manager is older than 0.5.0: ` +
       `upgrade all managers, or run: swarm service update --force ${before.Spec.Name}`,
   );

@@ -3,7 +3,7 @@ import type { Service, ServiceRequest, ServiceSpec } from "../../contract/api/se
 import type { ServicePlan } from "../../contract/api/skep-types.ts";
 import type { Deployed, ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
-import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { differs, isSameRelease } from "../calls/rollback-target.ts";
 import { createService, isJobSpec, planService } from "../calls/services.ts";
@@ -53,8 +53,7 @@ export interface Rollback {
 
 function refusal(stack: string, reasons: readonly string[], isForceable = false): SwarmError {
   const force = isForceable ? "to roll it back all the same, add --force; or " : "";
-  return new SwarmError(
-    "failed-precondition",
+  return failedPrecondition(
     `stack ${stack} was not rolled back, because ${reasons.join("; ")}: ${force}deploy the earlier files with "swarm stack deploy", ` +
       'or roll back single services with "swarm service history" and "swarm service rollback --to"',
   );

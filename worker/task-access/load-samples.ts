@@ -1,6 +1,6 @@
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { onCode } from "../../lib/errors.ts";
 import type { HeartbeatRequest, HeartbeatResponse } from "../../proto/generated.ts";
 import type { TaskRunner } from "../agent/task-runner.ts";
 import type { NodeNetwork } from "../network/node-network.ts";
@@ -45,7 +45,8 @@ export class LoadSamples {
     if (this.#isMeasuring || (measuredTaskIds.length === 0 && !countsConnections)) return;
     this.#isMeasuring = true;
     const samples = await this.#samples(measuredTaskIds, signal);
-    const connections = countsConnections ? await this.#connections() : null;
+    // Counters that cannot be read are asked for again soon.
+    const connections = countsConnections ? await this.#connections().catch(onCode(null)) : null;
     this.#measured = { samples, connections };
     this.#isMeasuring = false;
   }
@@ -67,15 +68,10 @@ export class LoadSamples {
   }
 
   async #connections(): Promise<Measured["connections"]> {
-    try {
-      const counts = [...(await this.#modules.network.connections())];
-      return {
-        services: counts.flatMap(([serviceId, count]) => (count ? [{ serviceId, count }] : [])),
-        unknownServiceIds: counts.flatMap(([id, count]) => (count === undefined ? [id] : [])),
-      };
-    } catch (error) {
-      if (!isSwarmError(error)) throw error;
-      return null; // the kernel's counters could not be read; they will be asked for again soon
-    }
+    const counts = [...(await this.#modules.network.connections())];
+    return {
+      services: counts.flatMap(([serviceId, count]) => (count ? [{ serviceId, count }] : [])),
+      unknownServiceIds: counts.flatMap(([id, count]) => (count === undefined ? [id] : [])),
+    };
   }
 }

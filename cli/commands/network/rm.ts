@@ -1,5 +1,5 @@
-import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
-import { send } from "../../../client/api.ts";
+import { failedPrecondition } from "../../../lib/errors.ts";
+import { ifFound, send } from "../../../client/api.ts";
 import { readNetwork } from "../../../client/calls/networks.ts";
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -16,10 +16,8 @@ export function addNetworkRm(parent: SwarmCommand, context: Context): void {
   const command = rmCommand(parent, "Remove one or more networks");
   command.addOption(boolFlag("f,force", "Do not error if the network does not exist"));
   actionOnEach(command, "NETWORK", context, async (api, name, flags: { force?: boolean }) => {
-    const network = await readNetwork(api, name).catch((error: unknown) => {
-      if (flags.force && isSwarmError(error, "not-found")) return undefined;
-      throw error;
-    });
+    const reading = readNetwork(api, name);
+    const network = await (flags.force ? ifFound(reading) : reading);
     if (!network) return;
     if (network.Ingress) {
       const answer = await context.ask(INGRESS_WARNING, context.signal);

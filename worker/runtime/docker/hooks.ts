@@ -6,7 +6,7 @@ import { onAbort } from "../../../lib/abort.ts";
 import { sleep } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { tryOr } from "../../../lib/errno.ts";
-import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, messageOf } from "../../../lib/errors.ts";
 import type { Hook, Task } from "../../../proto/generated.ts";
 import { quoteCheck, WITHHELD } from "../check-output.ts";
 import { containerSpec, keyOf } from "./container-config.ts";
@@ -96,12 +96,11 @@ export class Hooks {
     const hooks = containerSpec(this.#task)[phase === "post_start" ? "postStart" : "preStop"];
     if (hooks.length === 0) return;
     const late = `the ${phase} hooks did not end within ${limitMs / 1_000} s`;
-    using limit = deadline(clock, limitMs, signal, new SwarmError("failed-precondition", late));
+    using limit = deadline(clock, limitMs, signal, failedPrecondition(late));
     for (const [at, hook] of hooks.entries()) {
       const path = fileDir.notePath(keyOf(this.#task), `${phase}-${at}`);
       const failure = await this.#run(hook, path, state.StartedAt, limit.signal);
-      if (failure !== "")
-        throw new SwarmError("failed-precondition", `${phase} hook ${at + 1} failed: ${failure}`);
+      if (failure !== "") throw failedPrecondition(`${phase} hook ${at + 1} failed: ${failure}`);
     }
   }
 
