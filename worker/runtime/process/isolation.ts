@@ -1,17 +1,14 @@
-import { make } from "../../../proto/codec.ts";
 import type { Task } from "../../../proto/generated.ts";
-import { placeClusterMounts } from "../mounts.ts";
 import type { TaskFiles, TaskInterface } from "../runtime.ts";
-import { renderTaskFiles, type TaskFileDir, type PlacedFile } from "../task-files.ts";
+import { renderTaskFiles, type TaskFileDir } from "../task-files.ts";
 import type { TemplateScope } from "../../../model/template.ts";
 import { ungranted } from "./confine.ts";
 import type { Cover } from "./covers.ts";
 import { memoryUlimit } from "./limits.ts";
 import { planProcess, processSpec, type ProcessPlan } from "./process-plan.ts";
-import { identityOf, refuseOtherUser, refuseWithoutSandbox } from "./process-plan.ts";
+import { refuseOtherUser, refuseWithoutSandbox } from "./process-plan.ts";
 import type { RootlessNetworks } from "./rootless-networks.ts";
 import { ordinaryLimits, programScript, REPORT_START, type CommandLine } from "./sandbox.ts";
-import { hiddenKey, type TaskSetup } from "./task-setup.ts";
 
 export interface IsolationRequest {
   readonly task: Task;
@@ -63,105 +60,9 @@ export interface Isolation {
 }
 
 /** Label for whether tasks have namespaces: `namespaces` or `none`. */
-const ISOLATION_LABEL = "skep.process.isolation";
+export const ISOLATION_LABEL = "skep.process.isolation";
 /** Label for what enforces limits: `cgroup-v1`, `cgroup-v2`, `rlimits` or `none`. */
-const LIMITS_LABEL = "skep.process.limits";
-
-/** The task with its cluster volumes replaced by their paths on this node. */
-function withVolumes(task: Task, files: TaskFiles): Task {
-  const process = processSpec(task);
-  const mounts = placeClusterMounts(process.mounts, task, files);
-  const spec = make("TaskSpec", {
-    ...task.spec,
-    runtime: "process",
-    process: { ...process, mounts },
-  });
-  return { ...task, spec };
-}
-
-/** Runs tasks in sandboxes. Requires swarmd to run as root. */
-export class SandboxIsolation implements Isolation {
-  readonly labels: Readonly<Record<string, string>>;
-  readonly mayEscape = false;
-  readonly #setup: TaskSetup;
-  readonly #fileDir: TaskFileDir;
-
-  constructor(setup: TaskSetup, fileDir: TaskFileDir, limits: string) {
-    this.#setup = setup;
-    this.#fileDir = fileDir;
-    this.labels = { [ISOLATION_LABEL]: "namespaces", [LIMITS_LABEL]: limits };
-  }
-
-  async prepare(request: IsolationRequest): Promise<void> {
-    await this.start(request, {});
-  }
-
-  async start(
-    { task, scope, files, interfaces }: IsolationRequest,
-    marks: Readonly<Record<string, string>>,
-  ): Promise<CommandLine> {
-    const setup = this.#setup.of(withVolumes(task, files), scope, interfaces.length > 0);
-    const placed = await this.#write(task, scope, setup.plan, files);
-    return this.#setup.arrange(setup, placed, interfaces, marks);
-  }
-
-  enter(
-    task: Task,
-    scope: TemplateScope,
-    init: number,
-    command: readonly string[],
-  ): Promise<CommandLine> {
-    const hasNetwork = this.#setup.network(task.id) !== "";
-    return this.#setup.enter(this.#setup.of(task, scope, hasNetwork), init, command);
-  }
-
-  oomKills(taskId: string): number {
-    return this.#setup.oomKills(taskId);
-  }
-
-  network(taskId: string): string {
-    return this.#setup.network(taskId);
-  }
-
-  covers(taskId: string): readonly Cover[] {
-    return this.#setup.covers(taskId);
-  }
-
-  enterMounter(): readonly string[] {
-    return [];
-  }
-
-  leave(taskId: string): Promise<void> {
-    return this.#setup.leave(taskId);
-  }
-
-  tasks(): readonly string[] {
-    return [...new Set([...this.#setup.tasks(), ...this.#fileDir.tasks()])];
-  }
-
-  async remove(taskId: string): Promise<void> {
-    await this.#setup.remove(taskId);
-    this.#fileDir.remove(taskId);
-  }
-
-  prune(): void {
-    this.#setup.prune();
-  }
-
-  async #write(
-    task: Task,
-    scope: TemplateScope,
-    plan: ProcessPlan,
-    files: TaskFiles,
-  ): Promise<readonly PlacedFile[]> {
-    const spec = processSpec(task);
-    const { secrets, configs } = spec;
-    if (secrets.length + configs.length === 0) return [];
-    const rendered = renderTaskFiles({ secrets, configs, scope, env: plan.env }, files);
-    const owner = identityOf(spec, await this.#setup.accounts(spec));
-    return this.#fileDir.write(hiddenKey(task.id), rendered, owner);
-  }
-}
+export const LIMITS_LABEL = "skep.process.limits";
 
 /**
  * The shell script around a program without a sandbox. It stays until the program ends and writes its exit status

@@ -22,7 +22,7 @@ import { TaskFileDir, taskFileDirOf } from "../task-files.ts";
 import { taskScope, type NodeScope } from "../../../model/task-scope.ts";
 import { openCgroups } from "./cgroups.ts";
 import { CoverWatch } from "./cover-watch.ts";
-import { PlainIsolation, SandboxIsolation, type Isolation } from "./isolation.ts";
+import { PlainIsolation, type Isolation } from "./isolation.ts";
 import { LaunchProcess } from "./launch-process.ts";
 import { directLauncher, type Launcher } from "./launch.ts";
 import { NetworkNamespaces } from "./network-namespaces.ts";
@@ -31,11 +31,11 @@ import { processSpec } from "./process-plan.ts";
 import { ProcessTable } from "./process-table.ts";
 import { RootImages } from "./root-images.ts";
 import { RootlessNetworks } from "./rootless-networks.ts";
-import { Sandbox, sandboxRefusal } from "./sandbox.ts";
+import { sandboxRefusal } from "./sandbox.ts";
 import { TaskLogs } from "./task-logs.ts";
 import { PORTS_DIR, TaskPorts } from "./task-ports.ts";
 import { TaskRoots } from "./task-root.ts";
-import { TaskSetup } from "./task-setup.ts";
+import { SandboxIsolation } from "./sandbox-isolation.ts";
 import { Toolbox } from "./toolbox.ts";
 import { Volumes } from "./volumes.ts";
 
@@ -118,9 +118,9 @@ function openIsolation(dir: string, wanted: boolean, cdiDirs: readonly string[])
   const cgroups = openCgroups({
     name: createHash("sha256").update(dir).digest("hex").slice(0, 16),
   });
-  const setup = new TaskSetup({
+  return new SandboxIsolation({
     dir,
-    sandbox: new Sandbox(),
+
     cgroups,
     volumes: new Volumes(join(dir, "volumes")),
     images: new RootImages(join(dir, "images")),
@@ -130,7 +130,6 @@ function openIsolation(dir: string, wanted: boolean, cdiDirs: readonly string[])
     fileDir,
     cdiDirs,
   });
-  return new SandboxIsolation(setup, fileDir, cgroups ? `cgroup-${cgroups.version}` : "none");
 }
 
 /** Opens the process runtime. Needs Linux's /proc, but no privileges. */

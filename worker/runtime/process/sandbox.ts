@@ -1,3 +1,4 @@
+/** Isolates tasks from the host in namespaces, which are created and entered with util-linux. */
 import { existsSync } from "node:fs";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { BRIEF } from "../../../lib/run-program.ts";
@@ -194,53 +195,58 @@ function programCommand(inside: Inside, report: string): readonly string[] {
   ];
 }
 
-/** Isolates tasks from the host in namespaces, which are created and entered with util-linux. */
-export class Sandbox {
-  /** The command line that starts a task. `marks` are variables that identify its processes. */
-  start(plan: SandboxPlan, inside: Inside, marks: Readonly<Record<string, string>>): CommandLine {
-    const { ulimits, network, root } = plan;
-    if (root && !existsSync(PIVOT_ROOT))
-      throw failedPrecondition(
-        `a process with its own root file system needs ${PIVOT_ROOT}, which this node lacks. ` +
-          "On Debian and Ubuntu, run: apt install util-linux-extra",
-      );
-    const program = programCommand(inside, REPORT_START).map(quoted).join(" ");
-    const argv = [
-      ...(ulimits.length > 0 ? [`${BIN}/prlimit`, ...ulimits, "--"] : []),
-      ...(network === "" ? [] : [`${BIN}/nsenter`, `--net=${network}`, "--"]),
-      `${BIN}/unshare`,
-      ...NAMESPACES,
-      "--propagation=slave",
-      ...(root ? [] : ["--mount-proc"]),
-      "--",
-      "/bin/sh",
-      "-c",
-      initScript(plan, program),
-      "skep-task",
-    ];
-    return { argv, env: { ...storedEnv(inside.env), ...marks, PATH: SETUP_PATH } };
-  }
+/** The command line that starts a task. `marks` are variables that identify its processes. */
+export function sandboxStart(
+  plan: SandboxPlan,
+  inside: Inside,
+  marks: Readonly<Record<string, string>>,
+): CommandLine {
+  const { ulimits, network, root } = plan;
+  if (root && !existsSync(PIVOT_ROOT))
+    throw failedPrecondition(
+      `a process with its own root file system needs ${PIVOT_ROOT}, which this node lacks. ` +
+        "On Debian and Ubuntu, run: apt install util-linux-extra",
+    );
+  const program = programCommand(inside, REPORT_START).map(quoted).join(" ");
+  const argv = [
+    ...(ulimits.length > 0 ? [`${BIN}/prlimit`, ...ulimits, "--"] : []),
+    ...(network === "" ? [] : [`${BIN}/nsenter`, `--net=${network}`, "--"]),
+    `${BIN}/unshare`,
+    ...NAMESPACES,
+    "--propagation=slave",
+    ...(root ? [] : ["--mount-proc"]),
+    "--",
+    "/bin/sh",
+    "-c",
+    initScript(plan, program),
+    "skep-task",
+  ];
+  return { argv, env: { ...storedEnv(inside.env), ...marks, PATH: SETUP_PATH } };
+}
 
-  /** The command line that runs another program in a running task, whose first process is `init`. */
-  enter(init: number, cgroups: readonly string[], inside: Inside): CommandLine {
-    const join = cgroups.map((path) => `echo 0 > ${quoted(path)}`);
-    const argv = [
-      "/bin/sh",
-      "-c",
-      [ordinaryLimits(), [...join, 'exec "$@"'].join(" && ")].join("\n"),
-      "skep-enter",
-      `${BIN}/nsenter`,
-      `--target=${init}`,
-      "--mount",
-      "--uts",
-      "--ipc",
-      "--net",
-      "--pid",
-      "--",
-      ...programCommand(inside, 'exec "$@"'),
-    ];
-    return { argv, env: { ...storedEnv(inside.env), PATH: SETUP_PATH } };
-  }
+/** The command line that runs another program in a running task, whose first process is `init`. */
+export function sandboxEnter(
+  init: number,
+  cgroups: readonly string[],
+  inside: Inside,
+): CommandLine {
+  const join = cgroups.map((path) => `echo 0 > ${quoted(path)}`);
+  const argv = [
+    "/bin/sh",
+    "-c",
+    [ordinaryLimits(), [...join, 'exec "$@"'].join(" && ")].join("\n"),
+    "skep-enter",
+    `${BIN}/nsenter`,
+    `--target=${init}`,
+    "--mount",
+    "--uts",
+    "--ipc",
+    "--net",
+    "--pid",
+    "--",
+    ...programCommand(inside, 'exec "$@"'),
+  ];
+  return { argv, env: { ...storedEnv(inside.env), PATH: SETUP_PATH } };
 }
 
 /** Why this host cannot provide a sandbox; empty if it can. */

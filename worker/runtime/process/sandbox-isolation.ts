@@ -5,17 +5,37 @@ import type { Task } from "../../../proto/generated.ts";
 import type { DeviceNode } from "../devices.ts";
 import { HOST_ACCOUNTS, type AccountFiles, type Identity } from "../identity.ts";
 import { networkFiles, overlayFiles, readNodeFile } from "../network-files.ts";
-import type { TaskInterface } from "../runtime.ts";
-import type { TaskFileDir, PlacedFile } from "../task-files.ts";
+import type { TaskFiles, TaskInterface } from "../runtime.ts";
+import { renderTaskFiles, type PlacedFile, type TaskFileDir } from "../task-files.ts";
 import { expand, type TemplateScope } from "../../../model/template.ts";
+import { make } from "../../../proto/codec.ts";
+import { placeClusterMounts } from "../mounts.ts";
 import { isLimited, toLimits, type Cgroups } from "./cgroups.ts";
 import { checkMounts, confined } from "./confine.ts";
 import type { Cover } from "./covers.ts";
+import {
+  ISOLATION_LABEL,
+  LIMITS_LABEL,
+  type Isolation,
+  type IsolationRequest,
+} from "./isolation.ts";
 import { fstabLine, planMounts, pathInRoot, type MountEntry } from "./mount-plan.ts";
 import type { NetworkNamespaces } from "./network-namespaces.ts";
-import { planProcess, privilegesOf, processSpec, type ProcessPlan } from "./process-plan.ts";
+import {
+  identityOf,
+  planProcess,
+  privilegesOf,
+  processSpec,
+  type ProcessPlan,
+} from "./process-plan.ts";
 import type { RootImages } from "./root-images.ts";
-import type { CommandLine, Inside, Sandbox, SandboxPlan } from "./sandbox.ts";
+import {
+  sandboxEnter,
+  sandboxStart,
+  type CommandLine,
+  type Inside,
+  type SandboxPlan,
+} from "./sandbox.ts";
 import type { TaskRoot, TaskRootRequest, TaskRoots } from "./task-root.ts";
 import type { Toolbox } from "./toolbox.ts";
 import type { Volumes } from "./volumes.ts";
@@ -23,13 +43,13 @@ import type { Volumes } from "./volumes.ts";
 const SECRETS_DIR = "/run/secrets";
 
 /** The key under which a task's files lie inside a directory of root's, where no other task of the same user finds them. */
-export function hiddenKey(taskId: string): string {
+function hiddenKey(taskId: string): string {
   return `${taskId}/own`;
 }
 
-export interface SetupModules {
+export interface SandboxModules {
   readonly dir: string;
-  readonly sandbox: Sandbox;
+
   /** Null if there are none that swarmd may write to. */
   readonly cgroups: Cgroups | null;
   readonly volumes: Volumes;
@@ -41,27 +61,113 @@ export interface SetupModules {
   readonly cdiDirs: readonly string[];
 }
 
-export interface SetupTask {
+interface SetupTask {
   readonly task: Task;
   readonly scope: TemplateScope;
   readonly plan: ProcessPlan;
 }
 
-/** Sets up the contents of tasks' sandboxes: roots, mounts, limits, networks. */
-export class TaskSetup {
-  readonly #modules: SetupModules;
+/** The task with its cluster volumes replaced by their paths on this node. */
+function withVolumes(task: Task, files: TaskFiles): Task {
+  const process = processSpec(task);
+  const mounts = placeClusterMounts(process.mounts, task, files);
+  const spec = make("TaskSpec", {
+    ...task.spec,
+    runtime: "process",
+    process: { ...process, mounts },
+  });
+  return { ...task, spec };
+}
 
-  constructor(modules: SetupModules) {
+/** Runs tasks in sandboxes, and sets up their roots, mounts, limits and networks. Requires swarmd to run as root. */
+export class SandboxIsolation implements Isolation {
+  readonly labels: Readonly<Record<string, string>>;
+  readonly mayEscape = false;
+  readonly #modules: SandboxModules;
+
+  constructor(modules: SandboxModules) {
     this.#modules = modules;
+    const limits = modules.cgroups ? `cgroup-${modules.cgroups.version}` : "none";
+    this.labels = { [ISOLATION_LABEL]: "namespaces", [LIMITS_LABEL]: limits };
+  }
+
+  async prepare(request: IsolationRequest): Promise<void> {
+    await this.start(request, {});
+  }
+
+  async start(
+    { task, scope, files, interfaces }: IsolationRequest,
+    marks: Readonly<Record<string, string>>,
+  ): Promise<CommandLine> {
+    const of = this.#plan(withVolumes(task, files), scope, interfaces.length > 0);
+    return this.#arrange(of, await this.#write(of, files), interfaces, marks);
+  }
+
+  async enter(
+    task: Task,
+    scope: TemplateScope,
+    init: number,
+    command: readonly string[],
+  ): Promise<CommandLine> {
+    const of = this.#plan(task, scope, this.network(task.id) !== "");
+    const joined = this.#modules.cgroups?.joinFiles(task.id) ?? [];
+    return sandboxEnter(init, joined, await this.#inside(of, command));
+  }
+
+  oomKills(taskId: string): number {
+    return this.#modules.cgroups?.oomKills(taskId) ?? 0;
+  }
+
+  network(taskId: string): string {
+    return this.#modules.networks.path(taskId);
+  }
+
+  covers(taskId: string): readonly Cover[] {
+    return this.#modules.roots.covers(taskId);
+  }
+
+  enterMounter(): readonly string[] {
+    return [];
+  }
+
+  leave(taskId: string): Promise<void> {
+    return this.#modules.networks.leave(taskId);
+  }
+
+  tasks(): readonly string[] {
+    const { cgroups, roots, networks, fileDir } = this.#modules;
+    return [...new Set([cgroups, roots, networks, fileDir].flatMap((one) => one?.tasks() ?? []))];
+  }
+
+  /** Throws `unavailable` while any of the task's processes runs. */
+  async remove(taskId: string): Promise<void> {
+    const { cgroups, roots, networks, fileDir } = this.#modules;
+    cgroups?.remove(taskId);
+    await networks.remove(taskId);
+    roots.remove(taskId);
+    fileDir.remove(taskId);
+  }
+
+  prune(): void {
+    this.#modules.images.prune(this.#modules.roots.images());
   }
 
   /** Checks and expands the task's spec; `onOverlays` says whether it has interfaces on overlays. */
-  of(task: Task, scope: TemplateScope, onOverlays: boolean): SetupTask {
+  #plan(task: Task, scope: TemplateScope, onOverlays: boolean): SetupTask {
     return { task, scope, plan: planProcess(task, scope, this.#modules.cdiDirs, onOverlays) };
   }
 
+  async #write({ task, scope, plan }: SetupTask, files: TaskFiles): Promise<readonly PlacedFile[]> {
+    const spec = processSpec(task);
+    const { secrets, configs } = spec;
+    if (secrets.length + configs.length === 0) return [];
+    const rendered = renderTaskFiles({ secrets, configs, scope, env: plan.env }, files);
+    const owner = identityOf(spec, await this.#accounts(spec));
+    return this.#modules.fileDir.write(hiddenKey(task.id), rendered, owner);
+  }
+
   /** The files in which names of users and groups are looked up. Unpacks the root file system if needed. */
-  async accounts({ rootFs }: { readonly rootFs: string }): Promise<AccountFiles> {
+  async #accounts({ rootFs }: { readonly rootFs: string }): Promise<AccountFiles> {
     if (rootFs === "") return HOST_ACCOUNTS;
     const image = await this.#modules.images.open(rootFs);
     return { passwd: pathInRoot(image, "/etc/passwd"), group: pathInRoot(image, "/etc/group") };
@@ -71,21 +177,21 @@ export class TaskSetup {
    * Creates everything that the task needs and returns the command line that starts it. May be called again.
    * `files` are the task's secrets and configs, `interfaces` its interfaces on overlays.
    */
-  async arrange(
+  async #arrange(
     of: SetupTask,
     files: readonly PlacedFile[],
     interfaces: readonly TaskInterface[],
     marks: Readonly<Record<string, string>>,
   ): Promise<CommandLine> {
     const { task, plan } = of;
-    const { networks, sandbox } = this.#modules;
+    const { networks } = this.#modules;
     const spec = processSpec(task);
     if (spec.readOnly && spec.rootFs === "")
       throw invalid(
         "a read-only root needs a root file system of the process's own (label skep.root-fs)",
       );
     // This comes first, so that nothing is created for a user who is refused.
-    const inside = await this.inside(of);
+    const inside = await this.#inside(of);
     const image = spec.rootFs === "" ? "" : await this.#modules.images.open(spec.rootFs);
     const mounts: MountEntry[] = [
       ...(image === "" ? [] : plan.deviceMounts),
@@ -109,13 +215,13 @@ export class TaskSetup {
       network: plan.ownNetwork ? await networks.open(task.id, interfaces) : "",
       ulimits: plan.ulimits,
     };
-    return sandbox.start(sandboxPlan, inside, marks);
+    return sandboxStart(sandboxPlan, inside, marks);
   }
 
   /** How to start a program inside the task's sandbox. */
-  async inside({ task, scope, plan }: SetupTask, command = plan.command): Promise<Inside> {
+  async #inside({ task, scope, plan }: SetupTask, command = plan.command): Promise<Inside> {
     const spec = processSpec(task);
-    let own = privilegesOf(spec, await this.accounts(spec), this.#forbidden(spec));
+    let own = privilegesOf(spec, await this.#accounts(spec), this.#forbidden(spec));
     if (task.confinement) {
       const mounts = spec.mounts.map((mount) => ({
         ...mount,
@@ -127,7 +233,7 @@ export class TaskSetup {
     const groups = [...new Set([...own.groups, ...plan.deviceGroups])];
     return {
       command,
-      env: { ...plan.env, ...this.fileEnv(task) },
+      env: { ...plan.env, ...this.#fileEnv(task) },
       cwd: plan.cwd,
       privileges: { ...own, groups },
       hasRoot: spec.rootFs !== "",
@@ -135,56 +241,13 @@ export class TaskSetup {
   }
 
   /** Variables with the directories of secrets and configs. */
-  fileEnv(task: Task): Readonly<Record<string, string>> {
+  #fileEnv(task: Task): Readonly<Record<string, string>> {
     const { secrets, configs, rootFs } = processSpec(task);
     const paths = this.#modules.fileDir.paths(task.id);
     return {
       ...(secrets.length > 0 && { SKEP_SECRETS_DIR: SECRETS_DIR }),
       ...(configs.length > 0 && { SKEP_CONFIGS_DIR: rootFs === "" ? paths.configs : "/" }),
     };
-  }
-
-  /** The command line that runs another program in the running task whose first process is `init`. */
-  async enter(of: SetupTask, init: number, command: readonly string[]): Promise<CommandLine> {
-    const { cgroups, sandbox } = this.#modules;
-    const joined = cgroups?.joinFiles(of.task.id) ?? [];
-    return sandbox.enter(init, joined, await this.inside(of, command));
-  }
-
-  /** File of the task's network namespace; empty if it uses the node's. */
-  network(taskId: string): string {
-    return this.#modules.networks.path(taskId);
-  }
-
-  covers(taskId: string): readonly Cover[] {
-    return this.#modules.roots.covers(taskId);
-  }
-
-  leave(taskId: string): Promise<void> {
-    return this.#modules.networks.leave(taskId);
-  }
-
-  oomKills(taskId: string): number {
-    return this.#modules.cgroups?.oomKills(taskId) ?? 0;
-  }
-
-  /** Ids of the tasks for which anything was created. */
-  tasks(): readonly string[] {
-    const { cgroups, roots, networks } = this.#modules;
-    return [...new Set([...(cgroups?.tasks() ?? []), ...roots.tasks(), ...networks.tasks()])];
-  }
-
-  /** Deletes everything that was created for an ended task. Throws `unavailable` while any of its processes runs. */
-  async remove(taskId: string): Promise<void> {
-    const { cgroups, roots, networks } = this.#modules;
-    cgroups?.remove(taskId);
-    await networks.remove(taskId);
-    roots.remove(taskId);
-  }
-
-  /** Deletes unpacked root file systems that no task uses. */
-  prune(): void {
-    this.#modules.images.prune(this.#modules.roots.images());
   }
 
   /** If no control group confines a task to its devices, it must not be able to create device nodes. */
