@@ -2,19 +2,13 @@ import { linked, type Linked } from "../../lib/abort.ts";
 import type { BaseModules } from "../../lib/base-modules.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
-import type { Caller } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import type { LogBrokerApi, SubscriptionMessage } from "../../proto/generated.ts";
-import { keepListening } from "../keep-listening.ts";
+import { keepListening, type SessionCaller } from "../keep-listening.ts";
 import { publishTasks, type LogTasks } from "./publish-tasks.ts";
 
 /** Maximum concurrent subscriptions; further ones are rejected with a warning to their reader. */
 const SUBSCRIPTIONS_MAX = 64;
-
-export interface PublisherOptions {
-  readonly sessionId: string;
-  readonly caller: Caller;
-}
 
 export interface PublisherModules extends Pick<BaseModules, "clock" | "log"> {
   readonly broker: LogBrokerApi;
@@ -26,7 +20,7 @@ export interface PublisherModules extends Pick<BaseModules, "clock" | "log"> {
  * end the session: it is logged and tried again.
  */
 export async function runLogPublisher(
-  options: PublisherOptions,
+  options: SessionCaller,
   modules: PublisherModules,
   signal: AbortSignal,
 ): Promise<void> {
@@ -34,7 +28,7 @@ export async function runLogPublisher(
 }
 
 async function listen(
-  options: PublisherOptions,
+  options: SessionCaller,
   modules: PublisherModules,
   signal: AbortSignal,
 ): Promise<void> {
@@ -55,7 +49,7 @@ async function listen(
 interface Serving {
   readonly scope: Scope;
   readonly open: Map<string, Linked>;
-  readonly options: PublisherOptions;
+  readonly options: SessionCaller;
   readonly modules: PublisherModules;
 }
 

@@ -3,20 +3,15 @@ import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import type { Logger } from "../../lib/log.ts";
-import type { Call, Caller } from "../../proto/call.ts";
+import type { Call } from "../../proto/call.ts";
 import type {
   FollowNetworksRequest,
   NetworkMapsApi,
   NetworkMapMessage,
   OverlayUpdate,
 } from "../../proto/generated.ts";
-import { keepListening } from "../keep-listening.ts";
+import { keepListening, type SessionCaller } from "../keep-listening.ts";
 import type { NodeNetwork } from "./node-network.ts";
-
-export interface FollowMapsOptions {
-  readonly sessionId: string;
-  readonly caller: Caller;
-}
 
 export interface FollowMapsModules {
   readonly api: NetworkMapsApi;
@@ -31,7 +26,7 @@ export interface FollowMapsModules {
  * leader whose version has no maps is asked again only rarely.
  */
 export async function followMaps(
-  { sessionId, caller }: FollowMapsOptions,
+  { sessionId, caller }: SessionCaller,
   modules: FollowMapsModules,
   signal: AbortSignal,
 ): Promise<void> {

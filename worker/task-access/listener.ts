@@ -6,7 +6,7 @@ import { Scope } from "../../lib/scope.ts";
 import type { Caller } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import type { ReachBrokerApi, AccessNotice, ServeAccessRequest } from "../../proto/generated.ts";
-import { keepListening } from "../keep-listening.ts";
+import { keepListening, type SessionCaller } from "../keep-listening.ts";
 import type { FindUnneeded, ObtainImage } from "../runtime/node-data.ts";
 import type { Answer, AnswerModules } from "./answer.ts";
 import { createAnswer, refusal } from "./create-answer.ts";
@@ -18,11 +18,6 @@ const BUSY = new SwarmError(
   "exhausted",
   `the node answers ${SESSIONS_MAX} requests for access to its tasks already`,
 );
-
-export interface AccessListenerOptions {
-  readonly sessionId: string;
-  readonly caller: Caller;
-}
 
 export interface AccessListenerModules extends AnswerModules {
   readonly broker: ReachBrokerApi;
@@ -36,7 +31,7 @@ export interface AccessListenerModules extends AnswerModules {
  * ends with it.
  */
 export async function runAccessListener(
-  options: AccessListenerOptions,
+  options: SessionCaller,
   modules: AccessListenerModules,
   signal: AbortSignal,
 ): Promise<void> {
@@ -69,7 +64,7 @@ function peersOver(broker: ReachBrokerApi, caller: Caller): ObtainImage {
 }
 
 async function listen(
-  { sessionId, caller }: AccessListenerOptions,
+  { sessionId, caller }: SessionCaller,
   modules: AccessListenerModules,
   signal: AbortSignal,
 ): Promise<void> {

@@ -1,7 +1,8 @@
 import { onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
 import { sleep, type Clock } from "../../../lib/clock.ts";
-import type { Task } from "../../../proto/generated.ts";
+import { nameOf } from "../../../model/owner.ts";
+import type { Network, Task } from "../../../proto/generated.ts";
 import type { TaskAccess } from "../task-access.ts";
 import type {
   BeforeStop,
@@ -17,7 +18,6 @@ import type { Adoption } from "./adoption.ts";
 import { DockerTaskAccess, type DockerTaskAccessModules } from "./docker-task-access.ts";
 import { ALL_SUBJECTS, type EngineEvents } from "./engine-events.ts";
 import { engineCallIfFound } from "./engine-client.ts";
-import { nativeMember } from "./native-member.ts";
 import type { OverlayNetworks } from "./overlay-networks.ts";
 
 /** Maximum wait for a container after its address was assigned. */
@@ -173,4 +173,20 @@ function factsOf([first]: readonly AddressHolder[]): TaskFacts {
   const { containerId = "", names = [], isRunning = false } = first ?? {};
   const attached = { names, stopped: !isRunning };
   return { containerId, pid: 0, exitCode: 0, ports: [], networkNamespace: "", attached };
+}
+
+import type Docker from "dockerode";
+
+/** The container with the name or id `ref`, running or not, if it is on the native network. */
+async function nativeMember(
+  docker: Docker,
+  network: Network,
+  ref: string,
+  signal: AbortSignal,
+): Promise<AddressHolder | undefined> {
+  const found = await engineCallIfFound(() => docker.getContainer(ref).inspect(), signal);
+  if (!found) return undefined;
+  const endpoint = found.NetworkSettings.Networks[nameOf(network)];
+  const state = { names: [found.Name.replace(/^\//, "")], isRunning: found.State.Running };
+  return endpoint && { containerId: found.Id, networkId: endpoint.NetworkID, ...state };
 }

@@ -227,18 +227,6 @@ function followMembership(modules: EngineModules, scope: Scope): DockerModules["
   };
 }
 
-/** Calls `ask` with a limit of {@link ANSWER_TIMEOUT_MS}, in case the engine hangs. */
-async function inTime<T>(
-  ask: (signal: AbortSignal) => Promise<T>,
-  clock: Clock,
-  signal: AbortSignal,
-): Promise<T> {
-  const late = unavailable("the Docker Engine does not answer");
-  using limit = deadline(clock, ANSWER_TIMEOUT_MS, signal, late);
-
-  return await ask(limit.signal);
-}
-
 /** Opens the docker runtime. Throws `unavailable` if no engine answers at `dockerHost`, unless `isAwaited`. */
 export async function openDockerRuntime(
   {
@@ -258,8 +246,11 @@ export async function openDockerRuntime(
 ): Promise<Runtime> {
   const docker = await openEngineClient(dockerHost);
   limitRequests(docker, modules.clock);
-  const ping = (inner: AbortSignal): Promise<unknown> => engineCall(() => docker.ping(), inner);
-  if (!isAwaited) await inTime(ping, modules.clock, signal);
+  if (!isAwaited) {
+    const late = unavailable("the Docker Engine does not answer");
+    using limit = deadline(modules.clock, ANSWER_TIMEOUT_MS, signal, late);
+    await engineCall(() => docker.ping(), limit.signal);
+  }
   const scope = new Scope(new AbortController().signal);
   const events = new EngineEvents(taskEvents(node.nodeId), { docker, ...modules });
   const records = new ImageRecords(imageRecords, modules.log);

@@ -18,6 +18,7 @@ import type { EngineModules } from "./engine-events.ts";
 import { engineNetwork, isFitting, isOldBridge, overlapping } from "./engine-network.ts";
 import { nativeNetwork, refusedNetwork } from "./native-network.ts";
 import { deadline } from "../../../lib/deadline.ts";
+import { addTo } from "../../../lib/multimap.ts";
 
 /** Timeout for the engine to create or remove a network; a busy engine takes a second. */
 const CHANGE_TIMEOUT_MS = 20_000;
@@ -54,7 +55,7 @@ export class OverlayNetworks {
     interfaces: readonly TaskInterface[],
     signal: AbortSignal,
   ): Promise<EngineApi> {
-    for (const { networkName: name } of interfaces) this.#addHolder(name, taskId);
+    for (const { networkName: name } of interfaces) addTo(this.#holders, name, taskId);
     const ready = Promise.all(interfaces.map((joined) => this.#ready(joined)));
     const [api] = await abortable(ready, signal);
     assert(api, "a task that holds networks has an interface");
@@ -68,7 +69,7 @@ export class OverlayNetworks {
     networks: readonly Network[],
     signal: AbortSignal,
   ): Promise<EngineApi> {
-    for (const network of networks) this.#addHolder(nameOf(network), taskId);
+    for (const network of networks) addTo(this.#holders, nameOf(network), taskId);
     const ready = networks.map((network) =>
       this.#shared(network.id, (inner) => this.#makeNative(network, inner)),
     );
@@ -116,11 +117,6 @@ export class OverlayNetworks {
         else log.debug({ err: error, id }, "the engine keeps a network of version 0.2.0");
       }
     }
-  }
-
-  #addHolder(name: string, taskId: string): void {
-    const tasks = this.#holders.get(name) ?? new Set();
-    this.#holders.set(name, tasks.add(taskId));
   }
 
   #ready(joined: TaskInterface): Promise<EngineApi> {

@@ -5,6 +5,7 @@ import { createServer, type AddressInfo } from "node:net";
 import { isErrnoException, tryOr } from "../../../lib/errno.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { PortProtocol } from "../../../proto/generated.ts";
+import { parseSockets } from "../listened-ports.ts";
 import { linkOf, processTree, textOf } from "../proc.ts";
 
 /** Ports to try before concluding that none is free. */
@@ -54,19 +55,13 @@ export async function freePort(
   );
 }
 
-/** The kernel's socket tables by protocol, and the state of a listening socket in them. */
-const TABLES = {
-  [PortProtocol.TCP]: { names: ["tcp", "tcp6"], state: "0A" },
-  [PortProtocol.UDP]: { names: ["udp", "udp6"], state: "07" },
-} as const;
-
 /** The process's open files, as /proc names them; empty if the process is gone. */
 function openFiles(pid: number): readonly string[] {
   const dir = `/proc/${pid}/fd`;
   return tryOr(() => readdirSync(dir).map((name) => linkOf(`${dir}/${name}`)), []);
 }
 
-type Protocol = keyof typeof TABLES;
+type Protocol = typeof PortProtocol.TCP | typeof PortProtocol.UDP;
 
 /** Sockets that listen on `ports` in the network namespace of a process, as a map from socket name to port. */
 function listeners(
@@ -74,14 +69,11 @@ function listeners(
   protocol: Protocol,
   ports: readonly number[],
 ): ReadonlyMap<string, number> {
-  const { names, state } = TABLES[protocol];
-  const sockets = new Map<string, number>();
-  for (const line of names.flatMap((name) => textOf(`/proc/${pid}/net/${name}`).split("\n"))) {
-    const fields = line.trim().split(/\s+/);
-    const port = Number.parseInt(fields[1]?.split(":")[1] ?? "", 16);
-    if (fields[3] === state && ports.includes(port)) sockets.set(`socket:[${fields[9]}]`, port);
-  }
-  return sockets;
+  const name = protocol === PortProtocol.TCP ? "tcp" : "udp";
+  const tables = [name, `${name}6`].map((one) => textOf(`/proc/${pid}/net/${one}`));
+  const sockets = parseSockets(tables.join("\n"), name);
+  const wanted = sockets.filter(({ listens, port }) => listens && ports.includes(port));
+  return new Map(wanted.map(({ link, port }) => [link, port]));
 }
 
 /** Whether any program of this node, swarmd included, listens on a port. */

@@ -1,4 +1,5 @@
 import type { ChildProcess } from "node:child_process";
+import { once } from "node:events";
 import { existsSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import type { Clock } from "../../../lib/clock.ts";
@@ -63,7 +64,9 @@ export class ProcessTaskAccess implements TaskAccess {
       detached: true,
       stdio: [stdin || terminal ? "pipe" : "ignore", "pipe", terminal ? "ignore" : "pipe"],
     });
-    await spawned(child);
+    await once(child, "spawn").catch((error: Error) => {
+      throw unavailable(`the command could not be started: ${error.message}`);
+    });
     const wrappers = (terminal ? 1 : 0) + (line.argv.includes(ENTERS_PIDS) ? 1 : 0);
     const shape = { hasTerminal: terminal !== null, wrappers };
     const session = new ProcessExec(child, shape, this.#modules.clock);
@@ -109,13 +112,4 @@ function closeWith(ended: Promise<unknown>, session: ExecSession, child: ChildPr
   }
   sessions.add(session);
   child.once("exit", () => sessions.delete(session));
-}
-
-function spawned(child: ChildProcess): Promise<void> {
-  return new Promise((resolve, reject) => {
-    child.once("spawn", resolve);
-    child.once("error", (error) =>
-      reject(unavailable(`the command could not be started: ${error.message}`)),
-    );
-  });
 }

@@ -65,19 +65,10 @@ export class Volumes implements VolumeStore {
     );
     return Promise.resolve(
       names.map((name) => {
-        const { labels, options }: VolumeRecord = JSON.parse(
-          readFileSync(this.#recordOf(name), "utf8"),
-        );
-        const path = Object.keys(options).length > 0 ? "" : join(this.#dir, name, "_data");
+        const { labels, options, path } = this.#read(name);
         const isRemote = !isOnDisk({ driver: "", fileSystem: options["type"] ?? "" });
-        return {
-          name,
-          path,
-          boundDir: boundDirectory(options),
-          labels,
-          isMounted: false,
-          isRemote,
-        };
+        const boundDir = boundDirectory(options);
+        return { name, path, boundDir, labels, isMounted: false, isRemote };
       }),
     );
   }
@@ -111,9 +102,16 @@ export class Volumes implements VolumeStore {
     const { name, driver } = wanted;
     if (driver !== "local" || !NAME.test(name) || !existsSync(this.#recordOf(name)))
       return undefined;
-    const record: VolumeRecord = JSON.parse(readFileSync(this.#recordOf(name), "utf8"));
-    const existing = { ...record, driver };
+    const existing = { ...this.#read(name), driver };
     return isOutdated(existing, wanted) ? existing : undefined;
+  }
+
+  #read(name: string): Volume {
+    const { labels, options }: VolumeRecord = JSON.parse(
+      readFileSync(this.#recordOf(name), "utf8"),
+    );
+    const path = Object.keys(options).length > 0 ? "" : join(this.#dir, name, "_data");
+    return { name, path, options, labels };
   }
 
   #recordOf(name: string): string {
@@ -133,20 +131,13 @@ export class Volumes implements VolumeStore {
         "unimplemented",
         `volume driver "${driver}" needs a Docker Engine: processes have local volumes only`,
       );
-    const dir = join(this.#dir, name);
     if (!existsSync(path)) {
       const making = this.#making.get(name) ?? this.#make(name, request, content);
       this.#making.set(name, making);
       await making.finally(() => this.#making.delete(name));
     }
-    undoInterruptedSwap(join(dir, "_data"));
-    const { options, labels }: VolumeRecord = JSON.parse(readFileSync(path, "utf8"));
-    return {
-      name,
-      path: Object.keys(options).length > 0 ? "" : join(dir, "_data"),
-      options,
-      labels,
-    };
+    undoInterruptedSwap(join(this.#dir, name, "_data"));
+    return this.#read(name);
   }
 
   #make(

@@ -1,3 +1,4 @@
+import { BoundedMap } from "../../../../lib/bounded-map.ts";
 import type { SwarmError } from "../../../../lib/errors.ts";
 
 /** Pause after a failed pull; doubled by each further failure. */
@@ -24,7 +25,7 @@ interface Failure {
 
 /** Remembers which pulls have failed recently and when the next attempt is due. Pure. */
 export class PullFailures {
-  readonly #failures = new Map<string, Failure>();
+  readonly #failures = new BoundedMap<string, Failure>(FAILURES_MAX);
 
   /** Why `key` must not be pulled at `nowMs` (monotonic); null if it may be. */
   refusal(key: string, nowMs: number): SwarmError | null {
@@ -37,8 +38,6 @@ export class PullFailures {
     const waitMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** (count - 1));
     this.#failures.delete(key);
     this.#failures.set(key, { count, retryAtMs: nowMs + waitMs, error });
-    const [oldest] = this.#failures.keys();
-    if (this.#failures.size > FAILURES_MAX && oldest !== undefined) this.#failures.delete(oldest);
   }
 
   succeeded(key: string): void {
