@@ -5,12 +5,11 @@
 import { readdir, readlink, rename, rm, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { abortable } from "../../lib/abort.ts";
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { syncPath } from "../../lib/durable-file.ts";
 import { onErrno } from "../../lib/errno.ts";
 import { messageOf } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/log.ts";
 import { replicaKey, replicaOfTask } from "../../model/volume-copies.ts";
 import { highestOf } from "../../model/volume-generations.ts";
 import { nodeScopeOf, volumeAt, volumeRuntime, volumeSources } from "../../model/volume-mounts.ts";
@@ -80,7 +79,7 @@ export async function checkGenerations(
 export async function noteGeneration(
   task: Task,
   stores: readonly VolumeStore[],
-  { clock, log }: { readonly clock: Clock; readonly log: Logger },
+  { clock, log }: Pick<BaseModules, "clock" | "log">,
   signal: AbortSignal,
 ): Promise<void> {
   // The data of a global service never changes its node.

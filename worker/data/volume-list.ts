@@ -1,10 +1,10 @@
 /** Lists the volumes of this node, for users and for the leader's records. */
 import { opendir } from "node:fs/promises";
-import { sleep, type Clock } from "../../lib/clock.ts";
+import { sleep } from "../../lib/clock.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { isAnonymousName } from "../../contract/local-volume.ts";
-import type { Logger } from "../../lib/log.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import type { Random } from "../../lib/random.ts";
 import { highestOf } from "../../model/volume-generations.ts";
 import { generationsDigest, volumesDigest } from "../../proto/volumes-digest.ts";
@@ -105,7 +105,7 @@ export function digestsOf(volumes: readonly NodeVolume[]): Digests {
 export async function watchVolumes(
   stores: () => readonly VolumeStore[],
   onDigest: (digests: Digests) => void,
-  { clock, random, log }: { readonly clock: Clock; readonly random: Random; readonly log: Logger },
+  { clock, random, log }: BaseModules,
   signal: AbortSignal,
 ): Promise<never> {
   for (;;) {

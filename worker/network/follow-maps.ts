@@ -1,8 +1,7 @@
 import { abortable } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import type { Logger } from "../../lib/log.ts";
 import type { Call } from "../../proto/call.ts";
 import type {
   FollowNetworksRequest,
@@ -13,11 +12,9 @@ import type {
 import { keepListening, type SessionCaller } from "../keep-listening.ts";
 import type { NodeNetwork } from "./node-network.ts";
 
-export interface FollowMapsModules {
+export interface FollowMapsModules extends Pick<BaseModules, "clock" | "log"> {
   readonly api: NetworkMapsApi;
   readonly network: NodeNetwork;
-  readonly clock: Clock;
-  readonly log: Logger;
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
 import {
   failedPrecondition,
   isRetryable,
@@ -40,10 +40,7 @@ export class RuntimeSet implements Runtime {
   /** Why the node's engine offers no containers, so that each reason is logged once; empty if it does. */
   #refusal = "";
 
-  constructor(
-    kinds: RuntimesByKind,
-    { clock, log }: { readonly clock: Clock; readonly log: Logger },
-  ) {
+  constructor(kinds: RuntimesByKind, { clock, log }: Pick<BaseModules, "clock" | "log">) {
     this.#probes = { clock, faults: this.probeFaults, prober: new Prober(clock) };
     this.#kinds = kinds;
     this.#log = log;

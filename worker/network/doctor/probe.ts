@@ -1,8 +1,8 @@
 import type { RemoteInfo, Socket } from "node:dgram";
 import dnsPacket from "dns-packet";
 import { linked } from "../../../lib/abort.ts";
-import { sleep, type Clock } from "../../../lib/clock.ts";
-import type { Random } from "../../../lib/random.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
+import { sleep } from "../../../lib/clock.ts";
 import { isResponseTo } from "../names/core/message.ts";
 
 /** Port of the other nodes' name servers, which answer every query. It is the port least likely to be firewalled. */
@@ -22,9 +22,7 @@ export interface Probe {
   readonly bytes: number;
 }
 
-export interface ProbeModules {
-  readonly clock: Clock;
-  readonly random: Random;
+export interface ProbeModules extends Pick<BaseModules, "clock" | "random"> {
   /** A UDP socket in the fabric; it stays open. */
   readonly socket: Socket;
 }

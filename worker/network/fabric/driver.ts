@@ -1,7 +1,7 @@
-import { sleep, type Clock } from "../../../lib/clock.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
+import { sleep } from "../../../lib/clock.ts";
 import { invalid, messageOf, SwarmError, unavailable } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
-import type { Logger } from "../../../lib/log.ts";
 import type { TaskInterface } from "../../runtime/runtime.ts";
 import { macOf } from "../kernel/names.ts";
 import { readEndpoint, staticRoutes, type DriverRequest } from "./driver-requests.ts";
@@ -35,9 +35,7 @@ const METRIC_MIN = 2_048;
 const ID_CHARS = 12;
 const NEVER = new AbortController().signal;
 
-export interface DriverModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface DriverModules extends Pick<BaseModules, "clock" | "log"> {
   readonly fabric: FabricNamespace;
   readonly overlays: KnownOverlays;
   readonly endpoints: Endpoints;

@@ -1,7 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
-import type { Clock } from "../../../lib/clock.ts";
-import type { Logger } from "../../../lib/log.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
 
 /** Time for which the content of the file is cached, milliseconds. */
 const REREAD_MS = 1_000;
@@ -10,11 +9,11 @@ const NAMESERVER = /^\s*nameserver\s+(\S+)/;
 /** The resolvers that the node itself uses, as listed in its `resolv.conf` now. */
 export class NodeResolvers {
   readonly #file: string;
-  readonly #modules: { readonly clock: Clock; readonly log: Logger };
+  readonly #modules: Pick<BaseModules, "clock" | "log">;
   #known: Promise<readonly string[]> = Promise.resolve([]);
   #readAt = -Infinity;
 
-  constructor(file: string, modules: { readonly clock: Clock; readonly log: Logger }) {
+  constructor(file: string, modules: Pick<BaseModules, "clock" | "log">) {
     this.#file = file;
     this.#modules = modules;
   }

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import type { BaseModules } from "../../../lib/base-modules.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { Condition } from "../../../lib/condition.ts";
 import type { Logger } from "../../../lib/log.ts";
@@ -29,7 +30,7 @@ export class HeldClients {
   readonly begun = new Condition();
   #warnedAt = -Infinity;
 
-  constructor({ clock, log }: { readonly clock: Clock; readonly log: Logger }) {
+  constructor({ clock, log }: Pick<BaseModules, "clock" | "log">) {
     this.#clock = clock;
     this.#log = log;
   }

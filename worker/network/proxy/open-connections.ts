@@ -1,3 +1,4 @@
+import type { BaseModules } from "../../../lib/base-modules.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Logger } from "../../../lib/log.ts";
 
@@ -21,7 +22,7 @@ export class OpenConnections {
   #refused = 0;
   #onEmpty: (() => void) | null = null;
 
-  constructor(max: number, { clock, log }: { readonly clock: Clock; readonly log: Logger }) {
+  constructor(max: number, { clock, log }: Pick<BaseModules, "clock" | "log">) {
     this.#max = max;
     this.#clock = clock;
     this.#log = log;

@@ -1,5 +1,4 @@
-import type { Clock } from "../../../lib/clock.ts";
-import type { Logger } from "../../../lib/log.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
 import type { ClientPolicyProxyProtocol } from "../../../proto/generated.ts";
 import type { Sockets } from "../../sockets.ts";
 import type { HeldClients } from "./held-clients.ts";
@@ -16,9 +15,7 @@ export interface PortServer {
   close(): void;
 }
 
-export interface PortModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface PortModules extends Pick<BaseModules, "clock" | "log"> {
   readonly sockets: PortSockets;
   /** Opens the connections to tasks. @default in this process's network namespace */
   readonly upstream?: Sockets | undefined;

@@ -1,7 +1,7 @@
-import { sleep, type Clock } from "../../../lib/clock.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
+import { sleep } from "../../../lib/clock.ts";
 import { Condition } from "../../../lib/condition.ts";
 import { isRetryable } from "../../../lib/errors.ts";
-import type { Logger } from "../../../lib/log.ts";
 
 const RETRY_MS = 1_000;
 
@@ -10,11 +10,11 @@ const RETRY_MS = 1_000;
  * container is created or removed meanwhile.
  */
 export class Adoption {
-  readonly #modules: { readonly clock: Clock; readonly log: Logger };
+  readonly #modules: Pick<BaseModules, "clock" | "log">;
   readonly #ended = new Condition();
   #isRunning = false;
 
-  constructor(modules: { readonly clock: Clock; readonly log: Logger }) {
+  constructor(modules: Pick<BaseModules, "clock" | "log">) {
     this.#modules = modules;
   }
 

@@ -1,13 +1,12 @@
 import { availableParallelism, networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { cancelled } from "../../../lib/abort.ts";
-import type { Clock } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { taskIdOf } from "../../../contract/api/extra-containers.ts";
 import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../contract/api/labels.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
 import { isSwarmError, unavailable, onCode } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
-import type { Logger } from "../../../lib/log.ts";
 import { Scope } from "../../../lib/scope.ts";
 import type { Tracer } from "../../../lib/tracer.ts";
 import type { Task } from "../../../proto/generated.ts";
@@ -95,9 +94,7 @@ export interface DockerRuntimeOptions {
   readonly isAwaited: boolean;
 }
 
-export interface DockerRuntimeModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface DockerRuntimeModules extends Pick<BaseModules, "clock" | "log"> {
   /** @default those of this process's network namespace */
   readonly interfaces?: () => NodeInterfaces;
   /** @default no traces */

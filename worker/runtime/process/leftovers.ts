@@ -1,3 +1,4 @@
+import type { BaseModules } from "../../../lib/base-modules.ts";
 import { sleep, type Clock } from "../../../lib/clock.ts";
 import { unavailable } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
@@ -28,7 +29,7 @@ export class Leftovers {
   #next: Promise<void> | null = null;
 
   /** `worker` is the mark that distinguishes this worker's processes from those of others. */
-  constructor(worker: string, { clock, log }: { readonly clock: Clock; readonly log: Logger }) {
+  constructor(worker: string, { clock, log }: Pick<BaseModules, "clock" | "log">) {
     this.#worker = worker;
     this.#clock = clock;
     this.#log = log;

@@ -1,10 +1,9 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";
-import type { Clock } from "../../../lib/clock.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
 import { unavailable } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
-import type { Logger } from "../../../lib/log.ts";
 import type { Task } from "../../../proto/generated.ts";
 import { localSockets, type Sockets } from "../../sockets.ts";
 import { CDI_DIRS } from "../cdi.ts";
@@ -135,7 +134,7 @@ function openIsolation(dir: string, wanted: boolean, cdiDirs: readonly string[])
 /** Opens the process runtime. Needs Linux's /proc, but no privileges. */
 export async function openProcessRuntime(
   options: ProcessRuntimeOptions,
-  { clock, log }: { readonly clock: Clock; readonly log: Logger },
+  { clock, log }: Pick<BaseModules, "clock" | "log">,
 ): Promise<Runtime> {
   if (!existsSync(options.dir)) mkdirSync(options.dir, { recursive: true, mode: 0o700 });
   const dir = realpathSync(options.dir);

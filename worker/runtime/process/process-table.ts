@@ -1,9 +1,9 @@
 import { mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
+import type { BaseModules } from "../../../lib/base-modules.ts";
 import { every, type Cancel, type Clock } from "../../../lib/clock.ts";
 import { deferred } from "../../../lib/deferred.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
-import type { Logger } from "../../../lib/log.ts";
 import type { Launched, Launcher } from "./launch.ts";
 import { Leftovers, endLostCommands } from "./leftovers.ts";
 import {
@@ -65,9 +65,7 @@ export interface ProcessTableOptions {
   readonly mayEscape: boolean;
 }
 
-export interface ProcessTableModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface ProcessTableModules extends Pick<BaseModules, "clock" | "log"> {
   readonly launcher: Launcher;
   /** Called once for every task whose process has ended. */
   readonly onEnded: (taskId: string) => void;

@@ -9,6 +9,7 @@ import {
   readFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import type { BaseModules } from "../../../lib/base-modules.ts";
 import type { Cancel, Clock } from "../../../lib/clock.ts";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
@@ -108,10 +109,7 @@ export class TaskLog {
   #trimming = false;
   #removed = false;
 
-  constructor(
-    options: TaskLogOptions,
-    { clock, log }: { readonly clock: Clock; readonly log: Logger },
-  ) {
+  constructor(options: TaskLogOptions, { clock, log }: Pick<BaseModules, "clock" | "log">) {
     this.#options = options;
     this.#clock = clock;
     this.#log = log;

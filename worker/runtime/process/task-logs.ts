@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, watch, type FSWatcher } from "node:fs";
-import { every, type Cancel, type Clock } from "../../../lib/clock.ts";
-import type { Logger } from "../../../lib/log.ts";
+import type { BaseModules } from "../../../lib/base-modules.ts";
+import { every, type Cancel } from "../../../lib/clock.ts";
 import { TaskLog } from "./task-log.ts";
 
 /** How often logs are checked if the kernel cannot report changes. */
@@ -16,12 +16,12 @@ export interface TaskLogsOptions {
 /** The logs of all tasks in one directory, with a single kernel watch. */
 export class TaskLogs {
   readonly #options: TaskLogsOptions;
-  readonly #modules: { readonly clock: Clock; readonly log: Logger };
+  readonly #modules: Pick<BaseModules, "clock" | "log">;
   readonly #logs = new Map<string, TaskLog>();
   #watcher: FSWatcher | null = null;
   #stopPolling: Cancel | null = null;
 
-  constructor(options: TaskLogsOptions, modules: { readonly clock: Clock; readonly log: Logger }) {
+  constructor(options: TaskLogsOptions, modules: Pick<BaseModules, "clock" | "log">) {
     this.#options = options;
     this.#modules = modules;
     mkdirSync(options.dir, { recursive: true, mode: 0o700 });

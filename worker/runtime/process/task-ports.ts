@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
+import type { BaseModules } from "../../../lib/base-modules.ts";
 import { sleep, type Clock } from "../../../lib/clock.ts";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
@@ -104,9 +105,7 @@ export type Leader = () => number | null;
 /** Where a program that was given a port listens: on that port, on the target port, or nowhere yet. */
 type Place = "assigned" | "target" | "nowhere";
 
-export interface TaskPortsModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface TaskPortsModules extends Pick<BaseModules, "clock" | "log"> {
   /** The sockets from which a task is reached. */
   readonly reach: (taskId: string) => Sockets;
   /** @default those of this process's network namespace */

@@ -1,6 +1,6 @@
-import { sleep, type Clock } from "../../../../lib/clock.ts";
+import type { BaseModules } from "../../../../lib/base-modules.ts";
+import { sleep } from "../../../../lib/clock.ts";
 import { messageOf } from "../../../../lib/errors.ts";
-import type { Logger } from "../../../../lib/log.ts";
 import type { Family } from "../family.ts";
 import type { Tools } from "../tools.ts";
 import { tallyEntries, type ConnectionTally } from "./entries.ts";
@@ -12,9 +12,7 @@ export const LASTING_MS = 2_000;
 /** No pass starts after this deadline. */
 export const DRAIN_MAX_MS = 10_000;
 
-export interface ConnectionDrainModules {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface ConnectionDrainModules extends Pick<BaseModules, "clock" | "log"> {
   /** Tools that run in the fabric; closed with the drain. */
   readonly tools: Tools;
   readonly families: readonly Family[];

@@ -1,8 +1,7 @@
 import type { ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import type { Clock } from "../../../../lib/clock.ts";
+import type { BaseModules } from "../../../../lib/base-modules.ts";
 import { type SwarmError, unavailable } from "../../../../lib/errors.ts";
-import type { Logger } from "../../../../lib/log.ts";
 import { spawn } from "../../../../lib/spawn.ts";
 import type { NodeTls } from "../../../../proto/node-tls.ts";
 import { TOOL_ENV } from "../tools.ts";
@@ -16,11 +15,9 @@ const WAIT_MAX_MS = 20_000;
 /** The node's certificate, which it shows to other relays. */
 export type RelayTls = Pick<NodeTls, "material" | "onUpdate">;
 
-export interface RelayProcessModules {
+export interface RelayProcessModules extends Pick<BaseModules, "clock" | "log"> {
   /** Command prefix for running in the namespaces of the VXLAN sockets. */
   readonly enter: readonly string[];
-  readonly clock: Clock;
-  readonly log: Logger;
   readonly tls: RelayTls;
 }
 

@@ -1,6 +1,5 @@
 import { isIPv6 } from "node:net";
-import type { Clock } from "../../../../lib/clock.ts";
-import type { Logger } from "../../../../lib/log.ts";
+import type { BaseModules } from "../../../../lib/base-modules.ts";
 import type { Difference } from "../difference.ts";
 import { IPV4, IPV6 } from "../family.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
@@ -15,10 +14,8 @@ import { forgetSinkConnections, keepSink, removeSinkDevice, removeSinkRoute } fr
 
 export type { RelayTls };
 
-export interface RelayReconcilerModules {
+export interface RelayReconcilerModules extends Pick<BaseModules, "clock" | "log"> {
   readonly tools: Tools;
-  readonly clock: Clock;
-  readonly log: Logger;
   readonly tls: RelayTls | undefined;
   readonly mtuOf: (overlay: LocalOverlay) => number;
   /** Called when the relay has ended by itself. */
