@@ -34,18 +34,6 @@ export async function readText(
   return decode(await readFile(path), path === "-" ? "standard input" : path);
 }
 
-/** Gives each bare `KEY` its value in this process's environment, or drops it if it is unset. */
-export function fromEnvironment(
-  entries: readonly string[],
-  { env }: Pick<Context, "env">,
-): readonly string[] {
-  return entries.flatMap((entry) => {
-    if (entry.includes("=")) return [entry];
-    const value = env[entry];
-    return value === undefined ? [] : [`${entry}=${value}`];
-  });
-}
-
 /** The environment of the commands. Tests pass their own. */
 export interface Context {
   readonly out: Output;

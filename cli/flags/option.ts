@@ -2,6 +2,7 @@ import { InvalidArgumentError, Option } from "commander";
 import { messageOf } from "../../lib/errors.ts";
 import { int64Of, uint64Of } from "../../lib/int64.ts";
 import { parseBytes, parseCpus, parseDuration } from "../../lib/units.ts";
+import type { Context } from "../context.ts";
 
 /*
  * Kinds of flags. `name` is the long name, or `s,long` with a short one: `flag("q,quiet", …)`. A flag that was not
@@ -117,4 +118,16 @@ function parseInteger(text: string): number {
   const value = /^[+-]?\d+$/.test(text) ? int64Of(Number(text)) : undefined;
   if (value === undefined) throw new Error("use a whole number");
   return value;
+}
+
+/** Gives each bare `KEY` its value in this process's environment, or drops it if it is unset. */
+export function fromEnvironment(
+  entries: readonly string[],
+  { env }: Pick<Context, "env">,
+): readonly string[] {
+  return entries.flatMap((entry) => {
+    if (entry.includes("=")) return [entry];
+    const value = env[entry];
+    return value === undefined ? [] : [`${entry}=${value}`];
+  });
 }

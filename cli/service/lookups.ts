@@ -7,7 +7,8 @@ import type {
   NetworkAttachment,
   SecretReference,
 } from "../../contract/api/service-types.ts";
-import { fromEnvironment, readText, type Context } from "../context.ts";
+import { readText, type Context } from "../context.ts";
+import { fromEnvironment } from "../flags/option.ts";
 import type { FileReference } from "../flags/references.ts";
 
 export function resolveNetworks(

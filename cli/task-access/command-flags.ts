@@ -1,8 +1,8 @@
 import type { Command } from "../../client/calls/exec.ts";
 import { invalid } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
-import { fromEnvironment, type Context } from "../context.ts";
-import { boolFlag, listFlag, textFlag } from "../flags/option.ts";
+import type { Context } from "../context.ts";
+import { boolFlag, fromEnvironment, listFlag, textFlag } from "../flags/option.ts";
 
 export interface CommandFlags {
   readonly env?: readonly string[];

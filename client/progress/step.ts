@@ -5,7 +5,6 @@ import { isJobSpec } from "../calls/services.ts";
 import { releaseText, waitsForUser } from "../views/rollout.ts";
 import { placeOf } from "../views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
-import { isRunning } from "../views/choose-task.ts";
 import { countFailures, type Failures } from "./failures.ts";
 import {
   type ProgressLine,
@@ -259,4 +258,8 @@ function wantedTasks(mode: ServiceMode | undefined): number | undefined {
 function isOver({ DesiredState: desired, Status: { State: state } }: Task): boolean {
   if (state === "complete") return stateRank(desired) >= stateRank("complete");
   return stateRank(state) > stateRank("complete") && stateRank(desired) > stateRank("complete");
+}
+
+function isRunning({ DesiredState: desired, Status: { State: state } }: Task): boolean {
+  return state === "running" && desired === "running";
 }

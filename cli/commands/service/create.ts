@@ -1,9 +1,15 @@
 import type { Api } from "../../../client/api.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
-import { fromEnvironment, type Context } from "../../context.ts";
+import type { Context } from "../../context.ts";
 import { parseSidecar } from "../../flags/containers.ts";
 import { parseMount } from "../../flags/mount.ts";
-import { choiceFlag, listFlag, repeatedFlag, textFlag } from "../../flags/option.ts";
+import {
+  choiceFlag,
+  fromEnvironment,
+  listFlag,
+  repeatedFlag,
+  textFlag,
+} from "../../flags/option.ts";
 import { parsePublish } from "../../flags/port.ts";
 import {
   parseCapability,

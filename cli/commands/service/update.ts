@@ -3,10 +3,17 @@ import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import { readService, writeService, type WriteOptions } from "../../../client/calls/services.ts";
 import { apiOf, givenFlags, type SwarmCommand } from "../../command.ts";
-import { fromEnvironment, type Context } from "../../context.ts";
+import type { Context } from "../../context.ts";
 import { parseSidecar } from "../../flags/containers.ts";
 import { parseMount } from "../../flags/mount.ts";
-import { boolFlag, listFlag, repeatedFlag, textFlag, valueFlag } from "../../flags/option.ts";
+import {
+  boolFlag,
+  fromEnvironment,
+  listFlag,
+  repeatedFlag,
+  textFlag,
+  valueFlag,
+} from "../../flags/option.ts";
 import { parsePublish } from "../../flags/port.ts";
 import {
   parseCapability,
