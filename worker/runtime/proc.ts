@@ -230,18 +230,14 @@ export function hasStartedCommand(pid: number): boolean {
   return childrenOf(leader).some((child) => readText(`/proc/${child}/cmdline`) !== own);
 }
 
-function send(to: number, signal: NodeJS.Signals | 0): boolean {
-  return tryOr<boolean>(() => process.kill(to, signal), false, "ESRCH", "EPERM");
-}
-
 /** Signals one process; 0 only checks for it. Returns false if it is gone or belongs to another user. */
 export function signalProcess(pid: number, signal: NodeJS.Signals | 0): boolean {
-  return send(pid, signal);
+  return tryOr<boolean>(() => process.kill(pid, signal), false, "ESRCH", "EPERM");
 }
 
 /** Signals a process group. Returns false if none of it is left, or all of it belongs to other users. */
 export function signalGroup(group: number, signal: NodeJS.Signals): boolean {
-  return send(-group, signal);
+  return signalProcess(-group, signal);
 }
 
 /**

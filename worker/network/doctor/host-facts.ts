@@ -1,9 +1,6 @@
-import { get } from "node:http";
-import { json } from "node:stream/consumers";
 import type { Tools } from "../kernel/tools.ts";
+import { askEngine } from "../kernel/used-subnets.ts";
 
-/** Maximum wait for the engine's answer, milliseconds. */
-const ENGINE_MS = 2_000;
 /** The tables of iptables in which the engine creates a chain `DOCKER` when it starts. */
 const ENGINE_TABLES = ["nat", "filter"] as const;
 /** The table of an engine that uses nftables itself. */
@@ -49,21 +46,10 @@ export async function readHostFacts(
  * leave the firewall alone, by a flag or in daemon.json, reports that it does not masquerade.
  */
 async function masqueradedBridge(dockerHost: string, signal: AbortSignal): Promise<string> {
-  const [, socketPath] = /^unix:\/\/(.+)$/.exec(dockerHost) ?? [];
-  if (!socketPath) return "";
-  try {
-    const network = await new Promise((resolve, reject) => {
-      const options = { socketPath, path: "/networks/bridge", timeout: ENGINE_MS, signal };
-      const request = get(options, (response) => void json(response).then(resolve, reject));
-      request.on("timeout", () => request.destroy()).on("error", reject);
-    });
-    const { Options: options } = network as { readonly Options?: Record<string, string> };
-    const isMasqueraded = options?.[`${BRIDGE_OPTION}.enable_ip_masquerade`] === "true";
-    return isMasqueraded ? (options[`${BRIDGE_OPTION}.name`] ?? "") : "";
-  } catch {
-    signal.throwIfAborted();
-    return "";
-  }
+  const network = await askEngine(dockerHost, "/networks/bridge", signal);
+  const { Options: options } = (network ?? {}) as { readonly Options?: Record<string, string> };
+  const isMasqueraded = options?.[`${BRIDGE_OPTION}.enable_ip_masquerade`] === "true";
+  return isMasqueraded ? (options[`${BRIDGE_OPTION}.name`] ?? "") : "";
 }
 
 /** The engine may use iptables on nftables, iptables-legacy or nftables, whatever the host's `iptables` is. */

@@ -3,6 +3,7 @@ import { Condition } from "../../../lib/condition.ts";
 import type { LocalOverlay } from "./local-overlay.ts";
 import { isTaskLink } from "./names.ts";
 import type { Tools } from "./tools.ts";
+import type { ShownRoute } from "./used-subnets.ts";
 
 /** A serving task of this node that has no link on one of its overlays. */
 export interface LostTask {
@@ -26,10 +27,7 @@ export async function lostTasks(
         tasks.push({ taskId, network: map.network.name, address });
   if (tasks.length === 0) return [];
   const shown = await fabric.run("ip", ["-4", "-json", "route", "show"]);
-  const routes = JSON.parse(shown || "[]") as readonly {
-    readonly dst: string;
-    readonly dev?: string;
-  }[];
+  const routes = JSON.parse(shown || "[]") as readonly ShownRoute[];
   const linked = new Set(routes.flatMap(({ dst, dev = "" }) => (isTaskLink(dev) ? dst : [])));
   return tasks.filter(({ address }) => !linked.has(address));
 }

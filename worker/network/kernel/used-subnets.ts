@@ -1,5 +1,5 @@
-import { get, type RequestOptions } from "node:http";
-import { text } from "node:stream/consumers";
+import { get } from "node:http";
+import { json } from "node:stream/consumers";
 import { OVERLAY_LABEL } from "../../../model/overlay.ts";
 import { make } from "../../../proto/codec.ts";
 import type { UsedSubnet } from "../../../proto/generated.ts";
@@ -77,30 +77,27 @@ export async function readUsedSubnets(
   // Fails where the kernel has no IPv6.
   const { out: ipv6 } = await tools.try("ip", ["-6", ...show]);
   const routes = [ipv4, ipv6].flatMap((shown): ShownRoute[] => JSON.parse(shown || "[]"));
-  return usedSubnets(routes, await engineNetworks(dockerHost, signal));
+  const networks = await askEngine(dockerHost, "/networks", signal);
+  return usedSubnets(routes, Array.isArray(networks) ? networks : []);
 }
 
-/** The networks of the engine at `unix:///path`; empty if no socket is named or the engine does not answer. */
-async function engineNetworks(
+/** The answer of the engine at `unix:///path`; undefined if no socket is named or the engine does not answer. */
+export async function askEngine(
   dockerHost: string,
+  path: string,
   signal: AbortSignal,
-): Promise<readonly EngineNetwork[]> {
+): Promise<unknown> {
   const [, socketPath] = /^unix:\/\/(.+)$/.exec(dockerHost) ?? [];
-  if (!socketPath) return [];
+  if (!socketPath) return undefined;
   try {
-    const options = { socketPath, path: "/networks", timeout: SILENCE_MS, signal };
-    const networks: unknown = JSON.parse(await ask(options));
-    return Array.isArray(networks) ? networks : [];
+    return await new Promise((resolve, reject) => {
+      const options = { socketPath, path, timeout: SILENCE_MS, signal };
+      const request = get(options, (response) => void json(response).then(resolve, reject));
+      request.on("timeout", () => request.destroy(new Error("the engine does not answer")));
+      request.on("error", reject);
+    });
   } catch {
     signal.throwIfAborted();
-    return [];
+    return undefined;
   }
-}
-
-function ask(options: RequestOptions): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const request = get(options, (response) => void text(response).then(resolve, reject));
-    request.on("timeout", () => request.destroy(new Error("the engine does not answer")));
-    request.on("error", reject);
-  });
 }

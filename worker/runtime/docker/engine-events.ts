@@ -61,10 +61,6 @@ export const MEMBERSHIP: EventTopic = {
   subjectOf: ({ ID: id = "", Attributes: attributes }) => attributes?.["container"] ?? id,
 };
 
-async function openEvents(docker: Docker, options: Docker.GetEventsOptions): Promise<Readable> {
-  return (await docker.getEvents(options)) as Readable;
-}
-
 export interface EngineModules extends Pick<BaseModules, "clock" | "log"> {
   readonly docker: Docker;
 }
@@ -142,7 +138,10 @@ export class EngineEvents {
     const { docker, clock } = this.#modules;
     const filters = JSON.stringify(this.#topic.filters);
     const since = Math.floor(clock.now() / 1000) - REPLAY_SECONDS;
-    const stream = await engineCall(() => openEvents(docker, { filters, since }), signal);
+    const stream = (await engineCall(
+      () => docker.getEvents({ filters, since }),
+      signal,
+    )) as Readable;
     stream.setEncoding("utf8");
     const release = onAbort(signal, () => stream.destroy());
     const cancel = every(clock, REFRESH_MS, () => this.#notifyAll());

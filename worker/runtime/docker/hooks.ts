@@ -1,10 +1,11 @@
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import type Docker from "dockerode";
 import type { ContainerInspectInfo } from "dockerode";
 import { onAbort } from "../../../lib/abort.ts";
 import { sleep } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
+import { replaceFileSync } from "../../../lib/durable-file.ts";
 import { tryOr } from "../../../lib/errno.ts";
 import { failedPrecondition, isSwarmError, messageOf } from "../../../lib/errors.ts";
 import type { Hook, Task } from "../../../proto/generated.ts";
@@ -33,8 +34,7 @@ interface Note {
 }
 
 function writeNote(path: string, note: Note): void {
-  writeFileSync(`${path}.new`, JSON.stringify(note), { mode: 0o600 });
-  renameSync(`${path}.new`, path);
+  replaceFileSync(path, JSON.stringify(note), { flush: false });
 }
 
 /** Starts the command, and returns the end of its output. */
