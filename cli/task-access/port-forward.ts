@@ -21,11 +21,7 @@ export interface ForwardModules {
 function listening(server: net.Server, { host, local }: Forward): Promise<number> {
   return new Promise((resolve, reject) => {
     server.once("error", (cause) =>
-      reject(
-        unavailable(`cannot listen on ${host}:${local}: ${cause.message}`, {
-          cause,
-        }),
-      ),
+      reject(unavailable(`cannot listen on ${host}:${local}: ${cause.message}`, { cause })),
     );
     server.listen(local, host, () => resolve((server.address() as AddressInfo).port));
   });

@@ -6,12 +6,13 @@ import { Mirror } from "../../client/follow/mirror.ts";
 import type { Api } from "../../client/api.ts";
 import type { Focus } from "../../client/follow/large-swarm.ts";
 import type { Swarm } from "../../client/views/swarm.ts";
+import type { Finding } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import type { Context } from "../context.ts";
+import { verdictsOn } from "../progress/advice.ts";
 import { draw, picture } from "./core/draw.ts";
 import { listsOf, type Known } from "./core/lists.ts";
 import { press, START, withLog, type Action, type Shown, type State } from "./core/state.ts";
-import { smallestChanges } from "./changes.ts";
 import { LogTail } from "./log.ts";
 import { listen, Screen } from "./screen.ts";
 import { UsageMeter } from "./usage.ts";
@@ -155,4 +156,19 @@ export async function showTop(api: Api, context: Context): Promise<void> {
     for (const release of releases) release();
     meter.close();
   }
+}
+
+/** Maximum number of services whose pending tasks the scheduler is asked about per refresh. */
+const ASKED_MAX = 10;
+
+/** The smallest change that would make pending tasks schedulable, by service id. */
+async function smallestChanges(
+  api: Api,
+  findings: readonly Finding[],
+): Promise<ReadonlyMap<string, string>> {
+  const asked = findings.filter(({ Code }) => Code === "tasks-unscheduled").slice(0, ASKED_MAX);
+  const answers = asked.map(async ({ Subject, TaskID: ID = "" }) => {
+    return [Subject.ID, (await verdictsOn(api, { ID }))?.SmallestChange ?? ""] as const;
+  });
+  return new Map(await Promise.all(answers));
 }

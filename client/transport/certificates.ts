@@ -15,9 +15,7 @@ async function read(path: string, what: string): Promise<Buffer> {
   try {
     return await readInput(path);
   } catch (cause) {
-    throw invalid(`cannot read the ${what} ${path}: ${messageOf(cause)}`, {
-      cause,
-    });
+    throw invalid(`cannot read the ${what} ${path}: ${messageOf(cause)}`, { cause });
   }
 }
 

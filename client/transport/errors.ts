@@ -139,10 +139,7 @@ export function unreachable(endpoint: Endpoint, cause: unknown): SwarmError {
   const reason = REASON_BY_ERRNO[errno] ?? messageOf(cause);
   const details = { errno, endpoint: endpoint.url };
   if (isSwarmError(cause) && cause.details["missing"] !== undefined)
-    return unavailable(`cannot reach ${endpoint.url}: ${reason}`, {
-      cause,
-      details,
-    });
+    return unavailable(`cannot reach ${endpoint.url}: ${reason}`, { cause, details });
   if (endpoint.kind === "ssh")
     return unavailable(
       `cannot reach ${endpoint.url}: ${reason}\nTo try it by hand: ssh ssh://${sshHostText(endpoint.machine)} swarm version`,

@@ -174,9 +174,7 @@ function causeOf(error: unknown): { readonly code?: string; readonly message?: s
 /** The error for a change that was not stored, with the operating system's reason. */
 function unwritable(error: unknown): SwarmError {
   const reason = causeOf(error).message ?? messageOf(error);
-  return unavailable(`the task store cannot be written: ${reason}`, {
-    cause: error,
-  });
+  return unavailable(`the task store cannot be written: ${reason}`, { cause: error });
 }
 
 /** The operating system's messages for a disk that cannot be written: the database passes on no error code. */
@@ -266,9 +264,7 @@ export async function openTaskStore(dir: string, log: Logger): Promise<TaskStore
       return new UnopenedTaskStore(dir, Promise.resolve(await loadCopy(dir)));
     }
     if (code === "LEVEL_LOCKED" || code === "LEVEL_IO_ERROR")
-      throw failedPrecondition(`the task store in ${dir} cannot be opened`, {
-        cause: error,
-      });
+      throw failedPrecondition(`the task store in ${dir} cannot be opened`, { cause: error });
     const aside = `${dir}.damaged`;
     log.error(
       { dir, aside, err: error },

@@ -1,16 +1,17 @@
-import { send } from "../../../client/api.ts";
+import { ifFound, send } from "../../../client/api.ts";
 import { listNetworks, readNetwork, scarcityWarnings } from "../../../client/calls/networks.ts";
 import type { Network } from "../../../contract/api/types.ts";
-import { invalid } from "../../../lib/errors.ts";
+import { failedPrecondition, invalid } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { groupFilters, addListFlags, type ListFlags } from "../../flags/list.ts";
 import { boolFlag, listFlag } from "../../flags/option.ts";
 import { renderListing } from "../../render/listing.ts";
 import { NETWORK_LISTING, networkRows } from "../../render/network-rows.ts";
+import { actionOnEach } from "../../verbs/each.ts";
 import { addInspectFlags, inspectEach, type InspectFlags } from "../../verbs/inspect.ts";
+import { rmCommand } from "../../verbs/rm.ts";
 import { addNetworkCreate } from "./create.ts";
-import { addNetworkRm } from "./rm.ts";
 
 export function addNetworkCommands(network: SwarmCommand, context: Context): void {
   addNetworkCreate(network, context);
@@ -69,4 +70,30 @@ function addNetworkUpdate(parent: SwarmCommand, context: Context): void {
       });
       context.out.write(`${name}\n`);
     });
+}
+
+const INGRESS_WARNING =
+  "WARNING! Before removing the routing-mesh network, make sure all the nodes in your swarm run " +
+  "the same version. Services that publish ports lose them until there is a new one.\n" +
+  "Are you sure you want to continue? [y/N] ";
+
+function addNetworkRm(parent: SwarmCommand, context: Context): void {
+  const command = rmCommand(parent, "Remove one or more networks");
+  command.addOption(boolFlag("f,force", "Do not error if the network does not exist"));
+  actionOnEach(command, "NETWORK", context, async (api, name, flags: { force?: boolean }) => {
+    const reading = readNetwork(api, name);
+    const network = await (flags.force ? ifFound(reading) : reading);
+    if (!network) return;
+    if (network.Ingress) {
+      const answer = await context.ask(INGRESS_WARNING, context.signal);
+      if (answer === "" && !context.terminal.isInputTTY)
+        throw failedPrecondition(
+          "removing the routing-mesh network must be confirmed: answer with y, " +
+            `or in a script: echo y | swarm network rm ${name}`,
+        );
+      if (!/^y(es)?$/i.test(answer.trim())) return;
+    }
+    await send(api, "DELETE /networks/:id", { id: network.Id });
+    context.out.write(`${name}\n`);
+  });
 }

@@ -132,9 +132,7 @@ export class ContainerSetup {
     const { mounts } = placeApiSocket(container, this.#context.scope, this.#modules.apiSocket);
     for (const path of bindSources(toMounts(mounts, [], this.#context.scope))) {
       if (!existsSync(path))
-        throw invalid(`bind source path does not exist: ${path}`, {
-          details: NEVER_RAN,
-        });
+        throw invalid(`bind source path does not exist: ${path}`, { details: NEVER_RAN });
     }
   }
 

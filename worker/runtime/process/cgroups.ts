@@ -231,9 +231,7 @@ export class Cgroups {
         rmdirSync(dir);
       } catch (error) {
         if (isErrnoException(error, "ENOENT")) continue;
-        throw unavailable(`the control group ${dir} is still in use`, {
-          cause: error,
-        });
+        throw unavailable(`the control group ${dir} is still in use`, { cause: error });
       }
       removeEmpty(dirname(dir));
     }

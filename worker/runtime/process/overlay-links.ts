@@ -91,9 +91,7 @@ export async function removeLinks(namespace: string, keeper: number): Promise<vo
     // The kernel may have deleted the links first.
     const left = own().join(", ");
     if (left !== "")
-      throw unavailable(`links of an ended task could not be removed: ${left}`, {
-        cause,
-      });
+      throw unavailable(`links of an ended task could not be removed: ${left}`, { cause });
   }
 }
 
