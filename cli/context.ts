@@ -43,7 +43,6 @@ export interface Context {
   /** Loaded only when it is needed, which is rare. */
   readonly random: () => Promise<Random>;
   readonly paths: DefaultPaths;
-  /** Directory of the user's saved contexts. */
   readonly configDir: string;
   /** The socket of root's swarmd, if there is one and the user's own default differs. */
   readonly systemSocket: () => Promise<string | undefined>;

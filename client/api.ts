@@ -22,7 +22,6 @@ export interface Api {
   readonly endpoint: Endpoint;
   /** Returns the JSON of the response; undefined when it has no body. */
   request<T>(call: Call): Promise<T>;
-  /** Resolves when the server responds. */
   ping(): Promise<void>;
   stream(call: Call): Promise<Readable>;
   /** A request whose connection becomes a bidirectional stream. Each direction ends separately. */

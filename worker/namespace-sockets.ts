@@ -12,7 +12,6 @@ import type { Sockets } from "./sockets.ts";
 const HELPER_IDLE_MS = 30_000;
 /** Timeout of the helper's connection attempts, milliseconds. */
 const CONNECT_MAX_MS = 10_000;
-/** Sockets that may be requested at once. */
 const WAITING_MAX = 10_000;
 
 /** Runs in the namespace, opens sockets on request and passes them back. No data flows through it. */

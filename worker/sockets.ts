@@ -11,7 +11,6 @@ export interface Sockets {
   udp(type: SocketType): Promise<Datagrams>;
 }
 
-/** Those of this process's own network namespace. */
 export const localSockets: Sockets = {
   connect({ host, port }, signal) {
     return new Promise((resolve, reject) => {

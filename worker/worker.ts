@@ -122,10 +122,8 @@ export class Worker {
   readonly #announcement: Announcement;
   readonly #cloneMark: CloneMark;
   readonly #binds: BindReports | undefined;
-  /** The most recent description. */
   #described: NodeDescription | undefined;
   #tasks: TaskSet | undefined;
-  /** The networks of this run. */
   #running: NodeNetwork | undefined;
   #managers: ManagerList | undefined;
   /** Volumes that the last run left published. */

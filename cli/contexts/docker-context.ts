@@ -13,7 +13,6 @@ interface DockerMeta {
   };
 }
 
-/** Where docker keeps a context. */
 export function dockerFolders(
   name: string,
   env: Context["env"],

@@ -17,7 +17,6 @@ export interface MoveOptions {
   readonly quiet?: boolean;
 }
 
-/** One indented line for each entry. */
 export function leftLines(left: readonly LeftData[]): string {
   return left.map((one) => `  ${printable(leftDataText(one))}\n`).join("");
 }

@@ -11,7 +11,6 @@ const AT_ONCE = 8;
 export interface Examined {
   /** In the order of their names. */
   readonly nodes: readonly NodeDiagnosis[];
-  /** The name of a node. */
   readonly nameOf: (id: string) => string;
 }
 

@@ -39,7 +39,6 @@ export function toMap(items: readonly string[]): Record<string, string> {
   return Object.fromEntries(items.map(splitPair));
 }
 
-/** Splits `key=value` at the first `=`. */
 export function splitPair(item: string): readonly [string, string] {
   const at = item.indexOf("=");
   return at < 0 ? [item, ""] : [item.slice(0, at), item.slice(at + 1)];

@@ -23,7 +23,6 @@ export function addFormatFlags(command: SwarmCommand, quiet: string): SwarmComma
 /** `--filter key=value` pairs as collected from the command line. */
 export type Filters = readonly (readonly [string, string])[];
 
-/** `-f, --filter key=value`, repeatable. */
 export function filterFlag(): Option {
   return repeatedFlag("f,filter", "filter", "Filter output based on conditions provided", pair);
 }

@@ -8,7 +8,6 @@ type VolumeOptions = NonNullable<Mount["VolumeOptions"]>;
 
 type TmpfsOptions = NonNullable<Mount["TmpfsOptions"]>;
 
-/** Adds one field to a mount. */
 type FieldReader = (mount: Mount, key: string, value: string | undefined) => Mount;
 
 const text =

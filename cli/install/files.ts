@@ -10,7 +10,6 @@ export interface MachineFile {
   readonly isExecutable?: boolean;
 }
 
-/** What the files depend on. */
 export interface Machine {
   /** Absolute path of the program that systemd starts. */
   readonly swarmd: string;
@@ -40,7 +39,6 @@ export const UNIT_DIRECTORY = "/etc/systemd/system";
 
 export const UNIT_FILE = `${UNIT_DIRECTORY}/${UNIT}`;
 
-/** The units that serve Docker's socket. */
 export const RELAY_SOCKET = "skep-docker.socket";
 
 export const RELAY_SERVICE = "skep-docker.service";

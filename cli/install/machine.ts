@@ -19,7 +19,6 @@ export interface MachineOptions {
   readonly root: string;
   /** Whether `root` is the running system, whose systemd is notified. */
   readonly isLive: boolean;
-  /** Prints the steps and makes none. */
   readonly isDryRun: boolean;
 }
 

@@ -85,7 +85,6 @@ export function drainLines(
     .toSorted((a, b) => byName(a.id, b.id));
 }
 
-/** Whether `other` is a successor of `task`. */
 function isLater(other: Task, task: Task): boolean {
   const isSamePlace = other.ServiceID === task.ServiceID && placeOf(other) === placeOf(task);
   return isSamePlace && createdAt(other) > createdAt(task);

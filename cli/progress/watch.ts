@@ -29,7 +29,6 @@ export interface WatchOptions {
 /** Exit status when a service fits on no node. */
 export const EXIT_UNPLACEABLE = 2;
 
-/** A service has an unschedulable task. */
 export class Unplaceable extends SwarmError {
   constructor(reason: string) {
     super("failed-precondition", reason);

@@ -18,7 +18,6 @@ export interface Listing<T = never> {
   readonly table: string;
   /** Field → column title, for the default table and for `table TEMPLATE`. */
   readonly headers: Readonly<Record<string, string>>;
-  /** Template for `--quiet`. */
   readonly quiet: string;
   /** Further columns for `-o wide`, in order: title → text for the row's object. */
   readonly wide?: Readonly<Record<string, (object: T) => string>>;

@@ -16,7 +16,6 @@ export const MOVE_LISTING: Listing = {
   quiet: "{{.ID}}",
 };
 
-/** The task's name: its service and slot. */
 export const moveName = ({ ServiceName, Slot }: TaskMove): string => `${ServiceName}.${Slot}`;
 
 export function moveRows(moves: readonly TaskMove[]): readonly Row[] {

@@ -5,7 +5,6 @@ import type { NetworkAttachment, ServiceSpec } from "../../contract/api/service-
 import { splitPair } from "../flags/fields.ts";
 import type { UpdateFlags } from "./service-flags.ts";
 
-/** Maximum number of names in a message. */
 const NAMES_MAX = 10;
 
 /** Formats names as `a, b, c`, followed by a count of the omitted ones. */

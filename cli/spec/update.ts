@@ -37,7 +37,6 @@ export interface UpdateLookups {
   readonly secretsAdd: readonly SecretReference[];
   readonly configsAdd: readonly ConfigReference[];
   readonly networksAdd: readonly NetworkAttachment[];
-  /** The networks of `--network-rm`. */
   readonly networksRm: readonly Attached[];
 }
 

@@ -41,7 +41,6 @@ export interface ApplyFlags {
   readonly yes?: boolean;
 }
 
-/** Decides whether a plan is carried out. */
 export type Confirm = (plan: StackPlan) => Promise<boolean>;
 
 /** Shows the plan, and asks for confirmation unless a flag gave it. */

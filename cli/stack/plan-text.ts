@@ -11,7 +11,6 @@ import { counted } from "../../lib/counted.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { printable } from "../render/printable.ts";
 
-/** The total reservations of tasks. */
 interface Needs {
   readonly tasks: number;
   readonly nanoCpus: number;
@@ -178,7 +177,6 @@ function serviceLines({
   ];
 }
 
-/** Whether deploying the plan would change nothing. */
 export function isEmpty({ Objects, Services, Removed }: StackPlan): boolean {
   return Objects.length + Services.length + Removed.length === 0;
 }

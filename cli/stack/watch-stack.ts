@@ -17,7 +17,6 @@ import { EXIT_UNPLACEABLE } from "../progress/watch.ts";
 import { printable } from "../render/printable.ts";
 import { workOf } from "../work.ts";
 
-/** Exit status when a service failed. */
 const EXIT_FAILED = 1;
 
 interface StackWatch {

@@ -10,7 +10,6 @@ import type { Forward } from "../flags/forward.ts";
 const CONNECTIONS_MAX = 512;
 
 export interface ForwardModules {
-  /** Connects to a port of the task. */
   readonly dial: (port: number, signal: AbortSignal) => Promise<Duplex>;
   /** Called for each port that is being listened on. */
   readonly onListening: (forward: Forward, local: number) => void;

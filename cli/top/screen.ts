@@ -45,7 +45,6 @@ export class Screen {
     this.#terminal.setRaw(false);
   }
 
-  /** Writes the lines that have changed. */
   draw(lines: readonly string[]): void {
     if (!this.#isOpen) return;
     const text = changes(this.#drawn, lines);

@@ -20,7 +20,6 @@ export async function readNames(api: Api, tasks: readonly Task[]): Promise<Names
   return { serviceName: (id) => services.get(id) || id, nodeName: (id) => nodes.get(id) || id };
 }
 
-/** Shows every object by its ID. */
 export const NO_NAMES: Names = { serviceName: (id) => id, nodeName: (id) => id };
 
 async function namesOf(

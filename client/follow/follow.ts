@@ -14,7 +14,6 @@ const EVENT_TYPES = ["config", "network", "node", "secret", "service"];
 /** The tasks of a large swarm have too many events. They are polled at this interval instead. */
 const LARGE_SWARM_MS = 5_000;
 
-/** Wait between attempts to connect again, milliseconds. */
 export const RETRY_MS = 2_000;
 
 /** Poll interval for users who may read the lists but not the events. */

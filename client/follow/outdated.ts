@@ -10,7 +10,6 @@ export const TASK_IDS_MAX = 200;
 export class OutdatedTasks {
   #answers: ReadonlyMap<string, boolean | undefined> = new Map();
 
-  /** See {@link Swarm.outdated}. */
   async read(api: Requests, { nodes, services, tasks }: Swarm): Promise<ReadonlySet<string>> {
     const updating = services.filter(
       (one) => one.UpdateStatus?.State?.endsWith("completed") === false,

@@ -1,7 +1,6 @@
 /** Events within this interval are coalesced into one refresh. */
 export const BURST_MS = 200;
 
-/** Minimum interval between refreshes. */
 const GAP_MIN_MS = 1_000;
 
 /** Maximum share of time spent refreshing, so that a large or busy swarm is read less often. */

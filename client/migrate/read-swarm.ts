@@ -29,7 +29,6 @@ export const SERVICE_NAME = "com.docker.swarm.service.name";
 
 const SERVICE_ID = "com.docker.swarm.service.id";
 
-/** What the engine of one host has. */
 interface OnHost {
   readonly hostname: string;
   readonly volumes: readonly string[];

@@ -4,7 +4,6 @@ import { placeOf } from "../views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { createdAt, failureText, type Failures } from "./failures.ts";
 
-/** The result of one poll. */
 export interface Snapshot {
   readonly service: Service;
   /** Tasks of the service's current spec only (the `_up-to-date` filter). */
@@ -27,7 +26,6 @@ export interface ProgressLine {
   readonly step: number;
 }
 
-/** Progress of the whole service. */
 export interface Tally {
   readonly done: number;
   readonly total: number;
@@ -92,7 +90,6 @@ export function isOfThisRun(task: Task, { service }: Pick<Snapshot, "service">):
   return (task.JobIteration?.Index ?? 0) === (service.JobStatus?.JobIteration.Index ?? 0);
 }
 
-/** Whether the task will never run again. */
 export function hasEnded({ Status: { State: state } }: Task): boolean {
   return stateRank(state) > stateRank("running");
 }

@@ -39,7 +39,6 @@ export interface StackEdit {
   readonly revert: boolean;
 }
 
-/** What to deploy for an edit. */
 export interface Edited {
   readonly stack: Stack;
   readonly versions: FileVersions;

@@ -20,13 +20,11 @@ function formatOf(inputs: StackInputs | undefined): number {
   return inputs.Paths ? 3 : 2;
 }
 
-/** What a deployment does. */
 interface Effect {
   readonly isChanged: boolean;
   readonly versions: VersionNames;
 }
 
-/** The content of the config. */
 interface Kept {
   readonly Format: number;
   readonly Files: readonly KeptFile[];
@@ -248,7 +246,6 @@ export async function readKeptStack(api: Api, stack: string): Promise<KeptStack>
   return { Files, Revision: newest.ID, Inputs };
 }
 
-/** The files of {@link readKeptStack}. */
 export async function readKeptFiles(api: Api, stack: string): Promise<readonly KeptFile[]> {
   return (await readKeptStack(api, stack)).Files;
 }

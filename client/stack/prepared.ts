@@ -41,7 +41,6 @@ export interface Prepared {
   readonly prune: boolean;
 }
 
-/** The services that the deployment removes. */
 export function removedBy({ absorbed, leftOver, prune }: Prepared): readonly Service[] {
   return [...absorbed.map(({ service }) => service), ...(prune ? leftOver : [])];
 }

@@ -40,7 +40,6 @@ export async function mustHaveRetriedStep(api: Api, before: Service): Promise<vo
   );
 }
 
-/** `services`, each with what its deployment retries. */
 export async function withRetries(
   api: Api,
   services: readonly PreparedService[],

@@ -13,7 +13,6 @@ const STOPPING_MAX_MS = 600_000;
 /** Maximum time it waits without a leader, since only the leader can move tasks. */
 const LEADERLESS_MAX_MS = 10_000;
 
-/** Interval between two checks, milliseconds. */
 const CHECK_MS = 10;
 
 /** Tells the leader, through the node description, that swarmd is about to exit and why. */

@@ -16,7 +16,6 @@ export interface WeightedManager {
 const MANAGERS_FILE = "managers.json";
 /** Weight of an address that has not been used yet. */
 const WEIGHT_DEFAULT = 10;
-/** Smoothing factor of the weight's moving average. */
 const SMOOTHING = 0.5;
 const OBSERVED_GOOD = 10;
 const OBSERVED_BAD = -10;

@@ -7,7 +7,6 @@ import { taskMounts } from "../../model/workload.ts";
 import { TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
 import type { TaskStatusUpdate } from "../../proto/generated.ts";
 
-/** Maximum statuses per call. */
 const REPORT_BATCH_MAX = 1_024;
 
 /** Minimum interval between the starts of two calls, so that many starting tasks share a call. */
@@ -80,7 +79,6 @@ export class Reporter {
     this.#clock = clock;
   }
 
-  /** Whether the managers have every status. */
   get isAcknowledged(): boolean {
     return this.#unacknowledged.size === 0;
   }

@@ -8,7 +8,6 @@ const HEARTBEATS_MIN = 4;
 /** A skew is cleared below this value, so that one near the limit does not flap. */
 const RECOVERED_MS = 0.8 * CLOCK_SKEW_MS_MAX;
 
-/** One heartbeat, as timed by the node. */
 export interface RoundTrip {
   /** By the node's wall clock. */
   readonly sentAtMs: number;

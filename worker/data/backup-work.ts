@@ -7,7 +7,6 @@ import {
 } from "../../proto/generated.ts";
 import type { BackupStore } from "../runtime/node-data.ts";
 
-/** Maximum backups per message. */
 const LISTED_AT_ONCE = 1_000;
 
 async function* listing(store: BackupStore, service: string): AsyncIterable<AccessOutput> {

@@ -152,7 +152,6 @@ export class VolumeStep {
     if (pass !== "compare") await this.#sync(path);
   }
 
-  /** The directory that a backup reads. */
   async #readablePath(): Promise<string> {
     const [found] = await this.#store.list(this.#name, this.#signal);
     return found?.boundDir || this.#pathOf(this.#name);

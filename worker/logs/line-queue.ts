@@ -25,7 +25,6 @@ export class LineQueue {
     return this.#queue.put(line, signal);
   }
 
-  /** Tells the reader that something is missing. */
   warn(warning: string): void {
     this.#queue.add(warning);
   }

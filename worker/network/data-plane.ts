@@ -81,7 +81,6 @@ export const NOTHING_FOUND: Inspection = {
   hosts: [],
 };
 
-/** Carries the traffic of this node's tasks. */
 export interface DataPlane {
   readonly counts: NetworkCounts;
   readonly portTroubles: PortTroubles;

@@ -8,7 +8,6 @@ import type { HostPort } from "../../lib/host-port.ts";
 import { PortProtocol } from "../../proto/generated.ts";
 import { localSockets, type Sockets } from "../sockets.ts";
 
-/** Maximum concurrent connections forwarded per port. */
 const CONNECTIONS_MAX = 4_096;
 /** Maximum UDP clients tracked per port; a new one evicts the one that has been idle longest. */
 const CLIENTS_MAX = 1_024;

@@ -25,7 +25,6 @@ export function readNodeFile(path: string): string {
   return existsSync(path) ? readFileSync(path, "utf8") : "";
 }
 
-/** The entries that every hosts file has. */
 const LOCALHOST = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n";
 /** Option of resolv.conf: a name with at least this many dots is looked up as it is before the search list is tried. */
 const NDOTS = "ndots:";

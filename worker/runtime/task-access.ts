@@ -70,7 +70,6 @@ export interface TaskUsage {
   readonly blockWrittenBytes: number | null;
 }
 
-/** The way into a task's network namespace. */
 export interface NetworkLocation {
   /** The process from which the task's others descend. */
   readonly pid: number;

@@ -10,9 +10,7 @@ import { measureTasks } from "./measure-tasks.ts";
 /** How long the runtime may take to measure the tasks of one request. */
 const MEASURE_LIMIT_MS = 5_000;
 
-/** The service load reported in heartbeats. */
 type Measured = Pick<HeartbeatRequest, "samples" | "connections">;
-/** The measurements requested in heartbeat responses. */
 type Asked = Pick<HeartbeatResponse, "measuredTaskIds" | "countsConnections">;
 
 const NOTHING: Measured = { samples: [], connections: null };

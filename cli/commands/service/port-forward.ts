@@ -62,7 +62,6 @@ class TaskRoute {
     this.#client = client;
   }
 
-  /** The task that new connections go to. */
   async task(): Promise<Task> {
     this.#task ??= this.#find();
     try {

@@ -21,13 +21,10 @@ export interface Canvas {
   readonly isColoured: boolean;
 }
 
-/** Spaces between columns. */
 const GAP = 2;
 
-/** Prefix of the selected line. */
 const MARK = "> ";
 
-/** Minimum width of a truncated name. */
 const NAME_COLUMNS_MIN = 10;
 
 /** Minimum height of a list, including its header. With less room, only the focused list is shown. */

@@ -32,7 +32,6 @@ export interface Usage {
   readonly memory: number | undefined;
 }
 
-/** A snapshot of the swarm. */
 export interface Known {
   readonly swarm: Swarm;
   readonly findings: readonly Finding[];
@@ -59,7 +58,6 @@ export interface Entry {
   readonly commands: readonly (readonly [what: string, command: string])[];
 }
 
-/** A table whose lines can be selected. */
 export interface List {
   readonly titles: readonly string[];
   readonly entries: readonly Entry[];

@@ -3,7 +3,6 @@ import type { Entry, Known, List, ListName, Lists, Subject } from "./lists.ts";
 
 const FILTER_MAX = 64;
 
-/** Lines that PgUp and PgDn move by. */
 const PAGE = 10;
 
 /** A full-screen view. Each view has its own filter. */
@@ -34,7 +33,6 @@ export interface State {
   readonly views: readonly View[];
   readonly focus: ListName;
   readonly chosen: Readonly<Partial<Record<ListName | "tasks", Choice>>>;
-  /** Whether keys are added to the filter. */
   readonly isTyping: boolean;
   /** Feedback on the last key; empty without one. */
   readonly notice: string;
@@ -46,13 +44,11 @@ export type Action =
   | { readonly kind: "suspend" }
   | { readonly kind: "read-log"; readonly subject: Subject };
 
-/** What the keys act on. */
 export interface Shown {
   readonly known: Known;
   readonly lists: Lists;
 }
 
-/** The first view, with the services focused. */
 export const START: State = {
   views: [{ kind: "lists", filter: "" }],
   focus: "services",

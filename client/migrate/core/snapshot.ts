@@ -85,7 +85,6 @@ export interface MovedService {
   readonly copies?: readonly VolumeCopy[];
 }
 
-/** A local volume on one host. */
 export interface VolumeCopy {
   readonly volume: string;
   readonly hostname: string;

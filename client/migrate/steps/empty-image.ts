@@ -10,7 +10,6 @@ export async function emptyImage(host: Host): Promise<string> {
   return (await host.run(script)).trim();
 }
 
-/** Removes it from all hosts. */
 export async function removeEmptyImage(move: Migration): Promise<void> {
   await move.onHosts(move.snapshot.nodes, (node) =>
     move

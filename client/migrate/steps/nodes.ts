@@ -42,7 +42,6 @@ function addresses(move: Migration, { address }: MovedNode, port: number): objec
   };
 }
 
-/** Installs Skep where it is missing. */
 export async function install(move: Migration): Promise<void> {
   await move.onHosts(move.snapshot.nodes, async (node) => {
     const facts = await factsOf(move, node);

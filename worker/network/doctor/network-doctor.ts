@@ -17,11 +17,8 @@ import { measurePaths, WAIT_MS } from "./measure-paths.ts";
 import { keyOf, pathTo, PathWatch, type Path } from "./path-watch.ts";
 import { PROBE_BYTES_MIN, type SendProbes } from "./probe.ts";
 
-/** Time between two rounds of probes, milliseconds. */
 const ROUND_MS = 10_000;
-/** Probe rounds between two full checks. */
 const ROUNDS_PER_EXAMINATION = 6;
-/** Maximum paths measured per check. */
 const MEASURED_MAX = 50;
 const WAITING_MAX = 8;
 

@@ -8,7 +8,6 @@ import type { OverlayPaths } from "../data-plane.ts";
 export const PEERS_PER_ROUND = 8;
 /** Maximum unresponsive paths that are probed again in each round. */
 const DOUBTED_PER_ROUND = 8;
-/** Maximum unresponsive paths that are remembered. */
 const DOUBTED_MAX = 1_000;
 /** Consecutive rounds after which a path counts as broken, or as healthy again. */
 export const ROUNDS = 3;

@@ -15,7 +15,6 @@ const IDS = 2 ** 16;
 /** Maximum probes sent at once. More would fill the socket buffers along the path. */
 export const PROBES_MAX = 256;
 
-/** A packet to another node. */
 export interface Probe {
   readonly address: string;
   /** Size of the IP packet, at least {@link PROBE_BYTES_MIN}. */

@@ -20,7 +20,6 @@ import {
 } from "./task-commands.ts";
 import { interfaceOn, type TaskAddresses } from "./task-interface.ts";
 
-/** Maximum concurrent scripts. */
 const SCRIPTS_MAX = 16;
 /** Maximum wait for the engine to create a container's namespace or interface, milliseconds. */
 export const ENGINE_MAX_MS = 120_000;

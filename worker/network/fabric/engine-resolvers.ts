@@ -4,7 +4,6 @@ import type { AskResolver } from "../names/forwarder.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { enterNetwork, runScript } from "./run-script.ts";
 
-/** Maximum cached ports; two per container. */
 const PORTS_MAX = 10_000;
 /** A socket without a peer on 127.0.0.11, as /proc/net lists it on machines of either byte order. */
 const LISTENER = /: (?:0B00007F|7F00000B):(\w{4}) 00000000:0000/;

@@ -1,7 +1,6 @@
 import type { OverlayNetwork, OverlayService, OverlayTask } from "../../../proto/generated.ts";
 
 export const DRIVER = "skep";
-/** Where the engine looks for it. */
 export const DRIVER_SOCKET = `/run/docker/plugins/${DRIVER}.sock`;
 /** Name of the process's socket in its directory, unless systemd has made one. */
 export const SOCKET_NAME = "socket";
@@ -40,7 +39,6 @@ export interface OverlayPatch {
   readonly removedServices: readonly string[];
 }
 
-/** The process's description of itself. */
 export interface Greeting {
   /** Differs for each start of the process. */
   readonly run: string;

@@ -2,7 +2,6 @@ import { isAddressIn } from "../../../lib/subnet.ts";
 import type { TaskInterface } from "../../runtime/runtime.ts";
 import type { OverlayPlace } from "./protocol.ts";
 
-/** The task-specific part of an interface. */
 export interface TaskAddresses {
   readonly address: string;
   /** Empty if it has none. */

@@ -8,7 +8,6 @@ import type { FabricParts } from "./parts.ts";
 import type { OverlaysInUse } from "./reconciler.ts";
 import type { Tools } from "./tools.ts";
 
-/** Maximum entries listed per repair. */
 export const NAMED_MAX = 10;
 const REPAIRS_MAX = 100;
 
@@ -70,10 +69,8 @@ export function pathsOf({ devices }: FabricParts, all: OverlaysInUse): readonly 
   });
 }
 
-/** Repairs of changes made by other programs. */
 export class Repairs {
   count = 0;
-  /** The last repairs. */
   recent: Inspection["mendings"] = [];
 
   add(names: readonly string[], atMs: number): void {

@@ -107,7 +107,6 @@ function overlayAddress(node: OverlayNode): string {
   return isIPv4(address) && /^\d{1,2}$/.test(prefix) ? address : "";
 }
 
-/** An address without its prefix length. */
 export function hostOf(cidr: string): string {
   return cidr.split("/")[0] ?? "";
 }

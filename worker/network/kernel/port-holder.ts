@@ -89,7 +89,6 @@ export class PortHolder implements Reconciler {
     this.#held.delete(name);
   }
 
-  /** The port is no longer published. */
   #drop(name: string): void {
     this.#unbind(name);
     if (this.#taken.has(name)) this.#release(name);

@@ -5,7 +5,6 @@ import type { ChangedOverlay } from "./overlay-copy.ts";
 /** Overlays in use on this node, by network id. */
 export type OverlaysInUse = ReadonlyMap<string, LocalOverlay>;
 
-/** The overlays that changed, by network id. */
 export type ChangedOverlays = ReadonlyMap<string, ChangedOverlay>;
 
 /** Keeps one part of the kernel's configuration in line with the overlays in use. One call at a time. */

@@ -94,7 +94,6 @@ export class RelayedPorts implements Reconciler {
     await this.#ports.serve(ports, ingress?.map);
   }
 
-  /** The services with ports that are relayed. */
   #servicesOf({ map }: LocalOverlay): readonly OverlayService[] {
     const all = [...map.services.values()];
     if (!this.#holder) return map.network.ingress ? all : [];

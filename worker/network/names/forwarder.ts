@@ -112,7 +112,6 @@ export type AskResolver = (
   signal: AbortSignal,
 ) => Promise<Buffer>;
 
-/** Queries from this process's network namespace. */
 export const askDirectly: AskResolver = (query, resolver, isStream, signal) =>
   isStream ? askByTcp(query, resolver, localSockets, signal) : askByUdp(query, resolver, signal);
 

@@ -8,7 +8,6 @@ const DRAIN_MAX_MS = 500;
 const WARN_EVERY_MS = 60_000;
 
 export interface OpenConnection {
-  /** Closes it at once. */
   destroy(): void;
 }
 
@@ -32,7 +31,6 @@ export class OpenConnections {
     return this.#open.size;
   }
 
-  /** Connections refused because the limit was reached. */
   get refused(): number {
     return this.#refused;
   }

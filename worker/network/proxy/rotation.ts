@@ -93,7 +93,6 @@ export class Rotation {
     if (this.has(target)) this.#avoided.set(placeOf(target), this.#clock.monotonic() + AVOIDED_MS);
   }
 
-  /** Called when the target was reached. */
   trust(target: Target): void {
     if (this.#avoided.size > 0) this.#avoided.delete(placeOf(target));
   }

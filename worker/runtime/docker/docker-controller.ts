@@ -37,7 +37,6 @@ export class DockerController implements TaskController {
   #failure: SwarmError | undefined;
   /** The main container has exited, and the task waits for its sidecars. */
   #isEnding = false;
-  /** The task is fully cleaned up. */
   #removed = false;
 
   constructor(task: Task, scope: TemplateScope, given: ControllerContext, modules: DockerModules) {

@@ -22,7 +22,6 @@ const FIRST_OUTPUT_BYTES = 1024;
 
 export interface DockerExecParts {
   readonly exec: Docker.Exec;
-  /** The hijacked connection to the command. */
   readonly stream: Duplex;
   readonly containerId: string;
   readonly hasTerminal: boolean;

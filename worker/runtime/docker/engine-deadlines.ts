@@ -4,7 +4,6 @@ import type { Clock } from "../../../lib/clock.ts";
 import { Interruption } from "../../../proto/generated.ts";
 import { interrupted } from "../interruption.ts";
 
-/** Timeout for a read-only request. */
 const READ_MS = 60_000;
 /** Timeout for a modifying request, which may wait for a volume plugin or populate a new volume. */
 const CHANGE_MS = 180_000;

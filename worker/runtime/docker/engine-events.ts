@@ -89,7 +89,6 @@ export class EngineEvents {
     return this.#connected;
   }
 
-  /** How many streams have started so far. */
   get connections(): number {
     return this.#connections;
   }

@@ -26,7 +26,6 @@ const HUNG_PINGS = 2;
 const INFO_PERIOD_MS = 10_000;
 const INFO_TIMEOUT_MS = 30_000;
 
-/** Interval between test containers while they fail. */
 const PROBE_PERIOD_MS = 10_000;
 /** How long a successful test container counts as proof that the engine works. */
 const PROBE_VALID_MS = 30_000;

@@ -55,7 +55,6 @@ export class ExtraRunner {
   readonly #clock: Clock;
   readonly #taskId: string;
   readonly #pauses: DockerModules["pauses"];
-  /** Consecutive failures of the sidecar. */
   #failures = 0;
 
   constructor(

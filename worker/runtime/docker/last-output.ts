@@ -15,7 +15,6 @@ export const KEPT_LINE_BYTES_MAX = 2_048;
 /** How long the report of a failure waits for the engine's log. */
 const READ_TIMEOUT_MS = 2_000;
 
-/** The content of a task's file. */
 interface Kept {
   readonly version: 1;
   /** Whether the log had further lines before these. */

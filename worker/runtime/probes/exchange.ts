@@ -14,7 +14,6 @@ const LATE_MS = 50;
 
 const failed = (reason: string): ProbeResult => ({ kind: "failed", reason });
 
-/** The result if nothing listens. */
 export const REFUSED: ProbeResult = failed(
   `connection refused (nothing listens on the port, or not on ${HOST})`,
 );

@@ -51,7 +51,6 @@ export class ProbedController implements TaskController {
   #live = PASSING;
   /** Monotonic time at which the liveness probe's start period ends. */
   #liveFromMs: number | undefined;
-  /** The inner controller's latest facts. */
   #facts: TaskFacts | null = null;
 
   constructor(task: Task, inner: TaskController, modules: ProbeModules) {

@@ -13,7 +13,6 @@ import type { ProcessTable } from "./process-table.ts";
 
 /** Time between two checks, milliseconds. They find what inotify does not report, and repeat failed mounts. */
 const CHECK_PERIOD_MS = 1_000;
-/** Timeout for a mount, milliseconds. */
 const MOUNT_TIMEOUT_MS = 10_000;
 
 export interface CoverModules extends Pick<BaseModules, "clock" | "log"> {

@@ -31,7 +31,6 @@ function entryPoint(): string {
   return fileURLToPath(new URL(name, import.meta.url));
 }
 
-/** The promises of one start. */
 interface Waiting {
   readonly resolve: (launched: Launched) => void;
   readonly reject: (error: SwarmError) => void;

@@ -14,7 +14,6 @@ import { quoted, type CommandLine } from "./sandbox.ts";
 export const SCRIPT = "/usr/bin/script";
 /** The shell that `script` starts; the task's own $SHELL may not exist on the node. */
 const SHELL = "/bin/sh";
-/** The default terminal type, as in Docker. */
 const TERM = "TERM=xterm";
 
 /** The program in front of which {@link withSession} inserts a command, and the inserted command. */

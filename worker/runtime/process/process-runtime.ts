@@ -40,7 +40,6 @@ import { Volumes } from "./volumes.ts";
 
 /** Maximum concurrent starts. More cost the kernel more CPU and gain nothing (docs/benchmarks.md). */
 const STARTS_MAX = 2;
-/** Log bytes kept per task and stream. */
 const LOG_BYTES_MAX = 8 << 20;
 
 export interface ProcessRuntimeOptions {

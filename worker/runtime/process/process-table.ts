@@ -149,7 +149,6 @@ export class ProcessTable {
     return this.#entries.get(taskId)?.end ?? null;
   }
 
-  /** Whether the task was ever started here. */
   has(taskId: string): boolean {
     return this.#entries.has(taskId);
   }

@@ -5,7 +5,6 @@ import { isErrnoException } from "../../../lib/errno.ts";
 import { NO_ATTRS, type LogLine, type LogRead } from "../runtime.ts";
 import type { StreamName, TaskLog, LogMark } from "./task-log.ts";
 
-/** Bytes read at once. */
 export const CHUNK_BYTES = 65_536;
 /** Longer lines are split. */
 const LINE_BYTES_MAX = 65_536;

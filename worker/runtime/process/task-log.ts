@@ -103,7 +103,6 @@ export class TaskLog {
   readonly #listeners = new Set<(mark: LogMark | null) => void>();
   readonly #sizes = { stdout: 0, stderr: 0 };
   readonly #starts = { stdout: 0, stderr: 0 };
-  /** Number of marks in the file. */
   #marks: number;
   #window: Cancel | null = null;
   #trimming = false;
@@ -184,7 +183,6 @@ export class TaskLog {
     for (const listener of this.#listeners) listener(null);
   }
 
-  /** Stops marking. */
   close(): void {
     this.#window?.();
     this.#window = null;

@@ -40,7 +40,6 @@ class PortRecords {
     }
   }
 
-  /** Ids of the tasks that have ports. */
   tasks(): readonly string[] {
     return [...this.#ports.keys()];
   }
@@ -141,7 +140,6 @@ export class TaskPorts {
     this.#taken = new Set(all.map(({ publishedPort }) => publishedPort));
   }
 
-  /** Ids of the tasks that have ports. */
   tasks(): readonly string[] {
     return this.#records.tasks();
   }

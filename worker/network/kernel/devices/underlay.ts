@@ -20,7 +20,6 @@ export interface HostState {
   readonly defaultRoutes: readonly { readonly dev?: string }[];
 }
 
-/** The initial state, before the first read. */
 export const NO_HOST_STATE: HostState = { addresses: [], defaultRoutes: [] };
 
 /** Runs `ip` show commands; returns the list that each prints. */

@@ -11,7 +11,6 @@ const TO_HOST_TABLE = 83;
 const SETTINGS = "/proc/sys/net";
 const BATCH = ["-oneline", "-force", "-batch", "-"];
 
-/** A required setting of a namespace. */
 interface Fact {
   readonly part: KernelPart;
   readonly name: string;

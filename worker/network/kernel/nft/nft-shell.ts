@@ -8,7 +8,6 @@ import { TOOL_ENV, type Tools } from "../tools.ts";
 const LINE_MAX = 16_384;
 /** Maximum lines per `nft` process, which keeps each in its history: about 0.5 kB per rule change. */
 const LINES_MAX = 1_000;
-/** Timeout of a transaction, milliseconds. */
 const ANSWER_MS = 10_000;
 /** A harmless command; its output shows that the commands before it are done. */
 const MARKER = "describe tcp dport";

@@ -11,7 +11,6 @@ export interface Rules {
   readonly chains: ReadonlyMap<string, Spread>;
 }
 
-/** Distributes connections over backends. */
 export interface Spread {
   /** Protocol of a published port; null if all protocols and ports go to the task. */
   readonly protocol: Protocol | null;

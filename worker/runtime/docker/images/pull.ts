@@ -14,7 +14,6 @@ export const STALL_LIMIT_MS = 120_000;
 const UNPACK_LIMIT_MS = 300_000;
 const CHECK_PERIOD_MS = 5_000;
 
-/** One line of the engine's progress report. */
 interface Progress {
   readonly error?: string;
   /** The layer. */
