@@ -1,3 +1,4 @@
+import type { Api } from "../../../client/api.ts";
 import { pushImage } from "../../../client/calls/images.ts";
 import { listImages } from "../../../client/calls/inventory.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -9,6 +10,7 @@ import { boolFlag, listFlag } from "../../flags/option.ts";
 import { IMAGE_LISTING, imageRows } from "../../render/data-rows.ts";
 import { renderListing, type ListOptions } from "../../render/listing.ts";
 import { readNodeNames } from "../../../client/calls/nodes.ts";
+import type { NodeImage, SwarmImages } from "../../../contract/api/data-types.ts";
 
 interface PushFlags {
   readonly fromNodes?: boolean;
@@ -21,6 +23,18 @@ export function addImageCommands(image: SwarmCommand, context: Context): void {
   addPush(image, context);
 }
 
+/** The name finds only the nodes that have this tag. The others keep their copies as `NAME:skep-ID`. */
+async function listCopies(api: Api, name: string | undefined): Promise<SwarmImages> {
+  const named = await listImages(api, name);
+  if (name === undefined || named.Images.length === 0) return named;
+  const all = await listImages(api);
+  const ids = new Set(named.Images.map(({ ID }) => ID));
+  const isListed = ({ ID, NodeID }: NodeImage): boolean =>
+    named.Images.some((one) => one.ID === ID && one.NodeID === NodeID);
+  const copies = all.Images.filter((image) => ids.has(image.ID) && !isListed(image));
+  return { ...all, Images: [...named.Images, ...copies] };
+}
+
 function addLs(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("ls")
@@ -31,7 +45,7 @@ function addLs(parent: SwarmCommand, context: Context): void {
     async (name: string | undefined, flags: ListOptions) => {
       const api = await apiOf(command, context);
       const [{ Images, SkippedNodes }, nameOf] = await Promise.all([
-        listImages(api, name),
+        listCopies(api, name),
         readNodeNames(api),
       ]);
       const rows = imageRows(Images, nameOf, context.clock.now());
