@@ -82,6 +82,31 @@ describe("service history", () => {
     assert.equal(row?.["Changes"], "Configs./app.conf v1 → v2, Mounts./data.Source old → new");
   });
 
+  it("shows durations with their units, and other numbers as they are", () => {
+    const spec = (seconds: number, StopGracePeriod?: number) => ({
+      ...revision(1, "web", ""),
+      Spec: {
+        Name: "web",
+        Labels: { StopGracePeriod: `${seconds}` },
+        TaskTemplate: {
+          ContainerSpec: {
+            StopGracePeriod,
+            Healthcheck: { Interval: seconds * 1e9, Retries: seconds },
+          },
+        },
+        UpdateConfig: { Parallelism: 1, MaxFailureRatio: 0, Delay: seconds * 1e9 },
+      },
+    });
+    const [, row] = revisionRows([spec(5), spec(90, 250e6)], new Map(), NOW);
+    assert.deepEqual(String(row?.["Changes"]).split(", "), [
+      "Labels.StopGracePeriod 5 → 90",
+      "Healthcheck.Interval 5s → 1m30s",
+      "Healthcheck.Retries 5 → 90",
+      "StopGracePeriod 250ms",
+      "UpdateConfig.Delay 5s → 1m30s",
+    ]);
+  });
+
   it("summarises differences without the values of variables", () => {
     const before = {
       Labels: { a: "1" },
