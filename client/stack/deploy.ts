@@ -83,9 +83,12 @@ async function carryOut(work: StackWork, prepared: Prepared): Promise<readonly D
   const { stack } = prepared;
   await createNetworks(work, prepared);
   const versions = await writeVersions(work, stack, prepared.versions);
+  // Recorded before any service changes, so that a deployment that fails halfway can be rolled back.
   const previous = await recordPrevious(work, prepared);
   const pruned = removedBy(prepared);
   const specs = prepared.services.map(({ spec }) => spec);
+  // Only services whose port or storage is needed are removed early. The others are pruned after
+  // all writes have succeeded, so a failed deployment leaves them running.
   const first = inTheWayOf(specs, pruned, prepared.present);
   await removeServices(work, first);
   const deployed = await writeAll(work, prepared, versions);
@@ -93,6 +96,7 @@ async function carryOut(work: StackWork, prepared: Prepared): Promise<readonly D
     work,
     pruned.filter((service) => !first.includes(service)),
   );
+  // Old secrets and configs go last, except those that a rollback would need.
   await removeOldVersions(
     work.api,
     stack,

@@ -121,10 +121,13 @@ export class VolumeStep {
   }
 
   async #prepare(): Promise<void> {
+    // Refuse before anything is sent. Until the commit, only the incoming volume is written.
     await this.#mustBeWritable();
+    // What an interrupted transfer has left there must not mix with the new data.
     await this.#store.remove(this.#incoming, this.#signal);
     await this.#store.create(this.#incoming, {}, this.#signal);
     const incoming = await this.#pathOf(this.#incoming);
+    // The old data stays until the commit, so the disk needs room for both.
     const { bavail, bsize } = await statfs(incoming);
     const needed = Math.ceil(this.#work.neededBytes * (1 + SPARE_SHARE)) + SPARE_BYTES;
     if (bavail * bsize < needed) {
@@ -189,12 +192,17 @@ export class VolumeStep {
   /** Replaces the volume's data with the new data. Lists the volume that now holds the old data, if any. */
   async #commit(): Promise<AccessOutput> {
     const incoming = await this.#pathOf(this.#incoming);
+    // Flush first: after a power failure, the volume must not have a partial copy under its name.
     await this.#sync(incoming);
+    // Check again: a container may have mounted or filled the volume during the transfer.
     await this.#mustBeWritable();
     const [store, signal, name] = [this.#store, this.#signal, this.#name];
     await store.create(name, this.#work.labels, signal);
     const volume = { name, path: await this.#pathOf(name) };
+    // The note precedes the swap, so that the new data never appears with the old generation.
     await writeNote(volume.path, FILLED, this.#work.generation);
+    // The swap is the commit: the volume has all of the old data or all of the new.
+    // The old data is deleted only afterwards, and only on request.
     const replaced = await swapData(volume, incoming, this.#clock.now(), { store, signal });
     const isKept = replaced !== "" && !this.#work.dropReplaced;
     if (replaced !== "" && !isKept) await store.remove(replaced, signal);

@@ -23,7 +23,10 @@ export function checkVolume(
   { driver, options, labels }: VolumeSettings,
 ): void {
   const { team, teamId: own = "", owners = {} } = task.volumeAccess ?? {};
+  // The owner is the team in the leader's record, or else the one in the volume's labels.
+  // A label with the team's name counts only without one with an id, since a new team may reuse a name.
   const labelled = labels[TEAM_ID_LABEL] ?? (labels[TEAM_LABEL] === team ? own : "");
+  // A volume that refers to a directory or disk gives access to the node's files, whoever owns it.
   const isDevice =
     Boolean(options["device"]) && isOnDisk({ driver, fileSystem: options["type"] ?? "" });
   const why = mountRefusal(task, mount, {

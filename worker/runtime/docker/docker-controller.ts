@@ -219,12 +219,15 @@ export class DockerController implements TaskController {
   /** Each container has its own grace period, so that a sidecar that ignores its signal gets no database killed. */
   async #stop(signal: AbortSignal, graceNs?: number): Promise<void> {
     using _ = await this.#modules.pauses?.exclude(this.#task.id, signal);
+    // The order is decided first, while the containers still have the connections that it depends on.
+    // Without a grace period no order matters: everything is killed.
     const last = graceNs === 0 ? [] : await this.#sidecarsToStopLast(signal);
     // The main container's hooks may need all sidecars.
     await this.#main.beforeStop(signal, graceNs);
     for (const extra of this.#extras.filter((one) => !last.includes(one)).toReversed())
       await extra.stop(signal, graceNs === 0 ? 0 : undefined);
     for (const step of this.#steps) await step.releaseVolumes(signal);
+    // The remaining sidecars serve the main container until it has stopped.
     await this.#main.stop(signal, graceNs);
     for (const sidecar of last.toReversed()) await sidecar.stop(signal);
   }

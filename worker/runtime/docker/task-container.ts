@@ -145,6 +145,7 @@ export class TaskContainer {
   }
 
   async stop(signal: AbortSignal, graceNs?: number): Promise<void> {
+    // Set before the first wait, so that the exit is not mistaken for a stop by the engine.
     this.#stopping = true;
     using _ = await this.#modules.pauses?.exclude(this.#task.id, signal);
     await this.beforeStop(signal, graceNs);
@@ -153,6 +154,8 @@ export class TaskContainer {
     try {
       await this.#modules.stops.run(this.#task.id, stop, signal);
     } catch (error) {
+      // A container that is gone or does not run counts as stopped, so a stop can be repeated.
+      // After any other error it may still run, and must not be marked as ended.
       if (!isSwarmError(error, "not-found", "failed-precondition")) throw error;
       if (error.code === "failed-precondition") await this.#deleteUnstarted(signal);
     }

@@ -58,6 +58,7 @@ export class EngineVolumeStore implements VolumeStore {
 
   /** Containers of ended tasks are kept for their logs. They would block the removal, so they are removed too. */
   async remove(name: string, signal: AbortSignal): Promise<void> {
+    // A container that still runs, or that is not a task's, is never removed for a volume.
     const ended = (await this.#containers(name, signal)).filter(
       (one) => hasEnded(one) && TASK_ID_LABEL in one.Labels,
     );
@@ -65,6 +66,7 @@ export class EngineVolumeStore implements VolumeStore {
       ...ended.map(({ Id }) => this.#docker.getContainer(Id)),
       this.#docker.getVolume(name),
     ];
+    // Nothing is forced: the engine refuses to remove the volume while any other container has it.
     for (const object of removals) await engineCallIfFound(() => object.remove(), signal);
   }
 

@@ -110,6 +110,7 @@ export class ProcessTable {
     await this.#leftovers.endAll(({ taskId }) => taskId === "");
     const marked = await findMarked(this.#options.worker);
     endLostCommands(marked);
+    // Records come before marks: they also tell of processes that have ended since, and so of their exit status.
     for (const name of readdirSync(join(this.#options.dir, "records"))) {
       if (!name.endsWith(".json")) continue;
       const taskId = name.slice(0, -".json".length);
@@ -237,8 +238,11 @@ export class ProcessTable {
   #take(record: ProcessRecord): void {
     const entry = entryOf(record);
     this.#entries.set(record.taskId, entry);
+    // A pid alone identifies nothing: pids are reused within a boot, and start times recur after a reboot.
+    // Only a process that matches in all three is adopted, and so ever signalled as this task.
     const alive = record.bootId === this.#boot && isAlive(record.pid, record.startTime);
     if (!alive || readEnd(this.#exitPath(record.taskId)) !== null) {
+      // The task has ended, and keeps its entry, so that `start` never runs it a second time.
       entry.isEnding = true;
       entry.settle(readEnd(this.#exitPath(record.taskId)) ?? UNKNOWN_END);
       this.#onEnded(record.taskId);
