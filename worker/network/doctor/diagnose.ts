@@ -5,6 +5,7 @@ import {
   PRIVATE_MOUNTS_REMEDY,
 } from "../../../contract/engine-mounts.ts";
 import type { ConditionReason } from "../../../contract/node-conditions.ts";
+import { groupBy } from "../../../lib/group-by.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   FindingLevel,
@@ -254,13 +255,7 @@ type Paths = readonly [MeasuredPath, ...MeasuredPath[]];
 
 /** The paths grouped by node: a fault on one path to a node usually affects all of them. */
 function byNode(measured: readonly MeasuredPath[]): readonly Paths[] {
-  const groups = new Map<string, Paths>();
-  for (const one of measured) {
-    const { nodeId } = one.path;
-    const group = groups.get(nodeId);
-    groups.set(nodeId, group ? [...group, one] : [one]);
-  }
-  return [...groups.values()];
+  return [...groupBy(measured, ({ path }) => path.nodeId).values()];
 }
 
 function networksOf(measured: readonly MeasuredPath[]): string {

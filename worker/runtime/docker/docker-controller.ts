@@ -219,8 +219,8 @@ export class DockerController implements TaskController {
   /** Each container has its own grace period, so that a sidecar that ignores its signal gets no database killed. */
   async #stop(signal: AbortSignal, graceNs?: number): Promise<void> {
     using _ = await this.#modules.pauses?.exclude(this.#task.id, signal);
-    // The order is decided first, while the containers still have the connections that it depends on.
-    // Without a grace period no order matters: everything is killed.
+    // The order is decided first, because it depends on sockets that the containers close as they stop.
+    // Without a grace period, everything is killed, and the main container goes last.
     const last = graceNs === 0 ? [] : await this.#sidecarsToStopLast(signal);
     // The main container's hooks may need all sidecars.
     await this.#main.beforeStop(signal, graceNs);
