@@ -210,7 +210,6 @@ export function refuseOtherHost(command: Command): void {
   throw new UsageError(command as SwarmCommand, text, EXIT_BAD_FLAG);
 }
 
-/** Whether `error` only signals that the help or the version was printed. */
 export function isHelpShown(error: unknown): boolean {
   return error instanceof CommanderError && error.exitCode === 0;
 }

@@ -3,7 +3,6 @@ import { sleep } from "../lib/clock.ts";
 import { isSwarmError } from "../lib/errors.ts";
 import type { Caller } from "../proto/call.ts";
 
-/** Delay before connecting again to a broker that went away. */
 const RETRY_MS = 500;
 /** Retry delay for a manager that does not implement the service. */
 const UNIMPLEMENTED_RETRY_MS = 60_000;

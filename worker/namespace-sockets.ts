@@ -8,7 +8,6 @@ import type { HostPort } from "../lib/host-port.ts";
 import { spawn } from "../lib/spawn.ts";
 import type { Sockets } from "./sockets.ts";
 
-/** How long an idle helper is kept, milliseconds. */
 const HELPER_IDLE_MS = 30_000;
 /** Timeout of the helper's connection attempts, milliseconds. */
 const CONNECT_MAX_MS = 10_000;

@@ -158,7 +158,6 @@ export class Worker {
     return this.#cloneMark.isSet;
   }
 
-  /** For how long the worker has had no session with a leader. */
   get disconnectedMs(): number {
     const nowMs = this.#modules.clock.monotonic();
     return nowMs - (this.#disconnectedAtMs ?? nowMs);

@@ -1,7 +1,6 @@
 import type { Command, Option } from "commander";
 import type { ConnectionFlags } from "../connection.ts";
 
-/** A word that the shell may offer, with a short description. */
 export interface Candidate {
   readonly word: string;
   readonly about: string;

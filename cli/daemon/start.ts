@@ -13,7 +13,6 @@ const START_DEADLINE_MS = 60_000;
 
 const POLL_PERIOD_MS = 50;
 
-/** Deadline for a swarmd to exit after it was told to stop. */
 const STOP_DEADLINE_MS = 10_000;
 
 const LOG_TAIL_LINES = 10;

@@ -1,7 +1,6 @@
 import { PORT_MAX } from "../../lib/host-port.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 
-/** A local port that is forwarded to a port of a task. */
 export interface Forward {
   readonly host: string;
   /** 0 means any free port. */

@@ -57,7 +57,6 @@ export function textFlag(name: string, description: string, kind = "string"): Op
   return valueFlag(name, kind, description, (text) => text);
 }
 
-/** A flag that may be repeated, with string values. */
 export function listFlag(name: string, description: string, kind = "list"): Option {
   return repeatedFlag(name, kind, description, (text) => text);
 }

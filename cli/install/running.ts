@@ -16,7 +16,6 @@ export interface MachineFlags {
 /** Whether systemd runs this machine (sd_booted(3)). */
 const SYSTEMD_RUNS = "/run/systemd/system";
 
-/** How long `install` waits for swarmd to answer. */
 const ANSWER_DEADLINE_MS = 30_000;
 
 const POLL_PERIOD_MS = 100;

@@ -26,7 +26,6 @@ export interface WatchOptions {
   readonly placementPatienceMs?: number;
 }
 
-/** Exit status when a service fits on no node. */
 export const EXIT_UNPLACEABLE = 2;
 
 export class Unplaceable extends SwarmError {

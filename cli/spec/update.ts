@@ -32,7 +32,6 @@ import {
 import type { UpdateFlags } from "./service-flags.ts";
 import { applyShared } from "./shared.ts";
 
-/** The objects that the flags name, looked up through the API. */
 export interface UpdateLookups {
   readonly secretsAdd: readonly SecretReference[];
   readonly configsAdd: readonly ConfigReference[];

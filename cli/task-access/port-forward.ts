@@ -11,7 +11,6 @@ const CONNECTIONS_MAX = 512;
 
 export interface ForwardModules {
   readonly dial: (port: number, signal: AbortSignal) => Promise<Duplex>;
-  /** Called for each port that is being listened on. */
   readonly onListening: (forward: Forward, local: number) => void;
   /** Called for each connection that failed. The others continue. */
   readonly onFailure: (message: string) => void;

@@ -17,7 +17,6 @@ import { LogTail } from "./log.ts";
 import { listen, Screen } from "./screen.ts";
 import { UsageMeter } from "./usage.ts";
 
-/** How often usage and durations are drawn again, milliseconds. */
 const REDRAW_MS = 1_000;
 
 /** How long one snapshot waits for the usage of tasks, milliseconds: two samples are a second apart. */

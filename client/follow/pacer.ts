@@ -49,7 +49,6 @@ export class Pacer {
     this.#hasFailed = true;
   }
 
-  /** Requests a refresh that starts after this call. */
   request(): void {
     const { clock, signal } = this.#modules;
     this.#isDue = true;

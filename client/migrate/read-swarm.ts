@@ -42,7 +42,6 @@ export async function swarmNetworks(manager: Api): Promise<readonly Network[]> {
   return all.filter(({ Scope }) => Scope === "swarm");
 }
 
-/** The networks that a container is connected to, by name. */
 export async function endpointsOf(
   engine: Api,
   id: string,

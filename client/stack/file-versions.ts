@@ -202,7 +202,6 @@ export async function removeOldVersions(
     await send(api, `DELETE /${kind}/:id`, { id }).catch(onCode(undefined, "invalid", "not-found"));
 }
 
-/** Ids of the secrets and configs in the specs. */
 function filesUsedBy(specs: readonly ServiceSpec[]): ReadonlySet<string> {
   const used = new Set<string>();
   for (const { Secrets = [], Configs = [] } of specs.flatMap(containerSpecs)) {

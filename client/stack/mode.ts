@@ -9,7 +9,6 @@ import type { Stack } from "../compose/load.ts";
 
 const isCompose = ({ Spec }: Service): boolean => Spec.Labels?.[COMPOSE_LABEL] === "true";
 
-/** The names of the stacks that are in Compose mode. */
 export async function composeStacks(api: Api): Promise<ReadonlySet<string>> {
   const services = await listServices(api, { label: [`${COMPOSE_LABEL}=true`] }, false);
   return new Set(services.filter(isCompose).map(({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? ""));

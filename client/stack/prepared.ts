@@ -10,7 +10,6 @@ import type { Absorbed } from "./absorbed.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
 import type { StackObjects } from "./stack-objects.ts";
 
-/** A service of a stack, ready to be written. */
 export interface PreparedService {
   readonly name: string;
   /** It names secrets and configs as the files do, without their versions. */

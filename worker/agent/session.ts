@@ -36,7 +36,6 @@ import type { Assignments } from "./assignments.ts";
 import type { Reporter } from "./reporter.ts";
 import type { TaskSet } from "./task-set.ts";
 
-/** How long a manager may take to accept a connection. */
 const CONNECT_TIMEOUT_MS = 5_000;
 /** How long a registration may queue at a busy leader. Giving up would waste the TLS handshake. */
 const ADMISSION_TIMEOUT_MS = 60_000;

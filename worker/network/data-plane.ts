@@ -70,7 +70,6 @@ export interface Inspection {
   readonly hosts: readonly { readonly place: string; readonly facts: HostNetworkFacts }[];
 }
 
-/** The inspection result of a node that configures nothing. */
 export const NOTHING_FOUND: Inspection = {
   lacks: "",
   found: [],

@@ -28,7 +28,6 @@ export class Detours {
     this.#nodeId = nodeId;
   }
 
-  /** Takes the managers' maps and their changes since the last call. */
   route({ maps, deltas }: RoutedMaps, silent: readonly SilentPath[]): RoutedMaps {
     const before = this.#avoided;
     this.#avoided = new Map();

@@ -26,9 +26,7 @@ import type { SavedMaps } from "./maps-file.ts";
 import { Overlays, type OverlayDelta, type OverlayMaps } from "./overlays.ts";
 import { Settling, type AskLeader } from "./settling.ts";
 
-/** Maximum time that a task waits until its networks are set up on this node. */
 export const JOIN_MAX_MS = 30_000;
-/** Minimum interval between two writes of the maps to disk. */
 const SAVE_PERIOD_MS = 1_000;
 /** Maximum share of time spent on these writes: large maps are written less often. */
 const SAVING_SHARE_MAX = 0.02;

@@ -1,4 +1,3 @@
-/** Maximum length of the health check output quoted in a task's status. */
 const OUTPUT_CHARS_MAX = 200;
 
 /** Replaces the output of a command that has secrets in its environment, since viewers can read a task's status. */

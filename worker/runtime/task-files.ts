@@ -125,7 +125,6 @@ export class TaskFileDir {
     this.#dir = dir;
   }
 
-  /** Ids of the tasks that have files here. */
   tasks(): readonly string[] {
     return existsSync(this.#dir) ? readdirSync(this.#dir) : [];
   }

@@ -7,7 +7,6 @@ import type { NodeNetwork } from "../network/node-network.ts";
 import type { AccessibleTasks } from "./answer.ts";
 import { measureTasks } from "./measure-tasks.ts";
 
-/** How long the runtime may take to measure the tasks of one request. */
 const MEASURE_LIMIT_MS = 5_000;
 
 type Measured = Pick<HeartbeatRequest, "samples" | "connections">;

@@ -5,14 +5,12 @@ import { messageOf } from "../../lib/errors.ts";
 import type { CsiNodeInfo } from "../../proto/generated.ts";
 import type { NodeDriver, NodeDrivers } from "./node-driver.ts";
 
-/** Timeout for a driver's node info, for which the node's registration waits. */
 const INFO_TIMEOUT_MS = 2_000;
 
 export interface CsiInfoModules extends Pick<BaseModules, "clock" | "log"> {
   readonly drivers: NodeDrivers;
 }
 
-/** The node information reported by its CSI drivers. */
 export class CsiInfo {
   readonly #modules: CsiInfoModules;
   /** Why drivers did not answer the last call; each reason is logged once. */

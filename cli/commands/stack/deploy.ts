@@ -14,7 +14,6 @@ export function addSourceFlags(command: SwarmCommand): SwarmCommand {
   );
 }
 
-/** Adds the flags that say which parts of the files take effect. */
 export function addReadingFlags(command: SwarmCommand): SwarmCommand {
   return command.addOptions(
     boolFlag(

@@ -11,7 +11,6 @@ async function isConnected(move: Migration, one: AttachedContainer): Promise<boo
   return endpoints && one.network in endpoints;
 }
 
-/** Disconnects them from the networks of the old swarm. */
 export async function disconnectContainers(move: Migration): Promise<void> {
   for (const one of move.snapshot.containers) {
     if (!(await isConnected(move, one))) continue;

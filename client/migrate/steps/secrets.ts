@@ -110,7 +110,6 @@ async function readBatch(
   }
 }
 
-/** Reads the values of the snapshot's secrets into memory. */
 export async function readSecrets(move: Migration): Promise<void> {
   for (const [name, file] of Object.entries(move.record.settings.secretFiles))
     move.secrets.set(name, (await move.work.readFile(file)).toString("base64"));

@@ -25,7 +25,6 @@ const SCRIPTS_MAX = 16;
 export const ENGINE_MAX_MS = 120_000;
 /** Time between two checks for the namespace: the container's program may start soon after it exists. */
 const NAMESPACE_CHECK_MS = 2;
-/** Maximum time between two checks for an interface, milliseconds. */
 const INTERFACE_CHECK_MAX_MS = 250;
 const INGRESS_DEVICE = "ingress";
 /** Default routes with a greater metric than those of the engine are used only if it has set none. */

@@ -22,7 +22,6 @@ import {
 
 /** Maximum time for a call, milliseconds; systemd may have to start the process first. */
 const CALL_MAX_MS = 20_000;
-/** Timeout for a process to exit after it was asked to, milliseconds. */
 const EXIT_MAX_MS = 6_000;
 const NEVER = new AbortController().signal;
 

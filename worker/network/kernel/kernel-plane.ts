@@ -40,7 +40,6 @@ import { FabricParts, HostParts, type PartsModules } from "./parts.ts";
 import type { Reconciler } from "./reconciler.ts";
 import { taskInterfaces } from "./task-interfaces.ts";
 
-/** Interval between comparisons of the kernel with the maps, milliseconds. */
 const RECONCILE_MS = 10_000;
 /**
  * Maximum share of time spent on the periodic comparisons of one part of the configuration. On a large network they run
@@ -49,7 +48,6 @@ const RECONCILE_MS = 10_000;
 const COMPARING_SHARE_MAX = 0.02;
 /** Delay of the comparison after something has ended or may have changed, milliseconds. */
 const REVIEW_MS = 100;
-/** Delay before a failed change is retried, milliseconds. */
 const RETRY_MS = 1_000;
 /**
  * Maximum time that `follow` waits for the retries of a change that the kernel has refused in part, milliseconds. The

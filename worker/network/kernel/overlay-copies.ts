@@ -3,7 +3,6 @@ import type { LocalOverlay } from "./local-overlay.ts";
 import { OverlayCopy, type ChangedOverlay } from "./overlay-copy.ts";
 import type { OverlaysInUse } from "./reconciler.ts";
 
-/** The data plane's copies of the node's maps. */
 export class OverlayCopies {
   readonly #nodeId: string;
   readonly #hasRelay: boolean;

@@ -46,7 +46,6 @@ export interface HostPartsOptions {
   /** The present fabric. */
   readonly fabric: () => Fabric | undefined;
   readonly mtuOf: (overlay: LocalOverlay) => number;
-  /** Called when a part has ended by itself. */
   readonly onLost: () => void;
 }
 

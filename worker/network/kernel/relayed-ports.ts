@@ -56,7 +56,6 @@ export class RelayedPorts implements Reconciler {
     return this.#ports.heldClients;
   }
 
-  /** How many connections it has routed to each service. */
   get connections(): ServedPorts["connections"] {
     return this.#ports.connections;
   }

@@ -4,10 +4,8 @@ import { unavailable } from "../../../lib/errors.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
 import { spawn } from "../../../lib/spawn.ts";
 
-/** Time after which a program is killed, milliseconds. */
 const TOOL_TIMEOUT_MS = 10_000;
 const WAITING_MAX = 10_000;
-/** Maximum length of a program's error output in an error message, characters. */
 const FAILURE_MAX = 500;
 /** Marks the end of a program's output on either stream; no program prints it. */
 const END = "\x01";

@@ -65,7 +65,6 @@ function isRange(subnet: string): boolean {
   return /^[\d.]+\/\d+$|^[\da-f:]+:[\da-f:.]*\/\d+$/.test(subnet) && !subnet.startsWith("fe80:");
 }
 
-/** The address ranges in use on this node now. */
 export async function readUsedSubnets(
   tools: Tools,
   dockerHost: string,

@@ -26,7 +26,6 @@ export interface ListenerModules {
 
 /** Open connections: in total, and for each client address. Further ones are closed at once. */
 const CONNECTIONS_MAX = { all: 1_000, each: 50 };
-/** Timeout for receiving and answering the next query on a connection. */
 const CONNECTION_IDLE_MS = 10_000;
 /** Maximum bytes queued for sending by UDP; further responses are dropped, as UDP allows. */
 const UDP_QUEUE_BYTES_MAX = 1 << 20;

@@ -10,7 +10,6 @@ import type { PublishedPort } from "./published-ports.ts";
 const HELD_MAX = 1_000;
 /** How long a client waits for a task, milliseconds. Then it is refused. */
 export const HOLD_MAX_MS = 60_000;
-/** Minimum interval between two warnings that clients are refused, milliseconds. */
 const WARN_EVERY_MS = 60_000;
 
 type Port = Pick<PublishedPort, "serviceId" | "protocol" | "port">;
@@ -21,7 +20,6 @@ interface HeldClient {
   readonly proceed: () => void;
 }
 
-/** Clients of published ports that wait until a task serves. */
 export class HeldClients {
   readonly #clock: Clock;
   readonly #log: Logger;

@@ -4,7 +4,6 @@ import type { Logger } from "../../../lib/log.ts";
 
 /** Time that open connections have to end when the node stops serving, milliseconds. */
 const DRAIN_MAX_MS = 500;
-/** Minimum interval between two warnings that the limit is reached, milliseconds. */
 const WARN_EVERY_MS = 60_000;
 
 export interface OpenConnection {

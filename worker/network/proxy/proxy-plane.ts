@@ -51,7 +51,6 @@ export class ProxyPlane implements DataPlane {
   readonly #ports: ServedPorts;
   readonly #modules: ProxyPlaneModules;
   #services: Overlay["services"] = new Map();
-  /** Cancels the next check of the node's addresses. */
   #cancel: Cancel = () => {};
 
   constructor(options: ProxyPlaneOptions, modules: ProxyPlaneModules) {

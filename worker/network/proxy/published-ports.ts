@@ -128,7 +128,6 @@ export function publishedPorts(
   return ports;
 }
 
-/** Whether a node has the ingress network in its kernel. */
 export function hasOverlays(node: OverlayNode | undefined): boolean {
   return node !== undefined && node.address !== "";
 }

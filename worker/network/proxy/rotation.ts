@@ -57,7 +57,6 @@ export class Rotation {
     if (!isCountedThere) this.#connections++;
   }
 
-  /** Whether the target is still in the rotation. */
   has({ taskId, host, port }: Target): boolean {
     return this.#targets.some(
       (one) => one.taskId === taskId && one.port === port && one.host === host,
@@ -88,7 +87,6 @@ export class Rotation {
     return this.#targets[lastResort];
   }
 
-  /** Called when the target could not be reached. */
   avoid(target: Target): void {
     if (this.has(target)) this.#avoided.set(placeOf(target), this.#clock.monotonic() + AVOIDED_MS);
   }

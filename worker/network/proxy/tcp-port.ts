@@ -57,7 +57,6 @@ export class TcpPort implements PortServer {
     void this.#headerFor(client).then((header) => this.#connect(client, header, new Set()));
   }
 
-  /** The bytes to send to a task before the client's data. */
   async #headerFor(client: Socket): Promise<Buffer> {
     const { header, mayHaveHeader } = this.#options;
     const { remoteAddress, remotePort, localAddress, localPort } = client;

@@ -10,7 +10,6 @@ import { ALL_SUBJECTS, type EngineEvents } from "./engine-events.ts";
 /** Events in which a container gets an address. */
 const ARRIVALS: ReadonlySet<string> = new Set(["create", "connect"]);
 
-/** Maximum list attempts while the listed containers keep disappearing. */
 const LISTS_MAX = 5;
 
 /** A container with an address on an overlay, running or not. */

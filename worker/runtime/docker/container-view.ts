@@ -144,7 +144,6 @@ export class ContainerView {
     }
   }
 
-  /** Sends the engine a request about the container. */
   call<T>(call: (container: Docker.Container) => Promise<T>, signal: AbortSignal): Promise<T> {
     return engineCall(() => call(this.#modules.docker.getContainer(this.#name)), signal);
   }

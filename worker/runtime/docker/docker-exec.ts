@@ -9,7 +9,6 @@ import { engineCall } from "./engine-client.ts";
 
 /** Far more than the engine sends in one frame. */
 const FRAME_BYTES_MAX = 16 << 20;
-/** How often the engine is asked about the state of a command. */
 const POLL_MS = 20;
 const POLLS_MAX = 500;
 /** Older engines return 126 for a command that does not exist, and write the reason to its output. */

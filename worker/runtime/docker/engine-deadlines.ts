@@ -7,7 +7,6 @@ import { interrupted } from "../interruption.ts";
 const READ_MS = 60_000;
 /** Timeout for a modifying request, which may wait for a volume plugin or populate a new volume. */
 const CHANGE_MS = 180_000;
-/** Timeout for a request that sends or fetches a whole image. */
 const TRANSFER_MS = 3_600_000;
 
 /** The fields that are used from a dockerode request. */

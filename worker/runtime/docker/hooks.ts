@@ -16,13 +16,11 @@ import { outputOf } from "./docker-exec.ts";
 import type { DockerModules } from "./docker-modules.ts";
 import { engineCall } from "./engine-client.ts";
 
-/** Maximum time for all post_start hooks of a container. */
 const POST_START_MS_MAX = 600_000;
 /** Minimum time for the pre_stop hooks, however short the grace period is. */
 const PRE_STOP_MS_MIN = 2_000;
 /** How often the engine is asked about a hook that an earlier swarmd has started. */
 const POLL_MS = 200;
-/** The end of a hook's output that its failure quotes. */
 const OUTPUT_CHARS_MAX = 200;
 
 /** The progress of one hook in one run of its container. */

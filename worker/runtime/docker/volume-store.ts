@@ -9,7 +9,6 @@ function hasEnded({ State }: ContainerInfo): boolean {
   return State === "exited" || State === "dead";
 }
 
-/** The anonymous volumes of a task's container, by their names. */
 function anonymousMounts({
   Labels,
   Mounts,

@@ -237,7 +237,6 @@ export class Cgroups {
     }
   }
 
-  /** Ids of the tasks that have a group. */
   tasks(): readonly string[] {
     const bases = new Set(this.#version.controllers.map((name) => this.#dir(name, "")));
     const found = [...bases]

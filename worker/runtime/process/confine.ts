@@ -18,7 +18,6 @@ const STICKY = 0o1000;
 const WRITABLE_BY_OTHERS = 0o022;
 const OPEN_TO_ALL = 0o001;
 
-/** The refusal of an account that no admin has granted. */
 export function ungranted(account: string): SwarmError {
   return new SwarmError(
     "denied",

@@ -51,7 +51,6 @@ export interface Isolation {
   enterMounter(taskId: string): readonly string[];
   /** Disconnects an ended task from its networks: its addresses may be assigned again at any time. */
   leave(taskId: string): Promise<void>;
-  /** Ids of the tasks for which anything was created. */
   tasks(): readonly string[];
   /** Deletes everything that was created for an ended task. */
   remove(taskId: string): Promise<void>;

@@ -26,7 +26,6 @@ import {
 } from "./process-record.ts";
 import type { CommandLine } from "./sandbox.ts";
 
-/** How often processes that are not our children are checked. */
 const ADOPTED_POLL_MS = 500;
 /** An adopted process gets a full check (zombie, reused pid) once in this many polls. */
 const FULL_CHECK_POLLS = 20;
@@ -67,7 +66,6 @@ export interface ProcessTableOptions {
 
 export interface ProcessTableModules extends Pick<BaseModules, "clock" | "log"> {
   readonly launcher: Launcher;
-  /** Called once for every task whose process has ended. */
   readonly onEnded: (taskId: string) => void;
 }
 

@@ -37,7 +37,6 @@ function encode(mark: LogMark): Buffer {
   return bytes;
 }
 
-/** Appends marks to the file at `path`, which only its owner can read. */
 function appendMarks(path: string, marks: readonly LogMark[]): void {
   if (marks.length > 0) appendFileSync(path, Buffer.concat(marks.map(encode)), { mode: 0o600 });
 }
@@ -119,7 +118,6 @@ export class TaskLog {
     this.#marks = marks.length;
   }
 
-  /** Whether the log was deleted and nothing more will come. */
   get removed(): boolean {
     return this.#removed;
   }

@@ -37,7 +37,6 @@ export class TaskLogs {
     return log;
   }
 
-  /** Ids of the tasks that have a log. */
   tasks(): readonly string[] {
     const names = readdirSync(this.#options.dir);
     return [...new Set(names.map((name) => name.slice(0, name.indexOf("."))))];

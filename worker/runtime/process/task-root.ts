@@ -59,7 +59,6 @@ export class TaskRoots {
     return join(this.#dir, taskId, "volumes");
   }
 
-  /** Ids of the tasks that have files here. */
   tasks(): readonly string[] {
     return existsSync(this.#dir) ? readdirSync(this.#dir) : [];
   }

@@ -50,7 +50,6 @@ export function underlayOf(address: string, { addresses, defaultRoutes }: HostSt
   return { device, isLocal: holder !== undefined, mtu: found ?? USUAL_MTU };
 }
 
-/** The current underlay of a node that others reach at `address`. */
 export async function readUnderlay(tools: Tools, address: string): Promise<Underlay> {
   return underlayOf(address, await readHostState(tools));
 }

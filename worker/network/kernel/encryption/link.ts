@@ -14,7 +14,6 @@ const RECORDS_MAX = 2 ** 24;
 const RECORD_BYTES = 2 ** 14;
 /** Time without an answer after which a connection counts as broken, milliseconds. */
 const SILENCE_MS = 3_000;
-/** Minimum interval between two attempts to connect, milliseconds. */
 const RETRY_MS = 500;
 
 export interface RelayPeer {

@@ -42,7 +42,6 @@ const FIRST_ONLY = 0x80;
 /** Minimum payload per segment, bytes. It bounds the number of segments, whatever the headers say. */
 const SEGMENT_MIN = 256;
 
-/** The TCP or UDP header in a datagram. */
 interface Transport {
   readonly protocol: number;
   readonly at: number;

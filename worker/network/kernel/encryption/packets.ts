@@ -40,7 +40,6 @@ export function vniOf(datagram: Datagram): number | undefined {
   return datagram.length < INNER_IP ? undefined : datagram.readUIntBE(VNI_AT, 3);
 }
 
-/** The destination MAC of a datagram that has a VNI, as a number. */
 export function destinationOf(datagram: Datagram): number {
   return datagram.readUIntBE(VXLAN_HEADER, 6);
 }
@@ -90,7 +89,6 @@ export function wrap(all: readonly Carried[], isIpv6: boolean): Buffer {
   return bytes;
 }
 
-/** Reads the datagrams from the chunks of a connection. */
 export class PacketStream {
   #rest: Buffer[] = [];
   #restBytes = 0;

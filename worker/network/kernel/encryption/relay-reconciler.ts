@@ -18,7 +18,6 @@ export interface RelayReconcilerModules extends Pick<BaseModules, "clock" | "log
   readonly tools: Tools;
   readonly tls: RelayTls | undefined;
   readonly mtuOf: (overlay: LocalOverlay) => number;
-  /** Called when the relay has ended by itself. */
   readonly onLost: () => void;
 }
 

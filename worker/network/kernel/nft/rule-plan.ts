@@ -52,7 +52,6 @@ export function planTable(
   return [...emptyTable(table, family), ...batch.commands];
 }
 
-/** Changes one part of the table of `family`. */
 export function planRules(
   before: Rules | undefined,
   after: Rules | undefined,

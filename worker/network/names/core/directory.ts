@@ -12,7 +12,6 @@ export interface Asker {
   readonly isInternal: boolean;
 }
 
-/** All names on the overlays in use on this node. */
 export class Directory {
   /** By network id, in search order. */
   #overlays: ReadonlyMap<string, OverlayNames> = new Map();

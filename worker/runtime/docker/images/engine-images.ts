@@ -31,7 +31,6 @@ import { engineCall, engineCallIfFound } from "../engine-client.ts";
 import { contentDirs, usesContainerd, type StorageInfo } from "../storage-paths.ts";
 import type { ImageRecords } from "./image-records.ts";
 
-/** Maximum number of images whose id pair is cached. */
 const IDS_MAX = 5_000;
 /** How long after a request that was interrupted the engine may still add the tag. */
 const TAG_DELAY_MAX_MS = 60_000;

@@ -8,7 +8,6 @@ import { Interruption } from "../../../../proto/generated.ts";
 import { interrupted } from "../../interruption.ts";
 import { fromEngine } from "../engine-client.ts";
 
-/** Maximum time without progress before a pull fails. */
 export const STALL_LIMIT_MS = 120_000;
 /** The same limit while a layer is being unpacked, which ends with a long wait for the disk. */
 const UNPACK_LIMIT_MS = 300_000;
