@@ -3,7 +3,7 @@ import type { Service, ServiceRequest, ServiceSpec } from "../../contract/api/se
 import type { ServicePlan } from "../../contract/api/skep-types.ts";
 import type { Deployed, ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
-import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { differs, isSameRelease } from "../calls/rollback-target.ts";
 import { createService, isJobSpec, planService } from "../calls/services.ts";
