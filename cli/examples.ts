@@ -3,14 +3,14 @@ export type Example = readonly [line: string, about: string];
 
 /** The first commands that a new user needs, in order. The help of `swarm` begins with them. */
 export const FIRST_STEPS: readonly Example[] = [
-  ["swarm init", "Make this machine the first node of a swarm"],
-  ["swarm join-token worker", "Print the command that adds the next machine"],
   [
-    "swarm service create --name web --replicas 3 --publish 8080:80 nginx",
-    "Run a service: a container image, or plain processes",
+    "swarm node add --init --role manager root@HOST1 root@HOST2 root@HOST3",
+    "Set up machines over SSH, and form a swarm",
   ],
+  ["swarm proxy enable --email ops@example.com", "Serve HTTPS, with Let's Encrypt"],
+  ["swarm up --https web=shop.example.com:8000", "Run the Compose project in this folder"],
   ["swarm ps", "See which tasks run, where, and what is wrong with the others"],
-  ["swarm logs -f web", "Follow the output of a service"],
+  ["swarm dashboard", "See the swarm and its logs in a browser"],
 ];
 
 /** Examples for the help of each command: those that begin with its words. Every command has one. */
@@ -117,6 +117,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm network rm backend", "remove one that no task uses"],
   ["swarm node activate machine4", "give a drained node tasks again"],
   ["swarm node add --label zone=b admin@10.0.0.4 admin@10.0.0.5", "add two workers"],
+  ["swarm node add --yes root@10.0.0.6", "in a script: install Docker Engine if it is missing"],
   ["swarm node add --init --role manager localhost 10.0.0.2 10.0.0.3", "create a swarm of three"],
   ["swarm node drain --wait --deadline 10m machine4", "empty a node before it is switched off"],
   ["swarm node demote machine3", "make a manager a worker"],

@@ -1,10 +1,11 @@
 import type { Api } from "../api.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import type { Labels } from "../../contract/api/types.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { Limit } from "../../lib/limit.ts";
 import { shellWord } from "../../lib/words.ts";
+import { installCommand, installScript, onceInstalled } from "./distribution.ts";
 import { forEach } from "./each.ts";
 import { readFacts } from "./facts.ts";
 import type { Host } from "./host.ts";
@@ -19,7 +20,7 @@ import {
 } from "./membership.ts";
 import { checkOverlays } from "./overlay-check.ts";
 import { packageFor, type Package } from "./package-choice.ts";
-import { setUp } from "./package.ts";
+import { setUp, whenDpkgIsFree } from "./package.ts";
 import {
   hostNotes,
   hostObstacles,
@@ -42,6 +43,8 @@ export interface AddOptions {
   readonly advertiseAddr: string;
   readonly dockerSocket: boolean;
   readonly packages: readonly Package[];
+  /** Without it, no prerequisites are installed. `isNeeded` is false if the hosts can join without them. */
+  readonly mayInstall?: (plan: string, isNeeded: boolean) => Promise<boolean>;
 }
 
 interface Examined {
@@ -86,12 +89,13 @@ async function obstaclesOf(
   ];
 }
 
-/** One host after the other, because ssh may ask the user about each. */
+/** One host after the other, because ssh may ask the user about each. Throws if one cannot join, and says what was `changed`. */
 async function examine(
   work: HostWork,
   hosts: readonly Host[],
   manager: Api | undefined,
   options: AddOptions,
+  changed?: string,
 ): Promise<readonly Examined[]> {
   const examined: Examined[] = [];
   const obstacles: Obstacle[] = [];
@@ -101,13 +105,35 @@ async function examine(
     if (typeof facts === "string") obstacles.push(unreachableHost(host.destination, facts));
     else {
       examined.push({ host, facts });
-      for (const { Subject, Cause, Remedy } of hostNotes(host.destination, facts))
-        work.onWarning(`${Subject}: ${Cause}. Next: ${Remedy}`);
-      obstacles.push(...(await obstaclesOf({ host, facts }, manager, options)));
+      // What no package can fix is refused before any is installed.
+      const expected = options.mayInstall && !changed ? onceInstalled(facts) : facts;
+      obstacles.push(...(await obstaclesOf({ host, facts: expected }, manager, options)));
     }
   }
-  refuseObstacles(obstacles);
+  refuseObstacles(obstacles, changed);
   return examined;
+}
+
+/** Installs the prerequisites that the hosts lack, if that is allowed. Returns whether it has. */
+async function installMissing(
+  work: HostWork,
+  examined: readonly Examined[],
+  { mayInstall }: AddOptions,
+): Promise<boolean> {
+  const lacking = examined.filter(({ facts }) => installCommand(facts) !== "");
+  if (!mayInstall || lacking.length === 0) return false;
+  const plan = lacking.map(({ host, facts }) => `  ${host.destination}: ${installCommand(facts)}`);
+  const isNeeded = lacking.some(({ facts }) => facts.lacksEngine || facts.missingTools.length > 0);
+  if (!(await mayInstall(plan.join("\n"), isNeeded))) {
+    if (!isNeeded) return false;
+    throw failedPrecondition("nothing was changed: the hosts cannot join without these packages");
+  }
+  await forEach(lacking, work.signal, ({ host, facts }) => {
+    work.onStep("installing packages", host.destination);
+    const installing = whenDpkgIsFree(work, host, () => host.run(installScript(facts)));
+    return about(host.destination, installing, "\nNext: install them there, and repeat this");
+  });
+  return true;
 }
 
 async function join(
@@ -146,7 +172,13 @@ export async function addNodes(
   given: Api | undefined,
   options: AddOptions,
 ): Promise<void> {
-  const examined = await examine(work, hosts, given, options);
+  let examined = await examine(work, hosts, given, options);
+  // Some facts could not be read before: those of the engine, and without iproute2 the ports in use.
+  if (await installMissing(work, examined, options))
+    examined = await examine(work, hosts, given, options, "only packages were installed");
+  for (const { host, facts } of examined)
+    for (const { Subject, Cause, Remedy } of hostNotes(host.destination, facts))
+      work.onWarning(`${Subject}: ${Cause}. Next: ${Remedy}`);
   await forEach(examined, work.signal, async (one) => {
     const { destination } = one.host;
     if (one.facts.installation === "none") work.onStep("installing Skep", destination);

@@ -14,6 +14,7 @@ const SCRIPT = `
   echo "data=$(has rsync || printf 'rsync '; tar --version 2>/dev/null | grep -q GNU || printf tar)"
   if [ -e /proc/net/ip_vs ] || modprobe -n ip_vs 2>/dev/null; then echo ipvs=yes; fi
   echo "engine=$(timeout 20 docker info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null)"
+  has docker || has dockerd || echo bare=yes
   mounts=$( ${PRIVATE_MOUNTS_SCRIPT} ); echo "mounts=$mounts"
   echo "machine=$(uname -m)"
   for tool in ${PACKAGE_MANAGERS.join(" ")}; do [ ! -e /usr/bin/$tool ] || echo "manager=$tool"; done
@@ -55,6 +56,7 @@ export async function readFacts(
     missingDataTools: words("data"),
     hasIpvs: fact("ipvs") !== "",
     dockerSwarm: fact("engine"),
+    lacksEngine: fact("bare") !== "",
     hasPrivateMounts: fact("mounts") !== "",
     installation: (fact("installation") || "none") as Installation,
     isMember: fact("member") !== "",

@@ -36,13 +36,15 @@ const DPKG_WAIT_MS = 10 * 60_000;
 const DPKG_POLL_MS = 2_000;
 const DPKG_PROGRESS_MS = 30_000;
 
-/** dpkg does not wait for its locks. Its error message differs between versions. */
+/** dpkg and apt do not wait for their locks. The error message of dpkg differs between versions. */
 function dpkgLockHolder(error: unknown): string | undefined {
-  return /^dpkg: error: (dpkg .* locked by .*)$/m.exec(messageOf(error))?.[1];
+  const locked = /^(?:dpkg: error|E|Error): (dpkg .* locked by .*|Could not get lock .*)$/m;
+  return locked.exec(messageOf(error))?.[1];
 }
 
-/** Prints something while a lock of dpkg is held. Asking dpkg would take the lock, and could make the update fail. */
-const DPKG_LOCKS = "lslocks --notruncate --output PATH 2>/dev/null | grep /dpkg/lock || true";
+/** Prints something while a lock of dpkg or apt is held. Asking dpkg would take the lock, and could make the update fail. */
+const DPKG_LOCKS =
+  "lslocks --notruncate --output PATH 2>/dev/null | grep -E '/(dpkg|apt/[a-z]+)/lock' || true";
 
 /**
  * Installs or upgrades Skep, unless the host runs that version already. The package's program has to run on the host
@@ -70,7 +72,7 @@ export async function installPackage(
 }
 
 /** Repeats `install` for as long as it finds dpkg locked. */
-async function whenDpkgIsFree(
+export async function whenDpkgIsFree(
   { clock, signal, onStep }: HostWork,
   host: Host,
   install: () => Promise<string>,

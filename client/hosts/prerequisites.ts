@@ -25,6 +25,8 @@ export interface RemoteHostFacts {
   readonly hasIpvs: boolean;
   /** The engine's own `LocalNodeState`; empty if no engine answers. */
   readonly dockerSwarm: string;
+  /** Whether no part of Docker is installed. The distribution's package could replace an engine that only does not answer. */
+  readonly lacksEngine: boolean;
   /** Whether the engine's mounts are hidden from the rest of the host. */
   readonly hasPrivateMounts: boolean;
   readonly installation: Installation;
@@ -135,8 +137,11 @@ export function obstaclesText(obstacles: readonly Obstacle[]): string {
 }
 
 /** Throws `failed-precondition` if there are obstacles. */
-export function refuseObstacles(obstacles: readonly Obstacle[]): void {
+export function refuseObstacles(
+  obstacles: readonly Obstacle[],
+  changed = "nothing was changed",
+): void {
   if (obstacles.length === 0) return;
-  const text = `nothing was changed, because of this:\n${obstaclesText(obstacles).trimEnd()}`;
+  const text = `${changed}, because of this:\n${obstaclesText(obstacles).trimEnd()}`;
   throw failedPrecondition(text);
 }

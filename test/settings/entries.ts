@@ -257,6 +257,8 @@ swarm doctor
   cli/doctor: --bundle
 swarm network doctor
   cli/network-doctor: --fix
+swarm node add
+  cli/node-add: --yes
 swarm node drain
   cli/move-data: --leave-data --with-data
   cli/wait: --wait

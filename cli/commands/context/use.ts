@@ -3,7 +3,12 @@ import type { Context } from "../../context.ts";
 import { useContext } from "../../contexts/write-context.ts";
 
 /** Variables that have precedence over the context of `use`. */
-const STRONGER = ["SWARM_HOST", "SWARM_CONTEXT"];
+const STRONGER = ["SWARM_HOST", "SWARM_ACCESS_TOKEN", "SWARM_CONTEXT"];
+
+export function warnOfVariables({ env, err }: Context): void {
+  for (const variable of STRONGER.filter((key) => env[key]))
+    err.write(`${variable} is set and has precedence. To use the context: unset ${variable}\n`);
+}
 
 export function addContextUse(parent: SwarmCommand, context: Context): void {
   parent
@@ -11,11 +16,8 @@ export function addContextUse(parent: SwarmCommand, context: Context): void {
     .description("Set the current context")
     .argument("CONTEXT")
     .action((name: string) => {
-      const { configDir, env, out, err } = context;
-      useContext(configDir, name);
-      out.write(`${name}\n`);
-      const variable = STRONGER.find((key) => env[key]);
-      if (variable !== undefined)
-        err.write(`${variable} is set and has precedence. To use the context: unset ${variable}\n`);
+      useContext(context.configDir, name);
+      context.out.write(`${name}\n`);
+      warnOfVariables(context);
     });
 }

@@ -1,6 +1,7 @@
 import { addNodes } from "../../../client/hosts/add.ts";
 import { listNodes } from "../../../client/hosts/membership.ts";
 import type { SwarmCommand } from "../../command.ts";
+import { confirm } from "../../confirm.ts";
 import type { Context } from "../../context.ts";
 import { toMap } from "../../flags/fields.ts";
 import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
@@ -12,6 +13,7 @@ import {
   swarmdOf,
   type PackageFlags,
 } from "../../hosts.ts";
+import { adoptSwarm } from "../context/adopt.ts";
 
 interface AddFlags extends PackageFlags {
   readonly advertiseAddr?: string;
@@ -19,16 +21,24 @@ interface AddFlags extends PackageFlags {
   readonly init?: boolean;
   readonly label?: readonly string[];
   readonly role?: "worker" | "manager";
+  readonly yes?: boolean;
 }
 
 export function addNodeAdd(command: SwarmCommand, context: Context): void {
   addPackageFlag(command.argument("<[USER@]HOST...>"))
     .addOption(textFlag("advertise-addr", "Interface or address that the hosts advertise"))
     .addOption(boolFlag("docker-socket", "Serve the swarm at Docker's socket on the hosts"))
-    .addOption(boolFlag("init", "Create the swarm on the first host, unless it has one"))
+    .addOption(boolFlag("init", "Create a swarm on the first host unless it has one, and use it"))
     .addOption(listFlag("l,label", 'Label of the nodes ("key=value")'))
     .addOption(choiceFlag("role", "Role of the nodes (default worker)", ["worker", "manager"]))
+    .addOption(boolFlag("y,yes", "Install missing packages, such as Docker, without asking"))
     .action(async (destinations: readonly string[], flags: AddFlags) => {
+      const mayInstall = async (plan: string, isNeeded: boolean): Promise<boolean> => {
+        // Optional packages alone are worth a warning, but no question at which a script would stop.
+        if (!isNeeded && !flags.yes) return false;
+        context.out.write(`These hosts need packages of their distribution:\n${plan}\n`);
+        return flags.yes || confirm("Install them?", "--yes", context);
+      };
       const hosts = [...new Set(destinations)].map((one) => hostOf(one, context));
       const options = {
         role: flags.role,
@@ -36,11 +46,13 @@ export function addNodeAdd(command: SwarmCommand, context: Context): void {
         advertiseAddr: flags.advertiseAddr ?? "",
         dockerSocket: flags.dockerSocket ?? false,
         packages: packagesOf(flags),
+        mayInstall,
       };
       const manager = flags.init ? undefined : await swarmdOf(command, context);
       // Fails with advice if this node is not a manager.
       if (manager) await listNodes(manager);
       context.out.write("Adding nodes\n");
       await addNodes(hostWorkOf(context), hosts, manager, options);
+      if (flags.init) await adoptSwarm(destinations[0] ?? "", context);
     });
 }

@@ -24,6 +24,7 @@ const FIT: RemoteHostFacts = {
   missingDataTools: [],
   hasIpvs: true,
   dockerSwarm: "inactive",
+  lacksEngine: false,
   hasPrivateMounts: false,
   installation: "none",
   isMember: false,

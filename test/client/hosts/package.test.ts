@@ -42,6 +42,11 @@ describe("installing a .deb", () => {
     });
   });
 
+  it("waits for apt's lock too", async () => {
+    const locked = "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 7 (apt)";
+    assert.equal((await install(5_000, locked)).result, "0.4.0");
+  });
+
   it("gives up after ten minutes, and names the lock's holder", async () => {
     assert.match((await install(Infinity)).result, /busy after 10 minutes \(.*pid 77\)\. Next: /);
   });

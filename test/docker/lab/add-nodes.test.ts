@@ -49,14 +49,14 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
     );
     const { code, err } = await machine(1).try("swarm node add 10.0.0.4 nobody@10.0.0.3");
     assert.equal(code, 1);
-    assert.match(
-      err,
-      /10\.0\.0\.4: programs are missing: conntrack\n +Next: apt install conntrack/,
-    );
     assert.match(err, /10\.0\.0\.4: it is in Docker's own swarm mode\n +Next: swarm migrate plan/);
     assert.match(err, /nobody@10\.0\.0\.3: cannot run commands as root: .*Permission denied/);
+    await machine(4).run("docker swarm leave --force");
+    const unasked = await machine(1).try("swarm node add 10.0.0.4");
+    assert.equal(unasked.code, 1);
+    assert.match(unasked.out + unasked.err, /10\.0\.0\.4: apt install conntrack[^]*--yes/);
     assert.notEqual((await machine(4).try("command -v swarm")).code, 0);
-    await machine(4).run("mv /root/conntrack /usr/sbin; docker swarm leave --force");
+    await machine(4).run("mv /root/conntrack /usr/sbin");
   });
 
   it("detects a firewall that drops overlay traffic, and succeeds on a retry", async () => {

@@ -1,0 +1,69 @@
+import { THIS_HOST } from "../../../client/hosts/host.ts";
+import { about } from "../../../client/hosts/until.ts";
+import { parseEndpoint, parseSshHost } from "../../../client/transport/endpoint.ts";
+import { SYSTEM_SOCKET } from "../../../contract/default-paths.ts";
+import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
+import type { Context } from "../../context.ts";
+import {
+  contextNames,
+  currentContext,
+  DEFAULT_CONTEXT,
+  readContext,
+} from "../../contexts/saved-context.ts";
+import { useContext, writeContext } from "../../contexts/write-context.ts";
+import { errorText } from "../../exit.ts";
+import { warnOfVariables } from "./use.ts";
+
+/** Whether a context is for all of the swarm at `host`. One that acts for a team is not. */
+function isFor(host: string, configDir: string, name: string): boolean {
+  try {
+    const saved = readContext(configDir, name);
+    return saved.host === host && !saved.team;
+  } catch {
+    // A damaged context only occupies its name.
+    return false;
+  }
+}
+
+/** The name of a context for the swarmd at an SSH destination. No existing context is changed. */
+function contextFor(destination: string, configDir: string): string {
+  const host = `ssh://${destination}`;
+  const names = contextNames(configDir);
+  const known = [currentContext(configDir), ...names].find((one) => isFor(host, configDir, one));
+  if (known !== undefined) return known;
+  const stem = `swarm-${parseSshHost(destination).host.replaceAll(":", "-")}`;
+  let name = stem;
+  for (let count = 2; names.includes(name); count++) name = `${stem}-${count}`;
+  writeContext(configDir, name, { host }, true);
+  return name;
+}
+
+/** The context through which the user reaches the swarmd of a host. Throws if that takes sudo, as the set-up may have. */
+async function workingContext(destination: string, context: Context): Promise<string> {
+  if (destination === THIS_HOST) {
+    if (context.paths.socket === SYSTEM_SOCKET) return DEFAULT_CONTEXT;
+    throw failedPrecondition("this machine's swarmd belongs to root: run swarm with sudo");
+  }
+  const name = contextFor(destination, context.configDir);
+  const api = await context.connect(parseEndpoint(`ssh://${destination}`), context.signal);
+  const advice = `\nThe user must be in the group of "swarm install --group" there. Then: swarm context use ${name}`;
+  await about(name, api.ping(), advice);
+  return name;
+}
+
+/** Points the user's next commands at the swarm on a host. The swarm works either way, so a failure is only a warning. */
+export async function adoptSwarm(destination: string, context: Context): Promise<void> {
+  const { configDir, out, err, signal } = context;
+  try {
+    const before = currentContext(configDir);
+    const name = await workingContext(destination, context);
+    useContext(configDir, name);
+    if (name !== before)
+      out.write(`The current context is ${name}. To go back: swarm context use ${before}\n`);
+    warnOfVariables(context);
+    out.write("Next: swarm proxy enable --email ADDRESS for HTTPS, and swarm up in your project\n");
+  } catch (error) {
+    if (!isSwarmError(error) || signal.aborted) throw error;
+    err.write(`WARNING: your current context is unchanged: ${errorText(error, context.env)}\n`);
+  }
+}

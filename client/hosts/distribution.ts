@@ -1,0 +1,38 @@
+/** Installs Docker Engine and the other prerequisites from the packages of a host's distribution. */
+import { installAdvice } from "../../contract/host-advice.ts";
+import type { RemoteHostFacts } from "./prerequisites.ts";
+
+/** The package of Docker Engine for each package manager. With dnf, `docker` may be Podman. */
+const ENGINES: Readonly<Record<string, string>> = {
+  apt: "docker.io",
+  dnf: "moby-engine",
+  zypper: "docker",
+};
+
+/** Debian only recommends the `docker` command. Waiting for locks is left to the caller, which shows progress. */
+const APT_FLAGS =
+  "--yes --no-remove --install-recommends -o DPkg::Lock::Timeout=0 -o Apt::Cmd::Disable-Script-Warning=true";
+
+/** The command that installs what a host lacks. Empty if that is nothing, or if its package manager is not known. */
+export function installCommand(facts: RemoteHostFacts): string {
+  const engine = ENGINES[facts.packageManager];
+  if (engine === undefined) return "";
+  const tools = [...facts.missingTools, ...facts.missingDataTools];
+  const missing = facts.lacksEngine ? [engine, ...tools] : tools;
+  return missing.length === 0 ? "" : installAdvice(facts.packageManager, missing);
+}
+
+/** A script that runs {@link installCommand} without questions, and starts an engine that it has installed. */
+export function installScript(facts: RemoteHostFacts): string {
+  const command = installCommand(facts);
+  const apt = `export DEBIAN_FRONTEND=noninteractive; apt-get update; ${command} ${APT_FLAGS}`;
+  const install = facts.packageManager === "apt" ? apt : `${command} -y`;
+  return facts.lacksEngine ? `${install}\nsystemctl enable --now docker` : install;
+}
+
+/** The facts that a host is expected to have after {@link installScript}. */
+export function onceInstalled(facts: RemoteHostFacts): RemoteHostFacts {
+  if (installCommand(facts) === "") return facts;
+  const dockerSwarm = facts.lacksEngine ? "inactive" : facts.dockerSwarm;
+  return { ...facts, dockerSwarm, missingTools: [] };
+}

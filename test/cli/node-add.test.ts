@@ -1,0 +1,178 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { adoptSwarm } from "../../cli/commands/context/adopt.ts";
+import type { Context } from "../../cli/context.ts";
+import { contextNames, currentContext, readContext } from "../../cli/contexts/saved-context.ts";
+import { useContext, writeContext } from "../../cli/contexts/write-context.ts";
+import { runProgram } from "../../cli/program.ts";
+import type { Api } from "../../client/api.ts";
+import type { Host } from "../../client/hosts/host.ts";
+import { SYSTEM_SOCKET } from "../../contract/default-paths.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
+import { SimClock } from "../fakes/sim-clock.ts";
+import { contextOf, words, type World } from "./harness.ts";
+
+const FIT = "engine=inactive\nmanager=apt";
+const BARE = "bare=yes\nmissing=nft\ndata=rsync\nmanager=apt";
+/** The hosts of these tests fail with this when the command goes on to Skep itself. */
+const PASSED = "the checks have passed";
+
+interface FakeHost {
+  /** Its facts, before and after packages are installed. */
+  readonly before: string;
+  readonly after?: string;
+  readonly failure?: string;
+}
+
+/** Runs `swarm node add --init` on the hosts. `installs` has the scripts that have installed packages. */
+async function add(flags: string, hosts: Readonly<Record<string, FakeHost>>, answer?: string) {
+  const clock = new SimClock();
+  const installs: Record<string, string> = {};
+  const openHost = (destination: string): Host => {
+    const { before, after = FIT, failure } = hosts[destination] ?? assert.fail(destination);
+    const run = async (script: string): Promise<string> => {
+      if (script.includes("swarm install")) throw failedPrecondition(PASSED);
+      if (script.includes("date +%s"))
+        return `time=${clock.now() / 1_000}\nsystemd=yes\ninstallation=deb\n${installs[destination] ? after : before}`;
+      if (failure) throw failedPrecondition(failure);
+      installs[destination] = script;
+      return "";
+    };
+    return { destination, run, swarmd: {} } as Host;
+  };
+  let text = "";
+  const world = answer === undefined ? {} : { answer, terminal: { isInputTTY: true } };
+  const context = contextOf(undefined, world, (_, more) => (text += more));
+  const line = `node add --init ${flags} ${Object.keys(hosts).join(" ")}`;
+  await runProgram(words(line), { ...context, clock, openHost });
+  return { text, installs, hasPassed: text.includes(PASSED) };
+}
+
+describe("swarm node add, on hosts that lack packages", () => {
+  it("shows what each needs, and installs that after a yes", async () => {
+    const hosts = { a: { before: BARE }, b: { before: FIT }, c: { before: `missing=ip\n${FIT}` } };
+    const { text, installs, hasPassed } = await add("", hosts, "y");
+    assert.match(text, /a: apt install docker.io nftables rsync\n {2}c: apt install iproute2\n/);
+    assert.deepEqual([Object.keys(installs), hasPassed], [["a", "c"], true]);
+    assert.match(installs["a"] ?? "", /--no-remove.*\nsystemctl enable --now docker$/);
+    assert.doesNotMatch(installs["c"] ?? "", /docker/);
+    assert.doesNotMatch(text, /WARNING/);
+  });
+
+  it("changes nothing after a no", async () => {
+    const { text, installs, hasPassed } = await add("", { a: { before: BARE } }, "");
+    assert.match(text, /nothing was changed/);
+    assert.deepEqual([installs, hasPassed], [{}, false]);
+  });
+
+  it("needs --yes without a terminal", async () => {
+    const { text, installs } = await add("", { a: { before: BARE } });
+    assert.match(text, /on a terminal, or add --yes/);
+    assert.deepEqual(installs, {});
+    assert.ok((await add("--yes", { a: { before: BARE } })).hasPassed);
+  });
+
+  it("only warns of optional packages, unless it has --yes", async () => {
+    const hosts = { a: { before: `data=rsync\n${FIT}` } };
+    const { text, installs, hasPassed } = await add("", hosts);
+    assert.match(text, /WARNING: a: .*Next: apt install rsync/);
+    assert.deepEqual([installs, hasPassed], [{}, true]);
+    assert.match((await add("--yes", hosts)).installs["a"] ?? "", /apt install rsync/);
+  });
+
+  for (const [manager, command] of [
+    ["dnf", "dnf install moby-engine -y"],
+    ["zypper", "zypper install docker -y"],
+  ])
+    it(`runs ${command}`, async () => {
+      const { installs } = await add("--yes", { a: { before: `bare=yes\nmanager=${manager}` } });
+      assert.equal(installs["a"], `${command}\nsystemctl enable --now docker`);
+    });
+
+  for (const [what, before] of [
+    ["an engine that is installed but does not answer", "manager=apt\nmissing=nft"],
+    ["no known package manager", "bare=yes"],
+  ] as const)
+    it(`installs nothing anywhere if one host has ${what}`, async () => {
+      const { text, installs } = await add("--yes", { a: { before: BARE }, b: { before } });
+      assert.match(text, /because of this:\n {2}b: its Docker Engine does not answer/);
+      assert.deepEqual(installs, {});
+    });
+
+  it("reports a package manager that fails", async () => {
+    const { text, hasPassed } = await add("--yes", { a: { before: BARE, failure: "E: no space" } });
+    assert.match(text, /a: E: no space\nNext: /);
+    assert.ok(!hasPassed);
+  });
+
+  it("checks the hosts again afterwards", async () => {
+    const { text, hasPassed } = await add("-y", { a: { before: BARE, after: `tcp=2377\n${FIT}` } });
+    assert.match(text, /only packages were installed, .*\n {2}a: port 2377\/tcp is in use/);
+    assert.ok(!hasPassed);
+  });
+});
+
+describe("the context of a new swarm", () => {
+  let configDir: string;
+  beforeEach(() => {
+    configDir = fs.mkdtempSync(path.join(os.tmpdir(), "skep-adopt-"));
+    writeContext(configDir, "prod", { host: "ssh://old" }, true);
+    useContext(configDir, "prod");
+  });
+  afterEach(() => fs.rmSync(configDir, { recursive: true }));
+
+  async function adopt(destination: string, world: World = {}, ping = async () => {}) {
+    let text = "";
+    const context = contextOf(undefined, { configDir, ...world }, (_, more) => (text += more));
+    const connect: Context["connect"] = async () => ({ ping }) as Api;
+    await adoptSwarm(destination, { ...context, connect });
+    return { text, current: currentContext(configDir) };
+  }
+
+  it("becomes the current one, once, and says how to go back", async () => {
+    const { text } = await adopt("root@a");
+    assert.match(
+      text,
+      /^The current context is swarm-a. To go back: swarm context use prod\nNext: /,
+    );
+    assert.equal(readContext(configDir, "swarm-a").host, "ssh://root@a");
+    const again = await adopt("root@a");
+    assert.match(again.text, /^Next: /);
+    assert.equal(again.current, "swarm-a");
+  });
+
+  it("replaces no other context, nor a damaged one, and is not one of a team", async () => {
+    const ofTeam = { host: "ssh://a", team: "web" };
+    writeContext(configDir, "swarm-a", ofTeam, true);
+    fs.writeFileSync(path.join(configDir, "contexts/swarm-a-2.json"), "{");
+    assert.equal((await adopt("a")).current, "swarm-a-3");
+    assert.deepEqual(readContext(configDir, "swarm-a"), ofTeam);
+  });
+
+  it("has a valid name for an IPv6 address", async () => {
+    const { current } = await adopt("root@[fd00::1]:2222");
+    assert.equal(readContext(configDir, current).host, "ssh://root@[fd00::1]:2222");
+  });
+
+  it("warns of a variable that has precedence", async () => {
+    assert.match((await adopt("a", { env: { SWARM_HOST: "ssh://old" } })).text, /unset SWARM_HOST/);
+  });
+
+  it("does not become current if the user cannot use the socket", async () => {
+    const refuse = () => Promise.reject(failedPrecondition("permission denied"));
+    const { text, current } = await adopt("ann@a", {}, refuse);
+    assert.match(text, /WARNING: .*permission denied\n.*--group.*swarm context use swarm-a/);
+    assert.doesNotMatch(text, /proxy enable/);
+    assert.equal(current, "prod");
+  });
+
+  it("is the default one for root on localhost, and none for other users there", async () => {
+    const { text, current } = await adopt("localhost");
+    assert.match(text, /run swarm with sudo/);
+    assert.equal(current, "prod");
+    assert.equal((await adopt("localhost", { socket: SYSTEM_SOCKET })).current, "default");
+    assert.deepEqual(contextNames(configDir), ["prod"]);
+  });
+});
