@@ -6,6 +6,7 @@ import { DEFAULT_CONTEXT } from "./contexts/saved-context.ts";
 import { ContextOption } from "./flags/context-option.ts";
 import { HostOption } from "./flags/host-option.ts";
 import { TeamOption } from "./flags/team-option.ts";
+import { GUESSES } from "./help-index.ts";
 import { formatHelp } from "./help.ts";
 
 /** Exit status for invalid flags, the same as docker's. */
@@ -152,6 +153,9 @@ export class SwarmCommand extends Command {
       const argument = argv[at] ?? "";
       if (argument === "--" || (!argument.startsWith("-") && this.#endsOptions(argument)))
         return [...rewritten, ...argv.slice(at)];
+      // Before any flag is read, because `swarm down -v` would print the version and succeed.
+      if (!this.parent && GUESSES.has(argument))
+        throw new UsageError(this, `unknown command '${argument}'. Use ${GUESSES.get(argument)}`);
       const [, flag = argument, value] = /^(--[^=]+)=(.*)$/s.exec(argument) ?? [];
       const option = this.options.find((o) => o.long === flag || o.short === flag);
       if (option?.isBoolean() && value !== undefined)

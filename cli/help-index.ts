@@ -67,3 +67,15 @@ export function seeAlso(name: string): readonly (readonly [command: string, purp
     .flatMap((set) => Object.entries(set).filter(([other]) => other !== own))
     .map(([other, purpose]) => [`swarm ${other}`, purpose]);
 }
+
+/** Commands that people know from other tools, and those that do the job here. */
+export const GUESSES: ReadonlyMap<string, string> = new Map([
+  ["deploy", '"swarm up" or "swarm stack deploy"'],
+  ["down", '"swarm stack rm STACK"'],
+  ["exec", '"swarm service exec SERVICE COMMAND"'],
+  ["restart", '"swarm service restart SERVICE"'],
+  ["rollback", '"swarm stack rollback STACK" or "swarm service rollback SERVICE"'],
+  ["scale", '"swarm service scale SERVICE=REPLICAS"'],
+  ["status", '"swarm ps" or "swarm doctor"'],
+  ["stop", '"swarm service scale SERVICE=0"'],
+]);

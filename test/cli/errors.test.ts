@@ -111,6 +111,11 @@ describe("errors", () => {
 
   const usage: readonly (readonly [string, number, RegExp])[] = [
     ["servce ls", 1, /^swarm: unknown command 'servce'\. Did you mean service\?\n/],
+    ["down -v", 1, /^swarm: unknown command 'down'\. Use "swarm stack rm STACK"\n/],
+    ["-H unix:///none exec -it web sh", 1, /Use "swarm service exec SERVICE COMMAND"\n/],
+    ["rollback", 1, /Use "swarm stack rollback STACK" or "swarm service rollback SERVICE"\n/],
+    ["node down", 1, /^swarm: unknown command 'down'\n/],
+    ["constructor", 1, /^swarm: unknown command 'constructor'\n/],
     ["service lss", 1, /unknown command 'lss'\. Did you mean ls\?/],
     ["service", 1, /"swarm service" needs a command\n\nUsage: {2}swarm service COMMAND/],
     [
