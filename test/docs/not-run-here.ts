@@ -16,6 +16,8 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
   { page: "docs/up.md", test: "test/cli/up.test.ts" },
   { page: "docs/sidecars.md", test: "test/docker/lab/sidecars.test.ts" },
+  { page: "docs/tutorial.md", test: "test/docker/lab/tutorial.test.ts" },
+  { page: "README.md", words: "swarm node add", test: "test/docker/lab/tutorial.test.ts" },
   { page: "docs/hosts.md", test: "test/docker/lab/add-nodes.test.ts" },
   ...["node reboot --all", "etcd"].map((words) => ({
     page: "docs/hosts.md",
@@ -43,7 +45,6 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
     test: "test/docs/examples/manual.long.test.ts",
   })),
   ...[
-    "tutorial",
     "services",
     "jobs",
     "secrets",

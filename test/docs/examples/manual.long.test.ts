@@ -16,9 +16,7 @@ import {
   untilPrints,
 } from "../setting.ts";
 
-/** The tutorial forms the swarm that the other pages use. */
 const PAGES = [
-  "tutorial.md",
   "operations.md",
   "production.md",
   "services.md",
@@ -44,17 +42,16 @@ const FIRST_ONLY = new Set([
   "scheduler.md",
   "dashboard-login.md",
 ]);
-/** These continue with the tutorial's service. */
-const WITH_WEB = new Set(["tutorial.md", "operations.md", "production.md"]);
+/** These come first, and need the service `web` of the set-up. */
+const WITH_WEB = new Set(["operations.md", "production.md"]);
 /** Commands that show state, and are repeated until it has settled. */
 const READS = / (?:ls|ps|why|logs|--dry-run)\b/;
 
-describe("the tutorial and the topics, on three machines", function () {
+describe("the topics of the manual, on three machines", function () {
   this.timeout(TEST_LIMIT_MS);
   const site = useSite(LAN);
   const example = useExamples();
   const first = () => site().machine("machine1");
-  let token = "";
 
   before(async () => {
     for (const n of [1, 2, 3]) await addMachine(site(), `machine${n}`);
@@ -66,15 +63,18 @@ describe("the tutorial and the topics, on three machines", function () {
         for (const image of ["nginx:1.26", "nginx:1.27", "busybox"]) await addImage(machine, image);
       }),
     );
+    await first().run("swarm init --advertise-addr 10.0.0.1 --volume-policy wait");
+    const token = await first().run("swarm join-token --quiet manager");
+    for (const other of site().machines.slice(1))
+      await other.run(`swarm join --token ${token} 10.0.0.1:2377`);
+    await untilPrints(first(), "swarm node ls", /(?:Ready +Active +(?:Leader|Reachable)[^]*){3}/);
+    await first().run("swarm service create --name web --replicas 3 --publish 8080:80 nginx:1.27");
   });
 
   /** Runs a line on the machine that its prompt names; resolves to all that it prints. */
   async function type(line: string): Promise<string> {
     const [, prompt = "", command = ""] = /^(\w+)# (.+)$/.exec(line) ?? assert.fail(line);
-    const printed = await site()
-      .machine(prompt)
-      .run(`exec 2>&1; ${command.replace("SWMTKN-1-…", token)}`);
-    token = /SWMTKN-1-\w+-\w+/.exec(printed)?.[0] ?? token;
+    const printed = await site().machine(prompt).run(`exec 2>&1; ${command}`);
     return `${printed}\n`;
   }
 

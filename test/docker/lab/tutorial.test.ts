@@ -1,0 +1,178 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+import { blocksOf, blockWith } from "../../docs/blocks.ts";
+import { assertHasExcerpt } from "../../docs/example.ts";
+import { LAN, untilPrints } from "../../docs/setting.ts";
+import { addRsync, makePostgresTar, postgresProgram } from "../../lab/data-lab.ts";
+import { addCaddy, missingForHttps, startPebble } from "../../lab/https.ts";
+import type { Machine } from "../../lab/machine.ts";
+import { buildServerPackage } from "../../lab/server-package.ts";
+import { useSite } from "../../lab/site.ts";
+import { allowSsh } from "../../lab/ssh.ts";
+import { skipWhere } from "../../skip-where.ts";
+import { until } from "../../system/until.ts";
+
+const PAGE = "docs/tutorial.md";
+const NAME = "shop.example.com";
+const CERTIFICATE_S = 86_400;
+/** How long the swarm may take to get over the loss or the return of a machine. */
+const SETTLE_MS = 120_000;
+
+/** Stops the engine, and moves the programs of three packages to /root/packages. The engine's images stay. */
+const UNINSTALL = `set -e; systemctl disable --now docker.socket docker.service
+  hide() { tar -cPf packages/$1 --remove-files $(shift; command -v "$@"); }
+  mkdir packages; hide docker.io docker dockerd; hide conntrack conntrack; hide rsync rsync`;
+
+/** The machines reach no mirror, so this stand-in for `apt install` puts those programs back. */
+const APT = `#!/bin/sh -e
+shift
+while [ "\${1#-}" = "$1" ]; do tar -xPf /root/packages/$1; shift; done
+`;
+
+const IMPORT_BUSYBOX = `set -e; cd "$(mktemp -d)"; mkdir bin; cp /usr/bin/busybox bin
+  for applet in sh mkdir httpd; do ln -s busybox bin/$applet; done
+  tar -c . | docker import - busybox`;
+
+/** Does what the entrypoint of the official image does. */
+const DATABASE = `data=/var/lib/postgresql/data
+echo nobody:x:65534:65534::/:/bin/sh >>/etc/passwd; chmod 1777 /tmp; chown nobody $data; chmod 700 $data
+[ -e $data/PG_VERSION ] || su nobody -s /bin/sh -c "${postgresProgram("initdb")} -N -A trust -U postgres $data"
+exec su nobody -s /bin/sh -c "exec ${postgresProgram("postgres")} -D $data -k /tmp"`;
+
+describe("docs/tutorial.md, from a laptop on three machines without Docker", function () {
+  this.timeout(600_000);
+  this.bail(true);
+  before(function () {
+    skipWhere(this, missingForHttps());
+  });
+  const site = useSite(LAN);
+  const laptop = (): Machine => site().machine("laptop");
+  const nodes = (): readonly Machine[] => site().machines.filter((one) => one !== laptop());
+  const unused = new Set(blocksOf(PAGE).map(({ text }) => text));
+  let acmeFlags = "";
+
+  function take(words: string): { readonly lines: readonly string[]; readonly output: string } {
+    const { text, output = "" } = blockWith(PAGE, words);
+    unused.delete(text);
+    return { lines: text.split("\n"), output };
+  }
+
+  /** Runs a line in the project's folder on the laptop; resolves to all that it prints. */
+  async function type(line: string, status = 0): Promise<string> {
+    const { code, out } = await laptop().try(`exec 2>&1; cd shop; ${line}`);
+    assert.equal(code, status, `${line}\n${out}`);
+    return out;
+  }
+
+  /** Runs the block with these words, and compares its output. `status` is that of its last line. */
+  async function follow(words: string, status = 0): Promise<void> {
+    const { lines, output } = take(words);
+    assertHasExcerpt(await type(lines.join(" && "), status), output);
+  }
+
+  async function assertServedBy(machines: readonly Machine[]): Promise<void> {
+    for (const { address } of machines) {
+      const curl = `curl -fsS -m 5 --connect-to ::${address}: https://${NAME}`;
+      await untilPrints(laptop(), curl, /^Hello from the shop$/, SETTLE_MS);
+    }
+  }
+
+  const sql = (statement: string, answer: RegExp): Promise<string> =>
+    untilPrints(
+      laptop(),
+      `swarm service exec shop_db psql -h /tmp -U postgres -Atc "${statement}"`,
+      answer,
+    );
+
+  async function equip(node: Machine, postgres: string): Promise<void> {
+    node.disk.resize(3_000);
+    await addRsync(node);
+    await addCaddy(node, site().dir);
+    await node.run(IMPORT_BUSYBOX);
+    await node.copy([postgres]);
+    const settings = `-c 'STOPSIGNAL SIGINT' -c 'CMD ["sh", "-e", "/start"]'`;
+    node.write("/root/start", DATABASE);
+    await node.run(`tar -rf image.tar start && docker import ${settings} image.tar postgres:17`);
+    await node.run(UNINSTALL);
+    node.write("/usr/local/bin/apt", APT);
+    await node.run("chmod +x /usr/local/bin/apt");
+  }
+
+  before(async () => {
+    for (const name of ["machine1", "machine2", "machine3", "laptop"]) await site().add(name);
+    await allowSsh(site(), site().machines);
+    await Promise.all(site().machines.map((one) => one.boot()));
+    const dir = fs.mkdtempSync(path.join(site().dir, "postgres-"));
+    const postgres = await makePostgresTar(dir, [postgresProgram("psql")]);
+    await Promise.all(nodes().map((node) => equip(node, postgres)));
+    const records = nodes().map(({ address }) => `${address} ${NAME}\n`);
+    for (const one of site().machines) fs.appendFileSync(one.file("/etc/hosts"), records.join(""));
+
+    await laptop().run("systemctl stop docker.socket docker.service; mkdir shop");
+    await laptop().copy([buildServerPackage(site().dir, "deb")], "/root/shop");
+    const pebble = await startPebble(laptop(), laptop().address, CERTIFICATE_S);
+    laptop().write("/root/acme.crt", pebble.ca);
+    laptop().write("/root/root.crt", pebble.root);
+    laptop().write("/root/.curlrc", "cacert = /root/root.crt\nsilent\nshow-error\n");
+    acmeFlags = `--acme-directory ${pebble.directory} --acme-ca /root/acme.crt`;
+  });
+
+  it("has the commands that README.md shows", () => {
+    const commands = [...take("node add").lines, ...take("proxy enable").lines];
+    const { text, output = "" } = blockWith("README.md", "swarm node add");
+    assert.deepEqual(text.split("\n"), commands);
+    assertHasExcerpt(take("proxy enable").output, output);
+  });
+
+  it("installs Docker after asking, forms the swarm and makes it the current context", async () => {
+    const { lines, output } = take("node add");
+    const [install = "", add = ""] = lines;
+    await type(`${install.replace("sudo ", "").replace(/skep_\S+/, "skep_*.deb")} && rm *.deb`);
+    assert.match(await type(add, 1), /--yes/);
+    for (const node of nodes()) await node.run("! command -v docker swarm");
+    // `script` gives the command a terminal.
+    assertHasExcerpt(await type(`echo y | script -qec '${add}' /dev/null`), output);
+    assert.equal((await type("swarm node ls")).match(/Leader|Reachable/g)?.length, 3);
+  });
+
+  it("serves the project over HTTPS on every machine", async () => {
+    laptop().write("/root/shop/Dockerfile", `${take("FROM ").lines.join("\n")}\n`);
+    laptop().write("/root/shop/compose.yaml", `${take("services:").lines.join("\n")}\n`);
+    const { lines, output } = take("proxy enable");
+    const [enable = "", up = ""] = lines;
+    assertHasExcerpt((await type(`${enable} ${acmeFlags}`)) + (await type(up)), output);
+    await assertServedBy(nodes());
+  });
+
+  it("gets a dropped table back from a backup", async () => {
+    await sql("create table orders as select 42 as n", /SELECT 1/);
+    await follow("service backup");
+    await sql("drop table orders", /DROP TABLE/);
+    await follow("service restore");
+    await sql("select n from orders", /^42$/);
+  });
+
+  it("rolls back a broken release", async () => {
+    await follow("up --build", 1);
+    await assertServedBy(nodes());
+  });
+
+  it("serves the site while a machine is off, and is healthy when that is back", async () => {
+    await follow("service ps");
+    const running = "--filter desired-state=running --format '{{.Node}}'";
+    const home = await type(`swarm service ps ${running} shop_db`);
+    const lost = site().machine(home.includes("machine3") ? "machine2" : "machine3");
+    await lost.powerOff();
+    await untilPrints(laptop(), "swarm node ls", /Down +Active +Unreachable/, SETTLE_MS);
+    const web = `swarm service ps ${running} shop_web | grep -cv ${lost.name}`;
+    await untilPrints(laptop(), web, /^2$/, SETTLE_MS);
+    await assertServedBy(nodes().filter((node) => node !== lost));
+    await follow("curl");
+    await sql("select n from orders", /^42$/);
+    await lost.boot();
+    await assertServedBy(nodes());
+    await until("the doctor is content", () => follow("doctor").then(() => true), SETTLE_MS);
+    assert.deepEqual([...unused], []);
+  });
+});
