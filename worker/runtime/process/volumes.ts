@@ -1,6 +1,7 @@
 import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
-import { rm } from "node:fs/promises";
-import { join } from "node:path";
+import { rename, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { onErrno } from "../../../lib/errno.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { boundDirectory, isOnDisk } from "../../../contract/local-volume.ts";
 import type { MountVolumeOptions, Task } from "../../../proto/generated.ts";
@@ -78,8 +79,14 @@ export class Volumes implements VolumeStore {
   }
 
   async remove(name: string): Promise<void> {
-    await rm(this.#recordOf(name), { force: true });
-    await rm(join(this.#dir, name), { recursive: true, force: true });
+    const record = this.#recordOf(name);
+    // The directory first loses its name. If the deletion is cut off, a new volume must not inherit what is left.
+    const removed = join(this.#dir, `.removed-${name}`);
+    await rm(removed, { recursive: true, force: true });
+    await rename(dirname(record), removed).catch(onErrno(undefined));
+    // On a full disk, that can fail.
+    for (const path of [record, dirname(record), removed])
+      await rm(path, { recursive: true, force: true });
   }
 
   /** Names of those of `wanted` that exist with other options. */
