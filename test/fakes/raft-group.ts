@@ -6,10 +6,10 @@ import { isRetryable } from "../../lib/errors.ts";
 import { openLog, type Logger } from "../../lib/log.ts";
 import { systemRandom } from "../../lib/random.ts";
 import type { RaftNode } from "../../raft/index.ts";
-import { openLocalRaft } from "../../raft/shell/open-local-raft.ts";
 import type { RaftModules, RaftOptions } from "../../raft/shell/raft-options.ts";
 import { createTestCa, type TestCa } from "./certificates.ts";
 import { eventually } from "./eventually.ts";
+import { openLocalRaft } from "./open-local-raft.ts";
 import { RecordingMachine } from "./recording-machine.ts";
 import { OWN_ADDRESS } from "./loopback.ts";
 

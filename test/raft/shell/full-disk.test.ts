@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { FREE_BYTES_ENOUGH } from "../../../raft/shell/driver/free-space.ts";
-import { openLocalRaft } from "../../../raft/shell/open-local-raft.ts";
 import { eventually } from "../../fakes/eventually.ts";
+import { openLocalRaft } from "../../fakes/open-local-raft.ts";
 import { RaftGroup, type OpenRaft, type TestMember } from "../../fakes/raft-group.ts";
 
 describe("a Raft group whose disks fill up", () => {

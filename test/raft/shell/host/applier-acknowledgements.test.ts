@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { FromDriver, ToDriver } from "../../../../raft/shell/driver/port.ts";
 import { Applier } from "../../../../raft/shell/host/applier.ts";
 import { deferToNextTurn } from "../../../../raft/shell/raft-options.ts";
-import { MemorySnapshotStore } from "../../../../raft/shell/snapshots/memory-snapshot-store.ts";
+import { MemorySnapshotStore } from "../../../fakes/memory-snapshot-store.ts";
 import { RecordingMachine } from "../../../fakes/recording-machine.ts";
 import { SimClock } from "../../../fakes/sim-clock.ts";
 

@@ -1,4 +1,4 @@
-import { MemorySnapshotStore } from "../../../../raft/shell/snapshots/memory-snapshot-store.ts";
+import { MemorySnapshotStore } from "../../../fakes/memory-snapshot-store.ts";
 import { complyAsSnapshotStore } from "../snapshot-store-compliance.ts";
 
 complyAsSnapshotStore("MemorySnapshotStore", () => {

@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
-import { SwarmError } from "../../../lib/errors.ts";
+import { SwarmError } from "../../lib/errors.ts";
 import {
   SNAPSHOT_CHUNK_BYTES,
   type SnapshotKey,
   type SnapshotStore,
   type SnapshotWriter,
-} from "./snapshot-store.ts";
+} from "../../raft/shell/snapshots/snapshot-store.ts";
 
 function nameOf({ index, term }: SnapshotKey): string {
   return `${index}-${term}`;
