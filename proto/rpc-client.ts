@@ -90,7 +90,7 @@ function metadataOf(caller: Caller, forward: boolean): Metadata {
 }
 
 /** Resolves when `stream` can take more data or has ended. */
-function writable(stream: Writable): Promise<void> {
+export function writable(stream: Writable): Promise<void> {
   return new Promise((resolve) => {
     const events = ["drain", "close", "error"] as const;
     const done = (): void => {
@@ -168,6 +168,10 @@ export class RpcConnection {
   /** Cancels all calls of the connection. */
   close(): void {
     this.#client.close();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
   }
 
   /** The peer that grpc-js reports for a call until a connection has taken it. */

@@ -16,7 +16,7 @@ export function decodeMember(context: Uint8Array): MemberRecord | null {
   return context.length === 0 ? null : recordOf(codec("RaftMemberRecord").decode(context));
 }
 
-function recordOf({ id, nodeId, addr, controlAddr }: RaftMemberRecord): MemberRecord {
+export function recordOf({ id, nodeId, addr, controlAddr }: MemberRecord): MemberRecord {
   return { id, nodeId, addr, controlAddr };
 }
 

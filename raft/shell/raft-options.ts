@@ -8,6 +8,7 @@ import { SNAPSHOT_SETTINGS, type SnapshotSettings } from "./driver/snapshotting.
 import { Lock } from "./host/lock.ts";
 import { RaftHost } from "./host/raft-host.ts";
 import type { MemberIdentity } from "./member-file.ts";
+import { recordOf } from "./membership.ts";
 import { FileSnapshotStore } from "./snapshots/file-snapshot-store.ts";
 
 /** The leader's answer to a node that joins the group; see `RaftNode.addMember`. */
@@ -91,14 +92,7 @@ export async function newIdentity(
     const id = self.id ?? 1 + random.int(Number.MAX_SAFE_INTEGER - 1);
     return { clusterId, nodeId, id, peers: [] };
   }
-  const peers = ticket.members
-    .filter(({ id }) => id !== ticket.id)
-    .map(({ id, nodeId: of, addr: at, controlAddr }) => ({
-      id,
-      nodeId: of,
-      addr: at,
-      controlAddr,
-    }));
+  const peers = ticket.members.filter(({ id }) => id !== ticket.id).map(recordOf);
   return { clusterId, nodeId, id: ticket.id, peers };
 }
 

@@ -5,11 +5,11 @@ import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { abortable } from "../../../lib/abort.ts";
 import type { Defer, FromDriver, HostPort } from "../driver/port.ts";
 import { sameBytes } from "../log/binary.ts";
-import type {
-  SnapshotContent,
-  SnapshotKey,
-  SnapshotStore,
-  SnapshotWriter,
+import {
+  writeSnapshot,
+  type SnapshotContent,
+  type SnapshotKey,
+  type SnapshotStore,
 } from "../snapshots/snapshot-store.ts";
 
 /** Applying yields to the event loop after this long. */
@@ -93,7 +93,11 @@ export class Applier {
     this.acknowledge();
     port.post({ kind: "captured", key });
     try {
-      port.post({ kind: "saved", key, content: await write(chunks, await snapshots.create(key)) });
+      port.post({
+        kind: "saved",
+        key,
+        content: await writeSnapshot(chunks, await snapshots.create(key)),
+      });
     } catch (error) {
       // Nothing depends on a snapshot that is not saved yet. Another one is taken when there is space again.
       if (!isFull(error)) throw error;
@@ -166,20 +170,6 @@ function sliceEnd(entries: readonly CommittedEntry[], from: number): number {
   while (at < entries.length && at - from < APPLY_SLICE_ENTRIES && bytes < APPLY_SLICE_BYTES)
     bytes += entries[at++]?.data.length ?? 0;
   return at;
-}
-
-/** Writes a snapshot. Discards it on failure. */
-async function write(
-  chunks: AsyncIterable<Uint8Array>,
-  writer: SnapshotWriter,
-): Promise<SnapshotContent> {
-  try {
-    for await (const chunk of chunks) await writer.write(chunk);
-    return await writer.finish();
-  } catch (error) {
-    await writer.discard();
-    throw error;
-  }
 }
 
 const isFull = (error: unknown): boolean => isSwarmError(error) && error.code === "exhausted";

@@ -1,12 +1,14 @@
 import { onAbort } from "../../../lib/abort.ts";
 
+interface Waiter<T> {
+  readonly resolve: (value: T) => void;
+  readonly reject: (error: unknown) => void;
+}
+
 /** Matches answers to requests by id. */
 export class PendingCalls<T> {
   #nextId = 1;
-  readonly #pending = new Map<
-    number,
-    { readonly resolve: (value: T) => void; readonly reject: (error: unknown) => void }
-  >();
+  readonly #pending = new Map<number, Waiter<T>>();
 
   /**
    * Sends a request with a new id, and settles with its answer. If `signal` aborts, the caller stops waiting; the
@@ -51,11 +53,7 @@ export class PendingCalls<T> {
     for (const id of this.#pending.keys()) this.reject(id, error);
   }
 
-  #take(
-    id: number,
-  ):
-    | { readonly resolve: (value: T) => void; readonly reject: (error: unknown) => void }
-    | undefined {
+  #take(id: number): Waiter<T> | undefined {
     const found = this.#pending.get(id);
     this.#pending.delete(id);
     return found;

@@ -111,7 +111,8 @@ export class RaftHost implements RaftNode {
       (id) => this.#post({ kind: "log-writes", id }),
       signal,
     );
-    const [commit, snapshot] = [this.#commitTimes.read(), this.#snapshotTimes.read()];
+    const commit = this.#commitTimes.read();
+    const snapshot = this.#snapshotTimes.read();
     return { commit, logWrite, snapshot };
   }
 

@@ -7,7 +7,7 @@ import { LevelLogStore } from "../log/level-log-store.ts";
 import { saveIdentity } from "../member-file.ts";
 import { NO_MEMBERSHIP } from "../membership.ts";
 import { FileSnapshotStore } from "../snapshots/file-snapshot-store.ts";
-import { encodeSnapshot } from "../snapshots/snapshot-store.ts";
+import { encodeSnapshot, writeSnapshot } from "../snapshots/snapshot-store.ts";
 
 export interface Seed {
   readonly clusterId: string;
@@ -35,14 +35,7 @@ export async function seedState(
   const id = 1 + random.int(Number.MAX_SAFE_INTEGER - 1);
   const key = { index, term: FIRST_TERM };
   const snapshots = await FileSnapshotStore.open(snapshotDirectory(directory), cipher);
-  const writer = await snapshots.create(key);
-  try {
-    for await (const chunk of snapshot) await writer.write(chunk);
-  } catch (error) {
-    await writer.discard();
-    throw error;
-  }
-  const content = await writer.finish();
+  const content = await writeSnapshot(snapshot, await snapshots.create(key));
   const confState = { ...NO_MEMBERSHIP.confState, voters: [id] };
   const self = { id, nodeId, addr: "", controlAddr: "" };
   const membership = { confState, members: new Map([[id, self]]), removed: [] };

@@ -48,7 +48,10 @@ export class FileSnapshotStore implements SnapshotStore {
 
   async create(key: SnapshotKey): Promise<SnapshotWriter> {
     const path = join(this.#directory, nameOf(key));
-    return FileSnapshotWriter.open(path, key, this.#directory, this.#cipher);
+    const file = await open(path + PARTIAL_SUFFIX, "w", 0o600).catch((error: unknown) => {
+      throw storageError("writing a snapshot in", this.#directory, error);
+    });
+    return new FileSnapshotWriter(file, this.#directory, key, this.#cipher);
   }
 
   async *read(key: SnapshotKey, offset: number): AsyncIterable<Uint8Array> {
@@ -114,29 +117,12 @@ class FileSnapshotWriter implements SnapshotWriter {
   #blocks = 0;
   #size = 0;
 
-  private constructor(
-    path: string,
-    key: SnapshotKey,
-    directory: string,
-    modules: { readonly file: FileHandle; readonly cipher: Cipher | null },
-  ) {
-    this.#path = path;
+  constructor(file: FileHandle, directory: string, key: SnapshotKey, cipher: Cipher | null) {
+    this.#path = join(directory, nameOf(key));
     this.#key = key;
     this.#directory = directory;
-    this.#cipher = modules.cipher;
-    this.#file = modules.file;
-  }
-
-  static async open(
-    path: string,
-    key: SnapshotKey,
-    directory: string,
-    cipher: Cipher | null,
-  ): Promise<FileSnapshotWriter> {
-    const file = await open(path + PARTIAL_SUFFIX, "w", 0o600).catch((error: unknown) => {
-      throw storageError("writing a snapshot in", directory, error);
-    });
-    return new FileSnapshotWriter(path, key, directory, { file, cipher });
+    this.#cipher = cipher;
+    this.#file = file;
   }
 
   get size(): number {

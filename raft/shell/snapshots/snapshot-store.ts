@@ -33,6 +33,20 @@ export interface SnapshotStore {
   prune(keep: readonly SnapshotKey[]): Promise<void>;
 }
 
+/** Writes a snapshot. Discards it on failure. */
+export async function writeSnapshot(
+  chunks: AsyncIterable<Uint8Array>,
+  writer: SnapshotWriter,
+): Promise<SnapshotContent> {
+  try {
+    for await (const chunk of chunks) await writer.write(chunk);
+    return await writer.finish();
+  } catch (error) {
+    await writer.discard();
+    throw error;
+  }
+}
+
 export const SNAPSHOT_CHUNK_BYTES = 256 * 1024;
 
 /** A complete snapshot, with everything that a member needs to start from it. */

@@ -10,6 +10,7 @@ import type {
   RaftSnapshotChunk,
   RaftSnapshotOffer,
 } from "../../../proto/generated.ts";
+import { writable } from "../../../proto/rpc-client.ts";
 import { fromStatus } from "../../../proto/rpc-error.ts";
 import { describeSnapshot, snapshotFrom } from "../snapshots/snapshot-store.ts";
 import { fromWire, isPeerMessage, toWire } from "../wire.ts";
@@ -40,7 +41,7 @@ export async function sendSnapshot(
     for await (const data of source.read(offset)) {
       const chunk = make("RaftSnapshotChunk", { offset, data, crc32: crc32(data) });
       offset += data.length;
-      if (!call.write({ kind: "chunk", chunk })) await drained(call, signal);
+      if (!call.write({ kind: "chunk", chunk })) await abortable(writable(call), signal);
       await pace.spend(data.length, signal);
     }
     call.end();
@@ -60,14 +61,6 @@ export async function sendSnapshot(
 function offerOf(hello: RaftHello, { message, snapshot }: SnapshotSource): RaftSnapshotOffer {
   if (!isPeerMessage(message)) throw new SwarmError("internal", "not a message for a peer");
   return { hello, message: toWire(message), description: describeSnapshot(snapshot) };
-}
-
-/** Resolves when the stream can take more data or has ended; the next write or read shows which. */
-function drained(call: SendingCall, signal: AbortSignal): Promise<void> {
-  const drain = new Promise<void>((resolve) => {
-    for (const event of ["drain", "close", "error"]) call.once(event, () => resolve());
-  });
-  return abortable(drain, signal);
 }
 
 /** Receives an offered snapshot. `accept` checks the hello and returns the node that takes the snapshot. */
