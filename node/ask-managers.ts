@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import net from "node:net";
 import type { ManagerAnswer } from "../api/swarm-node.ts";
 import { abortable } from "../lib/abort.ts";
@@ -52,7 +53,9 @@ export function probeManagers(
   return Promise.all(
     addrs.map(async (addr) => {
       const probe = async (inner: AbortSignal): Promise<null> => {
-        await abortable(connected(addr, inner), inner);
+        const socket = net.connect({ ...splitHostPort(addr), signal: inner });
+        await abortable(once(socket, "connect"), inner);
+        socket.destroy();
         return null;
       };
       const answer = await answerOf(probe, modules, signal);
@@ -97,15 +100,4 @@ async function answerOf(
     signal.throwIfAborted();
     return { failure: messageOf(error), told: null };
   }
-}
-
-function connected(addr: string, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const socket = net.connect({ ...splitHostPort(addr), signal });
-    socket.once("connect", () => {
-      socket.destroy();
-      resolve();
-    });
-    socket.once("error", reject);
-  });
 }

@@ -117,7 +117,8 @@ export function applySettings(
 ): Readonly<Record<string, string>> {
   const overridden: Record<string, string> = {};
   for (const { option, value, at } of settings) {
-    const [key, flag] = [option.attributeName(), `--${option.name()}`];
+    const key = option.attributeName();
+    const flag = `--${option.name()}`;
     const source = command.getOptionValueSource(key);
     const given: unknown = command.getOptionValue(key);
     if (key === "host") command.setOptionValue(key, [...new Set([given ?? [], value].flat())]);

@@ -1,7 +1,6 @@
 import {
   FIRST_FORMAT,
   jsonFormat,
-  refuseNewer,
   TEXT_START_BYTES,
   textFormat,
   type FileFormat,
@@ -30,11 +29,3 @@ export const STATE_FORMATS: readonly FileFormat[] = [
   ...below("worker", WORKER_FORMATS),
   ...below("runtime", RUNTIME_FORMATS),
 ];
-
-/**
- * Refuses a state directory that a newer version has written to, before anything in it is touched.
- * @throws SwarmError `failed-precondition` with the file's name, its format and the newest format known here
- */
-export function refuseNewerState(directory: string): void {
-  refuseNewer(directory, STATE_FORMATS);
-}

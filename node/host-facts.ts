@@ -48,13 +48,18 @@ export function hostAddresses(): readonly HostAddress[] {
   );
 }
 
-/** Whether nothing can listen on `host` because the machine does not have that address, or cannot use it yet. */
-export function isAbsent(host: string): Promise<boolean> {
+/** Listens for a moment, and returns why that fails; undefined if it works. */
+export function listenError(host: string, port: number): Promise<Error | undefined> {
   return new Promise((resolve) => {
     const probe = net.createServer((socket) => socket.destroy());
-    probe.once("error", (error) => resolve(isErrnoException(error, "EADDRNOTAVAIL")));
-    probe.listen({ host, port: 0 }, () => probe.close(() => resolve(false)));
+    probe.once("error", resolve);
+    probe.listen({ host, port }, () => probe.close(() => resolve(undefined)));
   });
+}
+
+/** Whether nothing can listen on `host` because the machine does not have that address, or cannot use it yet. */
+export async function isAbsent(host: string): Promise<boolean> {
+  return isErrnoException(await listenError(host, 0), "EADDRNOTAVAIL");
 }
 
 /** The local address of a connection to `addr` (`host:port`), which others can use to reach this machine. */

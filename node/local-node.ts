@@ -4,18 +4,21 @@ import { certificateTrouble } from "../ca/key-store.ts";
 import { abortable, linked, type Linked } from "../lib/abort.ts";
 import { sleep } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
-import { failedPrecondition, messageOf, SwarmError } from "../lib/errors.ts";
+import { deferred } from "../lib/deferred.ts";
+import { failedPrecondition, messageOf, SwarmError, unavailable } from "../lib/errors.ts";
 import { hostPortText } from "../lib/host-port.ts";
 import type { BackupSummary } from "../contract/prove-backup.ts";
-import type {
-  AttachRequest,
-  AttachResponse,
-  Departure,
-  DiskReport,
-  NetworkReport,
-  NodeCondition,
-  OverlayNetwork,
-  NeededVolume,
+import {
+  NetworkMapsService,
+  ReachBrokerService,
+  type AttachRequest,
+  type AttachResponse,
+  type Departure,
+  type DiskReport,
+  type NeededVolume,
+  type NetworkReport,
+  type NodeCondition,
+  type OverlayNetwork,
 } from "../proto/generated.ts";
 import type {
   AddressState,
@@ -76,9 +79,8 @@ export class LocalNode implements SwarmNode {
   readonly #awaitedListeners: () => readonly AwaitedListener[];
   /** Settles when the membership of an earlier run has been resumed. */
   #resuming: Promise<unknown> = Promise.resolve();
-  #endResume: (resuming?: unknown) => void = () => {};
   /** Like {@link #resuming}, but also pending before {@link resume} is called, when the API already answers. */
-  readonly #resumeEnded = new Promise<unknown>((resolve) => (this.#endResume = resolve));
+  readonly #resumeEnded = deferred<unknown>();
   readonly #createdAtMs: number;
   /** Aborts a join that is still contacting the managers and has stored nothing yet. */
   #asking: Linked | undefined;
@@ -100,7 +102,7 @@ export class LocalNode implements SwarmNode {
     this.#keeper = new AddressKeeper(this.#membership, this.#modules);
     this.#keeper.run().catch(onFailure);
     this.#createdAtMs = modules.clock.monotonic();
-    if (!saved) this.#endResume();
+    if (!saved) this.#resumeEnded.resolve(undefined);
   }
 
   get member(): Member | undefined {
@@ -111,7 +113,7 @@ export class LocalNode implements SwarmNode {
   async resume(signal: AbortSignal): Promise<void> {
     const resumed = this.#resume(null, signal);
     this.#resuming = resumed.catch(() => {}); // later changes only wait for its end
-    this.#endResume(this.#resuming);
+    this.#resumeEnded.resolve(this.#resuming);
     try {
       await resumed;
     } catch (error) {
@@ -132,7 +134,7 @@ export class LocalNode implements SwarmNode {
     const leftMs = this.#createdAtMs + RESUME_WAIT_MS - clock.monotonic();
     if (this.#membership.state !== "pending" || leftMs <= 0) return;
     using limit = deadline(clock, leftMs, signal);
-    await abortable(this.#resumeEnded, limit.signal).catch(() => signal.throwIfAborted());
+    await abortable(this.#resumeEnded.promise, limit.signal).catch(() => signal.throwIfAborted());
   }
 
   async #resume(unlockKey: Uint8Array | null, signal: AbortSignal): Promise<void> {
@@ -377,8 +379,10 @@ export class LocalNode implements SwarmNode {
     return this.#keeper.move(request, signal);
   }
 
-  examineNetworks(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport> {
-    return this.#membership.requireMember().examineNetworks(isRepair, signal);
+  async examineNetworks(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport> {
+    const { worker } = this.#membership.requireMember();
+    if (!worker) throw unavailable("the node is starting: try again");
+    return worker.examineNetworks(isRepair, signal);
   }
 
   conditions(): readonly NodeCondition[] | undefined {
@@ -390,23 +394,24 @@ export class LocalNode implements SwarmNode {
   }
 
   attach(request: AttachRequest, signal: AbortSignal): Promise<AttachResponse> {
-    return this.#membership
-      .requireMember()
-      .askNetworks((maps, call) => maps.attach(request, call), signal);
+    const member = this.#membership.requireMember();
+    return member.askLeader(NetworkMapsService, (api, call) => api.attach(request, call), signal);
   }
 
   async detach(taskId: string, signal: AbortSignal): Promise<void> {
-    await this.#membership
-      .requireMember()
-      .askNetworks((maps, call) => maps.detach({ taskId }, call), signal);
+    const member = this.#membership.requireMember();
+    await member.askLeader(NetworkMapsService, (api, call) => api.detach({ taskId }, call), signal);
   }
 
   neededImages(signal: AbortSignal): Promise<readonly string[]> {
     return this.#membership.requireMember().neededImages(signal);
   }
 
-  neededVolumes(name: string, signal: AbortSignal): Promise<readonly NeededVolume[]> {
-    return this.#membership.requireMember().neededVolumes(name, signal);
+  async neededVolumes(name: string, signal: AbortSignal): Promise<readonly NeededVolume[]> {
+    const { volumes } = await this.#membership
+      .requireMember()
+      .askLeader(ReachBrokerService, (api, call) => api.neededVolumes({ name }, call), signal);
+    return volumes;
   }
 
   /** Tells the leader that swarmd is about to stop, unless the node is joining or leaving. See `Worker.depart`. */

@@ -57,18 +57,11 @@ export class ManagerRole {
 
   /** Listens, and starts or joins the Raft group, or rejoins it as the member of earlier runs. */
   static async open(
-    {
-      saved,
-      managers,
-      bootstrap,
-      unlockKey,
-      nodeGraceMs,
-      timeoutFactor,
-      peerHosts,
-    }: ManagerRoleStart,
+    start: ManagerRoleStart,
     modules: ManagerRoleModules,
     signal: AbortSignal,
   ): Promise<ManagerRole> {
+    const { saved, managers, bootstrap, unlockKey, nodeGraceMs, timeoutFactor, peerHosts } = start;
     const { nodeId, clusterId, listen, advertise, raftPort } = saved;
     const files = {
       auditPath: modules.state.join("audit.log"),

@@ -13,14 +13,10 @@ import type { Call } from "../proto/call.ts";
 import {
   IssuanceState,
   ManagersService,
-  NetworkMapsService,
   NodeRole,
-  type NetworkMapsApi,
-  type NetworkReport,
   type SessionMessage,
-  type NeededVolume,
-  ReachBrokerService,
 } from "../proto/generated.ts";
+import type { RpcService } from "../proto/method.ts";
 import { nodeConnector } from "../proto/node-stream/client.ts";
 import { NodeTls, type TlsMaterial } from "../proto/node-tls.ts";
 import { RpcConnection } from "../proto/rpc-client.ts";
@@ -158,12 +154,6 @@ export class Member {
     return this.#workerHalf.worker;
   }
 
-  /** See `SwarmNode.examineNetworks`. */
-  examineNetworks(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport> {
-    if (this.worker) return this.worker.examineNetworks(isRepair, signal);
-    return Promise.reject(unavailable("the node is starting: try again"));
-  }
-
   /** The known managers, in order of preference. */
   get managers(): readonly RemoteManager[] {
     const { manager } = this;
@@ -217,50 +207,31 @@ export class Member {
     return this.#scope.join();
   }
 
-  askNetworks<T>(
-    ask: (maps: NetworkMapsApi, call: Call) => Promise<T>,
-    signal: AbortSignal,
-  ): Promise<T> {
-    return this.#askLeader((leader, call) => ask(leader.api(NetworkMapsService), call), signal);
-  }
-
   /** See `SwarmNode.neededImages`. */
   async neededImages(signal: AbortSignal): Promise<readonly string[]> {
     return (await this.#workerHalf.images?.needed(signal)) ?? [];
   }
 
-  /** See `SwarmNode.neededVolumes`. */
-  async neededVolumes(name: string, signal: AbortSignal): Promise<readonly NeededVolume[]> {
-    const { volumes } = await this.#askLeader(
-      (leader, call) => leader.api(ReachBrokerService).neededVolumes({ name }, call),
-      signal,
-    );
-    return volumes;
-  }
-
-  #askLeader<T>(
-    ask: (leader: ManagerConnection, call: Call) => Promise<T>,
+  /** Calls `service` on the leader. See {@link askLeader}. */
+  askLeader<Api, T>(
+    service: RpcService<Api>,
+    ask: (api: Api, call: Call) => Promise<T>,
     signal: AbortSignal,
   ): Promise<T> {
     const modules = {
       clock: this.#modules.clock,
-      managers: () => this.managers.map(({ addr }) => addr),
+      managers: () => this.#knownAddrs,
       connect: (addr: string) => this.#connect(addr),
     };
     const call = { caller: this.#workerHalf.caller, signal };
-    return askLeader((leader) => ask(leader, call), modules, signal);
+    return askLeader((leader) => ask(leader.api(service), call), modules, signal);
   }
 
   /** See `SwarmNode.askManagers`. */
   askManagers(signal: AbortSignal, onlyState = false): Promise<readonly ManagerAnswer[]> {
     const { manager } = this;
     const modules = { ...this.#modules, onlyState, connect: (addr: string) => this.#connect(addr) };
-    if (!manager)
-      return probeManagers(
-        this.managers.map(({ addr }) => addr),
-        modules,
-        signal,
-      );
+    if (!manager) return probeManagers(this.#knownAddrs, modules, signal);
     return askManagers(
       manager.raft.status().members,
       selfCaller(this.tls.material),
@@ -307,8 +278,11 @@ export class Member {
    * named by a user, while the managers of the last session may all be gone.
    */
   get managerAddrs(): readonly string[] {
-    const known = this.managers.map(({ addr }) => addr);
-    return [...new Set([...(this.worker?.managers ?? []), ...known])];
+    return [...new Set([...(this.worker?.managers ?? []), ...this.#knownAddrs])];
+  }
+
+  get #knownAddrs(): readonly string[] {
+    return this.managers.map(({ addr }) => addr);
   }
 
   /** A certificate signed with the CA's key from the manager's own state; null on a worker. */
@@ -345,19 +319,12 @@ export class Member {
   async #end(beforeClosing: () => Promise<void>): Promise<void> {
     this.#ending = true;
     await this.#role?.close();
-    await this.#closeScope();
+    // The caller of ended() has already received the error.
+    await this.#scope.close().catch(() => {});
     // A promotion may have been in progress and have started a manager.
     await this.#role?.close();
     await beforeClosing();
     await this.#workerHalf.close();
-  }
-
-  async #closeScope(): Promise<void> {
-    try {
-      await this.#scope.close();
-    } catch {
-      // The caller of ended() has already received the error.
-    }
   }
 
   #observe(message: SessionMessage): void {
@@ -378,7 +345,7 @@ export class Member {
     const address = dataPathOf(this.#saved);
     // Raft may not know its members yet, and the saved ones may have moved.
     const own = this.manager ? [this.manager.controlAddr] : [];
-    const managers = [...new Set([...this.managers.map(({ addr }) => addr), ...own])];
+    const managers = [...new Set([...this.#knownAddrs, ...own])];
     const dial = nodeConnector(this.tls.client, this.#modules.clock);
     const worker = await this.#workerHalf.openWorker(
       { address, managers },
@@ -418,15 +385,11 @@ export class Member {
   }
 
   async #openManager(
-    {
-      bootstrap,
-      unlockKey,
-      nodeGraceMs,
-      peerHosts,
-    }: Omit<MemberStart, "saved" | "material" | "keys">,
+    given: Omit<MemberStart, "saved" | "material" | "keys">,
     signal: AbortSignal,
   ): Promise<void> {
-    const managers = this.managers.map(({ addr }) => addr);
+    const { bootstrap, unlockKey, nodeGraceMs, peerHosts } = given;
+    const managers = this.#knownAddrs;
     const { timeoutFactor } = this.#modules.options;
     const times = { nodeGraceMs, timeoutFactor };
     const start = { saved: this.#saved, managers, bootstrap, unlockKey, peerHosts, ...times };

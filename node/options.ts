@@ -114,7 +114,8 @@ function label(value: string, before: Readonly<Record<string, string>>) {
 /** Parsed like `node-generic-resources` of the Docker Engine: a number is a count, anything else a name. */
 function genericResource(value: string, before: readonly GenericResource[]) {
   const at = value.indexOf("=");
-  const [kind, text] = [value.slice(0, at), value.slice(at + 1)];
+  const kind = value.slice(0, at);
+  const text = value.slice(at + 1);
   if (at < 1 || text === "") throw new InvalidArgumentError("use kind=name or kind=count.");
   const isCount = /^\d+$/.test(text);
   const names = before.filter((one) => one.resource === "named" && one.named.kind === kind);

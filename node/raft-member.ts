@@ -1,4 +1,3 @@
-import net from "node:net";
 import { selfCaller } from "../ca/identity.ts";
 import type { BaseModules } from "../lib/base-modules.ts";
 import { sleep } from "../lib/clock.ts";
@@ -14,6 +13,7 @@ import { STORABLE } from "../proto/storable.ts";
 import type { RaftNode, StateMachine } from "../raft/index.ts";
 import { openRaft, type JoinTicket } from "../raft/shell/open-raft.ts";
 import { RAFT_TIMES } from "../raft/shell/raft-options.ts";
+import { listenError } from "./host-facts.ts";
 
 /** Number of ports after the control port that are tried for Raft before any free port is used. */
 const PORTS_TRIED = 8;
@@ -50,43 +50,35 @@ export interface RaftMemberModules extends BaseModules {
   readonly tls: NodeTls;
 }
 
+type ConnectModules = Pick<RaftMemberModules, "tls" | "clock">;
+
+function connectTo(addr: string, { tls, clock }: ConnectModules): RpcConnection {
+  return new RpcConnection({ addr, credentials: tls.client, now: () => clock.now() });
+}
+
 /** Asks the known managers in turn to admit `addr`; each forwards the request to the leader. */
 async function askForAdmission(
   addr: string,
   { joinThrough, controlAddr }: RaftMemberOptions,
-  { tls, clock }: RaftMemberModules,
+  modules: RaftMemberModules,
   signal: AbortSignal,
 ): Promise<JoinTicket> {
   let failure: unknown = unavailable(
     "no other manager is known that could admit this one to the Raft group",
   );
   for (const manager of joinThrough ?? []) {
-    const connection = new RpcConnection({
-      addr: manager,
-      credentials: tls.client,
-      now: () => clock.now(),
-    });
+    using connection = connectTo(manager, modules);
     try {
       const api = connection.api(MembershipService);
       const request = { addr, controlAddr, storable: STORABLE };
-      const call = { signal, caller: selfCaller(tls.material) };
+      const call = { signal, caller: selfCaller(modules.tls.material) };
       const { raftId, members } = await api.joinRaft(request, call);
       return { id: raftId, members };
     } catch (error) {
       failure = error;
-    } finally {
-      connection.close();
     }
   }
   throw failure;
-}
-
-function isFree(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const probe = net.createServer();
-    probe.once("error", () => resolve(false));
-    probe.listen({ host, port, exclusive: true }, () => probe.close(() => resolve(true)));
-  });
 }
 
 /** The port of earlier runs, else the first free one after the control port, else 0 for any. */
@@ -94,7 +86,7 @@ async function choosePort({ port, controlAddr, listenHost }: RaftMemberOptions):
   if (port !== 0) return port;
   const control = splitHostPort(controlAddr).port;
   for (let next = control + 1; next <= Math.min(control + PORTS_TRIED, PORT_MAX); next++)
-    if (await isFree(listenHost, next)) return next;
+    if (!(await listenError(listenHost, next))) return next;
   return 0;
 }
 
@@ -163,7 +155,7 @@ export async function leaveRaft(
 /** Hands leadership over, and asks another manager, which passes the request on to the leader. */
 async function askToLeave(
   manager: Manager,
-  modules: Pick<RaftMemberModules, "tls" | "clock">,
+  modules: ConnectModules,
   signal: AbortSignal,
 ): Promise<void> {
   const { id, members, removed } = manager.raft.status();
@@ -176,7 +168,7 @@ async function askToLeave(
 /** Has this member removed, through any other manager. Their Raft ports may refuse it, so all are tried. */
 export async function resignFromRaft(
   manager: Manager,
-  modules: Pick<RaftMemberModules, "tls" | "clock">,
+  modules: ConnectModules,
   signal: AbortSignal,
 ): Promise<void> {
   const { id, members } = manager.raft.status();
@@ -193,14 +185,10 @@ export async function resignFromRaft(
 
 async function askForRemoval(
   addr: string,
-  { tls, clock }: Pick<RaftMemberModules, "tls" | "clock">,
+  modules: ConnectModules,
   signal: AbortSignal,
 ): Promise<void> {
-  const connection = new RpcConnection({ addr, credentials: tls.client, now: () => clock.now() });
-  try {
-    const call = { signal, caller: selfCaller(tls.material) };
-    await connection.api(MembershipService).leaveRaft(make("LeaveRaftRequest"), call);
-  } finally {
-    connection.close();
-  }
+  using connection = connectTo(addr, modules);
+  const call = { signal, caller: selfCaller(modules.tls.material) };
+  await connection.api(MembershipService).leaveRaft(make("LeaveRaftRequest"), call);
 }

@@ -24,7 +24,8 @@ function votes({ told, isLearner }: ManagerAnswer): boolean {
 }
 
 function compare(a: ManagerAnswer, b: ManagerAnswer): number {
-  const [left, right] = [a.told?.report, b.told?.report];
+  const left = a.told?.report;
+  const right = b.told?.report;
   const terms = (left?.lastTerm ?? 0) - (right?.lastTerm ?? 0);
   return terms || (left?.lastIndex ?? 0) - (right?.lastIndex ?? 0);
 }

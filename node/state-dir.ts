@@ -4,8 +4,9 @@ import path from "node:path";
 import type { NamedInterfaces } from "../api/swarm-node.ts";
 import { isErrnoException, onErrno } from "../lib/errno.ts";
 import { failedPrecondition, messageOf, SwarmError } from "../lib/errors.ts";
+import { refuseNewer } from "../lib/file-format.ts";
 import { removeStates, settleState } from "../raft/shell/offline/replaced-state.ts";
-import { refuseNewerState } from "./formats.ts";
+import { STATE_FORMATS } from "./formats.ts";
 import { replaceFile } from "../lib/durable-file.ts";
 import { type HostPort } from "../lib/host-port.ts";
 
@@ -75,7 +76,7 @@ export class StateDir {
    */
   static async open(dir: string): Promise<StateDir> {
     const state = new StateDir(path.resolve(dir));
-    refuseNewerState(state.path);
+    refuseNewer(state.path, STATE_FORMATS);
     try {
       await makeDirectories(state.path);
       await state.#lock();

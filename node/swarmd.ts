@@ -12,6 +12,7 @@ import type { AwaitedListener } from "../api/swarm-node.ts";
 import type { BaseModules } from "../lib/base-modules.ts";
 import type { Health } from "../contract/api/skep-types.ts";
 import { cancelled } from "../lib/abort.ts";
+import { deadline } from "../lib/deadline.ts";
 import { failedPrecondition, invalid, messageOf } from "../lib/errors.ts";
 import { readInput } from "../lib/read-input.ts";
 import { textOf } from "../lib/text-file.ts";
@@ -54,10 +55,8 @@ async function localEngine(
 ): Promise<Passthrough | undefined> {
   if (runtime === "process") return undefined;
   const docker = new LocalEngine(dockerHost, { clock, log });
-  const limit = new AbortController();
-  const cancel = clock.after(GREETING_TIME_MS, () => limit.abort());
+  using limit = deadline(clock, GREETING_TIME_MS, new AbortController().signal);
   await docker.greet(limit.signal);
-  cancel();
   return docker;
 }
 
@@ -93,10 +92,7 @@ async function openSchedule(
 ): Promise<RunningSchedule> {
   // Loaded on demand.
   const { BackupSchedule: Schedule } = await import("./backup-schedule.ts");
-  const schedule = new Schedule(options, {
-    ...modules,
-    prove,
-  });
+  const schedule = new Schedule(options, { ...modules, prove });
   const life = new AbortController();
   const running = schedule.run(life.signal);
   return {
@@ -120,37 +116,13 @@ function managerFacts({ member }: LocalNode, hostname: string): ManagerFacts | u
 export class Swarmd {
   readonly addresses: readonly string[];
   readonly node: LocalNode;
-  readonly #state: StateDir;
-  readonly #api: ApiServer;
-  readonly #dashboard: NodeDashboard;
-  readonly #metrics: Metrics;
-  readonly #late: LateListeners;
-  readonly #accessPort: AccessPortKeeper;
-  readonly #schedule: RunningSchedule | undefined;
-  readonly #stopNotifier: () => Promise<void>;
+  /** Closes the API, hands leadership over and stops. Tasks keep running. */
+  readonly stop: () => Promise<void>;
 
-  private constructor(parts: {
-    readonly node: LocalNode;
-    readonly state: StateDir;
-    readonly api: ApiServer;
-    readonly dashboard: NodeDashboard;
-    readonly metrics: Metrics;
-    readonly late: LateListeners;
-    readonly accessPort: AccessPortKeeper;
-    readonly schedule: RunningSchedule | undefined;
-    readonly stopNotifier: () => Promise<void>;
-    readonly addresses: readonly string[];
-  }) {
-    this.node = parts.node;
-    this.#state = parts.state;
-    this.#api = parts.api;
-    this.#dashboard = parts.dashboard;
-    this.#metrics = parts.metrics;
-    this.#late = parts.late;
-    this.#accessPort = parts.accessPort;
-    this.#schedule = parts.schedule;
-    this.#stopNotifier = parts.stopNotifier;
-    this.addresses = parts.addresses;
+  private constructor(node: LocalNode, addresses: readonly string[], stop: () => Promise<void>) {
+    this.node = node;
+    this.addresses = addresses;
+    this.stop = stop;
   }
 
   /**
@@ -171,13 +143,25 @@ export class Swarmd {
     }
     let opened: ApiServer | undefined;
     let endpoint: Metrics | undefined;
-    const metrics: Metrics = { close: async () => endpoint?.close() };
     const late = new LateListeners({ ...modules, onFailure });
     const awaitedListeners = (): readonly AwaitedListener[] => late.awaited;
     let schedule: RunningSchedule | undefined;
     let dashboard: NodeDashboard | undefined;
     let made: LocalNode | undefined;
     let accessPort: AccessPortKeeper | undefined;
+    let stopNotifier: (() => Promise<void>) | undefined;
+    // Also ends a start that has failed, so any part may be missing.
+    const stop = async (): Promise<void> => {
+      await stopNotifier?.();
+      await late.close();
+      await accessPort?.stop();
+      dashboard?.close();
+      await opened?.close();
+      await schedule?.stop();
+      await made?.stop();
+      await endpoint?.close();
+      await state.close();
+    };
     try {
       const saved = await state.load();
       const disk = new Disk(state.path, modules.clock);
@@ -241,7 +225,7 @@ export class Swarmd {
       }
       const { addresses } = api;
       await openTaskSocket(api, options, { state, log: modules.log });
-      const stopNotifier = startNotifier(state.join(NOTIFICATIONS_FILE), {
+      stopNotifier = startNotifier(state.join(NOTIFICATIONS_FILE), {
         ...modules,
         manager: () => node.member?.manager,
         facts: (signal, team) => api.loopback.facts(team ? { ...LOCAL, team } : LOCAL, signal),
@@ -251,40 +235,10 @@ export class Swarmd {
         api,
         manager: () => managerFacts(node, options.hostname),
       });
-      return new Swarmd({
-        node,
-        state,
-        api,
-        dashboard,
-        metrics,
-        late,
-        accessPort,
-        schedule,
-        stopNotifier,
-        addresses,
-      });
+      return new Swarmd(node, addresses, stop);
     } catch (error) {
-      await late.close();
-      dashboard?.close();
-      await opened?.close();
-      await schedule?.stop();
-      await made?.stop();
-      await metrics.close();
-      await state.close();
+      await stop();
       throw error;
     }
-  }
-
-  /** Closes the API, hands leadership over and stops. Tasks keep running. */
-  async stop(): Promise<void> {
-    await this.#stopNotifier();
-    await this.#late.close();
-    await this.#accessPort.stop();
-    this.#dashboard.close();
-    await this.#api.close();
-    await this.#schedule?.stop();
-    await this.node.stop();
-    await this.#metrics.close();
-    await this.#state.close();
   }
 }

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import http from "node:http";
 import { collectDefaultMetrics, Registry, type Metric } from "prom-client";
 import type { Clock } from "../../lib/clock.ts";
@@ -137,10 +138,7 @@ export async function openMetrics(
   };
   const { host, port } = splitHostPort(addr);
   try {
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen(port, host || "127.0.0.1", resolve);
-    });
+    await once(server.listen(port, host || "127.0.0.1"), "listening");
   } catch (cause) {
     await close();
     const text = `cannot serve metrics on ${addr}: ${messageOf(cause)}; choose another --metrics-addr`;

@@ -36,13 +36,10 @@ export interface OutboxModules extends Pick<BaseModules, "clock" | "log"> {
 }
 
 function shortened(finding: Finding): Finding {
-  const [Cause = "", Evidence = "", Next = "", Name = ""] = [
-    finding.Cause,
-    finding.Evidence,
-    finding.Next,
-    finding.Subject.Name,
-  ].map((text) => clipped(text, TEXT_CHARS_MAX));
-  return { ...finding, Subject: { ...finding.Subject, Name }, Cause, Evidence, Next };
+  const clip = (text: string): string => clipped(text, TEXT_CHARS_MAX);
+  const { Subject, Cause, Evidence, Next } = finding;
+  const texts = { Cause: clip(Cause), Evidence: clip(Evidence), Next: clip(Next) };
+  return { ...finding, Subject: { ...Subject, Name: clip(Subject.Name) }, ...texts };
 }
 
 /**
