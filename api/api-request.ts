@@ -116,25 +116,23 @@ export class ApiRequest {
     throw badRequest(`invalid consistency "${text}": use local, recent or linearizable`);
   }
 
-  /** Throws 503 with Docker's text when this node is not a manager. */
-  control(): ControlApi {
+  /** Throws 503 with Docker's text when this node is not a manager. It is bound, so handlers can destructure it. */
+  readonly control = (): ControlApi => {
     readFilters(this.query);
-    const control = this.modules.control();
-    if (!control) throw notManager(this.modules.node.localState());
-    return control;
-  }
+    return this.modules.control() ?? this.#notManager();
+  };
 
   /** Throws 503 like {@link control}. */
   taskAccess(): ReachApi {
-    const taskAccess = this.modules.taskAccess();
-    if (!taskAccess) throw notManager(this.modules.node.localState());
-    return taskAccess;
+    return this.modules.taskAccess() ?? this.#notManager();
   }
 
   /** Throws 503 like {@link control}. */
   logs(): LogsApi {
-    const logs = this.modules.logs();
-    if (!logs) throw notManager(this.modules.node.localState());
-    return logs;
+    return this.modules.logs() ?? this.#notManager();
+  }
+
+  #notManager(): never {
+    throw notManager(this.modules.node.localState());
   }
 }

@@ -77,6 +77,11 @@ function areFlags(values: readonly unknown[]): boolean {
   return values.every((value) => value === null || typeof value === "boolean");
 }
 
+/** Whether `test` holds for one of the values of the filter `key`, or there is no such filter. */
+export function passes(filters: Filters, key: string, test: (value: string) => boolean): boolean {
+  return filters.get(key)?.some(test) ?? true;
+}
+
 /** Label filters in the form of the control API, where `key=` means `key`. */
 export function labelFilters(filters: Filters, key: string): readonly string[] {
   return (filters.get(key) ?? []).map((label) => label.replace(/^([^=]*)=$/, "$1"));

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { assert } from "../lib/assert.ts";
 import { DEFAULTS } from "../contract/defaults.ts";
-import { failedPrecondition, isSwarmError, messageOf, SwarmError } from "../lib/errors.ts";
+import { failedPrecondition, isSwarmError, messageOf, onCode, SwarmError } from "../lib/errors.ts";
 import { EXTERNAL_CA_REFUSAL } from "../model/external-ca.ts";
 import { ReadConsistency, type Cluster } from "../proto/generated.ts";
 import type { ApiRequest } from "./api-request.ts";
@@ -11,9 +11,11 @@ import { badRequest } from "./request-error.ts";
 import type { InitRequest } from "./swarm-node.ts";
 import { withGivenSettings } from "./translate/swarm-spec.ts";
 
-/** Reads this manager's own copy, because the quorum may be lost. */
-async function readCluster(request: ApiRequest): Promise<Cluster> {
-  const consistency = ReadConsistency.LOCAL;
+/** By default this reads the manager's own copy, because the quorum may be lost. */
+export async function readCluster(
+  request: ApiRequest,
+  consistency: ReadConsistency = ReadConsistency.LOCAL,
+): Promise<Cluster> {
   const { cluster } = await request.control().getCluster({ consistency }, request.call);
   assert(cluster, "a manager has a cluster");
   return cluster;
@@ -52,11 +54,8 @@ function checkSettings(cluster: Cluster, wanted: InitRequest): void {
 /** Refuses settings before the other managers are dropped, if this manager's state can be read yet. */
 export async function checkForcedSettings(request: ApiRequest, wanted: InitRequest): Promise<void> {
   if (!request.modules.control()) return;
-  const cluster = await readCluster(request).catch((error: unknown) => {
-    // Nothing may block a recovery. The check is repeated afterwards.
-    if (isSwarmError(error)) return undefined;
-    throw error;
-  });
+  // Nothing may block a recovery. The check is repeated afterwards.
+  const cluster = await readCluster(request).catch(onCode(undefined));
   if (cluster) checkSettings(cluster, wanted);
 }
 

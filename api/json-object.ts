@@ -1,3 +1,4 @@
+import { messageOf } from "../lib/errors.ts";
 import { int64Of, uint64Of } from "../lib/int64.ts";
 import { isTree } from "../lib/json-tree.ts";
 import { badRequest } from "./request-error.ts";
@@ -30,7 +31,7 @@ export class JsonObject {
     try {
       value = JSON.parse(text);
     } catch (error) {
-      throw badRequest(`invalid JSON: ${error instanceof Error ? error.message : String(error)}`);
+      throw badRequest(`invalid JSON: ${messageOf(error)}`);
     }
     if (value === null) return new JsonObject({});
     if (!isTree(value)) throw badRequest("invalid JSON: the body must be an object");
@@ -44,20 +45,20 @@ export class JsonObject {
   /** "" when absent. */
   text(key: string): string {
     const value = this.#get(key) ?? "";
-    if (typeof value !== "string") throw this.#wrong(key, "a string");
+    if (typeof value !== "string") this.#fail(key, "a string");
     return value;
   }
 
   flag(key: string): boolean | undefined {
     const value = this.#get(key);
-    if (value !== undefined && typeof value !== "boolean") throw this.#wrong(key, "true or false");
+    if (value !== undefined && typeof value !== "boolean") this.#fail(key, "true or false");
     return value;
   }
 
   /** Any finite number; 0 when absent. */
   number(key: string): number {
     const value = this.#get(key) ?? 0;
-    if (typeof value !== "number") throw this.#wrong(key, "a number");
+    if (typeof value !== "number") this.#fail(key, "a number");
     return value;
   }
 
@@ -88,7 +89,7 @@ export class JsonObject {
   /** Strings; empty when absent. A `null` element is an empty string. */
   texts(key: string): readonly string[] {
     return this.#list(key).map((value) => {
-      if (value !== null && typeof value !== "string") throw this.#wrong(key, "a list of strings");
+      if (value !== null && typeof value !== "string") this.#fail(key, "a list of strings");
       return value ?? "";
     });
   }
@@ -97,7 +98,7 @@ export class JsonObject {
   lists(key: string): readonly (readonly string[])[] {
     return this.#list(key).map((value) => {
       if (!Array.isArray(value) || !value.every((word) => typeof word === "string"))
-        throw this.#wrong(key, "a list of lists of strings");
+        this.#fail(key, "a list of lists of strings");
       return value;
     });
   }
@@ -115,9 +116,9 @@ export class JsonObject {
   /** String to string; keys keep their case. Empty when absent. */
   map(key: string): Readonly<Record<string, string>> {
     const value = this.#get(key) ?? {};
-    if (!isTree(value)) throw this.#wrong(key, "an object of strings");
+    if (!isTree(value)) this.#fail(key, "an object of strings");
     const entries = Object.entries(value).map(([name, text]): [string, string] => {
-      if (text !== null && typeof text !== "string") throw this.#wrong(key, "an object of strings");
+      if (text !== null && typeof text !== "string") this.#fail(key, "an object of strings");
       return [name, text ?? ""];
     });
     return Object.fromEntries(entries);
@@ -137,12 +138,12 @@ export class JsonObject {
 
   #list(key: string): readonly unknown[] {
     const value = this.#get(key) ?? [];
-    if (!Array.isArray(value)) throw this.#wrong(key, "a list");
+    if (!Array.isArray(value)) this.#fail(key, "a list");
     return value;
   }
 
   #child(value: unknown, key: string): JsonObject {
-    if (!isTree(value)) throw this.#wrong(key, "an object");
+    if (!isTree(value)) this.#fail(key, "an object");
     return new JsonObject(value, this.#name(key));
   }
 
@@ -151,11 +152,7 @@ export class JsonObject {
   }
 
   #fail(key: string, wanted: string): never {
-    throw this.#wrong(key, wanted);
-  }
-
-  #wrong(key: string, wanted: string): Error {
-    return badRequest(`invalid JSON: ${this.#name(key)} must be ${wanted}`);
+    throw badRequest(`invalid JSON: ${this.#name(key)} must be ${wanted}`);
   }
 }
 

@@ -5,8 +5,9 @@ import { badRequest } from "./request-error.ts";
 const FALSE_TEXTS = new Set(["", "0", "no", "false", "none"]);
 /** Flags whose error message in Docker ends with the parser's own error. */
 const WITH_CAUSE = new Set(["status", "verbose", "insertDefaults"]);
-const GO_TRUE = new Set(["1", "t", "T", "TRUE", "true", "True"]);
-const GO_FALSE = new Set(["0", "f", "F", "FALSE", "false", "False"]);
+/** The words of Go's `ParseBool`. */
+export const GO_TRUE: ReadonlySet<string> = new Set(["1", "t", "T", "TRUE", "true", "True"]);
+export const GO_FALSE: ReadonlySet<string> = new Set(["0", "f", "F", "FALSE", "false", "False"]);
 
 /** A lenient boolean (`force`, `follow`, `stdout` …): true for everything but Docker's words for false. */
 export function looseFlag(query: URLSearchParams, key: string): boolean {
@@ -49,7 +50,8 @@ export function sinceOf(query: URLSearchParams): number {
 
 /** The page that `limit` and `after` ask for; null for the whole list. Throws 400. */
 export function pageOf(query: URLSearchParams): Page | null {
-  const [text, after] = [query.get("limit") ?? "", query.get("after") ?? ""];
+  const text = query.get("limit") ?? "";
+  const after = query.get("after") ?? "";
   if (text === "" && after === "") return null;
   if (!/^[1-9]\d{0,8}$/.test(text))
     throw badRequest(`invalid value for "limit": "${text}": use a positive number`);

@@ -29,6 +29,10 @@ export function badRequest(message: string, details?: ErrorDetails): RequestErro
   return new RequestError(400, message, details);
 }
 
+export function forbidden(message: string): RequestError {
+  return new RequestError(403, message);
+}
+
 /** The routes whose work continues after their time limit. */
 const LATE_TEXTS: Readonly<Partial<Record<RouteKey, string>>> = {
   "POST /swarm/join":

@@ -1,6 +1,7 @@
 import { once } from "node:events";
+import type { Duplex } from "node:stream";
 import { setImmediate } from "node:timers/promises";
-import type { ServerResponse } from "node:http";
+import { STATUS_CODES, type ServerResponse } from "node:http";
 import { unreachable } from "../lib/assert.ts";
 import { errorHeader, GRPC_PREFIX, toHttpError } from "./request-error.ts";
 import { JsonText, type Reply } from "./route.ts";
@@ -17,15 +18,11 @@ export interface ResponderOptions {
 
 export class Responder {
   readonly #response: ServerResponse;
-  readonly #headers: () => Headers;
-  readonly #errors: ResponderOptions["errors"];
-  readonly #signal: AbortSignal;
+  readonly #options: ResponderOptions;
 
-  constructor(response: ServerResponse, { headers, errors, signal }: ResponderOptions) {
+  constructor(response: ServerResponse, options: ResponderOptions) {
     this.#response = response;
-    this.#headers = headers;
-    this.#errors = errors;
-    this.#signal = signal;
+    this.#options = options;
   }
 
   /**
@@ -39,7 +36,7 @@ export class Responder {
       return;
     }
     const { status, message } = toHttpError(error);
-    if (this.#errors === "json") return this.#json(status, { message }, errorHeader(error));
+    if (this.#options.errors === "json") return this.#json(status, { message }, errorHeader(error));
     const text = message.replace(GRPC_PREFIX, "");
     this.#text(status, `${text}\n`, { "Content-Type": "text/plain; charset=utf-8" });
   }
@@ -66,7 +63,7 @@ export class Responder {
   }
 
   #text(status: number, text: string | Uint8Array, headers?: Headers): void {
-    const all: Record<string, string | number> = { ...this.#headers(), ...headers };
+    const all: Record<string, string | number> = { ...this.#options.headers(), ...headers };
     if (status !== 204) all["Content-Length"] = Buffer.byteLength(text);
     this.#response.writeHead(status, all);
     this.#response.end(text);
@@ -86,7 +83,7 @@ export class Responder {
     const head = first.done ? "" : first.value;
     const type = { "Content-Type": "application/json" };
     if (second.done) return this.#text(200, `[${head}]\n`, type);
-    this.#response.writeHead(200, { ...this.#headers(), ...type });
+    this.#response.writeHead(200, { ...this.#options.headers(), ...type });
     await this.#write(`[${head}`);
     let slice: IteratorResult<string> = second;
     while (!slice.done) {
@@ -97,18 +94,18 @@ export class Responder {
   }
 
   async #stream({ headers, chunks }: Extract<Reply, { kind: "stream" }>): Promise<void> {
-    this.#response.writeHead(200, { ...this.#headers(), ...headers });
+    this.#response.writeHead(200, { ...this.#options.headers(), ...headers });
     this.#response.flushHeaders();
     for await (const chunk of chunks) await this.#write(chunk);
     // A source may simply end when it is aborted. The client must not mistake that for the end of the stream.
-    this.#signal.throwIfAborted();
+    this.#options.signal.throwIfAborted();
     this.#response.end();
   }
 
   async #write(chunk: Uint8Array | string): Promise<void> {
-    this.#signal.throwIfAborted();
+    this.#options.signal.throwIfAborted();
     if (this.#response.write(chunk)) return;
-    await once(this.#response, "drain", { signal: this.#signal });
+    await once(this.#response, "drain", { signal: this.#options.signal });
   }
 }
 
@@ -118,11 +115,13 @@ const PART_CHARS = 1 << 20;
 /** The elements of a JSON array in parts, none of which is empty. */
 async function* elements(slices: AsyncIterable<readonly unknown[]>): AsyncGenerator<string> {
   for await (const slice of slices) {
-    let [texts, chars]: [string[], number] = [[], 0];
+    let texts: string[] = [];
+    let chars = 0;
     for (const item of slice) {
       if (chars >= PART_CHARS) {
         yield texts.join(",");
-        [texts, chars] = [[], 0];
+        texts = [];
+        chars = 0;
         await setImmediate();
       }
       const text = item instanceof JsonText ? item.text : JSON.stringify(item);
@@ -131,4 +130,26 @@ async function* elements(slices: AsyncIterable<readonly unknown[]>): AsyncGenera
     }
     if (texts.length > 0) yield texts.join(",");
   }
+}
+
+/** The start of a reply on a connection that Node no longer handles as HTTP. */
+export function replyHead(status: number, headers: Headers): string {
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+  const reason = status === 101 ? "UPGRADED" : (STATUS_CODES[status] ?? "");
+  return `HTTP/1.1 ${status} ${reason}\r\n${lines.join("")}\r\n`;
+}
+
+/** Sends an error on a connection that has been taken over, and closes it. */
+export function refuseUpgrade(socket: Duplex, error: unknown, headers: Headers = {}): void {
+  const { status, message } = toHttpError(error);
+  const body = `${JSON.stringify({ message })}\n`;
+  const all = {
+    ...headers,
+    ...errorHeader(error),
+    "Content-Type": "application/json",
+    "Content-Length": String(Buffer.byteLength(body)),
+    Connection: "close",
+  };
+  socket.end(replyHead(status, all) + body);
+  socket.resume();
 }

@@ -99,7 +99,8 @@ export interface Found extends Route {
 
 const router = findMyWay({ maxParamLength: HEADER_BYTES_MAX, caseSensitive: true });
 for (const key of Object.keys(OWN_ROUTES) as OwnRouteKey[]) {
-  const [route, { method, path }] = [OWN_ROUTES[key], splitKey(key)];
+  const route = OWN_ROUTES[key];
+  const { method, path } = splitKey(key);
   const status = statusOf(route);
   const plain = async (request: ApiRequest): Promise<(Reply | Takeover) & { status: number }> => ({
     status,

@@ -275,7 +275,7 @@ export class ApiServer {
     this.followEvents();
     const received = { version, params, query, headers, body, verb, person };
     const asked = this.#received(received, signal);
-    await this.#authorizer.checkObjects(person, right, asked);
+    await this.#authorizer.checkObjects(asked, right);
     if (traits.includes("upgrades"))
       throw badRequest("this request takes over its connection: send Connection: Upgrade");
     if (traits.includes("closes-port")) {

@@ -1,4 +1,4 @@
-import { STATUS_CODES, type IncomingMessage } from "node:http";
+import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { cancelled } from "../lib/abort.ts";
 import { assert } from "../lib/assert.ts";
@@ -11,7 +11,8 @@ import { JsonObject } from "./json-object.ts";
 import type { Passthrough } from "./local/passthrough.ts";
 import type { ApiModules } from "./modules.ts";
 import { splitTarget } from "./query.ts";
-import { badRequest, errorHeader, RequestError, toHttpError } from "./request-error.ts";
+import { badRequest, RequestError } from "./request-error.ts";
+import { refuseUpgrade, replyHead } from "./respond.ts";
 import type { Takeover } from "./route.ts";
 import { findRoute, type Found } from "./router.ts";
 import { ADMIN } from "../contract/routes/route.ts";
@@ -44,8 +45,7 @@ async function readBody({ request, socket, head }: Upgrade): Promise<JsonObject>
     else await readable(socket);
   }
   if (bytes.length > length) socket.unshift(bytes.subarray(length));
-  const text = bytes.subarray(0, length).toString("utf8");
-  return text === "" ? new JsonObject({}) : JsonObject.parse(text);
+  return JsonObject.parse(bytes.subarray(0, length).toString("utf8"));
 }
 
 function readable(socket: Duplex): Promise<void> {
@@ -65,35 +65,12 @@ function readable(socket: Duplex): Promise<void> {
   });
 }
 
-type Headers = Readonly<Record<string, string>>;
-
-function replyHead(status: number, headers: Headers): string {
-  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
-  const reason = status === 101 ? "UPGRADED" : (STATUS_CODES[status] ?? "");
-  return `HTTP/1.1 ${status} ${reason}\r\n${lines.join("")}\r\n`;
-}
-
-/** Sends an error on a connection that has been taken over, and closes it. */
-function refuse(socket: Duplex, error: unknown, headers: Headers): void {
-  const { status, message } = toHttpError(error);
-  const body = `${JSON.stringify({ message })}\n`;
-  const all = {
-    ...headers,
-    ...errorHeader(error),
-    "Content-Type": "application/json",
-    "Content-Length": String(Buffer.byteLength(body)),
-    Connection: "close",
-  };
-  socket.end(replyHead(status, all) + body);
-  socket.resume();
-}
-
 export interface UpgradesModules extends Pick<ApiModules, "execs" | "resumed"> {
   readonly clock: Pick<Clock, "after">;
   /** Takes over requests without a route; undefined when there is no local engine. */
   readonly passthrough?: Pick<Passthrough, "upgrade" | "versions"> | undefined;
   readonly authorizer: Authorizer;
-  readonly headers: () => Headers;
+  readonly headers: () => Readonly<Record<string, string>>;
   readonly received: (received: Received, signal: AbortSignal) => ApiRequest;
   readonly report: (request: IncomingMessage, error: unknown, signal: AbortSignal) => void;
 }
@@ -134,7 +111,7 @@ export class Upgrades {
     } catch (error) {
       report(request, error, abort.signal);
       if (abort.signal.aborted) socket.destroy();
-      else refuse(socket, error, headers());
+      else refuseUpgrade(socket, error, headers());
     }
   }
 
@@ -149,7 +126,7 @@ export class Upgrades {
     abort: AbortController,
   ): Promise<void> {
     const { socket, request } = upgrade;
-    const { authorizer, received, headers, report } = this.#modules;
+    const { authorizer, received, headers } = this.#modules;
     this.#running.add(abort);
     socket.once("close", () => abort.abort(cancelled("the client went away")));
     try {
@@ -157,30 +134,25 @@ export class Upgrades {
       if (route.traits.includes("untimed")) socket.once("end", () => socket.destroy()).read(0);
       const all = { ...target, params: route.params, headers: request.headers, body };
       const asked = received(all, abort.signal);
-      await authorizer.checkObjects(target.person, route.right, asked);
+      await authorizer.checkObjects(asked, route.right);
       const takeover = await route.handle(asked);
       assert("run" in takeover, "a route that upgrades takes over its connection");
       abort.signal.throwIfAborted();
       const type = { "Content-Type": takeover.contentType, Connection: "Upgrade", Upgrade: "tcp" };
       socket.write(replyHead(101, { ...headers(), ...type }));
-      await this.#run(takeover, upgrade, abort.signal, report);
+      await this.#run(takeover, upgrade, abort.signal);
     } finally {
       this.#running.delete(abort);
     }
   }
 
   /** From here on, a failure only closes the client's connection. */
-  async #run(
-    takeover: Takeover,
-    { socket, request }: Upgrade,
-    signal: AbortSignal,
-    report: UpgradesModules["report"],
-  ): Promise<void> {
+  async #run(takeover: Takeover, { socket, request }: Upgrade, signal: AbortSignal): Promise<void> {
     try {
       await takeover.run(socket, signal);
       await closed(socket, this.#modules.clock);
     } catch (error) {
-      report(request, error, signal);
+      this.#modules.report(request, error, signal);
       socket.destroy();
     }
   }

@@ -24,7 +24,7 @@ export interface Clock {
 }
 
 /** The maximum duration of one Node timer, 24 days. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
+export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** The process's real clock. Timers do not keep the process alive by themselves unless `ref`. */
 export const systemClock: Clock = {
@@ -48,7 +48,7 @@ export const systemClock: Clock = {
     }),
 };
 
-/** Callers of `yield` in order. One of them continues in each round of the event loop. */
+/** Callers of `turn` in order. One of them continues in each round of the event loop. */
 const turns: (() => void)[] = [];
 
 function nextTurn(): void {

@@ -4,6 +4,9 @@ import type { Role } from "../../contract/routes/route.ts";
 import type { RoleGrant } from "../../proto/generated.ts";
 import { ROLES, type Person } from "./person.ts";
 
+/** No team has this name, so the label matches nothing. */
+export const NO_TEAM: string = `${TEAM_LABEL}=?`;
+
 function highest(grants: readonly RoleGrant[]): Role | undefined {
   return ROLES.findLast((role) => grants.some((grant) => grant.role === role));
 }
@@ -22,9 +25,8 @@ export function actingPerson(
   if (!role) return undefined;
   const places = new Set(grants.filter((grant) => grant.role === role).map(({ team }) => team));
   if (asked === "" && places.has("")) return { name, role, label: "", grants };
-  // No team has this name, so the label matches nothing.
   if (asked === "" && places.size > 1)
-    return { name, role: "viewer", label: `${TEAM_LABEL}=?`, grants, mustChooseTeam: true };
+    return { name, role: "viewer", label: NO_TEAM, grants, mustChooseTeam: true };
   const [team = ""] = asked === "" ? places : [asked];
   return {
     name,

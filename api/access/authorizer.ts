@@ -4,7 +4,6 @@ import type { Duplex, Writable } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { every } from "../../lib/clock.ts";
 import { TEAM_HEADER } from "../../contract/api/extensions.ts";
-import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { teamIn } from "../../contract/login-certificate.ts";
 import type { Right } from "../../contract/routes/route.ts";
 import type { Call } from "../../proto/call.ts";
@@ -17,10 +16,10 @@ import {
 import { type ApiRequest, localCaller } from "../api-request.ts";
 import type { ApiModules } from "../modules.ts";
 import { notManager } from "../not-manager.ts";
-import { RequestError } from "../request-error.ts";
+import { forbidden, RequestError } from "../request-error.ts";
 import { LOOK_AGAIN_MS, type AccessFile } from "./access-file.ts";
 import type { Credentials } from "./access-list.ts";
-import { actingPerson } from "./acting.ts";
+import { actingPerson, NO_TEAM } from "./acting.ts";
 import { hasRightsOf, hasRole, LOCAL, type NodeLogin, type Person } from "./person.ts";
 import { checkScope } from "./scope.ts";
 import { digestOf, findHolder, TOKEN_PREFIX } from "./tokens.ts";
@@ -113,10 +112,7 @@ export class Authorizer {
       if (!token) throw new RequestError(401, "the session has ended: log in again");
       const person = login.isLocal ? LOCAL : await this.#knownAs(login);
       if (!person)
-        throw new RequestError(
-          403,
-          `${token.spec?.user} has no role here: ${await this.#askAdmin()}`,
-        );
+        throw forbidden(`${token.spec?.user} has no role here: ${await this.#askAdmin()}`);
       return { ...(await this.#fixed(person)(team)), accessToken: token };
     }, "");
   }
@@ -197,7 +193,7 @@ export class Authorizer {
         "authenticate with a certificate (swarm --tlscert and --tlskey) or a token (swarm --token-file)",
       );
     const who = token === undefined ? `the certificate "${certificate?.cn}"` : "this token";
-    throw new RequestError(403, `${who} has no role here: ${await this.#askAdmin()}`);
+    throw forbidden(`${who} has no role here: ${await this.#askAdmin()}`);
   }
 
   async #stored(digest: string, team: string, step?: Step): Promise<Person> {
@@ -209,22 +205,15 @@ export class Authorizer {
       );
     if (token.spec.purpose === TokenPurpose.INVITATION && step !== "login")
       throw new RequestError(401, 'this is an invitation: give it to "swarm login"');
-    // No team has this name.
-    if (step === "logout")
-      return {
-        name: token.spec.user,
-        role: "viewer",
-        label: `${TEAM_LABEL}=?`,
-        accessToken: token,
-      };
-    return { ...(await this.#acting(token.spec.user, grants, team)), accessToken: token };
+    const { user: name } = token.spec;
+    if (step === "logout") return { name, role: "viewer", label: NO_TEAM, accessToken: token };
+    return { ...(await this.#acting(name, grants, team)), accessToken: token };
   }
 
   async #acting(name: string, grants: readonly RoleGrant[], team: string): Promise<Person> {
     const person = actingPerson(name, grants, team);
     const where = team === "" ? "here" : `in team ${team}`;
-    if (!person)
-      throw new RequestError(403, `${name} has no role ${where}: ${await this.#askAdmin()}`);
+    if (!person) throw forbidden(`${name} has no role ${where}: ${await this.#askAdmin()}`);
     if (team === "" || grants.some((grant) => grant.team === team)) return person;
     const { teams } = await this.#control().listTeams(
       { consistency: ReadConsistency.LOCAL, withUsage: false },
@@ -232,7 +221,7 @@ export class Authorizer {
     );
     if (teams.some(({ spec }) => spec?.annotations?.name === team)) return person;
     // Clients would take a 404 to be about the object of the request.
-    throw new RequestError(403, `there is no team ${team}: see swarm team ls`);
+    throw forbidden(`there is no team ${team}: see swarm team ls`);
   }
 
   #control(): ControlApi {
@@ -251,27 +240,23 @@ export class Authorizer {
     const { role, about } = rightFor(person, right);
     if (person.mustChooseTeam && (role !== "viewer" || about !== "common")) {
       const teams = [...new Set(person.grants?.flatMap(({ team }) => team || []))].join(", ");
-      throw new RequestError(
-        403,
-        `${person.name} is in several teams (${teams}): choose one with --team`,
-      );
+      throw forbidden(`${person.name} is in several teams (${teams}): choose one with --team`);
     }
     if (!hasRole(person, role))
       throw await this.#refusal(person, `may not ${action}, which requires the role ${role}`);
-    if (exceedsLabel(person, about))
-      throw await this.#refusal(
-        person,
-        person.team
-          ? `may not ${action}, which concerns other teams too (for your own tasks, see "swarm ps" and "swarm service exec")`
-          : `may not ${action}, because it is not limited to the label ${person.label}`,
-      );
+    if (!exceedsLabel(person, about)) return;
+    const why = person.team
+      ? `may not ${action}, which concerns other teams too (for your own tasks, see "swarm ps" and "swarm service exec")`
+      : `may not ${action}, because it is not limited to the label ${person.label}`;
+    throw await this.#refusal(person, why);
   }
 
-  /** Throws 403 when the request concerns objects that `person` has no access to. */
-  async checkObjects(person: Person, right: Right, request: ApiRequest): Promise<void> {
+  /** Throws 403 when the request concerns objects that its person has no access to. */
+  async checkObjects(request: ApiRequest, right: Right): Promise<void> {
+    const { person } = request;
     if (person.role === "admin") return;
     const ask = await this.#askAdmin();
-    await checkScope(person, rightFor(person, right), request, (why) => refusal(person, why, ask));
+    await checkScope(request, rightFor(person, right), (why) => refusal(person, why, ask));
   }
 
   async #refusal(person: Person, why: string): Promise<Error> {
@@ -287,8 +272,7 @@ export class Authorizer {
 }
 
 function refusal({ name, role, team }: Person, why: string, ask: string): Error {
-  return new RequestError(
-    403,
+  return forbidden(
     `${name} is ${role === "viewer" ? "a" : "an"} ${role} ${team ? `in team ${team}` : "here"} and ${why}: ${ask}`,
   );
 }

@@ -8,7 +8,7 @@ import {
 } from "../../proto/generated.ts";
 import { portName } from "../../proto/port-name.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { RequestError } from "../request-error.ts";
+import { forbidden } from "../request-error.ts";
 
 /** Reserved in both modes, because a node that joins later or reports no ports needs it too. */
 const SSH_PORT = "22/tcp";
@@ -49,6 +49,6 @@ export async function checkHostPorts(
         `port ${name} is used by ${user}, whose clients would reach the service instead`,
     );
   if (texts.length > 0 && request.person.role !== "admin")
-    throw new RequestError(403, `${texts[0]}: publish another port, or ask an admin`);
+    throw forbidden(`${texts[0]}: publish another port, or ask an admin`);
   return texts.map((text) => `${text}. If you do not want that, publish another port`);
 }

@@ -6,6 +6,7 @@ import https from "node:https";
 import type * as Openid from "openid-client";
 import { CALLBACK_PATH } from "../../contract/dashboard-login.ts";
 import { messageOf } from "../../lib/errors.ts";
+import { readWhole } from "../../lib/read-whole.ts";
 import { PROVIDER_USER_PREFIX } from "../../model/access.ts";
 import type { IdentityProviderSpec } from "../../proto/generated.ts";
 import { badRequest, RequestError } from "../request-error.ts";
@@ -46,14 +47,9 @@ function fetchTrusting(ca: string | undefined): Openid.CustomFetch {
     request.on("error", () => {});
     request.end(body instanceof URLSearchParams ? body.toString() : body);
     const [response] = (await once(request, "response")) as [IncomingMessage];
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      if ((bytes += chunk.length) > RESPONSE_BYTES_MAX)
-        throw new Error(`the response is larger than ${RESPONSE_BYTES_MAX >> 20} MiB`);
-      chunks.push(chunk);
-    }
-    return new Response(Buffer.concat(chunks), {
+    const tooLarge = (): Error =>
+      new Error(`the response is larger than ${RESPONSE_BYTES_MAX >> 20} MiB`);
+    return new Response(await readWhole(response, RESPONSE_BYTES_MAX, tooLarge), {
       status: response.statusCode,
       headers: response.headers as Record<string, string>,
     });

@@ -4,7 +4,7 @@ import { labelOf, ownerOf, withLabel, type Annotated } from "../../model/owner.t
 import { joinedStack, stackRefusal, type StackKind } from "../../model/stack-owner.ts";
 import { make } from "../../proto/codec.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { badRequest, RequestError } from "../request-error.ts";
+import { badRequest, forbidden } from "../request-error.ts";
 
 export interface Owned {
   readonly id: string;
@@ -29,15 +29,12 @@ export async function objectsOfStack(
   return { service: services, network: networks, secret: secrets, config: configs };
 }
 
-async function teamNames(request: ApiRequest): Promise<readonly string[]> {
-  const { call, consistency } = request;
-  const { teams } = await request.control().listTeams({ consistency, withUsage: false }, call);
-  return teams.map(({ spec }) => spec?.annotations?.name ?? "");
-}
-
 /** Throws 400 unless `team` exists or is empty. */
 export async function checkTeam(request: ApiRequest, team: string): Promise<void> {
-  if (team !== "" && !(await teamNames(request)).includes(team))
+  if (team === "") return;
+  const { control, consistency, call } = request;
+  const { teams } = await control().listTeams({ consistency, withUsage: false }, call);
+  if (!teams.some(({ spec }) => spec?.annotations?.name === team))
     throw badRequest(`there is no team ${team}: see swarm team ls`);
 }
 
@@ -46,7 +43,7 @@ async function joinStack(request: ApiRequest, stack: string): Promise<string> {
   const { label, team = "" } = request.person;
   const objects = await objectsOfStack(request, stack);
   const refusal = label && stackRefusal(stack, team, (kind) => objects[kind]);
-  if (refusal) throw new RequestError(403, refusal);
+  if (refusal) throw forbidden(refusal);
   const owners = [
     ...new Set(Object.values(objects).flatMap((all) => all.map(({ spec }) => ownerOf(spec)))),
   ];
@@ -57,8 +54,7 @@ async function joinStack(request: ApiRequest, stack: string): Promise<string> {
 function decide({ person }: ApiRequest, spec: Annotated, key: string, usual: string): string {
   const asked = spec.annotations?.labels[key] ?? usual;
   if (asked === usual || person.role === "admin") return asked;
-  throw new RequestError(
-    403,
+  throw forbidden(
     `only an admin may set the label ${key} to "${asked}": leave it out, or ask an admin`,
   );
 }

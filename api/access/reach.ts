@@ -5,20 +5,17 @@ import { networkIds, workloadOf, secretIds, configIds } from "../../model/worklo
 import { make } from "../../proto/codec.ts";
 import type { ListFilter, NetworkAttachmentConfig, ServiceSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { RequestError } from "../request-error.ts";
+import { forbidden } from "../request-error.ts";
 import { nodeNamesOf } from "./log-rules.ts";
 import type { Owned } from "./ownership.ts";
 
 /** The specs of the matching services, whoever owns them. */
 export async function serviceSpecs(
-  request: ApiRequest,
+  { control, call, consistency }: ApiRequest,
   fields: Partial<ListFilter>,
 ): Promise<readonly ServiceSpec[]> {
-  const { call, consistency } = request;
   const filter = make("ListFilter", fields);
-  const { services } = await request
-    .control()
-    .listServices({ filter, page: null, consistency }, call);
+  const { services } = await control().listServices({ filter, page: null, consistency }, call);
   return services.flatMap(({ spec }) => spec ?? []);
 }
 
@@ -126,8 +123,7 @@ export async function withFreeNames(
       taken.size === 0;
     const domain = isOwn ? undefined : added.find(mayBeDomain);
     if (domain)
-      throw new RequestError(
-        403,
+      throw forbidden(
         `the name ${domain} on network ${where} could capture requests of other teams: ` +
           "use a name without dots there, or ask an admin",
       );
@@ -141,7 +137,7 @@ export async function withFreeNames(
     for (const name of clashes) {
       const text = `the name ${name} on network ${where} is taken by a node or a service outside team ${person.team}`;
       if (`${stack}_${name}` !== nameOf(spec) || name === hostname)
-        throw new RequestError(403, `${text}: choose another name, alias or host name`);
+        throw forbidden(`${text}: choose another name, alias or host name`);
       warnings.push(`${text}: use the full name ${spec.annotations?.name} there`);
     }
     networks.push({

@@ -13,6 +13,8 @@ import type {
 import type { ApiRequest } from "../api-request.ts";
 import { matchesLabels, readFilters } from "../filters.ts";
 import { param } from "../route.ts";
+import { findConfig } from "../routes/configs.ts";
+import { findSecret } from "../routes/secrets.ts";
 import { findService, readSpec } from "../routes/services.ts";
 import { findTask } from "../routes/tasks.ts";
 import { withoutNewEmptySections } from "../../model/empty-sections.ts";
@@ -30,7 +32,7 @@ import { isPredefined, withCallersLabel } from "../routes/networks.ts";
 import { readNetworkSpec } from "../translate/network.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { boundVolumes } from "./volumes.ts";
-import { RequestError } from "../request-error.ts";
+import { forbidden } from "../request-error.ts";
 import { replicaOf } from "../../model/volume-mounts.ts";
 import { hasSite, sitesOf } from "../../model/sites.ts";
 
@@ -63,8 +65,8 @@ class ScopeCheck {
   /** The task of the request, or one of its service, for the names of its volumes. */
   #subject: Task = make("Task");
 
-  constructor(person: Person, request: ApiRequest, refuse: Refuse) {
-    this.#person = person;
+  constructor(request: ApiRequest, refuse: Refuse) {
+    this.#person = request.person;
     this.#request = request;
     this.#refuse = refuse;
   }
@@ -91,9 +93,11 @@ class ScopeCheck {
       case "network":
         return this.#checkNetwork();
       case "secret":
-      case "config":
-        await this.#checkInPath(about, await this.#blob(about, param(request, "id")));
+      case "config": {
+        const find = about === "secret" ? findSecret : findConfig;
+        await this.#checkInPath(about, await find(request, param(request, "id")));
         break;
+      }
       default:
         if (brings === "service") return this.#checkSpec(null);
         if (brings === "plan") return this.#checkPlan();
@@ -193,17 +197,6 @@ class ScopeCheck {
     this.#ownLabels(spec?.annotations?.labels ?? {}, what);
   }
 
-  async #blob(kind: "secret" | "config", ref: string): Promise<Owned> {
-    const { call, consistency } = this.#request;
-    const control = this.#request.control();
-    const found =
-      kind === "secret"
-        ? (await control.getSecret({ ref, consistency }, call)).secret
-        : (await control.getConfig({ ref, consistency }, call)).config;
-    assert(found, "a response has the object that was asked for");
-    return found;
-  }
-
   /** The current labels of the task's service decide. */
   async #checkTask(ref: string): Promise<Task> {
     const task = await findTask(this.#request, ref);
@@ -243,15 +236,14 @@ class ScopeCheck {
 
   /** Reads only what the rules need for `task`. */
   async #contextOf(task: TaskSpec | null): Promise<RuleContext> {
-    const { call, consistency } = this.#request;
-    const control = this.#request.control();
+    const { control, call, consistency } = this.#request;
     const { cluster } =
-      task?.runtime === "process" ? await control.getCluster({ consistency }, call) : {};
+      task?.runtime === "process" ? await control().getCluster({ consistency }, call) : {};
     const hasLogOptions = [task, ...extrasOf(task)].some(
       (one) => Object.keys(one?.logDriver?.options ?? {}).length > 0,
     );
     const all = make("ListNodesRequest", { consistency });
-    const { nodes = [] } = hasLogOptions ? await control.listNodes(all, call) : {};
+    const { nodes = [] } = hasLogOptions ? await control().listNodes(all, call) : {};
     const team = this.#person.team ?? ownerOf({ annotations: this.#subject.serviceAnnotations });
     return {
       accounts: grantedAccounts(cluster?.spec?.processAccounts ?? [], team),
@@ -271,15 +263,11 @@ class ScopeCheck {
 
   /** The spec that an update or a rollback results in. */
   #wanted(service: Service | null): ServiceSpec {
-    const rollback = this.#request.query.get("rollback") ?? "";
-    if (!service || rollback === "" || rollback === "none")
-      return readSpec(this.#request, service).spec;
-    if (rollback === "previous")
-      return service.previousSpec ?? readSpec(this.#request, service).spec;
-    const revision = service.revisions.find(({ number }) => String(number) === rollback);
-    return revision
-      ? codec("ServiceSpec").decode(revision.spec)
-      : readSpec(this.#request, service).spec;
+    const rollback = this.#request.query.get("rollback");
+    if (rollback === "previous" && service?.previousSpec) return service.previousSpec;
+    const revision = service?.revisions.find(({ number }) => String(number) === rollback);
+    if (revision) return codec("ServiceSpec").decode(revision.spec);
+    return readSpec(this.#request, service).spec;
   }
 
   /**
@@ -325,9 +313,9 @@ class ScopeCheck {
       if (!team || !(kept.has(object.id) || isShared(object.spec))) this.#own(object.spec, what);
     };
     for (const { secretId, secretName } of allOf(spec.task, "secrets"))
-      check(await this.#blob("secret", secretId), `the secret ${secretName}`);
+      check(await findSecret(this.#request, secretId), `the secret ${secretName}`);
     for (const { configId, configName } of allOf(spec.task, "configs"))
-      check(await this.#blob("config", configId), `the config ${configName}`);
+      check(await findConfig(this.#request, configId), `the config ${configName}`);
     if (!team) return;
     for (const { target } of spec.task?.networks ?? [])
       check(await this.#network(target), `the network ${target}`);
@@ -359,26 +347,17 @@ class ScopeCheck {
 }
 
 /**
- * Checks whether `person`, who has the required role, may use the objects of the request.
+ * Checks whether the caller, who has the required role, may use the objects of the request.
  * @throws the error made by `refuse`, or an error from looking up the objects
  */
-export async function checkScope(
-  person: Person,
-  right: Right,
-  request: ApiRequest,
-  refuse: Refuse,
-): Promise<void> {
-  assert(person.role !== "admin", "admins have no restrictions");
-  await new ScopeCheck(person, request, refuse).run(right);
+export async function checkScope(request: ApiRequest, right: Right, refuse: Refuse): Promise<void> {
+  assert(request.person.role !== "admin", "admins have no restrictions");
+  await new ScopeCheck(request, refuse).run(right);
 }
 
 /** Throws 403 unless the person may run a command in each of these tasks. */
 export async function checkExecs(request: ApiRequest, taskIds: readonly string[]): Promise<void> {
-  const { person } = request;
-  const check = new ScopeCheck(
-    person,
-    request,
-    (why) => new RequestError(403, `${person.name} ${why}: ask an admin`),
-  );
+  const refuse: Refuse = (why) => forbidden(`${request.person.name} ${why}: ask an admin`);
+  const check = new ScopeCheck(request, refuse);
   for (const id of taskIds) await check.checkExec(id);
 }

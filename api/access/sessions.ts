@@ -23,7 +23,7 @@ import {
 import { localCaller } from "../api-request.ts";
 import type { ApiModules } from "../modules.ts";
 import { notManager } from "../not-manager.ts";
-import { RequestError } from "../request-error.ts";
+import { badRequest, forbidden, RequestError } from "../request-error.ts";
 import { LOGIN_MS } from "../routes/login.ts";
 import type { Authorizer } from "./authorizer.ts";
 import type { OidcClient, ProviderUser } from "./oidc.ts";
@@ -134,8 +134,7 @@ export class Sessions {
     const { accessToken: session, nodeLogin, name } = await this.personOf(secrets);
     // The store may have roles for somebody else with this name.
     if (nodeLogin || !session?.spec)
-      throw new RequestError(
-        400,
+      throw badRequest(
         `${name} is not managed in the swarm: give swarm the socket, certificate or token of this session`,
       );
     const parentId = session.spec.parentId || session.id;
@@ -144,10 +143,7 @@ export class Sessions {
       async (control, call) => {
         const { addresses, pin, setting } = await control.getAccessPort(RECENT, call);
         if (!setting)
-          throw new RequestError(
-            400,
-            'the access port is closed: ask an admin to run "swarm access open"',
-          );
+          throw badRequest('the access port is closed: ask an admin to run "swarm access open"');
         const wanted = { spec, lifetimeMs: CLI_INVITATION_MS };
         const { secret } = await issueToken(control, wanted, this.#modules.random, call);
         return tokenText({ secret, pin, addresses });
@@ -215,8 +211,7 @@ export class Sessions {
     const named = hasTooManyGroups
       ? "too many, so the provider has sent none; its admin can limit them to those of this application"
       : groups.slice(0, GROUPS_NAMED).join(", ") || "none";
-    throw new RequestError(
-      403,
+    throw forbidden(
       `${user} (groups: ${named}) has no role here: ask an admin to run swarm access grant`,
     );
   }

@@ -26,7 +26,8 @@ export async function boundVolumes(request: ApiRequest, task: Task): Promise<rea
 export async function teamVolumes(request: ApiRequest): Promise<readonly Volume[] | undefined> {
   const { team, mustChooseTeam } = request.person;
   if (!team) return mustChooseTeam ? [] : undefined;
-  const [control, { consistency, call }] = [request.control(), request];
+  const control = request.control();
+  const { consistency, call } = request;
   const { copies } = await control.listVolumeCopies({ consistency, team }, call);
   const { volumes } = await control.listVolumes({ filter: null, page: null, consistency }, call);
   const local = { Driver: "local", Scope: "local", Mountpoint: "", Labels: { [TEAM_LABEL]: team } };

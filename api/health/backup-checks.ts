@@ -57,7 +57,8 @@ function findingsOf(
   nowMs: number,
 ): readonly KnownFinding[] {
   const { Error: error, LastSuccessAt, Warning, NotCopied } = service.BackupStatus ?? {};
-  const [name, schedule] = [serviceName(service), scheduleOf(service)];
+  const name = serviceName(service);
+  const schedule = scheduleOf(service);
   const last =
     LastSuccessAt === undefined ? "there is none yet" : `the last one is from ${LastSuccessAt}`;
   const open = operations.find(

@@ -109,7 +109,8 @@ function olderCopies(all: readonly NodeVolume[], { nowMs, nodes = [] }: Facts): 
 }
 
 function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: Facts): Words {
-  const [name, node] = [shellWord(copy.Name), shellWord(nodeOf(copy))];
+  const name = shellWord(copy.Name);
+  const node = shellWord(nodeOf(copy));
   const older = olderCopies(all, facts);
   if (copy.Trouble === "deleted")
     return {

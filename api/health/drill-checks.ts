@@ -13,17 +13,11 @@ function findingsOf(service: Service, nowMs: number): readonly KnownFinding[] {
   const { DueSince, Error: error, PassedAt, Failure } = service.DrillStatus ?? {};
   const name = serviceName(service);
   const last = PassedAt === undefined ? "none has passed yet" : `the last passed at ${PassedAt}`;
+  const Subject = aboutService(service);
   const findings: KnownFinding[] = [];
   const add = (Code: FindingCode, cause: string, Evidence: string, Next: string): void => {
     const Cause = `a restore drill of service ${name} ${cause}; ${last}`;
-    findings.push({
-      Code,
-      Level: "warning",
-      Subject: aboutService(service),
-      Cause,
-      Evidence,
-      Next,
-    });
+    findings.push({ Code, Level: "warning", Subject, Cause, Evidence, Next });
   };
   const again = `swarm service drill ${shellWord(name)}`;
   if (Failure) {

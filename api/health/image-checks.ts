@@ -45,7 +45,8 @@ function findingsOf(
   kept: ReadonlyMap<string, KeptImage>,
   facts: Facts,
 ): readonly KnownFinding[] {
-  const [name, Subject] = [serviceName(service), aboutService(service)];
+  const name = serviceName(service);
+  const Subject = aboutService(service);
   const [current, previous] = [service.Spec, service.PreviousSpec].map((spec) =>
     kept.get(imageOf(containersIn(spec).get(container))),
   );

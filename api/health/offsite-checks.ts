@@ -28,32 +28,16 @@ export const offsiteCopies: Check = ({ offsite, nowMs }) => {
     ? `the last whole copy was made ${since(CopiedAt)}`
     : "there is no whole copy yet";
   const findings: KnownFinding[] = [];
-  if (error)
-    findings.push(
-      warning(
-        "offsite-copy-failed",
-        `copying the backups off-site has failed; ${last}`,
-        error,
-        COPY,
-      ),
-    );
-  else if (Math.abs(nowMs - Date.parse(CopiedAt ?? SetAt)) > OVERDUE_MS)
-    findings.push(
-      warning(
-        "offsite-copy-overdue",
-        "the off-site copy is overdue",
-        last,
-        "swarm volume operations",
-      ),
-    );
-  if (Warning)
-    findings.push(
-      warning(
-        "offsite-manager-unfit",
-        "the off-site copies would stop if another manager became the leader",
-        Warning,
-        COPY,
-      ),
-    );
+  if (error) {
+    const cause = `copying the backups off-site has failed; ${last}`;
+    findings.push(warning("offsite-copy-failed", cause, error, COPY));
+  } else if (Math.abs(nowMs - Date.parse(CopiedAt ?? SetAt)) > OVERDUE_MS) {
+    const cause = "the off-site copy is overdue";
+    findings.push(warning("offsite-copy-overdue", cause, last, "swarm volume operations"));
+  }
+  if (Warning) {
+    const cause = "the off-site copies would stop if another manager became the leader";
+    findings.push(warning("offsite-manager-unfit", cause, Warning, COPY));
+  }
   return { well: "", findings };
 };

@@ -2,13 +2,8 @@ import type { Receiver } from "../../contract/api/notify-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { Check } from "./check.ts";
 
-function findingsOf({
-  ID,
-  Name = ID,
-  Host,
-  Heartbeat,
-  Delivery,
-}: Receiver): readonly KnownFinding[] {
+function findingsOf(receiver: Receiver): readonly KnownFinding[] {
+  const { ID, Name = ID, Host, Heartbeat, Delivery } = receiver;
   const common = {
     Level: "warning",
     Subject: { Kind: "receiver", ID, Name },

@@ -248,13 +248,8 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
 }
 
 /** Finds services whose tasks fail, wait or are missing, and updates that need a user. */
-export const services: Check = ({
-  services: all,
-  tasks,
-  nodes = [],
-  operations = [],
-  nowMs: now,
-}) => {
+export const services: Check = (facts) => {
+  const { services: all, tasks, nodes = [], operations = [], nowMs: now } = facts;
   if (!all) return undefined;
   const byService = tasksByService(tasks ?? []);
   const down = new Map(

@@ -1,5 +1,5 @@
 import type { ApiRequest } from "../api-request.ts";
-import { askLocal, listLocal } from "./ask-local.ts";
+import { inspectLocal, listLocal } from "./ask-local.ts";
 
 /** The parts of a listed or inspected container that we use. */
 interface LocalContainer {
@@ -18,8 +18,6 @@ export interface LocalAddress {
   readonly name: string;
   readonly address: string;
 }
-
-const NO_QUERY = new URLSearchParams();
 
 function has(
   { NetworkSettings: settings }: LocalContainer,
@@ -41,7 +39,6 @@ export async function stillHolds(
   containerId: string,
   at: LocalAddress,
 ): Promise<boolean> {
-  const path = `/containers/${containerId}/json`;
-  const found = await askLocal(request, { method: "GET", path }, NO_QUERY);
-  return found?.status === 200 && has(found.body as LocalContainer, at);
+  const container = await inspectLocal<LocalContainer>(request, containerId);
+  return container !== undefined && has(container, at);
 }

@@ -2,10 +2,12 @@ import type { ApiRequest } from "../api-request.ts";
 import { API_VERSION_MAX, formatVersion } from "../api-version.ts";
 import type { Reply } from "../route.ts";
 import type { Json } from "../translate/common.ts";
-import { SilentEngineError } from "./engine-watch.ts";
 import { refusalOf } from "./local-engine.ts";
 import { NO_ENGINE, noEngine, NoEngineError } from "./local-paths.ts";
 import type { LocalCall, LocalReply } from "./passthrough.ts";
+
+/** For a call that must not inherit the query of the client's request. */
+export const NO_QUERY: URLSearchParams = new URLSearchParams();
 
 function targetOf({ query: own, version }: ApiRequest, path: string, query = own): string {
   const text = query.toString();
@@ -39,6 +41,24 @@ export async function askLocal(
   }
 }
 
+/** The JSON at `path`. Throws like {@link requireLocal}, and the engine's refusals. */
+export async function readLocal<T>(
+  request: ApiRequest,
+  path: string,
+  query: Readonly<Record<string, string>>,
+): Promise<T> {
+  const reply = await requireLocal(request, { method: "GET", path }, new URLSearchParams(query));
+  refuseLocal(reply);
+  return reply.body as T;
+}
+
+/** The local engine's details of a container; undefined unless it sends them. */
+export async function inspectLocal<T>(request: ApiRequest, ref: string): Promise<T | undefined> {
+  const path = `/containers/${encodeURIComponent(ref)}/json`;
+  const reply = await askLocal(request, { method: "GET", path }, NO_QUERY);
+  return reply?.status === 200 ? (reply.body as T) : undefined;
+}
+
 /** Reads from the local engine with a short timeout. See `Passthrough.glance`. */
 export async function glanceLocal(
   request: ApiRequest,
@@ -52,20 +72,6 @@ export async function glanceLocal(
 /** The body of a successful {@link glanceLocal}; otherwise undefined. */
 export function bodyOf(glance: LocalReply | "silent" | "none"): Json | undefined {
   return typeof glance !== "string" && glance.status === 200 ? (glance.body as Json) : undefined;
-}
-
-/**
- * Like {@link glanceLocal}, for a reply that would be wrong without the engine's part: throws 503 with `effect` if the
- * engine is silent. Undefined when the node has no engine.
- */
-export async function glanceOrRefuse(
-  request: ApiRequest,
-  path: string,
-  effect: string,
-): Promise<LocalReply | undefined> {
-  const reply = await glanceLocal(request, path);
-  if (reply === "silent") throw new SilentEngineError(effect);
-  return reply === "none" ? undefined : reply;
 }
 
 /**

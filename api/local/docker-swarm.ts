@@ -3,7 +3,7 @@ import { IN_DOCKER_SWARM } from "../../contract/advice.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { detailsOf, RequestError, toHttpError } from "../request-error.ts";
 import type { Json } from "../translate/common.ts";
-import { bodyOf, glanceLocal } from "./ask-local.ts";
+import { bodyOf, glanceLocal, NO_QUERY } from "./ask-local.ts";
 
 /** Whether the engine that has sent this answer to `GET /info` is in a swarm. */
 export function isInDockerSwarm(info: Json | undefined): boolean {
@@ -12,8 +12,7 @@ export function isInDockerSwarm(info: Json | undefined): boolean {
 }
 
 export async function askInDockerSwarm(request: ApiRequest): Promise<boolean> {
-  const noQuery = new URLSearchParams();
-  return isInDockerSwarm(bodyOf(await glanceLocal(request, "/info", noQuery)));
+  return isInDockerSwarm(bodyOf(await glanceLocal(request, "/info", NO_QUERY)));
 }
 
 /** Adds a hint to an `init` or `join` error if the engine is in a Docker swarm, which is a likely cause. */

@@ -15,7 +15,8 @@ import {
   type ApiVersion,
   type VersionRange,
 } from "../api-version.ts";
-import { RequestError, toHttpError } from "../request-error.ts";
+import { RequestError } from "../request-error.ts";
+import { refuseUpgrade } from "../respond.ts";
 import { EngineWatch, SilentEngineError } from "./engine-watch.ts";
 import { noEngine, NoEngineError } from "./local-paths.ts";
 import type { LocalCall, LocalReply, Passthrough } from "./passthrough.ts";
@@ -175,7 +176,7 @@ export class LocalEngine implements Passthrough {
     };
     upstream.on("error", (error) => {
       if (upstream.connecting || upstream.bytesRead === 0)
-        refuse(socket, this.#refusal(error, request.url ?? "/"));
+        refuseUpgrade(socket, this.#refusal(error, request.url ?? "/"));
       else end();
     });
     socket.once("error", end);
@@ -279,14 +280,4 @@ async function readReply(response: IncomingMessage): Promise<LocalReply> {
 export function refusalOf({ status, body }: LocalReply): RequestError {
   const message = (body as { readonly message?: unknown } | undefined)?.message;
   return new RequestError(status, typeof message === "string" ? message : "refused");
-}
-
-/** Sends an error on a connection that Node no longer handles as HTTP. */
-function refuse(socket: Duplex, error: Error): void {
-  const { status, message } = toHttpError(error);
-  const body = `${JSON.stringify({ message })}\n`;
-  socket.end(
-    `HTTP/1.1 ${status} ${http.STATUS_CODES[status] ?? ""}\r\nContent-Type: application/json\r\n` +
-      `Content-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
-  );
 }

@@ -28,6 +28,8 @@ export async function* merged<T>(
   const pump = async (source: Source<T>): Promise<void> => {
     try {
       for await (const chunk of source(link.signal)) {
+        // Nobody would take this chunk.
+        if (over) return;
         const taken = new Promise<void>((resolve) => waiting.push({ chunk, taken: resolve }));
         wakeup.set();
         await taken;

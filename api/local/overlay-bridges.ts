@@ -2,13 +2,12 @@ import type { Network } from "../../contract/api/types.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { OVERLAY_LABEL } from "../../model/overlay.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { askLocal, glanceLocal, listLocal, listOf, refuseLocal } from "./ask-local.ts";
+import { askLocal, glanceLocal, listLocal, listOf, NO_QUERY, refuseLocal } from "./ask-local.ts";
 
 export type LocalNetwork = Network;
 
 type Bridges = ReadonlyMap<string, readonly [LocalNetwork, ...LocalNetwork[]]>;
 
-const NO_QUERY = new URLSearchParams();
 const OF_OVERLAYS = new URLSearchParams({ filters: JSON.stringify({ label: [OVERLAY_LABEL] }) });
 
 /** The id of the overlay that a network of the local engine implements; undefined for the engine's own networks. */

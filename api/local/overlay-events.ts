@@ -1,4 +1,5 @@
 import type { SwarmEvent } from "../../contract/api/types.ts";
+import { BoundedMap } from "../../lib/bounded-map.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { overlayParts, type OverlayPart } from "./overlays-here.ts";
@@ -15,7 +16,7 @@ export class OverlayEvents {
   readonly #request: ApiRequest;
   readonly #networks: readonly string[];
   /** By the engine's id; null for its own networks. */
-  readonly #known = new Map<string, OverlayPart | null>();
+  readonly #known = new BoundedMap<string, OverlayPart | null>(KNOWN_MAX);
 
   /** `networks` are the values of the filter `network`, which the engine cannot apply to the ids of overlays. */
   constructor(request: ApiRequest, networks: readonly string[]) {
@@ -49,7 +50,7 @@ export class OverlayEvents {
   }
 
   async #partOf(localId: string): Promise<OverlayPart | null> {
-    if (!this.#known.has(localId)) await this.learn();
+    if (this.#known.get(localId) === undefined) await this.learn();
     const part = this.#known.get(localId) ?? null;
     this.#remember(localId, part);
     return part;
@@ -59,7 +60,5 @@ export class OverlayEvents {
   #remember(localId: string, part: OverlayPart | null): void {
     this.#known.delete(localId);
     this.#known.set(localId, part);
-    const [oldest = ""] = this.#known.keys();
-    if (this.#known.size > KNOWN_MAX) this.#known.delete(oldest);
   }
 }

@@ -2,7 +2,7 @@
 import { entriesOf } from "../../contract/api/host-access.ts";
 import { SECRET_ENV_LABEL } from "../../contract/api/labels.ts";
 import { variableOf } from "../../model/secret-env.ts";
-import { RequestError } from "../request-error.ts";
+import { forbidden } from "../request-error.ts";
 
 /** The parts of an inspected container that may have its environment. */
 export interface Configured {
@@ -34,8 +34,7 @@ const PLAIN_PS_ARGS = /^(?:-ef?|-?[aflwux]*|(?:-e?|ax)o (?!.*env)[a-z_%,]+)$/;
 /** Throws 403 if `docker top` may print environments. For all but admins, who can run any command in a container. */
 export function checkPsArgs(query: URLSearchParams): void {
   if (!query.getAll("ps_args").every((args) => PLAIN_PS_ARGS.test(args)))
-    throw new RequestError(
-      403,
+    throw forbidden(
       "only admins may use these arguments of ps, which could show secret variables: use -ef, aux or -o COLUMNS",
     );
 }

@@ -1,13 +1,12 @@
+import { NODE_NETWORKS } from "../../contract/api/host-access.ts";
 import type { NetworkAttachmentConfig, ServiceSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { RequestError } from "../request-error.ts";
+import { forbidden } from "../request-error.ts";
 import { askLocal } from "./ask-local.ts";
 import { overlayOf, type LocalNetwork } from "./overlay-bridges.ts";
 
 /** The form of a container engine's ids; the swarm's ids are shorter. */
 const LOCAL_ID = /^[0-9a-f]{64}$/;
-/** Networks that exist on every engine, and in the swarm under the same names. */
-export const EVERYWHERE: ReadonlySet<string> = new Set(["host", "bridge"]);
 
 async function toSwarm(
   request: ApiRequest,
@@ -23,9 +22,8 @@ async function toSwarm(
   const overlay = overlayOf(network);
   if (overlay !== undefined) return { ...attachment, target: overlay };
   const { Name: name } = network;
-  if (EVERYWHERE.has(name)) return { ...attachment, target: name };
-  throw new RequestError(
-    403,
+  if (NODE_NETWORKS.includes(name)) return { ...attachment, target: name };
+  throw forbidden(
     `The network ${name} cannot be used with services. Only networks scoped to the swarm can be ` +
       "used, such as those created with the overlay driver.",
   );

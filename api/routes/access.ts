@@ -19,12 +19,11 @@ export function lifetimeMsOf(ns: number, defaultDays: number): number {
 
 /** Stores a new token. Its text tells clients how to find and verify the access port. */
 export async function newTokenJson(
-  request: ApiRequest,
+  { control, modules, consistency, call }: ApiRequest,
   wanted: Fields<CreateAccessTokenRequest>,
 ): Promise<NewAccessToken> {
-  const { modules, consistency, call } = request;
-  const { addresses, pin } = await request.control().getAccessPort({ consistency }, call);
-  const { token, secret } = await issueToken(request.control(), wanted, modules.random, call);
+  const { addresses, pin } = await control().getAccessPort({ consistency }, call);
+  const { token, secret } = await issueToken(control(), wanted, modules.random, call);
   return { ...accessTokenJson(token), Token: tokenText({ secret, pin, addresses }) };
 }
 
@@ -42,9 +41,8 @@ async function bind(
 }
 
 export const accessRoutes = {
-  "GET /skep/v1/role-bindings": async (request) => {
-    const { consistency, call } = request;
-    const { bindings } = await request.control().listRoleBindings({ consistency }, call);
+  "GET /skep/v1/role-bindings": async ({ control, consistency, call }) => {
+    const { bindings } = await control().listRoleBindings({ consistency }, call);
     return list(bindings, (slice) => slice.map(bindingJson));
   },
 
@@ -57,9 +55,8 @@ export const accessRoutes = {
     return bind(request, user, group, all ? "none" : { role: "", team });
   },
 
-  "GET /skep/v1/tokens": async (request) => {
-    const { consistency, call } = request;
-    const { tokens } = await request.control().listAccessTokens({ consistency }, call);
+  "GET /skep/v1/tokens": async ({ control, consistency, call }) => {
+    const { tokens } = await control().listAccessTokens({ consistency }, call);
     return list(tokens, (slice) => slice.map(accessTokenJson));
   },
 

@@ -44,7 +44,7 @@ function endOf(socket: Duplex): Promise<void> {
 
 function readMove(request: ApiRequest, body: Decoded<AddressRequest>): MoveRequest {
   const addresses = request.modules.node.hostAddresses();
-  const [listen, advertise] = [body.ListenAddr, body.AdvertiseAddr];
+  const { ListenAddr: listen, AdvertiseAddr: advertise } = body;
   const dataPathAddr = readDataPathAddr(body.DataPathAddr, addresses);
   if (!listen && !advertise && !dataPathAddr)
     throw badRequest("give AdvertiseAddr, DataPathAddr or ListenAddr");

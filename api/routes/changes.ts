@@ -6,18 +6,11 @@ import { changeJson, proofJson } from "../translate/change.ts";
 export const changeRoutes = {
   "GET /skep/v1/changes": async (request, { query }) => {
     const { kind, name, limit, verify } = query;
-    const [sinceMs, { consistency }] = [sinceOf(request.query), request];
-    const { team = "" } = request.person;
-    const ask = make("ListChangesRequest", {
-      kind,
-      name,
-      sinceMs,
-      limit,
-      verify,
-      consistency,
-      team,
-    });
-    const { changes, proof } = await request.control().listChanges(ask, request.call);
+    const sinceMs = sinceOf(request.query);
+    const { control, consistency, call, person } = request;
+    const wanted = { kind, name, sinceMs, limit, verify, consistency, team: person.team ?? "" };
+    const ask = make("ListChangesRequest", wanted);
+    const { changes, proof } = await control().listChanges(ask, call);
     return json({ Changes: changes.map(changeJson), Proof: proof ? proofJson(proof) : undefined });
   },
 } satisfies Handlers;

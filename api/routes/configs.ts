@@ -1,6 +1,6 @@
 import { assert } from "../../lib/assert.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
-import type { ListFilter, Config } from "../../proto/generated.ts";
+import type { Config } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
 import { versionOf } from "../query.ts";
@@ -11,18 +11,13 @@ import { withOwner } from "../access/ownership.ts";
 import { visible } from "../access/reach.ts";
 import { labelOf } from "../../model/owner.ts";
 import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
-import { RequestError } from "../request-error.ts";
+import { forbidden } from "../request-error.ts";
 
 const FILTER_KEYS = ["id", "name", "label"];
 
-function readFilter(query: URLSearchParams): ListFilter {
-  return commonFilter(parseFilters(query, FILTER_KEYS));
-}
-
-async function find(request: ApiRequest): Promise<Config> {
-  const { consistency, call } = request;
-  const ref = param(request, "id");
-  const { config } = await request.control().getConfig({ ref, consistency }, call);
+export async function findConfig(request: ApiRequest, ref: string): Promise<Config> {
+  const { control, consistency, call } = request;
+  const { config } = await control().getConfig({ ref, consistency }, call);
   assert(config, "a response to getConfig has a config");
   return config;
 }
@@ -41,7 +36,7 @@ function listed(request: ApiRequest, config: Config): SecretOrConfig {
 
 async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /configs">> {
   const control = request.control();
-  const filter = readFilter(request.query);
+  const filter = commonFilter(parseFilters(request.query, FILTER_KEYS));
   const { consistency, call } = request;
   const { configs } = await control.listConfigs({ filter, page: null, consistency }, call);
   return list(await visible(request, configs), (slice) =>
@@ -50,10 +45,9 @@ async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /configs">> {
 }
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /configs/:id">> {
-  const config = await find(request);
+  const config = await findConfig(request, param(request, "id"));
   if (isWithheld(request, config))
-    throw new RequestError(
-      403,
+    throw forbidden(
       "this config holds the files of a stack, and reading them requires the role operator: ask an admin",
     );
   return json(configJson(config));
@@ -72,7 +66,7 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /configs/:id/u
   const version = versionOf(request.query, "config");
   const control = request.control();
   const given = readConfigSpec(request.body);
-  const { id, spec: stored } = await find(request);
+  const { id, spec: stored } = await findConfig(request, param(request, "id"));
   const spec = await withOwner(request, given, stored);
   await control.updateConfig({ id, version, spec }, request.call);
   return empty();

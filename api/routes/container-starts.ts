@@ -1,6 +1,6 @@
 import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../contract/api/labels.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { askLocal } from "../local/ask-local.ts";
+import { inspectLocal } from "../local/ask-local.ts";
 import { RequestError } from "../request-error.ts";
 import { param, type Handlers, type ReplyTo } from "../route.ts";
 
@@ -15,9 +15,8 @@ interface LocalContainer {
 async function start(request: ApiRequest): Promise<ReplyTo<"POST /containers/:id/start">> {
   const { nodeId } = request.modules.node.localState();
   if (nodeId === "") return { kind: "local" };
-  const path = `/containers/${encodeURIComponent(param(request, "id"))}/json`;
-  const found = await askLocal(request, { method: "GET", path }, new URLSearchParams());
-  const { Name: name = "", State, Config } = (found?.body ?? {}) as LocalContainer;
+  const container = await inspectLocal<LocalContainer>(request, param(request, "id"));
+  const { Name: name = "", State, Config } = container ?? {};
   const labels = Config?.Labels ?? {};
   // A container from a committed image has the labels too, but not the name.
   const isTask = labels[NODE_ID_LABEL] === nodeId && name.endsWith(`.${labels[TASK_ID_LABEL]}`);

@@ -4,7 +4,7 @@ import type { AttachResponse } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { JsonObject } from "../json-object.ts";
 import { holderOf, stillHolds } from "../local/address-holder.ts";
-import { askLocal, passOn, refuseLocal, requireLocal } from "../local/ask-local.ts";
+import { inspectLocal, NO_QUERY, passOn, refuseLocal, requireLocal } from "../local/ask-local.ts";
 import { bridgesOf, localNetwork, overlayOf } from "../local/overlay-bridges.ts";
 import { overlayParts, partsOf, type OverlayPart } from "../local/overlays-here.ts";
 import type { LocalReply } from "../local/passthrough.ts";
@@ -23,7 +23,6 @@ import {
 
 /** Number of generated names that are tried for a container without a name. */
 const NAMES_MAX = 5;
-const NO_QUERY = new URLSearchParams();
 const WITH_VOLUMES = new URLSearchParams({ v: "1" });
 
 interface Joined extends GivenAddress {
@@ -263,10 +262,8 @@ async function reconnect(
 async function connect(request: ApiRequest): Promise<ReplyTo<"POST /networks/:id/connect">> {
   if (!isMember(request)) return LOCAL;
   const { body } = request;
-  const path = `/containers/${encodeURIComponent(body.text("Container"))}/json`;
-  const found = await askLocal(request, { method: "GET", path }, NO_QUERY);
-  if (found?.status !== 200) return LOCAL;
-  const container = found.body as InspectedContainer;
+  const container = await inspectLocal<InspectedContainer>(request, body.text("Container"));
+  if (!container) return LOCAL;
   const name = container.Name.replace(/^\//, "");
   const held = await heldOn(request, container, param(request, "id"));
   if (held?.endpoint.text("EndpointID"))
@@ -299,11 +296,9 @@ async function partWith(
   request: ApiRequest,
   parts: readonly OverlayPart[],
 ): Promise<OverlayPart | undefined> {
-  const path = `/containers/${encodeURIComponent(request.body.text("Container"))}/json`;
-  const found = await askLocal(request, { method: "GET", path }, NO_QUERY);
-  if (found?.status !== 200) return undefined;
-  const { NetworkSettings: settings } = found.body as InspectedContainer;
-  return parts.find(({ localName }) => Object.hasOwn(settings?.Networks ?? {}, localName));
+  const container = await inspectLocal<InspectedContainer>(request, request.body.text("Container"));
+  const networks = container?.NetworkSettings?.Networks ?? {};
+  return parts.find(({ localName }) => Object.hasOwn(networks, localName));
 }
 
 /** Operations of the engine on containers have no time limit. */

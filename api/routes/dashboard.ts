@@ -38,24 +38,16 @@ export const dashboardRoutes = {
   },
 
   "GET /skep/v1/whoami": ({ person }) => {
-    const {
-      name: Name,
-      role: Role,
-      label: Label,
-      team: Team,
-      mustChooseTeam: MustChooseTeam,
-    } = person;
-    const Grants = person.grants?.map(grantJson);
-    const ExpiresAt = person.accessToken && timeText(person.accessToken.expiresAtMs);
+    const { accessToken } = person;
     return json({
-      Name,
-      DisplayName: person.accessToken?.spec?.displayName || undefined,
-      Role,
-      Label,
-      ExpiresAt,
-      Team,
-      Grants,
-      MustChooseTeam,
+      Name: person.name,
+      DisplayName: accessToken?.spec?.displayName || undefined,
+      Role: person.role,
+      Label: person.label,
+      ExpiresAt: accessToken && timeText(accessToken.expiresAtMs),
+      Team: person.team,
+      Grants: person.grants?.map(grantJson),
+      MustChooseTeam: person.mustChooseTeam,
       Allowed: routesOf(person),
     });
   },

@@ -135,9 +135,8 @@ export const dataRoutes = {
       : takeOver(request, { kind: "restore", restore });
   },
 
-  "GET /skep/v1/images/kept": async (request) => {
-    const { consistency, call } = request;
-    const { images } = await request.control().listKeptImages({ consistency }, call);
+  "GET /skep/v1/images/kept": async ({ control, consistency, call }) => {
+    const { images } = await control().listKeptImages({ consistency }, call);
     return json(images.map(keptImageJson));
   },
 

@@ -1,12 +1,12 @@
 import { linked } from "../../lib/abort.ts";
 import { ByteReader } from "../../lib/byte-reader.ts";
-import { sleep } from "../../lib/clock.ts";
+import { sleep, TIMER_MS_MAX } from "../../lib/clock.ts";
 import { make } from "../../proto/codec.ts";
 import { ReadConsistency } from "../../proto/generated.ts";
 import { preferredType } from "../accept.ts";
 import type { ApiRequest } from "../api-request.ts";
 import type { TimedEvent } from "../event-log.ts";
-import { filterValues, parseFilters, withFilter, type Filters } from "../filters.ts";
+import { filterValues, parseFilters, passes, withFilter, type Filters } from "../filters.ts";
 import { glanceLocal, streamLocal } from "../local/ask-local.ts";
 import { PING_AFTER_MS, SilentEngineError } from "../local/engine-watch.ts";
 import { merged, type Source } from "../local/merged.ts";
@@ -37,9 +37,6 @@ const SWARM_TYPES: ReadonlySet<string> = new Set(["node", "service", "secret", "
 /** Maximum length of an event of the local engine. The labels of a container are part of its events. */
 const EVENT_BYTES_MAX = 1024 * 1024;
 
-/** Maximum delay of a timer. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
-
 /** Parses seconds since the epoch into milliseconds; undefined when absent. Throws 400. */
 function readTime(query: URLSearchParams, key: string): number | undefined {
   const text = query.get(key) ?? "";
@@ -50,18 +47,16 @@ function readTime(query: URLSearchParams, key: string): number | undefined {
 }
 
 function matches(event: SwarmEvent, filters: Filters): boolean {
-  const accepts = (key: string, ...values: readonly string[]): boolean =>
-    filters.get(key)?.some((wanted) => values.includes(wanted)) ?? true;
+  const accepts = (key: string, value: string): boolean =>
+    passes(filters, key, (wanted) => wanted === value);
   const { id, attributes } = event;
-  const isAbout = (key: string): boolean =>
-    filters
-      .get(key)
-      ?.some((start) => id.startsWith(start) || attributes["name"]?.startsWith(start)) ?? true;
+  const isAbout = (start: string): boolean =>
+    id.startsWith(start) || attributes["name"]?.startsWith(start) === true;
   return (
     accepts("scope", "swarm") &&
     accepts("type", event.type) &&
     accepts("event", event.action) &&
-    SUBJECT_KEYS.every(isAbout) &&
+    SUBJECT_KEYS.every((key) => passes(filters, key, isAbout)) &&
     !LOCAL_KEYS.some((key) => filters.has(key))
   );
 }

@@ -23,9 +23,8 @@ function providerJson(spec: IdentityProviderSpec): IdentityProvider {
 }
 
 export const identityProviderRoutes = {
-  "GET /skep/v1/oidc": async (request) => {
-    const { consistency, call } = request;
-    const { provider } = await request.control().getIdentityProvider({ consistency }, call);
+  "GET /skep/v1/oidc": async ({ control, consistency, call }) => {
+    const { provider } = await control().getIdentityProvider({ consistency }, call);
     if (!provider?.spec)
       throw new RequestError(
         404,

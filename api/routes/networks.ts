@@ -1,3 +1,4 @@
+import { NODE_NETWORKS } from "../../contract/api/host-access.ts";
 import { abortable } from "../../lib/abort.ts";
 import { assert } from "../../lib/assert.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
@@ -13,16 +14,16 @@ import {
   labelFilters,
   matchesLabels,
   parseFilters,
+  passes,
   readFilters,
   type Filters,
 } from "../filters.ts";
-import { badRequest, nodeError, RequestError } from "../request-error.ts";
+import { badRequest, forbidden, nodeError, RequestError } from "../request-error.ts";
 import { askLocal, glanceLocal, listOf, passOn } from "../local/ask-local.ts";
 import { SilentEngineError } from "../local/engine-watch.ts";
 import { bridgeOf, overlayOf, type LocalNetwork } from "../local/overlay-bridges.ts";
 import { overlayHere, overlaysHere } from "../local/overlays-here.ts";
 import { removeSwarmNetwork } from "../local/remove-network.ts";
-import { EVERYWHERE } from "../local/swarm-networks.ts";
 import { strictFlag } from "../query.ts";
 import { empty, json, param, type Reply, type Handlers, type ReplyTo } from "../route.ts";
 import type { Docker } from "../translate/common.ts";
@@ -78,17 +79,13 @@ function checkWords(filters: Filters): void {
 /** As in Docker, and unlike all other kinds, ids and names of networks match by any substring. */
 function matches(network: Network, filters: Filters): boolean {
   const annotations = network.spec?.annotations;
-  const any = (key: string, test: (value: string) => boolean): boolean =>
-    filters.get(key)?.some(test) ?? true;
+  const driver = (network.driverState ?? network.spec?.driver)?.name || "overlay";
   return (
-    any("id", (part) => network.id.includes(part)) &&
-    any("name", (part) => annotations?.name.includes(part) ?? false) &&
-    any(
-      "driver",
-      (driver) => driver === ((network.driverState ?? network.spec?.driver)?.name || "overlay"),
-    ) &&
-    any("type", (type) => type === "custom") &&
-    any("scope", (scope) => scope === SWARM_SCOPE) &&
+    passes(filters, "id", (part) => network.id.includes(part)) &&
+    passes(filters, "name", (part) => annotations?.name.includes(part) ?? false) &&
+    passes(filters, "driver", (name) => name === driver) &&
+    passes(filters, "type", (type) => type === "custom") &&
+    passes(filters, "scope", (scope) => scope === SWARM_SCOPE) &&
     matchesLabels(annotations?.labels ?? {}, labelFilters(filters, "label"))
   );
 }
@@ -291,7 +288,7 @@ async function swarmNames(request: ApiRequest): Promise<readonly string[]> {
 /** Refuses a swarm network with the name of a local network, because this node would have to reject its tasks. */
 async function refuseLocalName(request: ApiRequest, name: string): Promise<void> {
   // The managers return their own error for these names.
-  if (EVERYWHERE.has(name)) return;
+  if (NODE_NETWORKS.includes(name)) return;
   const reply = await glanceLocal(request, "/networks", new URLSearchParams());
   const all = (typeof reply === "string" ? [] : listOf(reply)) as readonly LocalNetwork[];
   const other = all.find((one) => one.Name === name && isEnginesOwn(one));
@@ -313,7 +310,7 @@ async function create(request: ApiRequest): Promise<ReplyTo<"POST /networks/crea
   const scope = request.body.text("Scope");
   if (request.body.flag("ConfigOnly")) return createConfigOnly(request);
   if (driver === "overlay" && scope === "local")
-    throw new RequestError(403, "cannot downgrade network scope for overlay networks");
+    throw forbidden("cannot downgrade network scope for overlay networks");
   if (driver !== "overlay" && scope !== SWARM_SCOPE) {
     if ((await swarmNames(request)).includes(name)) throw nameTaken(name, "a network of the swarm");
     const body = request.body.raw;

@@ -10,10 +10,9 @@ const WANTED = [TaskState.READY, TaskState.RUNNING, TaskState.COMPLETE];
 
 /** Sums for clients that show nodes without reading all tasks. */
 export const nodeLoadRoutes = {
-  "GET /skep/v1/nodes/load": async (request) => {
-    const { consistency, call, modules } = request;
+  "GET /skep/v1/nodes/load": async ({ control, consistency, call, modules }) => {
     const filter = make("ListFilter", { desiredStates: WANTED });
-    const { tasks } = await request.control().listTasks({ filter, page: null, consistency }, call);
+    const { tasks } = await control().listTasks({ filter, page: null, consistency }, call);
     const loads = new Map<string, NodeLoad>();
     const add = (task: Task): void => {
       if (task.nodeId === "" || task.serviceId === "" || hasEnded(task)) return;

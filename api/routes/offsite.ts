@@ -16,9 +16,8 @@ export function readOffsite({ Repository, Password, Env }: Decoded<OffsiteReques
 }
 
 export const offsiteRoutes = {
-  "GET /skep/v1/offsite": async (request) => {
-    const { consistency, call } = request;
-    const { offsite } = await request.control().getOffsite({ consistency }, call);
+  "GET /skep/v1/offsite": async ({ control, consistency, call }) => {
+    const { offsite } = await control().getOffsite({ consistency }, call);
     if (!offsite?.spec) return json({});
     const { spec, status, setAtMs, isRestoring, restoredAtMs } = offsite;
     return json({

@@ -41,9 +41,8 @@ function siteJson(site: SiteState): Site {
 }
 
 export const proxyRoutes = {
-  "GET /skep/v1/proxy": async (request) => {
-    const { consistency, call } = request;
-    const { proxy } = await request.control().getProxy({ consistency }, call);
+  "GET /skep/v1/proxy": async ({ control, consistency, call }) => {
+    const { proxy } = await control().getProxy({ consistency }, call);
     const { email = "", acmeDirectory = "", acmeRoots = "", skipsDnsCheck } = proxy?.spec ?? {};
     return json({
       ServiceID: some(proxy?.serviceId ?? ""),
@@ -71,8 +70,8 @@ export const proxyRoutes = {
     return empty();
   },
 
-  "GET /skep/v1/sites": async (request) => {
-    const { consistency, call } = request;
-    return json((await request.control().getProxy({ consistency }, call)).sites.map(siteJson));
+  "GET /skep/v1/sites": async ({ control, consistency, call }) => {
+    const { sites } = await control().getProxy({ consistency }, call);
+    return json(sites.map(siteJson));
   },
 } satisfies Handlers;

@@ -2,7 +2,7 @@
 import { isSwarmError } from "../../lib/errors.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { matchesLabels, parseFilters } from "../filters.ts";
-import { refuseLocal, requireLocal } from "../local/ask-local.ts";
+import { readLocal, refuseLocal, requireLocal } from "../local/ask-local.ts";
 import { badRequest, RequestError } from "../request-error.ts";
 import { json, type Handlers, type ReplyTo } from "../route.ts";
 
@@ -14,6 +14,10 @@ interface ListedImage {
   readonly Size: number;
   /** -1 if it is not known. */
   readonly SharedSize: number;
+}
+
+interface ListedContainer {
+  readonly ImageID: string;
 }
 
 /** An element of the engine's reply to a removal. */
@@ -40,16 +44,6 @@ async function neededHere({ modules, call }: ApiRequest): Promise<ReadonlySet<st
   }
 }
 
-async function read<T>(
-  request: ApiRequest,
-  path: string,
-  query: Readonly<Record<string, string>>,
-): Promise<readonly T[]> {
-  const reply = await requireLocal(request, { method: "GET", path }, new URLSearchParams(query));
-  refuseLocal(reply);
-  return reply.body as unknown as readonly T[];
-}
-
 /** What the engine would prune: the images without containers that pass the filters. */
 async function candidatesOf(request: ApiRequest): Promise<readonly ListedImage[]> {
   const filters = parseFilters(request.query, ["dangling", "label", "label!", "until"]);
@@ -59,10 +53,11 @@ async function candidatesOf(request: ApiRequest): Promise<readonly ListedImage[]
     throw badRequest(`invalid filter 'dangling=[${dangling.join(" ")}]'`);
   const passed = { dangling: isOnlyDangling ? ["true"] : undefined, until: filters.get("until") };
   const query = { filters: JSON.stringify(passed), "shared-size": "1" };
-  const images = await read<ListedImage>(request, "/images/json", query);
-  const containers = await read<{ ImageID: string }>(request, "/containers/json", { all: "1" });
+  const images = await readLocal<ListedImage[]>(request, "/images/json", query);
+  const containers = await readLocal<ListedContainer[]>(request, "/containers/json", { all: "1" });
   const used = new Set(containers.map(({ ImageID }) => ImageID));
-  const [wanted = [], unwanted] = [filters.get("label"), filters.get("label!")];
+  const wanted = filters.get("label") ?? [];
+  const unwanted = filters.get("label!");
   return images.filter(
     ({ Id, Labels }) =>
       !used.has(Id) &&

@@ -4,7 +4,7 @@ import { parseDuration, NS_PER_MS } from "../../lib/units.ts";
 import { GATEWAY_BRIDGE } from "../../model/overlay.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { labelFilters, matchesLabels, parseFilters } from "../filters.ts";
-import { askLocal, listLocal } from "../local/ask-local.ts";
+import { askLocal, listLocal, NO_QUERY } from "../local/ask-local.ts";
 import { overlayOf, type LocalNetwork } from "../local/overlay-bridges.ts";
 import { removeSwarmNetwork } from "../local/remove-network.ts";
 import { badRequest, nodeError } from "../request-error.ts";
@@ -14,7 +14,6 @@ import { isPredefined, listNetworks } from "./networks.ts";
 const KEYS = ["until", "label", "label!"];
 /** Excludes the engine's predefined networks, which it does not remove. */
 const CUSTOM = new URLSearchParams({ filters: JSON.stringify({ type: ["custom"] }) });
-const NO_QUERY = new URLSearchParams();
 
 /** Parses `until`, the latest creation time of networks to remove: a time, or an age. Throws 400. */
 function readUntil(text: string, nowMs: number): number {

@@ -2,17 +2,15 @@
 import type { ApiRequest } from "../api-request.ts";
 import { formatVersion } from "../api-version.ts";
 import { filterValues, matchesLabels, parseFilters, withFilter } from "../filters.ts";
-import { passOn, refuseLocal, requireLocal } from "../local/ask-local.ts";
+import { passOn, readLocal, refuseLocal, requireLocal } from "../local/ask-local.ts";
 import { neededHere } from "../local/needed-volumes.ts";
+import { GO_FALSE, GO_TRUE } from "../query.ts";
 import { badRequest } from "../request-error.ts";
 import { json, type Reply } from "../route.ts";
 import { can } from "../version-changes.ts";
 
 const ANONYMOUS_ONLY = "pruning of anonymous volumes only";
 const PRUNE = { method: "POST", path: "/volumes/prune" } as const;
-/** The words of Go's `ParseBool`. */
-const TRUE = ["1", "t", "T", "true", "True", "TRUE"];
-const FALSE = ["0", "f", "F", "false", "False", "FALSE"];
 
 interface EngineVolume {
   readonly Name: string;
@@ -28,7 +26,7 @@ function wantsAll(query: URLSearchParams): boolean {
   const [word = "false", other] = values;
   if (other !== undefined)
     throw badRequest(`invalid filter 'all=[${values.join(" ")}]': only one value is expected`);
-  if (TRUE.includes(word) || FALSE.includes(word)) return TRUE.includes(word);
+  if (GO_TRUE.has(word) || GO_FALSE.has(word)) return GO_TRUE.has(word);
   throw badRequest(`invalid filter 'all': strconv.ParseBool: parsing "${word}": invalid syntax`);
 }
 
@@ -37,15 +35,14 @@ async function readVolumes(
   path: string,
   query: Readonly<Record<string, string>>,
 ): Promise<readonly EngineVolume[]> {
-  const reply = await requireLocal(request, { method: "GET", path }, new URLSearchParams(query));
-  refuseLocal(reply);
-  return (reply.body as { readonly Volumes?: readonly EngineVolume[] | null }).Volumes ?? [];
+  return (await readLocal<{ Volumes?: EngineVolume[] | null }>(request, path, query)).Volumes ?? [];
 }
 
 /** What the engine would prune with `all`: local volumes without options and containers, that pass the filters. */
 async function candidatesOf(request: ApiRequest): Promise<readonly EngineVolume[]> {
   const filters = parseFilters(request.query, ["all", "label", "label!"]);
-  const [wanted = [], unwanted] = [filters.get("label"), filters.get("label!")];
+  const wanted = filters.get("label") ?? [];
+  const unwanted = filters.get("label!");
   const dangling = await readVolumes(request, "/volumes", { filters: '{"dangling":["true"]}' });
   return dangling.filter(
     ({ Driver, Options, Labels }) =>

@@ -19,10 +19,9 @@ function readFilter(query: URLSearchParams): ListFilter {
   return make("ListFilter", { ...commonFilter(filters), names: filters.get("names") ?? [] });
 }
 
-async function find(request: ApiRequest): Promise<Secret> {
-  const { consistency, call } = request;
-  const ref = param(request, "id");
-  const { secret } = await request.control().getSecret({ ref, consistency }, call);
+export async function findSecret(request: ApiRequest, ref: string): Promise<Secret> {
+  const { control, consistency, call } = request;
+  const { secret } = await control().getSecret({ ref, consistency }, call);
   assert(secret, "a response to getSecret has a secret");
   return secret;
 }
@@ -36,7 +35,7 @@ async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /secrets">> {
 }
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /secrets/:id">> {
-  return json(secretJson(await find(request)));
+  return json(secretJson(await findSecret(request, param(request, "id"))));
 }
 
 /** Refuses a template from a client whose version has none: without it, the text would be used as it is. */
@@ -60,7 +59,7 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /secrets/:id/u
   const version = versionOf(request.query, "secret");
   const control = request.control();
   const given = readSecretSpec(request.body);
-  const { id, spec: stored } = await find(request);
+  const { id, spec: stored } = await findSecret(request, param(request, "id"));
   const spec = await withOwner(request, given, stored);
   await control.updateSecret({ id, version, spec }, request.call);
   return empty();

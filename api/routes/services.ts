@@ -48,14 +48,11 @@ function readFilter(query: URLSearchParams): ListFilter {
 
 /** The service that `ref` refers to: id, name or id prefix. Throws 404. */
 export async function findService(
-  request: ApiRequest,
+  { control, consistency, call }: ApiRequest,
   ref: string,
   insertDefaults = false,
 ): Promise<Service> {
-  const { consistency, call } = request;
-  const { service } = await request
-    .control()
-    .getService({ ref, consistency, insertDefaults }, call);
+  const { service } = await control().getService({ ref, consistency, insertDefaults }, call);
   assert(service, "a response to getService has a service");
   return service;
 }
@@ -143,11 +140,6 @@ export async function admit(
   return { spec, warnings: [...given.warnings, ...warnings, ...misplacedOptions(spec)] };
 }
 
-/** The service that an update refers to; null when there is none, which is reported after errors in the spec. */
-async function findStored(request: ApiRequest): Promise<Service | null> {
-  return findService(request, param(request, "id")).catch(onCode(null, "not-found"));
-}
-
 async function create(request: ApiRequest): Promise<ReplyTo<"POST /services/create">> {
   const control = request.control();
   const { spec: read, warnings: ignored } = await admit(request, readSpec(request), null);
@@ -196,7 +188,8 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/
   if (authFrom !== "" && authFrom !== "spec" && authFrom !== "previous-spec")
     throw badRequest("unsupported registryAuthFrom value");
   const control = request.control();
-  const stored = await findStored(request);
+  // A missing service is reported after errors in the spec.
+  const stored = await findService(request, param(request, "id")).catch(onCode(null, "not-found"));
   // Without a spec, a manager that does not know revisions refuses the update.
   const read = back.rollbackTo ? null : readSpec(request, stored);
   const { id, spec: had } = stored ?? (await findService(request, param(request, "id")));

@@ -50,9 +50,8 @@ export const skepRoutes = {
     return json({ Moves: moves.map(moveJson) });
   },
 
-  "GET /skep/v1/moves": async (request, { query: { services } }) => {
-    const { consistency } = request;
-    const { moves } = await request.control().listMoves({ services, consistency }, request.call);
+  "GET /skep/v1/moves": async ({ control, consistency, call }, { query: { services } }) => {
+    const { moves } = await control().listMoves({ services, consistency }, call);
     return json({ Moves: moves.map(moveJson) });
   },
 } satisfies Handlers;

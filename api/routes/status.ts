@@ -128,10 +128,9 @@ export const statusRoutes = {
   "GET /skep/v1/managers": async ({ modules, call }) =>
     json((await modules.node.askManagers(call.signal)).map(answerJson)),
 
-  "GET /skep/v1/nodes/times": async (request) => {
-    const { consistency, call } = request;
+  "GET /skep/v1/nodes/times": async ({ control, consistency, call }) => {
     const all = { filter: null, page: null, consistency };
-    const { nodes } = await request.control().listNodes(all, call);
+    const { nodes } = await control().listNodes(all, call);
     return list(nodes, (slice) => slice.map(timesJson));
   },
 

@@ -1,8 +1,7 @@
-import { assert } from "../../lib/assert.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { parseUnlockKey, unlockKeyText } from "../../contract/unlock-key.ts";
-import { NodeAvailability, NodeRole, type Cluster } from "../../proto/generated.ts";
+import { NodeAvailability, NodeRole } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { readAddressPools } from "../address-pools.ts";
 import {
@@ -13,11 +12,11 @@ import {
   readListenAddr,
   readRemoteAddr,
 } from "../addresses.ts";
-import { applyForcedSettings, checkForcedSettings } from "../forced-cluster.ts";
+import { applyForcedSettings, checkForcedSettings, readCluster } from "../forced-cluster.ts";
 import { JsonObject } from "../json-object.ts";
 import { withDockerSwarm } from "../local/docker-swarm.ts";
 import { looseFlag, strictFlag, versionOf } from "../query.ts";
-import { badRequest, nodeError, RequestError } from "../request-error.ts";
+import { badRequest, nodeError, RequestError, throwNodeError } from "../request-error.ts";
 import { empty, json, type Handlers, type ReplyTo } from "../route.ts";
 import type { InitRequest, JoinRequest } from "../swarm-node.ts";
 import { AVAILABILITIES } from "../translate/node.ts";
@@ -39,21 +38,12 @@ export function refuseMember({ modules }: ApiRequest): void {
     throw new RequestError(503, ALREADY_PART, { reason: "already-member" });
 }
 
-/** Runs an action of the local node. Its errors are not formatted like gRPC errors. */
-async function act<T>(action: Promise<T>): Promise<T> {
+/** Runs an action that makes the node a member. Its errors are not formatted like gRPC errors. */
+async function enter<T>(request: ApiRequest, action: Promise<T>): Promise<T> {
   try {
     return await action;
   } catch (error) {
-    throw nodeError(error);
-  }
-}
-
-/** Like {@link act}, for an action that makes the node a member. */
-async function enter<T>(request: ApiRequest, action: Promise<T>): Promise<T> {
-  try {
-    return await act(action);
-  } catch (error) {
-    throw await withDockerSwarm(request, error);
+    throw await withDockerSwarm(request, nodeError(error));
   }
 }
 
@@ -67,7 +57,8 @@ function readAddresses(
   beginsAnew: boolean,
 ): Pick<InitRequest, "listen" | "advertise"> {
   const addresses = modules.node.hostAddresses();
-  const [listenText, advertiseText] = [body.text("ListenAddr"), body.text("AdvertiseAddr")];
+  const listenText = body.text("ListenAddr");
+  const advertiseText = body.text("AdvertiseAddr");
   const listen = readListenAddr(listenText, addresses);
   if (!beginsAnew)
     return { listen, advertise: readAdvertiseAddr(advertiseText, listen, addresses) };
@@ -149,10 +140,8 @@ async function leaveWarning(request: ApiRequest): Promise<string> {
     "You are attempting to leave the swarm on a node that is participating as a manager. ";
   const end = "Use `--force` to ignore this message. ";
   try {
-    const { consistency, call } = request;
-    const { nodes } = await request
-      .control()
-      .listNodes({ filter: null, page: null, consistency }, call);
+    const { control, consistency, call } = request;
+    const { nodes } = await control().listNodes({ filter: null, page: null, consistency }, call);
     const managers = nodes.filter((node) => node.spec?.desiredRole === NodeRole.MANAGER).length;
     if (managers <= 1)
       return `${start}Removing the last manager erases all current state of the swarm. ${end}`;
@@ -173,19 +162,12 @@ async function leave(request: ApiRequest): Promise<ReplyTo<"POST /swarm/leave">>
   if (state === "inactive") throw new RequestError(503, "This node is not part of a swarm");
   if (!force && state === "locked") throw new RequestError(503, DOCKER_TEXTS.leavingLocked);
   if (!force && controlAvailable) throw new RequestError(503, await leaveWarning(request));
-  await act(node.leave(force, request.call.signal));
+  await node.leave(force, request.call.signal).catch(throwNodeError);
   return empty();
 }
 
-async function readCluster(request: ApiRequest): Promise<Cluster> {
-  const { consistency, call } = request;
-  const { cluster } = await request.control().getCluster({ consistency }, call);
-  assert(cluster, "a manager has a cluster");
-  return cluster;
-}
-
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /swarm">> {
-  return json(swarmJson(await readCluster(request)));
+  return json(swarmJson(await readCluster(request, request.consistency)));
 }
 
 async function update(request: ApiRequest): Promise<ReplyTo<"POST /swarm/update">> {

@@ -9,7 +9,7 @@ import { openAccess } from "../task-access/open.ts";
 import { sampleLines } from "../task-access/samples.ts";
 import { privilegesIn } from "../access/operator-rules.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { badRequest, RequestError } from "../request-error.ts";
+import { badRequest, forbidden } from "../request-error.ts";
 import { json, type Handlers } from "../route.ts";
 import { selectedContainer } from "../translate/extra-containers.ts";
 import { findService } from "./services.ts";
@@ -34,10 +34,7 @@ function commandIn(body: Decoded<ExecRequest>): ExecAsk {
 
 function mustBeAllowed({ person }: ApiRequest, privileges: readonly string[]): void {
   if (person.role !== "admin" && privileges.length > 0)
-    throw new RequestError(
-      403,
-      `${person.name} may not use ${privileges.join(", ")}: ask an admin`,
-    );
+    throw forbidden(`${person.name} may not use ${privileges.join(", ")}: ask an admin`);
 }
 
 /** Access to running tasks on any node; Docker has this for local containers only. */

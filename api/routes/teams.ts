@@ -11,7 +11,7 @@ import type { ResourceAmount, Team } from "../../proto/generated.ts";
 import { listExceptions } from "../access/exceptions.ts";
 import { badRequest } from "../request-error.ts";
 import { empty, json, type Handlers } from "../route.ts";
-import { metaJson } from "../translate/common.ts";
+import { metaJson, some } from "../translate/common.ts";
 
 function teamJson({ id, meta, spec }: Team, used: readonly ResourceAmount[] = []): Json.Team {
   const Quota = QUOTA_RESOURCES.map((Resource): QuotaUse => {
@@ -19,15 +19,13 @@ function teamJson({ id, meta, spec }: Team, used: readonly ResourceAmount[] = []
       all.find(({ resource }) => resource === Resource)?.amount;
     return { Resource, Used: amountIn(used) ?? 0, Limit: amountIn(spec?.quota) };
   });
-  const NotifyAddresses = spec?.notifyAddresses.length ? spec.notifyAddresses : undefined;
-  const Domains = spec?.domains.length ? spec.domains : undefined;
   return {
     ID: id,
     ...metaJson(meta),
     Name: spec?.annotations?.name ?? "",
     Quota,
-    NotifyAddresses,
-    Domains,
+    NotifyAddresses: some(spec?.notifyAddresses),
+    Domains: some(spec?.domains),
   };
 }
 
@@ -40,11 +38,8 @@ function readQuota(given: QuotaRequest = {}): readonly ResourceAmount[] {
 }
 
 export const teamRoutes = {
-  "GET /skep/v1/teams": async (request) => {
-    const { consistency, call, person } = request;
-    const { teams, usage } = await request
-      .control()
-      .listTeams({ consistency, withUsage: true }, call);
+  "GET /skep/v1/teams": async ({ control, consistency, call, person }) => {
+    const { teams, usage } = await control().listTeams({ consistency, withUsage: true }, call);
     const isShown = ({ Name }: Json.Team): boolean =>
       person.label === "" || (person.grants ?? []).some(({ team }) => team === "" || team === Name);
     return json(teams.map((team, at) => teamJson(team, usage[at]?.used)).filter(isShown));
@@ -65,10 +60,8 @@ export const teamRoutes = {
     return empty();
   },
 
-  "POST /skep/v1/teams/:name/domains": async (request, { name, body }) => {
-    await request
-      .control()
-      .grantDomains({ team: name, add: body.Add, remove: body.Remove }, request.call);
+  "POST /skep/v1/teams/:name/domains": async ({ control, call }, { name, body }) => {
+    await control().grantDomains({ team: name, add: body.Add, remove: body.Remove }, call);
     return empty();
   },
 

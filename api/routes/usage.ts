@@ -1,8 +1,8 @@
-import { assert } from "../../lib/assert.ts";
 import type { Usage, UsagePoint } from "../../contract/api/skep-types.ts";
 import type { UsagePoint as Point } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { json, type Reply, type Handlers } from "../route.ts";
+import { findNode } from "./nodes.ts";
 import { findService } from "./services.ts";
 
 function pointJson(point: Point | null): UsagePoint {
@@ -33,10 +33,6 @@ export const usageRoutes = {
   "GET /skep/v1/services/:id/usage": async (request, { id: ref }) =>
     usageOf(request, (await findService(request, ref)).id),
 
-  "GET /skep/v1/nodes/:id/usage": async (request, { id: ref }) => {
-    const { call, consistency } = request;
-    const { node } = await request.control().getNode({ ref, consistency }, call);
-    assert(node, "a response to getNode has a node");
-    return usageOf(request, node.id);
-  },
+  "GET /skep/v1/nodes/:id/usage": async (request, { id: ref }) =>
+    usageOf(request, (await findNode(request, ref)).id),
 } satisfies Handlers;

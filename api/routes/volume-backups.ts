@@ -52,9 +52,8 @@ export const volumeBackupRoutes = {
   "POST /skep/v1/services/:id/restore": async (request, { id, body }) => {
     const set = parseSetId(body.Set);
     if (body.Set !== "") {
-      const { service } = await request
-        .control()
-        .getService(make("GetServiceRequest", { ref: id }), request.call);
+      const wanted = make("GetServiceRequest", { ref: id });
+      const { service } = await request.control().getService(wanted, request.call);
       if (
         set?.service !== service?.spec?.annotations?.name ||
         !Number(set?.slot) ||
@@ -78,9 +77,8 @@ export const volumeBackupRoutes = {
     return takeOver(request, { kind: "restoreService", restoreService: asked });
   },
 
-  "GET /skep/v1/volume-operations": async (request) => {
-    const { consistency, call } = request;
-    const { operations } = await request.control().listDataOperations({ consistency }, call);
+  "GET /skep/v1/volume-operations": async ({ control, consistency, call }) => {
+    const { operations } = await control().listDataOperations({ consistency }, call);
     return json(operations.map(dataOperationJson));
   },
 

@@ -1,16 +1,16 @@
 import { assert } from "../../lib/assert.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { onCode } from "../../lib/errors.ts";
 import type { ResponseOf } from "../../contract/routes/table.ts";
 import type { Volume } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { pageNotFound } from "../api-version.ts";
-import { labelFilters, matchesLabels, parseFilters, type Filters } from "../filters.ts";
-import { askLocal, glanceLocal, glanceOrRefuse, passOn, refuseLocal } from "../local/ask-local.ts";
+import { labelFilters, matchesLabels, parseFilters, passes, type Filters } from "../filters.ts";
+import { askLocal, glanceLocal, passOn, refuseLocal } from "../local/ask-local.ts";
 import { SilentEngineError } from "../local/engine-watch.ts";
 import { NO_ENGINE, noEngine } from "../local/local-paths.ts";
 import { mustBeUnneeded } from "../local/needed-volumes.ts";
 import { looseFlag, versionOf } from "../query.ts";
-import { RequestError } from "../request-error.ts";
+import { badRequest, RequestError } from "../request-error.ts";
 import { empty, json, param, type Handlers, type ReplyTo } from "../route.ts";
 import { can } from "../version-changes.ts";
 import { readVolumeSpec, readVolumeUpdate, volumeJson } from "../translate/volume.ts";
@@ -23,12 +23,10 @@ function matches(
   { Name, Driver, Labels }: ResponseOf<"GET /volumes/:name">,
   filters: Filters,
 ): boolean {
-  const any = (key: string, test: (value: string) => boolean): boolean =>
-    filters.get(key)?.some(test) ?? true;
   return (
-    any("name", (part) => Name.includes(part)) &&
-    any("driver", (driver) => driver === Driver) &&
-    any("dangling", (word) => word === "false" || word === "0") &&
+    passes(filters, "name", (part) => Name.includes(part)) &&
+    passes(filters, "driver", (driver) => driver === Driver) &&
+    passes(filters, "dangling", (word) => word === "false" || word === "0") &&
     matchesLabels(Labels ?? {}, labelFilters(filters, "label"))
   );
 }
@@ -41,31 +39,28 @@ function knowsCluster({ modules, version }: ApiRequest): boolean {
 /** The cluster volume that `ref` refers to; undefined when there is none. */
 async function find(request: ApiRequest, ref: string): Promise<Volume | undefined> {
   if (!knowsCluster(request)) return undefined;
-  const { consistency, call } = request;
-  try {
-    const { volume } = await request.control().getVolume({ ref, consistency }, call);
-    return volume ?? undefined;
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return undefined;
-    throw error;
-  }
+  const { control, consistency, call } = request;
+  const found = await control()
+    .getVolume({ ref, consistency }, call)
+    .catch(onCode(undefined, "not-found"));
+  return found?.volume ?? undefined;
 }
 
 async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /volumes">> {
   const filters = parseFilters(request.query, FILTER_KEYS);
   const own = await teamVolumes(request);
   if (own && filters.has("dangling"))
-    throw new RequestError(
-      400,
+    throw badRequest(
       "a team's volumes cannot be filtered by dangling: use swarm volume ls --unused",
     );
   if (own)
     return json({ Volumes: own.filter((volume) => matches(volume, filters)), Warnings: null });
-  const local = await glanceOrRefuse(
-    request,
-    "/volumes",
-    'its volumes cannot be listed ("swarm volume ls" shows what the swarm knows)',
-  );
+  const reply = await glanceLocal(request, "/volumes");
+  if (reply === "silent")
+    throw new SilentEngineError(
+      'its volumes cannot be listed ("swarm volume ls" shows what the swarm knows)',
+    );
+  const local = reply === "none" ? undefined : reply;
   if (local) refuseLocal(local);
   const { Volumes, Warnings = null } = (local?.body ?? {}) as Partial<ResponseOf<"GET /volumes">>;
   const { consistency, call } = request;

@@ -1,11 +1,10 @@
-import { abortable } from "../../lib/abort.ts";
-import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import type * as Skep from "../../contract/api/skep-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
-import { Scope } from "../../lib/scope.ts";
+import { groupBy } from "../../lib/group-by.ts";
 import { make } from "../../proto/codec.ts";
 import type { Task, TaskSample, StatsAsk } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
+import { merged } from "../local/merged.ts";
 import { openAccess } from "./open.ts";
 
 function known(value: number): number | undefined {
@@ -47,51 +46,6 @@ async function* ofNode(
   }
 }
 
-type Batch = readonly TaskSample[];
-
-/** Merges several streams in the order of arrival. Each stream waits until its last item has been consumed. */
-async function* merged(
-  streams: readonly AsyncIterable<Batch>[],
-  signal: AbortSignal,
-): AsyncIterable<Batch> {
-  const scope = new Scope(signal);
-  const wakeup = new AutoResetEvent();
-  const waiting: { readonly batch: Batch; readonly taken: () => void }[] = [];
-  let open = streams.length;
-  let failure: { readonly error: unknown } | undefined;
-  for (const stream of streams)
-    scope.run(async () => {
-      try {
-        for await (const batch of stream) {
-          const taken = new Promise<void>((resolve) => {
-            waiting.push({ batch, taken: resolve });
-          });
-          wakeup.set();
-          await abortable(taken, scope.signal);
-        }
-      } catch (error) {
-        failure ??= { error };
-      }
-      open--;
-      wakeup.set();
-    });
-  try {
-    for (;;) {
-      const next = waiting.shift();
-      if (next) {
-        yield next.batch;
-        next.taken();
-        continue;
-      }
-      if (failure) throw failure.error;
-      if (open === 0) return;
-      await wakeup.wait();
-    }
-  } finally {
-    await scope.close();
-  }
-}
-
 /**
  * The usage of the tasks as lines of JSON, in batches by node: once, or every `stats.periodMs` until the client
  * disconnects.
@@ -101,9 +55,10 @@ export async function* sampleLines(
   tasks: readonly Task[],
   stats: StatsAsk,
 ): AsyncIterable<string> {
-  const byNode = new Map<string, string[]>();
-  for (const { id, nodeId } of tasks) byNode.set(nodeId, [...(byNode.get(nodeId) ?? []), id]);
-  const nodes = [...byNode.values()].map((ids) => ofNode(request, ids, stats));
+  const nodes = [...groupBy(tasks, ({ nodeId }) => nodeId).values()].map((ofOneNode) => {
+    const ids = ofOneNode.map(({ id }) => id);
+    return () => ofNode(request, ids, stats);
+  });
   for await (const batch of merged(nodes, request.call.signal))
     yield batch.map((sample) => `${JSON.stringify(sampleJson(sample))}\n`).join("");
 }

@@ -1,6 +1,6 @@
 import { CONTAINER_LABEL } from "../../contract/api/extra-containers.ts";
 import { LogStream, type LogMessage } from "../../proto/generated.ts";
-import { FRAME_HEADER_BYTES, LOG_FRAMES, writeFrameHeader } from "../../lib/frames.ts";
+import { encodeFrame, FRAME_HEADER_BYTES, LOG_FRAMES, writeFrameHeader } from "../../lib/frames.ts";
 
 /** First byte of a frame, which identifies the stream. */
 const FRAME_STREAMS: Readonly<Record<LogStream, number>> = {
@@ -79,8 +79,5 @@ export function logLines(messages: readonly LogMessage[], format: LogFormat): Bu
 
 export function logError(text: string, format: LogFormat): Buffer {
   const line = Buffer.from(`${text}\n`);
-  if (format.raw) return line;
-  const header = Buffer.alloc(FRAME_HEADER_BYTES);
-  writeFrameHeader(header, 0, LOG_FRAMES.error, line.length);
-  return Buffer.concat([header, line]);
+  return format.raw ? line : encodeFrame(LOG_FRAMES.error, line);
 }

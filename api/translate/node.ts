@@ -93,18 +93,12 @@ function descriptionJson(description: NodeDescription | null): Docker.Node["Desc
   };
 }
 
-function csiJson({
-  pluginName,
-  nodeId,
-  maxVolumesPerNode,
-  accessibleTopology,
-}: CsiNodeInfo): Docker.CsiInfo {
-  const isSomewhere = Object.keys(accessibleTopology).length > 0;
+function csiJson(info: CsiNodeInfo): Docker.CsiInfo {
   return {
-    PluginName: some(pluginName),
-    NodeID: some(nodeId),
-    MaxVolumesPerNode: some(maxVolumesPerNode),
-    AccessibleTopology: isSomewhere ? { Segments: accessibleTopology } : undefined,
+    PluginName: some(info.pluginName),
+    NodeID: some(info.nodeId),
+    MaxVolumesPerNode: some(info.maxVolumesPerNode),
+    AccessibleTopology: some(info.accessibleTopology) && { Segments: info.accessibleTopology },
   };
 }
 
@@ -117,20 +111,14 @@ function managerJson(status: ManagerStatus | null): Docker.Node["ManagerStatus"]
   };
 }
 
-export function conditionJson({
-  type,
-  reason,
-  subject,
-  detail,
-  sinceMs,
-}: NodeCondition): Docker.NodeCondition {
+export function conditionJson(condition: NodeCondition): Docker.NodeCondition {
   return {
-    Type: type,
-    Status: ruleOf(reason)?.isUnknown ? "unknown" : "failing",
-    Reason: reason,
-    Subject: some(subject),
-    Detail: some(detail),
-    Since: sinceMs === 0 ? undefined : timeText(sinceMs),
+    Type: condition.type,
+    Status: ruleOf(condition.reason)?.isUnknown ? "unknown" : "failing",
+    Reason: condition.reason,
+    Subject: some(condition.subject),
+    Detail: some(condition.detail),
+    Since: condition.sinceMs === 0 ? undefined : timeText(condition.sinceMs),
   };
 }
 
@@ -140,17 +128,12 @@ const ADDRESS_USES: Readonly<Record<AddressUse, Docker.LostAddress["Use"]>> = {
   [AddressUse.LISTEN]: "listen",
 };
 
-export function lostAddressJson({
-  use,
-  address,
-  device,
-  successor,
-}: LostAddress): Docker.LostAddress {
+export function lostAddressJson(lost: LostAddress): Docker.LostAddress {
   return {
-    Use: ADDRESS_USES[use],
-    Address: address,
-    Interface: device,
-    Successor: some(successor),
+    Use: ADDRESS_USES[lost.use],
+    Address: lost.address,
+    Interface: lost.device,
+    Successor: some(lost.successor),
   };
 }
 

@@ -39,7 +39,9 @@ export function privilegesJson(privileges: Privileges | null): Docker.Privileges
 
 function readCredential(json: JsonObject | undefined): PrivilegesCredentialSpec | null {
   if (!json) return null;
-  const [file, registry, config] = [json.text("File"), json.text("Registry"), json.text("Config")];
+  const file = json.text("File");
+  const registry = json.text("Registry");
+  const config = json.text("Config");
   const words = { file, registry, config };
   const given = Object.entries(words).flatMap(([word, value]) => (value === "" ? [] : [word]));
   if (given.length === 0)

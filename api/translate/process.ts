@@ -1,3 +1,4 @@
+import { PROCESS_IMAGE } from "../../contract/api/image.ts";
 import { make } from "../../proto/codec.ts";
 import type { ContainerSpec, ProcessSpec } from "../../proto/generated.ts";
 import { badRequest } from "../request-error.ts";
@@ -5,8 +6,6 @@ import type { JsonObject } from "../json-object.ts";
 import { some, type Docker } from "./common.ts";
 import { readContainer } from "./container.ts";
 import { readWorkload, workloadJson } from "./workload.ts";
-
-export const PROCESS_IMAGE = "process";
 
 /** Represents a process as a `ContainerSpec`, so that every Docker client can show it. */
 export function processJson(spec: ProcessSpec): Docker.ContainerSpec {

@@ -1,21 +1,14 @@
 import type * as Skep from "../../contract/api/skep-types.ts";
 import { codec } from "../../proto/codec.ts";
-import type { Asker, Service } from "../../proto/generated.ts";
+import type { Service, ServiceRevision } from "../../proto/generated.ts";
 import { askerJson } from "./change.ts";
 import { timeText } from "./common.ts";
 import { serviceSpecJson } from "./service-spec.ts";
 
-interface Revision {
-  readonly number: number;
-  readonly timeMs: number;
-  readonly askedBy: Asker | null;
-}
+type Revision = Pick<ServiceRevision, "number" | "timeMs" | "askedBy">;
 
-function revisionJson({
-  number,
-  timeMs,
-  askedBy,
-}: Revision): Omit<Skep.Revision, "Current" | "Spec"> {
+function revisionJson(revision: Revision): Omit<Skep.Revision, "Current" | "Spec"> {
+  const { number, timeMs, askedBy } = revision;
   return { Revision: number, Time: timeText(timeMs), ...askerJson(askedBy) };
 }
 

@@ -31,17 +31,12 @@ function releaseJson(service: Service): Docker.ReleaseStatus | undefined {
   if (!running) return undefined;
   const { release, progress } = running;
   const step = release.steps[progress.step];
-  const isPause = step?.action === "pauseNs";
+  const work = step?.action === "pauseNs" ? "pause" : "tasks";
+  const phase = progress.gatesSinceMs > 0 ? "gates" : work;
   return {
     Step: progress.step + 1,
     Steps: release.steps.length,
-    Phase: isWaiting(service)
-      ? "wait"
-      : progress.gatesSinceMs > 0
-        ? "gates"
-        : isPause
-          ? "pause"
-          : "tasks",
+    Phase: isWaiting(service) ? "wait" : phase,
   };
 }
 
@@ -66,11 +61,6 @@ function jobStatusJson(service: Service): Docker.Service["JobStatus"] {
     LastExecution: timeText(status.lastExecutionMs),
     Completions: importedCompletions(service),
   };
-}
-
-function pinnedSlots({ holds }: Service): readonly number[] | undefined {
-  const slots = holds.filter(({ isPinned }) => isPinned).map(({ slot }) => slot);
-  return slots.length > 0 ? slots : undefined;
 }
 
 function backupStatusJson({ spec, backupStatus: status }: Service): Docker.Service["BackupStatus"] {
@@ -149,8 +139,8 @@ export function serviceJson(service: Service, counts?: ServiceTaskCounts): Docke
     StepOf: some(service.stepOf),
     BackupStatus: backupStatusJson(service),
     DrillStatus: drillStatusJson(service),
-    HeldSlots: service.holds.length > 0 ? service.holds.map(({ slot }) => slot) : undefined,
-    HalfRestoredSlots: pinnedSlots(service),
+    HeldSlots: some(service.holds.map(({ slot }) => slot)),
+    HalfRestoredSlots: some(service.holds.filter((one) => one.isPinned).map(({ slot }) => slot)),
   };
 }
 

@@ -18,11 +18,8 @@ import { taskSpecJson } from "./task-spec.ts";
 import { TASK_STATES } from "./task-states.ts";
 
 /** Docker has the container's id from the state `starting` on. */
-function containerJson({
-  state,
-  container,
-  createdContainerId,
-}: TaskStatus): Docker.Task["Status"]["ContainerStatus"] {
+function containerJson(status: TaskStatus): Docker.Task["Status"]["ContainerStatus"] {
+  const { state, container, createdContainerId } = status;
   if (container)
     return { ContainerID: container.containerId, PID: container.pid, ExitCode: container.exitCode };
   if (state !== TaskState.STARTING || createdContainerId === "") return undefined;

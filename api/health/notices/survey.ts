@@ -80,12 +80,8 @@ function isReported({ Code, Level }: Finding): boolean {
   );
 }
 
-function patienceIn({
-  times = [],
-  services = [],
-  managers = [],
-  tasks = [],
-}: Facts): Survey["patienceMs"] {
+function patienceIn(facts: Facts): Survey["patienceMs"] {
+  const { times = [], services = [], managers = [], tasks = [] } = facts;
   const announced = new Set(times.filter(({ Announced }) => Announced).map(({ ID }) => ID));
   const isManagerExpected = managers.some(({ NodeID }) => announced.has(NodeID));
   // Their replicas may be waiting for the node with their data.
