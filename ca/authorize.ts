@@ -1,4 +1,3 @@
-import { unreachable } from "../lib/assert.ts";
 import { BoundedMap } from "../lib/bounded-map.ts";
 import type { Clock } from "../lib/clock.ts";
 import { SwarmError } from "../lib/errors.ts";
@@ -47,16 +46,13 @@ function forwardedCaller({ metadata, path }: Incoming): Caller | null {
   if (role !== "manager" && role !== "worker" && role !== "none") {
     throw denied(path, "it is forwarded for a caller of an unknown role");
   }
-  const [nodeId, clusterId, addr] = [FORWARDED.nodeId, FORWARDED.clusterId, FORWARDED.addr].map(
-    field,
-  );
   const person = field(FORWARDED_WORDS.person);
   const traceparent = field(FORWARDED_WORDS.traceparent);
   return {
     role,
-    nodeId: nodeId ?? "",
-    clusterId: clusterId ?? "",
-    addr: addr ?? "",
+    nodeId: field(FORWARDED.nodeId),
+    clusterId: field(FORWARDED.clusterId),
+    addr: field(FORWARDED.addr),
     ...(person !== "" && { person, verb: field(FORWARDED_WORDS.verb) }),
     ...(field(FORWARDED_WORDS.rank) && {
       rank: field(FORWARDED_WORDS.rank),
@@ -67,26 +63,13 @@ function forwardedCaller({ metadata, path }: Incoming): Caller | null {
 }
 
 function checkPermission(permission: Permission, { role }: Caller, path: string): void {
-  switch (permission) {
-    case "anyone":
-      return;
-    case "node":
-      if (role === "none") throw anonymous(path);
-      return;
-    case "manager":
-      if (role === "none") throw anonymous(path);
-      if (role !== "manager") throw denied(path, "the caller is not a manager of the cluster");
-      return;
-    default:
-      unreachable(permission, "permission");
+  if (permission === "anyone") return;
+  if (role === "none") {
+    const text = `${path} needs a valid certificate of this cluster, and the caller presented none`;
+    throw new SwarmError("unauthenticated", text);
   }
-}
-
-function anonymous(path: string): SwarmError {
-  return new SwarmError(
-    "unauthenticated",
-    `${path} needs a valid certificate of this cluster, and the caller presented none`,
-  );
+  if (permission !== "node" && role !== "manager")
+    throw denied(path, "the caller is not a manager of the cluster");
 }
 
 /**

@@ -2,7 +2,7 @@ import { createHash, generateKeyPair, X509Certificate } from "node:crypto";
 import { promisify } from "node:util";
 import type { BaseModules } from "../lib/base-modules.ts";
 import { element, issuerNamesOf, oid, sequence, TAG } from "../lib/der.ts";
-import { messageOf, SwarmError } from "../lib/errors.ts";
+import { invalid, messageOf } from "../lib/errors.ts";
 import {
   extension,
   isKeyAccepted,
@@ -40,11 +40,11 @@ export type CaModules = Pick<BaseModules, "clock" | "random">;
 /** Parses all certificates of a PEM bundle, in order. Throws `invalid` when there is none or one is malformed. */
 export function parseBundle(pem: string): readonly X509Certificate[] {
   const blocks = pem.length > BUNDLE_BYTES_MAX ? null : pem.match(PEM_BLOCK);
-  if (blocks === null) throw new SwarmError("invalid", "there is no PEM certificate in the input");
+  if (blocks === null) throw invalid("there is no PEM certificate in the input");
   try {
     return blocks.map((block) => new X509Certificate(block));
   } catch (error) {
-    throw new SwarmError("invalid", `a certificate is unreadable: ${messageOf(error)}`);
+    throw invalid(`a certificate is unreadable: ${messageOf(error)}`);
   }
 }
 
@@ -66,10 +66,10 @@ export function parseRoots(pem: string): readonly X509Certificate[] {
   for (const root of roots) {
     const selfSigned = root.checkIssued(root) && root.verify(root.publicKey);
     if (!selfSigned || !root.ca) {
-      throw new SwarmError("invalid", `"${root.subject}" is not a self-signed CA certificate`);
+      throw invalid(`"${root.subject}" is not a self-signed CA certificate`);
     }
     if (!isKeyAccepted(root.publicKey)) {
-      throw new SwarmError("invalid", `the key of CA "${root.subject}" is too weak`);
+      throw invalid(`the key of CA "${root.subject}" is too weak`);
     }
   }
   return roots;
@@ -79,10 +79,10 @@ export function parseRoots(pem: string): readonly X509Certificate[] {
 export function parseSigningRoot({ certificate, key }: SigningRoot): SigningRoot {
   const [root, ...more] = parseRoots(certificate);
   if (root === undefined || more.length > 0) {
-    throw new SwarmError("invalid", "a signing CA must be exactly one certificate");
+    throw invalid("a signing CA must be exactly one certificate");
   }
   if (!root.checkPrivateKey(parseKey(key))) {
-    throw new SwarmError("invalid", "the CA key does not belong to the CA certificate");
+    throw invalid("the CA key does not belong to the CA certificate");
   }
   return { certificate: root.toString(), key };
 }

@@ -49,16 +49,8 @@ function rootCaOf(cluster: Cluster | null): RootCa {
 }
 
 function isFinal({ state }: Certificate): boolean {
-  switch (state) {
-    case IssuanceState.ISSUED:
-    case IssuanceState.FAILED:
-    case IssuanceState.ROTATE:
-      return true;
-    case IssuanceState.UNKNOWN:
-    case IssuanceState.RENEW:
-    case IssuanceState.PENDING:
-      return false;
-  }
+  const { ISSUED, FAILED, ROTATE } = IssuanceState;
+  return state === ISSUED || state === FAILED || state === ROTATE;
 }
 
 /**

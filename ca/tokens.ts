@@ -43,8 +43,7 @@ export function tokenDigest(token: string): Uint8Array {
 }
 
 function isSameSecret(left: string, right: string): boolean {
-  const [a, b] = [left, right].map(tokenDigest);
-  return a !== undefined && b !== undefined && timingSafeEqual(a, b);
+  return timingSafeEqual(tokenDigest(left), tokenDigest(right));
 }
 
 /**

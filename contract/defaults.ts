@@ -22,8 +22,8 @@ export const DEFAULTS = {
   /** Number of ended tasks kept for each slot. */
   taskHistoryLimit: 5,
   heartbeatPeriodMs: 5_000,
-  /** Scheduled backups that are kept of each volume. */
   backupCommandMs: 3_600_000,
+  /** Scheduled backups that are kept of each volume. */
   volumeBackupsKept: 7,
   /** How long a task may be paused for a backup. */
   backupPauseMs: 60_000,

@@ -106,16 +106,14 @@ export const CONDITIONS = {
     type: "Network",
     effect: "last-choice",
     text: PRIVATE_MOUNTS,
-    raiseMs: 0,
-    clearMs: 0,
+    ...AT_ONCE,
   },
   // The network doctor has found each of these twice already.
   "firewall-rules-lost": {
     type: "Network",
     effect: "last-choice",
     text: "the firewall has been reset",
-    raiseMs: 0,
-    clearMs: 0,
+    ...AT_ONCE,
   },
   "network-misconfigured": {
     type: "Network",

@@ -3,7 +3,8 @@
  * `Intl.Collator` does the same, but takes too long to load for a short command.
  */
 export function byName(a: string, b: string): number {
-  const [left, right] = [partsOf(a), partsOf(b)];
+  const left = partsOf(a);
+  const right = partsOf(b);
   for (const [at, part] of left.entries()) {
     const other = right[at];
     if (other === undefined) return 1;

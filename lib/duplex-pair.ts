@@ -41,7 +41,8 @@ class End extends Duplex {
  * tell one end that the other is gone.
  */
 export function duplexPair(): readonly [Duplex, Duplex] {
-  const [one, two] = [new End(), new End()];
+  const one = new End();
+  const two = new End();
   one.other = two;
   two.other = one;
   return [one, two];

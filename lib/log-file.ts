@@ -13,7 +13,8 @@ export const LOG_FILE_CHECK_MS = 60_000;
  */
 export async function rotateLogFile(path: string, fd: number): Promise<void> {
   try {
-    const [own, file] = [fstatSync(fd), await stat(path)];
+    const own = fstatSync(fd);
+    const file = await stat(path);
     if (own.ino !== file.ino || own.dev !== file.dev || file.size < LOG_FILE_BYTES_MAX) return;
     await copyFile(path, `${path}.1`);
     await truncate(path);

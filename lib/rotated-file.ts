@@ -33,7 +33,7 @@ export class RotatedFile {
   async append(text: string): Promise<void> {
     const { path, bytesMax, head = "" } = this.#options;
     try {
-      this.#bytes ??= await sizeOf(path);
+      this.#bytes ??= await stat(path).then(({ size }) => size, onErrno(0, "ENOENT"));
       if (this.#bytes > 0 && this.#bytes + text.length > bytesMax) await this.#rotate();
       const isNew = this.#bytes === 0;
       if (isNew) await this.#create();
@@ -57,7 +57,8 @@ export class RotatedFile {
   async #rotate(): Promise<void> {
     const { oldMax } = this.#options;
     await rm(this.#part(oldMax), { force: true });
-    for (let n = oldMax - 1; n >= 0; n--) await renameIfThere(this.#part(n), this.#part(n + 1));
+    for (let n = oldMax - 1; n >= 0; n--)
+      await rename(this.#part(n), this.#part(n + 1)).catch(onErrno(undefined, "ENOENT"));
     this.#bytes = 0;
   }
 
@@ -65,12 +66,4 @@ export class RotatedFile {
     const { path } = this.#options;
     return n === 0 ? path : path.replace(/(?=\.[^./]+$)/, `.${n}`);
   }
-}
-
-async function sizeOf(path: string): Promise<number> {
-  return stat(path).then(({ size }) => size, onErrno(0, "ENOENT"));
-}
-
-async function renameIfThere(from: string, to: string): Promise<void> {
-  await rename(from, to).catch(onErrno(undefined, "ENOENT"));
 }

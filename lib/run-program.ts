@@ -45,7 +45,8 @@ export function startProgram(
   onOutput?: (text: string) => void,
 ): Program {
   const child = spawn(file, args, options);
-  let [messages, failure]: [string, unknown] = ["", undefined];
+  let messages = "";
+  let failure: unknown;
   child.stderr?.on("data", (data) => (messages = (messages + data).slice(-MESSAGES_CHARS_MAX)));
   const read = [child.stderr, onOutput && child.stdout?.setEncoding("utf8").on("data", onOutput)];
   // A broken pipe is followed by the exit code, which is more informative.

@@ -67,7 +67,8 @@ function originIn(trailer: Buffer): Origin {
 
 /** Joins small parts, since each chunk becomes a message. */
 async function* joined(parts: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
-  let [held, bytes]: [Uint8Array[], number] = [[], 0];
+  let held: Uint8Array[] = [];
+  let bytes = 0;
   for await (const part of parts) {
     held.push(part);
     bytes += part.length;
@@ -75,7 +76,8 @@ async function* joined(parts: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Arr
     const all = Buffer.concat(held);
     const whole = bytes - (bytes % CHUNK_BYTES);
     for (let at = 0; at < whole; at += CHUNK_BYTES) yield all.subarray(at, at + CHUNK_BYTES);
-    [held, bytes] = [[all.subarray(whole)], bytes - whole];
+    held = [all.subarray(whole)];
+    bytes -= whole;
   }
   if (bytes > 0) yield Buffer.concat(held);
 }
@@ -96,7 +98,8 @@ export function withManifest(
   origin: Origin,
 ): AsyncIterable<Uint8Array> {
   async function* parts(): AsyncIterable<Uint8Array> {
-    const [reader, tally] = [new TarReader(tar), new Tally()];
+    const reader = new TarReader(tar);
+    const tally = new Tally();
     try {
       yield tally.add(START);
       for await (const part of reader.members(withNumericAcls)) yield tally.add(part);

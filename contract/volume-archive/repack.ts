@@ -45,7 +45,8 @@ async function* checked(archive: Readable): AsyncIterable<Buffer> {
 }
 
 export function repack(archive: Readable, how: Repacking): Readable {
-  const [extract, pack] = [tar.extract(), tar.pack()];
+  const extract = tar.extract();
+  const pack = tar.pack();
   extract.on("entry", (header, body, next) => {
     pass(header, body, how, pack).then(
       () => next(),

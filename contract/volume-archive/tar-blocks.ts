@@ -43,7 +43,8 @@ function numberIn(header: Buffer, [from, to]: readonly [number, number]): number
 
 /** Some old programs add signed bytes. */
 function checksumsOf(header: Buffer): readonly [unsigned: number, signed: number] {
-  let [unsigned, signed] = [0, 0];
+  let unsigned = 0;
+  let signed = 0;
   for (let at = 0; at < BLOCK_BYTES; at++) {
     const byte = at >= CHECKSUM[0] && at < CHECKSUM[1] ? 0x20 : (header[at] ?? 0);
     unsigned += byte;
@@ -107,7 +108,8 @@ function encodeRecords(records: PaxRecords): Buffer {
 function decodeRecords(content: Buffer): PaxRecords {
   const records = new Map<string, Buffer>();
   for (let at = 0; at < content.length && content[at] !== 0;) {
-    const [space, equals] = [content.indexOf(" ", at), content.indexOf("=", at)];
+    const space = content.indexOf(" ", at);
+    const equals = content.indexOf("=", at);
     const end = at + Number(content.toString("latin1", at, space));
     if (!(at < space && space < equals && equals < end && content[end - 1] === 0x0a))
       throw damaged("an extended header cannot be read");
