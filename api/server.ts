@@ -254,11 +254,14 @@ export class ApiServer {
     const { version, path } = splitVersion(target.path, this.#modules.passthrough?.versions);
     const found = findRoute(method, path);
     const verb = `${method} ${path}`;
+    // Access is checked in two steps. The role comes first: it follows from the route alone, so nobody without it gets
+    // a body read or a request passed to the engine.
     const right = found?.right ?? rightToEngine(method, path);
     const step = found?.traits.find((trait) => trait === "login" || trait === "logout");
     const person = await this.#authorizer.personOf(request, step);
     await this.#authorizer.check(person, right, actionText(found, verb));
     if (person.role !== "admin") checkPsArgs(target.query);
+    // A login or logout may end its own token, which must not cut off its reply.
     if (!step) this.#authorizer.guard(person, response);
     if (!found && method === "OPTIONS")
       return running.responder.reply({ kind: "empty", status: 200 }, () => {});
@@ -267,6 +270,8 @@ export class ApiServer {
     if (path !== "/_ping") await this.#modules.resumed?.(running.abort.signal);
     const readsBody = (method === "POST" || method === "PUT") && !traits.includes("ignores-body");
     const body = readsBody ? await readJsonBody(request, this.#modules.clock) : new JsonObject({});
+    // A list is limited by a filter instead of being refused. Members also see shared objects, which a label cannot
+    // express, so the handlers of those lists filter for them.
     const isList = right.about === "list" || (right.about === "shared-list" && !person.team);
     const isNarrow = isList && person.label !== "";
     const query = isNarrow ? narrowed(target.query, person) : target.query;
@@ -275,6 +280,7 @@ export class ApiServer {
     this.followEvents();
     const received = { version, params, query, headers, body, verb, person };
     const asked = this.#received(received, signal);
+    // The second step needs the body and the stored objects. No handler runs before it has passed.
     await this.#authorizer.checkObjects(asked, right);
     if (traits.includes("upgrades"))
       throw badRequest("this request takes over its connection: send Connection: Upgrade");

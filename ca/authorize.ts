@@ -102,8 +102,11 @@ export function authorizer(modules: AuthorizeModules): (incoming: Incoming) => C
 
   return (incoming) => {
     const { path } = incoming;
+    // An RPC without a row is refused, so a forgotten one is closed rather than open.
     const permission = PERMISSIONS.get(path);
     if (permission === undefined) throw denied(path, "no caller is permitted to use it");
+    // The peer of the connection is judged anew for each call. Only the parsing of its certificate is cached, so an
+    // expiry or a removal also applies to connections that are open.
     const direct = directCaller(incoming);
     if (direct.role === "none" && permission !== "anyone") refuseRemoved(incoming);
     const forwarded = forwardedCaller(incoming);
@@ -111,6 +114,8 @@ export function authorizer(modules: AuthorizeModules): (incoming: Incoming) => C
       checkPermission(permission, direct, path);
       return direct;
     }
+    // Any peer can send the metadata that names another caller, so it counts only from a manager. The call then has
+    // that caller's rights, not the manager's.
     if (direct.role !== "manager") throw denied(path, "only managers may forward calls");
     if (forwarded.role !== "none" && !isMember(forwarded)) {
       throw denied(path, "it is forwarded for a node that is not of this cluster");

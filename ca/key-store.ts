@@ -116,6 +116,8 @@ export class KeyStore {
     }
     if (!roots) throw unusableCertificate(`${this.#path(ROOT_FILE)} is missing`);
     const leaf = this.#parseLeaf(certificate);
+    // save() writes the next key, then the certificate, and then renames the key. So after a crash at any point, one of
+    // the two files has the key of the stored certificate. The certificate decides which.
     const [nextOpen, open] = [nextKey, key].map((text) => text && unsealKey(text, this.#unlockKey));
     const usable = [nextOpen, open].find(
       (candidate) => candidate && this.#belongs(leaf, candidate),
@@ -133,6 +135,7 @@ export class KeyStore {
       );
     }
     this.#checkLeaf(leaf, certificate, roots, expired);
+    // This completes an interrupted save. It comes last, so that a load which fails changes no file.
     if (usable === nextOpen) await this.#rename(NEXT_KEY_FILE, KEY_FILE);
     return { roots, certificate, key: usable };
   }

@@ -352,8 +352,11 @@ export class LocalNode implements SwarmNode {
     return this.#membership.begin(asker, async (signal) => {
       const { state } = this.#modules;
       const { readBackup, writeRestored } = await import("./restore.ts");
+      // The whole backup is verified before anything on the disk changes, so a bad one leaves the node as it was.
       const found = await readBackup(backup, this.#modules);
       await state.wipe();
+      // Invariant: the node is in no swarm until node.json exists, and that is written last, when the manager has
+      // started. After a crash before then, the next init, join or restore wipes what is left.
       const restored = await writeRestored(found, state.join("raft"), this.#modules, offsite).catch(
         async (error: unknown) => {
           await state.wipe();

@@ -155,10 +155,14 @@ export class Authorizer {
 
   #identityOf(request: IncomingMessage, step?: Step): Identify {
     const { socket } = request;
+    // Without TLS, the API listens only on unix sockets and loopback addresses. Whoever reaches those is an admin.
     if (!(socket instanceof TLSSocket)) return this.#fixed(LOCAL);
     const token = takeToken(request);
+    // Only the routes for login and logout have a step, and only a login accepts an invitation.
     if (step && token?.startsWith(TOKEN_PREFIX))
       return (team) => this.#stored(digestOf("token", token), team, step);
+    // The access port lets anybody connect, so it must never get past this block. A certificate counts there only if
+    // the store has its key, and a token takes precedence over it.
     if (this.#managed.has(socket)) {
       const key = token === undefined && loginKeyOf(socket);
       if (key) return (team) => this.#stored(key.digest, team || key.team);
@@ -169,6 +173,8 @@ export class Authorizer {
         );
       return (team) => this.#holderOf({ token }, team);
     }
+    // What is left is a port of --host. Without an access file, TLS has refused all clients that lack a certificate of
+    // its CA, and the others are admins, unless they present a token of the store: then they have only its role.
     const certificate = certificateOf(socket);
     if (this.#file || token?.startsWith(TOKEN_PREFIX))
       return (team) => this.#holderOf({ certificate, token }, team);
@@ -197,6 +203,8 @@ export class Authorizer {
   }
 
   async #stored(digest: string, team: string, step?: Step): Promise<Person> {
+    // Nothing is cached here: this runs for each request, and repeatedly for each open stream, so a revocation takes
+    // effect as soon as this manager has applied it.
     const { token, grants } = await findHolder(this.#control(), digest, this.#call());
     if (!token?.spec)
       throw new RequestError(
@@ -206,6 +214,7 @@ export class Authorizer {
     if (token.spec.purpose === TokenPurpose.INVITATION && step !== "login")
       throw new RequestError(401, 'this is an invitation: give it to "swarm login"');
     const { user: name } = token.spec;
+    // Somebody who has lost all roles can still end their token, but gets access to no object.
     if (step === "logout") return { name, role: "viewer", label: NO_TEAM, accessToken: token };
     return { ...(await this.#acting(name, grants, team)), accessToken: token };
   }

@@ -229,17 +229,20 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
 type Untyped = Readonly<Record<string, unknown>>;
 
 function walk(name: keyof Messages, message: Untyped, context: RuleContext): readonly string[] {
+  // The loop follows the schema, not the row, so no field escapes. A message without a row has no free field.
   const row: Untyped = OPERATOR_RULES[name] ?? { any: "" };
   const free = String(row["any"]).split(" ");
   return messageType(name).fieldsArray.flatMap((field) => {
     const value = message[field.name];
     const rule = row[field.name] as Rule<unknown, unknown> | undefined;
+    // A rule has the last word on its field: nested messages are checked only if it does that itself.
     if (rule) return rule(value, message, context);
+    // A field that the row does not name must have its default.
     if (!free.includes(field.name)) {
       const unset = (make(name) as Untyped)[field.name];
       return when(!isDeepStrictEqual(value, unset), `the setting ${name}.${field.name}`);
     }
-    // The value of an enumeration is a number.
+    // A free field may hold messages, which have their own rows. The value of an enumeration is a number.
     if (!field.resolvedType || !value || typeof value === "number") return [];
     const nested = typeName(field.resolvedType) as keyof Messages;
     const all = field.map ? Object.values(value) : [value].flat();

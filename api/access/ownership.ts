@@ -68,10 +68,13 @@ export async function withOwner<S extends Annotated>(
   spec: S,
   stored: Annotated | null,
 ): Promise<S> {
+  // Invariant: only an admin changes an object's owner or whether it is shared. So each label has a usual value, and
+  // others may at most repeat that.
   const stack = joinedStack(spec, stored);
   const ofStack = stack && (await joinStack(request, stack));
   const usual = stored ? ownerOf(stored) : (request.person.team ?? ofStack);
   const owner = decide(request, spec, TEAM_LABEL, usual);
+  // Only an admin's choice is looked up, so that an update never fails because of the owner that the object has.
   if (owner !== usual) await checkTeam(request, owner);
   const wasShared = labelOf(stored, SHARED_LABEL);
   const shared = decide(request, spec, SHARED_LABEL, wasShared);

@@ -114,9 +114,12 @@ export async function withFreeNames(
     const { target: ref, aliases } = attachment;
     const { network } = await request.control().getNetwork({ ref, consistency }, call);
     const where = network?.spec?.annotations?.name ?? ref;
+    // The services of others on this network also resolve the names of their other networks, so those are taken too.
     const taken = namesAround(others, ref);
+    // Only new names are judged: the service keeps those that it has on this network.
     const had = new Set(namesOn(stored, new Set([ref])));
     const added = namesOn(spec, new Set([ref])).filter((name) => !had.has(name));
+    // On a network that only this team uses, a name can mislead nobody else.
     const isOwn =
       ownerOf(network?.spec) === person.team &&
       !isShared(network?.spec ?? null) &&
@@ -136,6 +139,7 @@ export async function withFreeNames(
     const clashes = new Set(added.filter((name) => !name.includes("{{") && isTaken(name)));
     for (const name of clashes) {
       const text = `the name ${name} on network ${where} is taken by a node or a service outside team ${person.team}`;
+      // Only the alias that clients add by themselves is dropped. Any other name is the user's own choice.
       if (`${stack}_${name}` !== nameOf(spec) || name === hostname)
         throw forbidden(`${text}: choose another name, alias or host name`);
       warnings.push(`${text}: use the full name ${spec.annotations?.name} there`);

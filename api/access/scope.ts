@@ -330,16 +330,21 @@ class ScopeCheck {
   /** Checks that the tasks of `spec`, and their commands, have no more privileges than those of `service` now. */
   async #checkTasks(service: Service | null, spec: ServiceSpec | null): Promise<void> {
     const before = service?.spec ?? null;
+    // Outside the tasks, what an admin has set may stay. Only additions are refused.
     const known = servicePrivileges(before);
     const added = servicePrivileges(spec).find((one) => !known.includes(one));
     if (added) throw this.#refuse(`may not name ${added}`);
     const wanted = spec && withoutNewEmptySections(spec, before);
+    // If the tasks stay as they are and get no new command, no other code runs with their privileges.
     if (runsTheSame(wanted, before)) return;
     const had = before?.task ?? null;
     const task = wanted?.task ?? null;
     const isSameTask = isEquivalent(had, task);
+    // Otherwise the result must need no admin at all. A privilege that the service has already counts too, because the
+    // operator's image or command would run with it.
     const privileges = await this.#privilegesOf(task);
     if (privileges.length > 0) throw this.#beyond(privileges);
+    // Nor may an operator take privileges away: only an admin could give them back.
     const lost = isSameTask ? [] : await this.#privilegesOf(had);
     if (lost.length > 0)
       throw this.#refuse(`may not change the tasks of a service that has ${lost.join(", ")}`);

@@ -125,10 +125,14 @@ async function hasManifest(reader: TarReader): Promise<boolean> {
 
 async function* checkedMembers(reader: TarReader): AsyncGenerator<Uint8Array, Manifest> {
   const tally = new Tally();
+  // The hash covers the same bytes as in withManifest: the first comment, the members and the end.
   tally.add(await reader.take(START.length));
+  // Members are passed on before they are verified. The end is not, so a damaged backup never looks complete.
   for await (const part of reader.members()) yield tally.add(part);
   tally.add(END);
   const trailer = await reader.peek(AFTER_END_BYTES_MAX);
+  // Only the origin is taken from the stored manifest. All else is computed again, and the trailers must be equal byte
+  // for byte, which also checks the origin by the manifest's own checksum.
   const manifest = tally.manifest(originIn(trailer), reader.entries);
   if (trailer.equals(trailerOf(manifest))) return manifest;
   throw damaged("it does not match the checksums in its manifest");
