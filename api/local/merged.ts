@@ -47,10 +47,12 @@ export async function* merged<T>(
   const pumps = Promise.all(sources.map(pump));
   try {
     while ((open > 0 && !over) || waiting.length > 0) {
-      const next = waiting.shift();
-      if (next) yield next.chunk;
-      next?.taken();
-      if (!next) await wakeup.wait();
+      const [next] = waiting;
+      if (next) {
+        // It stays in the list meanwhile, so that its source is released below if the reader leaves here.
+        yield next.chunk;
+        waiting.shift()?.taken();
+      } else await wakeup.wait();
     }
   } finally {
     over = true;
