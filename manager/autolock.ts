@@ -2,9 +2,8 @@ import { AutoResetEvent } from "../lib/auto-reset-event.ts";
 import { onAbort } from "../lib/abort.ts";
 import { sleep, type Clock } from "../lib/clock.ts";
 import { isSwarmError } from "../lib/errors.ts";
-import type { Logger } from "../lib/log.ts";
 import type { RaftNode } from "../raft/index.ts";
-import type { Store } from "./store/store.ts";
+import type { WithStore } from "./store/controller.ts";
 
 const equal = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
   a === null || b === null ? a === b : Buffer.from(a).equals(b);
@@ -31,13 +30,10 @@ async function waitUntilCaughtUp(
   }
 }
 
-export interface LockModules {
-  readonly store: Store;
+export interface LockModules extends WithStore<"clock" | "log"> {
   readonly raft: Pick<RaftNode, "setLock" | "readBarrier">;
   /** Encrypts the private key of the node's certificate with the unlock key; null stores it in clear text. */
   readonly lockCertificate: (unlockKey: Uint8Array | null) => Promise<void>;
-  readonly clock: Clock;
-  readonly log: Logger;
 }
 
 /**

@@ -1,6 +1,5 @@
 import { runSigner } from "../ca/signer.ts";
 import { cancelled, linked, type Linked } from "../lib/abort.ts";
-import type { BaseModules } from "../lib/base-modules.ts";
 import { Condition } from "../lib/condition.ts";
 import type { OpenRepository } from "../contract/offsite/repository.ts";
 import { Scope } from "../lib/scope.ts";
@@ -39,8 +38,8 @@ import { ExternalSchedulers } from "./scheduler/external/external-schedulers.ts"
 import { runRebalancer } from "./scheduler/rebalance/rebalancer.ts";
 import { runScheduler } from "./scheduler/scheduler.ts";
 import { decidedBy } from "./store/asker.ts";
-import { runController } from "./store/controller.ts";
-import { isLeadershipLoss, type Store } from "./store/store.ts";
+import { runController, type WithStore } from "./store/controller.ts";
+import { isLeadershipLoss } from "./store/store.ts";
 import type { ControllerDrivers } from "./cluster-volumes/controller-driver.ts";
 import { runVolumes } from "./cluster-volumes/volumes.ts";
 import { openAuthority } from "./sites/acme.ts";
@@ -61,8 +60,7 @@ export interface LeaderOptions {
   readonly timeoutFactor?: number;
 }
 
-export interface LeaderModules extends BaseModules {
-  readonly store: Store;
+export interface LeaderModules extends WithStore {
   readonly raft: Pick<RaftNode, "status" | "watchStatus" | "removeMember">;
   /** An outvoted manager that is elected must not act on its state until it has handed over. @default false */
   readonly isOutvoted?: () => boolean;

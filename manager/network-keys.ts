@@ -1,34 +1,24 @@
-import type { BaseModules } from "../lib/base-modules.ts";
 import { KEY_PERIOD_MS, untilNextKey, withKey } from "../model/network-keys.ts";
 import { isEncrypted, isOverlay } from "../model/overlay.ts";
 import { make } from "../proto/codec.ts";
 import type { Cluster, EncryptionKey } from "../proto/generated.ts";
 import { decidedBy } from "./store/asker.ts";
-import { runController, type Controller } from "./store/controller.ts";
-import type { Store } from "./store/store.ts";
+import { runController, type Controller, type WithStore } from "./store/controller.ts";
 import type { StoreView } from "./store/tables.ts";
 
 /** Size of the key from which nodes derive their connection keys (AES-256). */
 const KEY_BYTES = 32;
 
-export interface NetworkKeysModules extends Pick<BaseModules, "clock" | "random"> {
-  readonly store: Store;
-}
-
 /** Writes the keys for encrypted overlays: a new one every 12 hours, and none while there is no such overlay. */
 class NetworkKeys implements Controller {
   readonly kinds = ["cluster", "network"] as const;
-  readonly #modules: NetworkKeysModules;
+  readonly #modules: WithStore<"clock" | "random">;
   /** The newest key, and the monotonic time when the next is due. The key's own time is ahead if any clock ever was. */
   #newest: { readonly lamportTime: number; readonly untilMs: number } | undefined;
 
-  constructor(modules: NetworkKeysModules) {
+  constructor(modules: WithStore<"clock" | "random">) {
     this.#modules = modules;
   }
-
-  init(): void {}
-
-  mark(): void {}
 
   async act(signal: AbortSignal): Promise<number | undefined> {
     const { store } = this.#modules;
@@ -92,6 +82,9 @@ function hasEncrypted(view: StoreView): boolean {
 }
 
 /** Keeps the keys for encrypted overlays until `signal` aborts. */
-export function runNetworkKeys(modules: NetworkKeysModules, signal: AbortSignal): Promise<void> {
+export function runNetworkKeys(
+  modules: WithStore<"clock" | "random">,
+  signal: AbortSignal,
+): Promise<void> {
   return runController(new NetworkKeys(modules), modules, signal);
 }

@@ -1,16 +1,14 @@
-import type { BaseModules } from "../lib/base-modules.ts";
 import { messageOf } from "../lib/errors.ts";
 import { ChangeKind, NodeRole } from "../proto/generated.ts";
 import type { RaftNode } from "../raft/index.ts";
-import { runController, type Controller } from "./store/controller.ts";
-import { isLeadershipLoss, type Store } from "./store/store.ts";
+import { runController, type Controller, type WithStore } from "./store/controller.ts";
+import { isLeadershipLoss } from "./store/store.ts";
 import type { StoreEvent, StoreView } from "./store/tables.ts";
 
 /** Delay before a failed role change is retried, milliseconds. */
 const RETRY_MS = 2_000;
 
-export interface RoleModules extends Pick<BaseModules, "clock" | "log"> {
-  readonly store: Store;
+export interface RoleModules extends WithStore<"clock" | "log"> {
   readonly raft: Pick<RaftNode, "status" | "removeMember">;
 }
 

@@ -1,18 +1,11 @@
 import { finishRotation, markForRotation, planRotation } from "../ca/rotation.ts";
-import type { BaseModules } from "../lib/base-modules.ts";
 import type { Node, RootCa } from "../proto/generated.ts";
 import { decidedBy } from "./store/asker.ts";
-import { runController, type Controller } from "./store/controller.ts";
-import type { Store } from "./store/store.ts";
-import type { StoreEvent } from "./store/tables.ts";
+import { runController, type Controller, type WithStore } from "./store/controller.ts";
 import type { Transaction } from "./store/transaction.ts";
 
 /** Time between two batches of nodes that are told to renew their certificates, milliseconds. */
 const ROUND_MS = 3_000;
-
-export interface RootRotationModules extends BaseModules {
-  readonly store: Store;
-}
 
 function rotatingCa({ view }: Pick<Transaction, "view">): RootCa | undefined {
   for (const { rootCa } of view.cluster.all()) if (rootCa?.rootRotation) return rootCa;
@@ -32,16 +25,12 @@ function hasRenewed({ certificate }: Node, { rootRotation }: RootCa): boolean {
  */
 class RootRotation implements Controller {
   readonly kinds = ["cluster"] as const;
-  readonly #modules: RootRotationModules;
+  readonly #modules: WithStore;
   #nextRoundMs = 0;
 
-  constructor(modules: RootRotationModules) {
+  constructor(modules: WithStore) {
     this.#modules = modules;
   }
-
-  init(): void {}
-
-  mark(_event: StoreEvent): void {}
 
   async act(signal: AbortSignal): Promise<number | undefined> {
     const { store, clock } = this.#modules;
@@ -81,6 +70,6 @@ class RootRotation implements Controller {
   }
 }
 
-export function runRootRotation(modules: RootRotationModules, signal: AbortSignal): Promise<void> {
+export function runRootRotation(modules: WithStore, signal: AbortSignal): Promise<void> {
   return runController(new RootRotation(modules), modules, signal);
 }

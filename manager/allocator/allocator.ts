@@ -1,4 +1,3 @@
-import type { BaseModules } from "../../lib/base-modules.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { stateOf } from "../../model/task-state.ts";
 import {
@@ -11,9 +10,8 @@ import {
 import { DOCKER_TEXTS } from "../../model/docker-texts.ts";
 import { hasAddresses, isAllocated } from "../../model/endpoint.ts";
 import { isOverlay, usesIngress } from "../../model/overlay.ts";
-import { runController, type Controller } from "../store/controller.ts";
+import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import { heldNetworks } from "../store/schema.ts";
-import type { Store } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { holdingOfService, holdingOfTask } from "./address-book.ts";
@@ -33,10 +31,6 @@ const RETRIES_AT_ONCE = 100;
 /** How often the address book is compared with the store, milliseconds. */
 export const RECLAIM_PERIOD_MS = 600_000;
 
-export interface AllocatorModules extends Pick<BaseModules, "clock" | "log"> {
-  readonly store: Store;
-}
-
 /**
  * Assigns subnets to networks, ports and virtual addresses to services, and addresses to tasks and nodes. Moves a
  * task from NEW to PENDING once it has everything it needs. It is the only writer of those fields, except for the
@@ -47,7 +41,7 @@ export interface AllocatorModules extends Pick<BaseModules, "clock" | "log"> {
  */
 class Allocator implements Controller {
   readonly kinds = ["network", "service", "task", "node"] as const;
-  readonly #modules: AllocatorModules;
+  readonly #modules: WithStore<"clock" | "log">;
   readonly #ports = new PortSpace();
   readonly #ledger: Ledger;
   readonly #subnets: SubnetAllocator;
@@ -60,7 +54,7 @@ class Allocator implements Controller {
   readonly #waiting = new WaitingTasks();
   #reclaimAtMs = 0;
 
-  constructor(modules: AllocatorModules) {
+  constructor(modules: WithStore<"clock" | "log">) {
     this.#modules = modules;
     this.#ledger = new Ledger(modules.store);
     this.#subnets = new SubnetAllocator(this.#ledger, modules.log);
@@ -294,6 +288,9 @@ class Allocator implements Controller {
 /** Wait key of tasks that request a specific address, which may become free while the network is otherwise full. */
 const specificOf = (networkId: string): string => `specific/${networkId}`;
 
-export function runAllocator(modules: AllocatorModules, signal: AbortSignal): Promise<void> {
+export function runAllocator(
+  modules: WithStore<"clock" | "log">,
+  signal: AbortSignal,
+): Promise<void> {
   return runController(new Allocator(modules), modules, signal);
 }

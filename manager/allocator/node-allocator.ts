@@ -1,9 +1,8 @@
-import type { BaseModules } from "../../lib/base-modules.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { ingressOf } from "../../model/overlay.ts";
 import { clashOf } from "../../model/used-subnets.ts";
 import type { Network, Node } from "../../proto/generated.ts";
-import type { Store } from "../store/store.ts";
+import type { WithStore } from "../store/controller.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { holdingOfNode } from "./address-book.ts";
 import type { Ledger } from "./ledger.ts";
@@ -15,13 +14,9 @@ const NODES_PER_TRANSACTION_MAX = 50;
 /** Delay before nodes are retried after a write conflict, milliseconds. */
 const RACE_WAIT_MS = 1_000;
 
-interface Modules extends Pick<BaseModules, "clock" | "log"> {
-  readonly store: Store;
-}
-
 export class NodeAllocator {
   readonly #ledger: Ledger;
-  readonly #modules: Modules;
+  readonly #modules: WithStore<"clock" | "log">;
   /** Services that publish ports in ingress mode. While there are any, every node is attached to the ingress network. */
   readonly #publishers = new Set<string>();
   readonly #nodes = new Set<string>();
@@ -30,7 +25,7 @@ export class NodeAllocator {
   readonly #clashes = new Map<string, string>();
   #allNodesMarked = true;
 
-  constructor(ledger: Ledger, modules: Modules) {
+  constructor(ledger: Ledger, modules: WithStore<"clock" | "log">) {
     this.#ledger = ledger;
     this.#modules = modules;
   }

@@ -1,4 +1,3 @@
-import type { BaseModules } from "../../lib/base-modules.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { Scope } from "../../lib/scope.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
@@ -11,8 +10,7 @@ import {
   type Service,
 } from "../../proto/generated.ts";
 import type { MetricReader } from "../metric/ask-metric.ts";
-import { runController, type Controller } from "../store/controller.ts";
-import type { Store } from "../store/store.ts";
+import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { Connections } from "./connections.ts";
@@ -26,8 +24,7 @@ const STEPS_MAX = 10;
 /** Services planned between two turns of the event loop, and scaled in one transaction. */
 const SLICE_MAX = 50;
 
-export interface AutoscalerModules extends Pick<BaseModules, "clock" | "log"> {
-  readonly store: Store;
+export interface AutoscalerModules extends WithStore<"clock" | "log"> {
   readonly readMetric: MetricReader;
 }
 

@@ -1,9 +1,7 @@
-import type { BaseModules } from "../../lib/base-modules.ts";
 import { Scope } from "../../lib/scope.ts";
 import { ChangeKind, type Volume } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
-import { runController, type Controller } from "../store/controller.ts";
-import type { Store } from "../store/store.ts";
+import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ControllerDrivers } from "./controller-driver.ts";
@@ -15,8 +13,7 @@ const VOLUMES_PER_TRANSACTION_MAX = 200;
 /** Maximum number of concurrent calls to drivers. */
 const CALLS_MAX = 32;
 
-export interface VolumesModules extends Pick<BaseModules, "clock" | "log"> {
-  readonly store: Store;
+export interface VolumesModules extends WithStore<"clock" | "log"> {
   readonly drivers: ControllerDrivers;
 }
 

@@ -1,7 +1,6 @@
 import ipaddr from "ipaddr.js";
 import { onAbort } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
-import type { BaseModules } from "../../lib/base-modules.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import type { Call } from "../../proto/call.ts";
@@ -15,14 +14,10 @@ import {
   type Network,
   type Task,
 } from "../../proto/generated.ts";
-import type { Store } from "../store/store.ts";
+import type { WithStore } from "../store/controller.ts";
 
 /** How long a container waits for an address and for its node, milliseconds; less than the client's timeout. */
 export const ATTACH_MAX_MS = 15_000;
-
-export interface AttachmentModules extends Pick<BaseModules, "clock" | "random"> {
-  readonly store: Store;
-}
 
 /**
  * Attaches a container that is not a task to a network. It is represented by a task without a service, so that it
@@ -33,7 +28,7 @@ export interface AttachmentModules extends Pick<BaseModules, "clock" | "random">
 export async function attach(
   request: AttachRequest,
   { caller, signal }: Call,
-  modules: AttachmentModules,
+  modules: WithStore<"clock" | "random">,
 ): Promise<AttachResponse> {
   const { store, clock, random } = modules;
   const taskId = newId(random);
@@ -86,7 +81,7 @@ function holderOf(address: string, network: Network, tasks: Iterable<Task>): Tas
 export async function detach(
   { taskId }: DetachRequest,
   { caller }: Call,
-  modules: AttachmentModules,
+  modules: WithStore<"clock" | "random">,
 ): Promise<DetachResponse> {
   const task = modules.store.view.task.get(taskId);
   if (task && (task.nodeId !== caller.nodeId || task.spec?.runtime !== "attachment"))
@@ -127,7 +122,7 @@ function taskOf(
 /** Waits until the task runs. Throws the reason if it fails or does not run in time. */
 async function running(
   taskId: string,
-  { store, clock }: AttachmentModules,
+  { store, clock }: WithStore<"clock" | "random">,
   signal: AbortSignal,
 ): Promise<Task> {
   const wakeup = new AutoResetEvent();
@@ -152,7 +147,7 @@ async function running(
   }
 }
 
-async function remove(taskId: string, { store }: AttachmentModules): Promise<void> {
+async function remove(taskId: string, { store }: WithStore<"clock" | "random">): Promise<void> {
   try {
     await store.update((tx) => {
       const task = tx.view.task.get(taskId);

@@ -1,8 +1,7 @@
-import type { BaseModules } from "../../lib/base-modules.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import type { HeartbeatRequest, HeartbeatResponse } from "../../proto/generated.ts";
 import type { RaftNode } from "../../raft/index.ts";
-import type { Store } from "../store/store.ts";
+import type { WithStore } from "../store/controller.ts";
 
 /** Learns the load of services from the nodes' heartbeats. */
 export interface LoadMeter {
@@ -18,8 +17,7 @@ export interface LoadMeter {
   ): Omit<HeartbeatResponse, "periodNs" | "standbySpreadMs" | "time" | "cloneAddrs">;
 }
 
-export interface DispatcherModules extends BaseModules {
-  readonly store: Store;
+export interface DispatcherModules extends WithStore {
   readonly raft: Pick<RaftNode, "status" | "watchStatus">;
   /** @default none: nothing is measured */
   readonly meter?: LoadMeter;

@@ -1,5 +1,4 @@
 import { cancelled, onAbort } from "../../lib/abort.ts";
-import type { BaseModules } from "../../lib/base-modules.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { Fanout } from "../../lib/watch.ts";
@@ -17,7 +16,7 @@ import {
   type SubscribeLogsRequest,
   type SubscriptionMessage,
 } from "../../proto/generated.ts";
-import type { Store } from "../store/store.ts";
+import type { WithStore } from "../store/controller.ts";
 import type { StoreEvent } from "../store/tables.ts";
 import { Subscription } from "./subscription.ts";
 import { checkSelector, endsOfReplaced, mayAnswer, selectsTask, targetsOf } from "./targets.ts";
@@ -40,22 +39,18 @@ function withRepeats(lines: readonly LogMessage[]): readonly LogMessage[] {
   });
 }
 
-export interface LogBrokerModules extends Pick<BaseModules, "clock" | "random"> {
-  readonly store: Store;
-}
-
 /**
  * Relays logs from the nodes to their readers. Each leadership creates its own broker, and {@link LogBroker.run} lasts
  * as long as the leadership. Nothing is stored: lines pass through as fast as the reader takes them.
  */
 export class LogBroker implements LogsApi, LogBrokerApi {
-  readonly #modules: LogBrokerModules;
+  readonly #modules: WithStore<"clock" | "random">;
   readonly #subscriptions = new Map<string, Subscription>();
   /** The streams that tell connected nodes about subscriptions, by node id. */
   readonly #listeners = new Map<string, Fanout<SubscriptionMessage>>();
   #stopped: SwarmError | undefined;
 
-  constructor(modules: LogBrokerModules) {
+  constructor(modules: WithStore<"clock" | "random">) {
     this.#modules = modules;
   }
 

@@ -78,7 +78,6 @@ export class ImageKeeper {
     let roundAtMs = clock.monotonic() + ROUND_MS;
     const controller: Controller = {
       kinds: ["service"],
-      init: () => {},
       // Examined at once, because the next build may delete an image that has only its own name.
       mark: (event) => {
         const task = event.kind === "service" ? event.object.spec?.task : undefined;

@@ -1,14 +1,12 @@
-import type { BaseModules } from "../../lib/base-modules.ts";
 import type { OpenRepository } from "../../contract/offsite/repository.ts";
 import type { Fields } from "../../proto/codec.ts";
 import type { AccessInput, AccessOutput, WorkProgress, Team } from "../../proto/generated.ts";
-import type { Store } from "../store/store.ts";
+import type { WithStore } from "../store/controller.ts";
 import type { Leases } from "./leases.ts";
 import type { NodeCalls } from "./node-calls.ts";
 import type { VolumeRecords } from "./records/volume-records.ts";
 
-export interface DataModules extends BaseModules {
-  readonly store: Store;
+export interface DataModules extends WithStore {
   readonly nodes: NodeCalls;
   readonly leases: Leases;
   readonly records: VolumeRecords;

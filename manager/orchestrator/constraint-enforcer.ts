@@ -1,8 +1,7 @@
 import { ChangeKind, type Task } from "../../proto/generated.ts";
-import { runController, type Controller } from "../store/controller.ts";
+import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import type { Modules } from "./modules.ts";
 import { TRANSACTION_CHANGES_MAX } from "./plan/draft.ts";
 import { planEnforceNode, planEnforceVolume } from "./plan/enforce.ts";
 import { isNodeChange } from "./plan/relevance.ts";
@@ -14,10 +13,10 @@ const ENFORCE_SLICE_NODES_MAX = 50;
 /** Rejects tasks that no longer fit their node or volume after it has changed. */
 class ConstraintEnforcer implements Controller {
   readonly kinds = ["node", "volume"] as const;
-  readonly #modules: Modules;
+  readonly #modules: WithStore;
   readonly #dirty = new WorkQueue<"node" | "volume">();
 
-  constructor(modules: Modules) {
+  constructor(modules: WithStore) {
     this.#modules = modules;
   }
 
@@ -61,6 +60,6 @@ class ConstraintEnforcer implements Controller {
 }
 
 /** Rejects tasks whose node or volume no longer fits, until `signal` aborts. */
-export function runConstraintEnforcer(modules: Modules, signal: AbortSignal): Promise<void> {
+export function runConstraintEnforcer(modules: WithStore, signal: AbortSignal): Promise<void> {
   return runController(new ConstraintEnforcer(modules), modules, signal);
 }

@@ -3,12 +3,11 @@ import { hasOneTask } from "../../model/linked-services.ts";
 import { hostnameOf, isRunning, isWanted, stateOf } from "../../model/task-state.ts";
 import { storageOf } from "../../model/task-storage.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
-import { runController, type Controller } from "../store/controller.ts";
+import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import { recordDirectory } from "../store/directory-record.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
-import type { Modules } from "./modules.ts";
 import { TRANSACTION_CHANGES_MAX } from "./plan/draft.ts";
 import { WorkQueue } from "./work-queue.ts";
 
@@ -36,10 +35,10 @@ function record(tx: Transaction, task: Task): void {
 /** Notes where tasks write to directories, for the time when the tasks are gone, or a share is mounted nowhere. */
 class DirectoryRecords implements Controller {
   readonly kinds = ["task", "node"] as const;
-  readonly #modules: Modules;
+  readonly #modules: WithStore;
   readonly #dirty = new WorkQueue<true>();
 
-  constructor(modules: Modules) {
+  constructor(modules: WithStore) {
     this.#modules = modules;
   }
 
@@ -74,6 +73,6 @@ class DirectoryRecords implements Controller {
   }
 }
 
-export function runDirectoryRecords(modules: Modules, signal: AbortSignal): Promise<void> {
+export function runDirectoryRecords(modules: WithStore, signal: AbortSignal): Promise<void> {
   return runController(new DirectoryRecords(modules), modules, signal);
 }

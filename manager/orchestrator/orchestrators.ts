@@ -1,12 +1,12 @@
+import type { WithStore } from "../store/controller.ts";
 import { runConstraintEnforcer } from "./constraint-enforcer.ts";
 import { runDirectoryRecords } from "./directory-records.ts";
-import type { Modules } from "./modules.ts";
 import { runSchedules } from "./schedules.ts";
 import { runGlobal, runGlobalJobs, runReplicatedJobs, runReplicated } from "./service-modes.ts";
 import { runTaskReaper } from "./task-reaper.ts";
 
 /** A loop that runs on the leader until `signal` aborts. */
-export type OrchestratorLoop = (modules: Modules, signal: AbortSignal) => Promise<void>;
+export type OrchestratorLoop = (modules: WithStore, signal: AbortSignal) => Promise<void>;
 
 /** Every loop of the orchestrator, by its name in logs and metrics. */
 export const ORCHESTRATORS: Readonly<Record<string, OrchestratorLoop>> = {

@@ -2,10 +2,9 @@ import { lookIn } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import { ChangeKind, type Service } from "../../proto/generated.ts";
-import { runController, type Controller } from "../store/controller.ts";
+import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import type { Modules } from "./modules.ts";
 import { TRANSACTION_CHANGES_MAX } from "./plan/draft.ts";
 import { planSchedule, type SchedulePlan } from "./plan/schedule.ts";
 import { BY_NODE, BY_NUMBER } from "./plan/slot.ts";
@@ -14,14 +13,14 @@ import { WorkQueue } from "./work-queue.ts";
 /** Starts the runs of scheduled jobs. The controllers of jobs do the rest. */
 class Schedules implements Controller {
   readonly kinds = ["service", "task"] as const;
-  readonly #modules: Modules;
+  readonly #modules: WithStore;
   readonly #dirty = new WorkQueue<true>();
   /** When each scheduled job has to be checked next. */
   readonly #wakeAt = new Map<string, number>();
   /** The time of the last check. */
   #lookedAt = 0;
 
-  constructor(modules: Modules) {
+  constructor(modules: WithStore) {
     this.#modules = modules;
   }
 
@@ -82,6 +81,6 @@ class Schedules implements Controller {
 }
 
 /** Starts the runs of scheduled jobs on time, until `signal` aborts. */
-export function runSchedules(modules: Modules, signal: AbortSignal): Promise<void> {
+export function runSchedules(modules: WithStore, signal: AbortSignal): Promise<void> {
   return runController(new Schedules(modules), modules, signal);
 }

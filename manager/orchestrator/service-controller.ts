@@ -2,14 +2,13 @@ import { CLOCK_LOOK_MS, readClocks } from "../../lib/clock.ts";
 import { Timeline } from "../../lib/timeline.ts";
 import type { NodeLookup } from "../../model/task-state.ts";
 import { ChangeKind, type Service, type Task, type VolumeCopy } from "../../proto/generated.ts";
-import type { Controller } from "../store/controller.ts";
+import type { Controller, WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { STOPS_FIRST_FIELD } from "../store/unstorable.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { applyDraft } from "./apply-draft.ts";
 import { inSlices } from "../../lib/in-slices.ts";
-import type { Modules } from "./modules.ts";
 import { Dependents } from "./plan/dependencies.ts";
 import { Draft } from "./plan/draft.ts";
 import { awaitsPlacementFacts, PLACEMENT_CHECK_MS } from "./plan/first-placement.ts";
@@ -63,7 +62,7 @@ interface Triggers {
 export class ServiceController implements Controller {
   readonly kinds = ["service", "task", "node", "cluster", "volumeCopy"] as const;
   readonly #mode: ServiceMode;
-  readonly #modules: Modules;
+  readonly #modules: WithStore;
   readonly #dirty = new WorkQueue<true>();
   readonly #triggers = new Map<string, Triggers>();
   /** When each service's rest ends, on the monotonic clock, and whether it has to be planned then. */
@@ -74,7 +73,7 @@ export class ServiceController implements Controller {
   readonly #node: NodeLookup;
   readonly #timeline: Timeline;
 
-  constructor(mode: ServiceMode, modules: Modules) {
+  constructor(mode: ServiceMode, modules: WithStore) {
     this.#mode = mode;
     this.#modules = modules;
     this.#node = (id) => modules.store.view.node.get(id);

@@ -1,5 +1,4 @@
-import { runController } from "../store/controller.ts";
-import type { Modules } from "./modules.ts";
+import { runController, type WithStore } from "../store/controller.ts";
 import { planGlobal } from "./plan/global.ts";
 import { planGlobalJob, planReplicatedJob } from "./plan/jobs.ts";
 import { planReplicated } from "./plan/replicated.ts";
@@ -18,7 +17,7 @@ const REPLICATED: ServiceMode = {
  * Keeps each replicated service at its number of tasks with the current specification, until `signal` aborts. Runs
  * on the leader.
  */
-export function runReplicated(modules: Modules, signal: AbortSignal): Promise<void> {
+export function runReplicated(modules: WithStore, signal: AbortSignal): Promise<void> {
   return runController(new ServiceController(REPLICATED, modules), modules, signal);
 }
 
@@ -31,7 +30,7 @@ const GLOBAL: ServiceMode = {
 };
 
 /** Keeps one task of each global service on every eligible node, until `signal` aborts. Runs on the leader. */
-export function runGlobal(modules: Modules, signal: AbortSignal): Promise<void> {
+export function runGlobal(modules: WithStore, signal: AbortSignal): Promise<void> {
   return runController(new ServiceController(GLOBAL, modules), modules, signal);
 }
 
@@ -52,11 +51,11 @@ const GLOBAL_JOB: ServiceMode = {
 };
 
 /** Runs each replicated job to its number of completions, until `signal` aborts. */
-export function runReplicatedJobs(modules: Modules, signal: AbortSignal): Promise<void> {
+export function runReplicatedJobs(modules: WithStore, signal: AbortSignal): Promise<void> {
   return runController(new ServiceController(REPLICATED_JOB, modules), modules, signal);
 }
 
 /** Runs each global job once on every eligible node, until `signal` aborts. */
-export function runGlobalJobs(modules: Modules, signal: AbortSignal): Promise<void> {
+export function runGlobalJobs(modules: WithStore, signal: AbortSignal): Promise<void> {
   return runController(new ServiceController(GLOBAL_JOB, modules), modules, signal);
 }

@@ -1,12 +1,11 @@
 import { hasEnded } from "../../model/task-state.ts";
 import { ChangeKind, type Task } from "../../proto/generated.ts";
-import { runController, type Controller } from "../store/controller.ts";
+import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { applyDraft } from "./apply-draft.ts";
 import { inSlices } from "../../lib/in-slices.ts";
-import type { Modules } from "./modules.ts";
 import { Draft } from "./plan/draft.ts";
 import { planReap, retentionLimit, slotOf } from "./plan/reap.ts";
 import { remembersNodes } from "./plan/slot-history.ts";
@@ -34,7 +33,7 @@ function keepsOthers({
 
 class TaskReaper implements Controller {
   readonly kinds = ["cluster", "service", "task", "node"] as const;
-  readonly #modules: Modules;
+  readonly #modules: WithStore;
   /** One task of each slot to check, by slot; tasks without a service by their id. */
   readonly #dirty = new WorkQueue<string>();
   #dirtySince = 0;
@@ -43,7 +42,7 @@ class TaskReaper implements Controller {
   /** Services that may keep fewer tasks since their last change. */
   readonly #changed = new Set<string>();
 
-  constructor(modules: Modules) {
+  constructor(modules: WithStore) {
     this.#modules = modules;
   }
 
@@ -118,6 +117,6 @@ class TaskReaper implements Controller {
 }
 
 /** Removes ended tasks beyond the history limit, until `signal` aborts. */
-export function runTaskReaper(modules: Modules, signal: AbortSignal): Promise<void> {
+export function runTaskReaper(modules: WithStore, signal: AbortSignal): Promise<void> {
   return runController(new TaskReaper(modules), modules, signal);
 }

@@ -1,8 +1,8 @@
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { decidedBy } from "../store/asker.ts";
+import type { WithStore } from "../store/controller.ts";
 import { isLeadershipLoss } from "../store/store.ts";
 import type { Transaction } from "../store/transaction.ts";
-import type { Modules } from "./modules.ts";
 
 /** Wait before a refused transaction is planned again. */
 const RETRY_DELAY_MS = 1_000;
@@ -42,7 +42,7 @@ export class WorkQueue<V> implements Iterable<readonly [string, V]> {
    * @throws errors that end the controller: the loss of leadership, or an error of the plan itself
    */
   async process(
-    modules: Pick<Modules, "store" | "log" | "clock">,
+    modules: WithStore<"log" | "clock">,
     plan: (tx: Transaction) => void,
     signal: AbortSignal,
   ): Promise<number | undefined> {
@@ -57,7 +57,7 @@ export class WorkQueue<V> implements Iterable<readonly [string, V]> {
 
   /** @returns false if the transaction was refused for a transient reason. */
   async #write(
-    { store, log }: Pick<Modules, "store" | "log">,
+    { store, log }: WithStore<"log">,
     plan: (tx: Transaction) => void,
     signal: AbortSignal,
   ): Promise<boolean> {

@@ -1,9 +1,7 @@
-import type { BaseModules } from "../../lib/base-modules.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { isOutdated } from "../../model/volume-copies.ts";
 import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
-import { runController, type Controller } from "../store/controller.ts";
-import type { Store } from "../store/store.ts";
+import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { awaitedOn, factsOf } from "./cluster-facts.ts";
 import { DecisionBatch, writeDecisions, type Decision } from "./decision.ts";
@@ -15,8 +13,7 @@ import { defaultStrategyOf } from "./strategies/index.ts";
 
 const TRANSACTIONS_IN_FLIGHT_MAX = 8;
 
-export interface SchedulerModules extends BaseModules {
-  readonly store: Store;
+export interface SchedulerModules extends WithStore {
   /** Placements of external schedulers, which are checked like those of this one. */
   readonly placements?: PlacementQueue;
 }

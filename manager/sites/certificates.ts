@@ -2,16 +2,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { createCsr } from "../../ca/csr.ts";
 import { openIssuer, signLeaf } from "../../ca/leaf.ts";
-import { lookIn, sleep, type Clock } from "../../lib/clock.ts";
+import { lookIn, sleep } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
-import type { Logger } from "../../lib/log.ts";
-import type { Random } from "../../lib/random.ts";
 import { Scope } from "../../lib/scope.ts";
 import { make } from "../../proto/codec.ts";
 import type { SiteCertificate } from "../../proto/generated.ts";
-import { runController, type Controller } from "../store/controller.ts";
-import type { Store } from "../store/store.ts";
+import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreView } from "../store/tables.ts";
 import { BusyAuthority, type OpenAuthority } from "./acme.ts";
 import { CHALLENGE_PATH, thumbprintOf } from "./caddy-config.ts";
@@ -32,11 +29,7 @@ const POLLS_MAX = 120;
 
 const OWN_CA_LIFETIME_MS = 90 * 24 * 3_600_000;
 
-export interface CertificateModules {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
+export interface CertificateModules extends WithStore {
   readonly openAuthority: OpenAuthority;
   readonly callName: CallName;
 }
@@ -46,6 +39,7 @@ function recordOf({ siteCertificate }: StoreView, id: string): SiteCertificate {
 }
 
 class Certificates implements Controller {
+  /** A change of the sites arrives as one of the proxy's status, which is when the proxies can answer for them. */
   readonly kinds = ["proxy", "siteCertificate"] as const;
   readonly #modules: CertificateModules;
   readonly #scope: Scope;
@@ -63,9 +57,6 @@ class Certificates implements Controller {
   init(_: StoreView, wake: () => void): void {
     this.#wake = wake;
   }
-
-  /** A change of the sites arrives as one of the proxy's status, which is when the proxies can answer for them. */
-  mark(): void {}
 
   async act(signal: AbortSignal): Promise<number | undefined> {
     const { store, clock } = this.#modules;

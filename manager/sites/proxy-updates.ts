@@ -1,6 +1,6 @@
 /** Sends each proxy its configuration and certificates, through a command in its task. */
 import { isDeepStrictEqual } from "node:util";
-import { sleep, type Clock } from "../../lib/clock.ts";
+import { sleep } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
@@ -8,8 +8,7 @@ import { Scope } from "../../lib/scope.ts";
 import { CERTIFICATES_DIR } from "../../model/sites.ts";
 import { hostnameOf, isSilent, isWanted, stateOf } from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
-import { runController, type Controller } from "../store/controller.ts";
-import type { Store } from "../store/store.ts";
+import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { runCommand, type CommandModules } from "../../proto/run-command.ts";
 import { caddyConfig, thumbprintOf } from "./caddy-config.ts";
@@ -37,10 +36,7 @@ while read -r name pem || exit; [ -n "$pem" ]; do printf %b "$pem" >.new; mv .ne
 for file in *; do case " $names " in *" $file "*) ;; *) rm -f "$file" ;; esac; done
 exec caddy reload --config -`;
 
-export interface UpdateModules extends CommandModules {
-  readonly store: Store;
-  readonly clock: Clock;
-}
+export type UpdateModules = CommandModules & WithStore<"clock">;
 
 /** The digests of hosts, by their names. */
 type Digests = Readonly<Record<string, string>>;

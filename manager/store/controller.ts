@@ -1,9 +1,16 @@
 import { onAbort } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
-import type { Cancel, Clock } from "../../lib/clock.ts";
+import type { BaseModules } from "../../lib/base-modules.ts";
+import type { Cancel } from "../../lib/clock.ts";
 import type { Kind } from "./schema.ts";
 import type { Store } from "./store.ts";
 import type { StoreEvent, StoreView } from "./tables.ts";
+
+/** The store, and those of the base modules that a part of the manager uses. */
+export type WithStore<Used extends keyof BaseModules = keyof BaseModules> = Pick<
+  BaseModules,
+  Used
+> & { readonly store: Store };
 
 /**
  * A controller reacts to the store in two phases. `mark` runs while a commit is applied and only records what changed.
@@ -16,9 +23,9 @@ export interface Controller {
    * Marks everything in the initial state that needs work. `wake` triggers another `act`, for controllers that also
    * react to something other than the store.
    */
-  init(view: StoreView, wake: () => void): void;
-  /** Records what `event` makes dirty. No I/O, no writes. */
-  mark(event: StoreEvent): void;
+  init?(view: StoreView, wake: () => void): void;
+  /** Records what `event` makes dirty. No I/O, no writes. Without it, `act` has to find the work itself. */
+  mark?(event: StoreEvent): void;
   /**
    * Handles everything that is marked or due. Marks made in the meantime lead to another call.
    * @returns milliseconds until the next call without a new event; undefined = none
@@ -32,7 +39,7 @@ export interface Controller {
  */
 export async function runController(
   controller: Controller,
-  { store, clock }: { readonly store: Store; readonly clock: Clock },
+  { store, clock }: WithStore<"clock">,
   signal: AbortSignal,
 ): Promise<void> {
   const wakeup = new AutoResetEvent();
@@ -41,14 +48,14 @@ export async function runController(
     let concerns = false;
     for (const event of events) {
       if (!controller.kinds.includes(event.kind)) continue;
-      controller.mark(event);
+      controller.mark?.(event);
       concerns = true;
     }
     if (concerns) wakeup.set();
   });
   const release = onAbort(signal, () => wakeup.set());
   try {
-    controller.init(store.view, () => wakeup.set());
+    controller.init?.(store.view, () => wakeup.set());
     wakeup.set();
     for (;;) {
       await wakeup.wait();

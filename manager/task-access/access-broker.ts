@@ -1,5 +1,4 @@
 import { abortable, onAbort } from "../../lib/abort.ts";
-import type { BaseModules } from "../../lib/base-modules.ts";
 import { invalid, isSwarmError, messageOf, SwarmError, unavailable } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { Fanout } from "../../lib/watch.ts";
@@ -21,7 +20,7 @@ import type {
   ObtainImageResponse,
   ServeAccessRequest,
 } from "../../proto/generated.ts";
-import type { Store } from "../store/store.ts";
+import type { WithStore } from "../store/controller.ts";
 import { withConfinement } from "../store/confined-commands.ts";
 import { auditFields, checkAsk, type CheckedAsk } from "./ask.ts";
 import type { AuditEntry, AuditLog } from "./audit-log.ts";
@@ -40,8 +39,7 @@ export interface AccessOptions {
   readonly listenWaitMs?: number;
 }
 
-export interface AccessBrokerModules extends BaseModules {
-  readonly store: Store;
+export interface AccessBrokerModules extends WithStore {
   readonly audit: Pick<AuditLog, "record">;
   /** Serves the requests that concern no single node. @default they are refused */
   readonly work?: LeaderWork;

@@ -17,6 +17,7 @@ import {
   type UsagePoint,
 } from "../../proto/generated.ts";
 import { cpusBetween } from "../autoscale/samples.ts";
+import type { WithStore } from "../store/controller.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreEvent } from "../store/tables.ts";
 import { NO_USE, POINTS_MAX, Series, type Use } from "./series.ts";
@@ -58,7 +59,7 @@ export class UsageHistory {
   /** The sums for the next point. Until it is due, they contain only failures. */
   readonly #sums = new Map<string, Use>();
 
-  constructor({ store, clock }: { readonly store: Store; readonly clock: Clock }) {
+  constructor({ store, clock }: WithStore<"clock">) {
     this.#store = store;
     this.#clock = clock;
   }

@@ -1,6 +1,5 @@
 import { abortable, onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
-import type { BaseModules } from "../../../lib/base-modules.ts";
 import { sleep } from "../../../lib/clock.ts";
 import { SwarmError, unavailable } from "../../../lib/errors.ts";
 import { Condition } from "../../../lib/condition.ts";
@@ -16,7 +15,7 @@ import type {
   SettleRequest,
   SettleResponse,
 } from "../../../proto/generated.ts";
-import type { Store } from "../../store/store.ts";
+import type { WithStore } from "../../store/controller.ts";
 import { attach, detach } from "../attachments.ts";
 import type { Sessions } from "../sessions.ts";
 import { mapsForOlderNode } from "../older-nodes.ts";
@@ -41,8 +40,7 @@ const SLICE_NODES = 100;
  */
 const GATHER_MS_PER_NODE = 0.05;
 
-export interface NetworkMapsModules extends Pick<BaseModules, "clock" | "random"> {
-  readonly store: Store;
+export interface NetworkMapsModules extends WithStore<"clock" | "random"> {
   readonly sessions: Pick<Sessions, "require">;
 }
 

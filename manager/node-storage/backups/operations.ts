@@ -83,7 +83,6 @@ export class Operations {
         {
           kinds: ["dataOperation"],
           init: (_, wake) => (this.#wake = wake),
-          mark: () => {},
           act: () => Promise.resolve(this.#startDue(scope)),
         },
         this.#modules,

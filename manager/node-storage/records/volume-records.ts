@@ -1,4 +1,3 @@
-import type { BaseModules } from "../../../lib/base-modules.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { failedPrecondition, isSwarmError, messageOf, onCode } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
@@ -10,11 +9,10 @@ import { generationsDigest, volumesDigest } from "../../../proto/volumes-digest.
 import { make } from "../../../proto/codec.ts";
 import { ChangeKind, type Inventory, type Task } from "../../../proto/generated.ts";
 import { decidedBy, type Occasion } from "../../store/asker.ts";
-import type { Controller } from "../../store/controller.ts";
+import type { Controller, WithStore } from "../../store/controller.ts";
 import { versionOf } from "../../store/table.ts";
 import type { StoreEvent, StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
-import type { Store } from "../../store/store.ts";
 import type { Leases } from "../leases.ts";
 import type { NodeCalls } from "../node-calls.ts";
 import { CopyDraft, type PlacedVolume } from "./copy-draft.ts";
@@ -32,8 +30,7 @@ const TASKS_PER_TRANSACTION_MAX = 64;
 const LISTED_AT_ONCE = 8;
 const LIST_WAIT_MS = 30_000;
 
-interface Modules extends BaseModules {
-  readonly store: Store;
+interface Modules extends WithStore {
   readonly nodes: Pick<NodeCalls, "call">;
   readonly leases: Pick<Leases, "has">;
 }

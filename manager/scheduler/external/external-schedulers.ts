@@ -1,5 +1,4 @@
 import { linked, onAbort, type Linked } from "../../../lib/abort.ts";
-import type { Clock } from "../../../lib/clock.ts";
 import { invalid, SwarmError } from "../../../lib/errors.ts";
 import type { Call } from "../../../proto/call.ts";
 import type {
@@ -9,7 +8,7 @@ import type {
   PlaceResponse,
   SchedulingApi,
 } from "../../../proto/generated.ts";
-import type { Store } from "../../store/store.ts";
+import type { WithStore } from "../../store/controller.ts";
 import { Offers } from "./offers.ts";
 import { PlacementQueue } from "./placement-queue.ts";
 
@@ -26,11 +25,11 @@ const PLACEMENTS_MAX = 1_000;
 export class ExternalSchedulers implements SchedulingApi {
   /** Holds placements until the scheduler's loop takes them. */
   readonly placements = new PlacementQueue();
-  readonly #modules: { readonly store: Store; readonly clock: Clock };
+  readonly #modules: WithStore<"clock">;
   readonly #listeners = new Set<Linked>();
   #stopped: SwarmError | undefined;
 
-  constructor(modules: { readonly store: Store; readonly clock: Clock }) {
+  constructor(modules: WithStore<"clock">) {
     this.#modules = modules;
   }
 

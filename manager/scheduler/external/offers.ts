@@ -1,6 +1,6 @@
 import { onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
-import { sleep, type Clock } from "../../../lib/clock.ts";
+import { sleep } from "../../../lib/clock.ts";
 import { codec, make } from "../../../proto/codec.ts";
 import {
   ChangeKind,
@@ -9,7 +9,7 @@ import {
   type OffersMessage,
   type PendingTask,
 } from "../../../proto/generated.ts";
-import type { Store } from "../../store/store.ts";
+import type { WithStore } from "../../store/controller.ts";
 import type { StoreEvent } from "../../store/tables.ts";
 import { isPending, schedulerOf } from "../decision.ts";
 import { NodeInfo } from "../node-info.ts";
@@ -31,7 +31,7 @@ type Known = Map<string, Buffer>;
  */
 export class Offers {
   readonly #scheduler: string;
-  readonly #modules: { readonly store: Store; readonly clock: Clock };
+  readonly #modules: WithStore<"clock">;
   readonly #dirtyTasks = new Set<string>();
   readonly #dirtyNodes = new Set<string>();
   readonly #knownTasks: Known = new Map();
@@ -39,7 +39,7 @@ export class Offers {
   readonly #wakeup = new AutoResetEvent();
   #isFirst = true;
 
-  constructor(scheduler: string, modules: { readonly store: Store; readonly clock: Clock }) {
+  constructor(scheduler: string, modules: WithStore<"clock">) {
     this.#scheduler = scheduler;
     this.#modules = modules;
   }

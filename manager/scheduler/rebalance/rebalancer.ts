@@ -1,10 +1,9 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
-import { readClocks, type Clock } from "../../../lib/clock.ts";
+import { readClocks } from "../../../lib/clock.ts";
 import { Timeline } from "../../../lib/timeline.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { NodeState, type Node, type RebalanceConfig } from "../../../proto/generated.ts";
-import { runController, type Controller } from "../../store/controller.ts";
-import type { Store } from "../../store/store.ts";
+import { runController, type Controller, type WithStore } from "../../store/controller.ts";
 import type { StoreEvent } from "../../store/tables.ts";
 import { Pace } from "../pace.ts";
 import { proposeMoves, writeMoves } from "./rebalance.ts";
@@ -43,17 +42,15 @@ interface History {
  */
 class Rebalancer implements Controller {
   readonly kinds = ["node", "cluster"] as const;
-  readonly #modules: { readonly store: Store; readonly clock: Clock };
+  readonly #modules: WithStore<"clock">;
   readonly #timeline: Timeline;
   /** On the monotonic clock. */
   #lookAtMs = -Infinity;
 
-  constructor(modules: { readonly store: Store; readonly clock: Clock }) {
+  constructor(modules: WithStore<"clock">) {
     this.#modules = modules;
     this.#timeline = new Timeline(readClocks(modules.clock));
   }
-
-  init(): void {}
 
   mark(event: StoreEvent): void {
     if (event.kind === "node") this.#expect(event.object);
@@ -144,9 +141,6 @@ class Rebalancer implements Controller {
 }
 
 /** Runs the automatic rebalancing, which is off by default, until `signal` aborts. */
-export function runRebalancer(
-  modules: { readonly store: Store; readonly clock: Clock },
-  signal: AbortSignal,
-): Promise<void> {
+export function runRebalancer(modules: WithStore<"clock">, signal: AbortSignal): Promise<void> {
   return runController(new Rebalancer(modules), modules, signal);
 }

@@ -2,8 +2,7 @@ import { setMaxListeners } from "node:events";
 import { every } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
-import type { Modules } from "../../../manager/orchestrator/modules.ts";
-import { runController } from "../../../manager/store/controller.ts";
+import { runController, type WithStore } from "../../../manager/store/controller.ts";
 import { Store } from "../../../manager/store/store.ts";
 import {
   NodeState,
@@ -19,7 +18,7 @@ import { ScriptedAgents, type Fate } from "../../fakes/scripted-agents.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 
 /** A loop under test, such as `runReplicated`. */
-export type Loop = (modules: Modules, signal: AbortSignal) => Promise<void>;
+export type Loop = (modules: WithStore, signal: AbortSignal) => Promise<void>;
 
 export interface HarnessOptions {
   readonly loops: readonly Loop[];
