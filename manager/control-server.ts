@@ -132,7 +132,7 @@ export class ControlServer {
   }
 
   /** Stops listening. Calls in progress have {@link STOP_GRACE_MS} to finish before they are cut off. */
-  async close(after: (ms: number, fire: () => void) => () => void): Promise<void> {
+  async close(): Promise<void> {
     const stopping = unavailable("this manager is stopping");
     this.#life.abort(stopping);
     this.#listener.close();
@@ -140,7 +140,7 @@ export class ControlServer {
     let cancel: (() => void) | undefined;
     // Even a forced shutdown waits for peers that cannot be reached any more, so its end is not awaited.
     await new Promise<void>((resolve) => {
-      cancel = after(STOP_GRACE_MS, resolve);
+      cancel = this.#modules.clock.after(STOP_GRACE_MS, resolve);
       this.#server.tryShutdown(() => resolve());
     });
     cancel?.();

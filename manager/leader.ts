@@ -75,6 +75,15 @@ export interface LeaderModules extends WithStore {
   readonly backupPassphrase?: (() => Promise<string | undefined>) | undefined;
 }
 
+/** The parts that answer calls during one term. */
+interface Serving {
+  readonly dispatcher: Dispatcher;
+  readonly autoscaler: Autoscaler;
+  readonly logs: LogBroker;
+  readonly taskAccess: AccessBroker;
+  readonly schedulers: ExternalSchedulers;
+}
+
 /**
  * Runs everything that only the leader does. Starts it when this manager becomes leader and stops it when
  * leadership ends.
@@ -84,12 +93,8 @@ export class Leader implements StandbyApi {
   readonly usage: UsageHistory;
   readonly #options: LeaderOptions;
   readonly #modules: LeaderModules;
-  #broker: LogBroker | undefined;
-  #schedulers: ExternalSchedulers | undefined;
-  #dispatcher: Dispatcher | undefined;
-  #autoscaler: Autoscaler | undefined;
-  #taskAccess: AccessBroker | undefined;
-  /** The term of `#dispatcher`; 0 without one. */
+  #serving: Serving | undefined;
+  /** The term of `#serving`; 0 without it. */
   #term = 0;
   readonly #termChanged = new Condition();
   #hasLed = false;
@@ -101,29 +106,9 @@ export class Leader implements StandbyApi {
     this.usage = new UsageHistory(modules);
   }
 
-  /** Serves the agents; undefined while this manager is not the leader. */
-  get dispatcher(): Dispatcher | undefined {
-    return this.#dispatcher;
-  }
-
-  /** Scales services by load; undefined while this manager is not the leader. */
-  get autoscaler(): Autoscaler | undefined {
-    return this.#autoscaler;
-  }
-
-  /** Carries logs from agents to readers; undefined while this manager is not the leader. */
-  get broker(): LogBroker | undefined {
-    return this.#broker;
-  }
-
-  /** Gives access to running tasks; undefined while this manager is not the leader. */
-  get taskAccess(): AccessBroker | undefined {
-    return this.#taskAccess;
-  }
-
-  /** Serves external schedulers; undefined while this manager is not the leader. */
-  get schedulers(): ExternalSchedulers | undefined {
-    return this.#schedulers;
+  /** Undefined while this manager is not the leader. */
+  get serving(): Serving | undefined {
+    return this.#serving;
   }
 
   async *watchLeadership(_: WatchLeadershipRequest, { signal }: Call): AsyncIterable<Leadership> {
@@ -197,7 +182,6 @@ export class Leader implements StandbyApi {
       throw error;
     }
     const autoscaler = new Autoscaler(modules);
-    this.#autoscaler = autoscaler;
     const { usage } = this;
     const nodes = new NodeCalls(store, (...args) => taskAccess.call(...args));
     const leases = new Leases(store);
@@ -213,9 +197,7 @@ export class Leader implements StandbyApi {
         onVolumes: (...args) => records.onHeartbeat(...args),
       },
     );
-    this.#dispatcher = dispatcher;
-    const broker = new LogBroker(modules);
-    this.#broker = broker;
+    const logs = new LogBroker(modules);
     const data = { ...modules, nodeId, nodes, leases, records };
     const handler = handlerOf({
       nodeId,
@@ -225,9 +207,8 @@ export class Leader implements StandbyApi {
     const operations = new Operations(data, handler);
     const work = new DataWork(data, operations, signal);
     const taskAccess: AccessBroker = new AccessBroker({}, { ...modules, work });
-    this.#taskAccess = taskAccess;
     const schedulers = new ExternalSchedulers(modules);
-    this.#schedulers = schedulers;
+    this.#serving = { dispatcher, autoscaler, logs, taskAccess, schedulers };
     const loops: Record<string, LeaderLoop> = {
       allocator: (inner) => runAllocator(modules, inner),
       scheduler: (inner) => runScheduler({ ...modules, placements: schedulers.placements }, inner),
@@ -236,7 +217,7 @@ export class Leader implements StandbyApi {
       dispatcher: (inner) => dispatcher.run(inner),
       autoscaler: (inner) => autoscaler.run(inner),
       usage: (inner) => usage.run(inner),
-      logs: (inner) => broker.run(inner),
+      logs: (inner) => logs.run(inner),
       taskAccess: (inner) => taskAccess.run(inner),
       leases: (inner) => runController(data.leases, modules, inner),
       volumeRecords: (inner) => runController(records, modules, inner),
@@ -261,11 +242,7 @@ export class Leader implements StandbyApi {
       await runLeadership(loops, modules, signal);
     } finally {
       this.#announce(0);
-      this.#autoscaler = undefined;
-      this.#dispatcher = undefined;
-      this.#broker = undefined;
-      this.#taskAccess = undefined;
-      this.#schedulers = undefined;
+      this.#serving = undefined;
     }
   }
 }

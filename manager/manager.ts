@@ -25,6 +25,7 @@ import {
 } from "../proto/generated.ts";
 import type { CsiPlugin } from "../proto/csi-plugin.ts";
 import type { LocalConnection } from "../proto/local-connection.ts";
+import type { RpcService } from "../proto/method.ts";
 import type { NodeTls } from "../proto/node-tls.ts";
 import { RpcConnection } from "../proto/rpc-client.ts";
 import { hostOf } from "../proto/rpc-server.ts";
@@ -115,9 +116,7 @@ export class Manager {
     const changes = await ChangeRecord.open({ directory: options.changesPath }, modules);
     const store = new Store({ ...modules, recorder: changes });
     const server = new ControlServer(options, {
-      clock: modules.clock,
-      tls: modules.tls,
-      log: modules.log,
+      ...modules,
       authorize: authorizer({
         clock: modules.clock,
         clusterId: () => options.clusterId,
@@ -135,7 +134,7 @@ export class Manager {
       store.attach(raft);
       return new Manager(options, modules, { store, changes, server, raft, controlAddr, port });
     } catch (error) {
-      await server.close((ms, fire) => modules.clock.after(ms, fire));
+      await server.close();
       throw error;
     }
   }
@@ -176,16 +175,16 @@ export class Manager {
         store: this.store,
         raft: this.raft,
         changes: parts.changes,
-        scalePlan: (serviceId) => this.#leader.autoscaler?.planOf(serviceId),
+        scalePlan: (serviceId) => this.#leader.serving?.autoscaler.planOf(serviceId),
         usage: this.#leader.usage,
-        evict: (nodeIds, call) => this.#leader.dispatcher?.evict(nodeIds, call),
+        evict: (nodeIds, call) => this.#leader.serving?.dispatcher.evict(nodeIds, call),
       }),
     );
     this.control = this.#forwarding(local);
-    const apis = this.#leaderOnly();
+    const apis = this.#apis(local);
     this.logs = resumingLogs(apis.logs, modules);
     this.taskAccess = apis.taskAccess;
-    this.#server.attach({ control: this.#gated(local), ...apis });
+    this.#server.attach(apis);
   }
 
   /** Whether this manager leads, has applied every committed entry, and is not outvoted. */
@@ -264,7 +263,7 @@ export class Manager {
     );
     const parts = { ...this.#modules, store: this.store, raft: this.raft };
     scope.run((inner) => followLock(parts, inner));
-    const health = (): NodeHealth | undefined => this.#leader.dispatcher?.health;
+    const health = (): NodeHealth | undefined => this.#leader.serving?.dispatcher.health;
     const connect = (addr: string): FollowerLink => {
       const { tls, clock } = this.#modules;
       const link = new RpcConnection({ addr, credentials: tls.client, now: () => clock.now() });
@@ -285,7 +284,7 @@ export class Manager {
     this.#link.close();
     this.store.close();
     await this.#changes.close();
-    await this.#server.close((ms, fire) => this.#modules.clock.after(ms, fire));
+    await this.#server.close();
   }
 
   #traced(local: ControlApi): ControlApi {
@@ -316,42 +315,36 @@ export class Manager {
     });
   }
 
-  /** The control API for other managers. A forwarded call is not forwarded again. */
-  #gated(local: ControlApi): ControlApi {
-    return leaderOnly(
-      ControlService,
-      () => (this.isLeading ? local : undefined),
-      () => {
+  #apis(local: ControlApi): ManagerApis {
+    const serving = (): Leader["serving"] => this.#leader.serving;
+    const whileLeading = <Api>(api: Api): Api | undefined => (this.isLeading ? api : undefined);
+    const orRefuse = <Api extends object>(
+      service: RpcService<Api>,
+      own: () => Api | undefined,
+    ): Api =>
+      leaderOnly(service, own, () => {
         throw this.#link.notLeader();
-      },
-    );
-  }
-
-  #leaderOnly(): Omit<ManagerApis, "control"> {
-    const leads = <T>(api: T): (() => T | undefined) => {
-      return () => (this.isLeading ? api : undefined);
-    };
-    const refuse = (): never => {
-      throw this.#link.notLeader();
-    };
+      });
+    const orForward = <Api extends object>(
+      service: RpcService<Api>,
+      own: () => Api | undefined,
+    ): Api => leaderOnly(service, own, () => this.#link.api(service));
     const caServer = new CaServer({ ...this.#modules, store: new ReplicatedCaStore(this.store) });
     const membership = new Membership({ store: this.store, raft: this.raft });
     return {
+      // Other managers call this one. A forwarded call is not forwarded again.
+      control: orRefuse(ControlService, () => whileLeading(local)),
       // Agents get the leader's address instead: relaying their streams would gain nothing.
-      dispatcher: leaderOnly(DispatcherService, () => this.#leader.dispatcher, refuse),
-      networkMaps: leaderOnly(
-        NetworkMapsService,
-        () => this.#leader.dispatcher?.networkMaps,
-        refuse,
-      ),
-      logBroker: leaderOnly(LogBrokerService, () => this.#leader.broker, refuse),
-      accessBroker: leaderOnly(ReachBrokerService, () => this.#leader.taskAccess, refuse),
-      scheduling: leaderOnly(SchedulingService, () => this.#leader.schedulers, refuse),
+      dispatcher: orRefuse(DispatcherService, () => serving()?.dispatcher),
+      networkMaps: orRefuse(NetworkMapsService, () => serving()?.dispatcher.networkMaps),
+      logBroker: orRefuse(LogBrokerService, () => serving()?.logs),
+      accessBroker: orRefuse(ReachBrokerService, () => serving()?.taskAccess),
+      scheduling: orRefuse(SchedulingService, () => serving()?.schedulers),
+      logs: orForward(LogsService, () => serving()?.logs),
+      taskAccess: orForward(ReachService, () => serving()?.taskAccess),
       // A joining node knows only one address, so its calls are forwarded to the leader.
-      nodeCa: leaderOnly(NodeCaService, leads(caServer), () => this.#link.api(NodeCaService)),
-      membership: leaderOnly(MembershipService, leads(membership), () =>
-        this.#link.api(MembershipService),
-      ),
+      nodeCa: orForward(NodeCaService, () => whileLeading(caServer)),
+      membership: orForward(MembershipService, () => whileLeading(membership)),
       // Every manager answers for itself.
       standby: this.#leader,
       managers: new ManagerReport(this.#options.nodeId, {
@@ -362,16 +355,6 @@ export class Manager {
         streams: this.#server.streams,
         isOutvoted: () => this.isOutvoted,
       }),
-      logs: leaderOnly(
-        LogsService,
-        () => this.#leader.broker,
-        () => this.#link.api(LogsService),
-      ),
-      taskAccess: leaderOnly(
-        ReachService,
-        () => this.#leader.taskAccess,
-        () => this.#link.api(ReachService),
-      ),
     };
   }
 }

@@ -104,7 +104,7 @@ export class SimManager implements Process, Server {
     const modules = { clock, random, log: silentLog, store, raft };
     this.control = openControl({
       ...modules,
-      evict: (nodeIds, call) => this.leader.dispatcher?.evict(nodeIds, call),
+      evict: (nodeIds, call) => this.leader.serving?.dispatcher.evict(nodeIds, call),
     });
     const audit = { record: () => Promise.resolve() };
     this.leader = new Leader(

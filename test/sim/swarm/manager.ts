@@ -141,16 +141,16 @@ export class SimManager implements Application, Server {
     // Agents are told the leader's address.
     const sessions = new SessionChecks();
     const local = (): DispatcherApi | undefined =>
-      leader.dispatcher && sessions.watched(leader.dispatcher);
+      leader.serving && sessions.watched(leader.serving.dispatcher);
     this.#apis.set(DispatcherService, leaderOnly(DispatcherService, local, refuse));
     this.#apis.set(StandbyService, leader);
     const networkMaps = leaderOnly(
       NetworkMapsService,
-      () => leader.dispatcher?.networkMaps,
+      () => leader.serving?.dispatcher.networkMaps,
       refuse,
     );
     this.#apis.set(NetworkMapsService, networkMaps);
-    const scheduling = leaderOnly(SchedulingService, () => leader.schedulers, refuse);
+    const scheduling = leaderOnly(SchedulingService, () => leader.serving?.schedulers, refuse);
     this.#apis.set(SchedulingService, scheduling);
     // Joining nodes know only one address, so these calls are forwarded to the leader.
     const passed = leaderOnly(
