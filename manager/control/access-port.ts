@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { normalizePem, parseBundle } from "../../ca/root.ts";
 import { checkServerCertificate, covers } from "../../ca/server-certificate.ts";
+import { invalid } from "../../lib/errors.ts";
 import { isHostName } from "../../lib/host-name.ts";
 import {
   DYNAMIC_PORT_MAX,
@@ -19,7 +20,6 @@ import { clusterOf } from "./clusters.ts";
 import { readView, type ControlModules } from "./context.ts";
 import { swarmUseOf } from "./own-ports.ts";
 import { redactCluster } from "./redact.ts";
-import { invalid } from "./validate/check.ts";
 
 const NAMES_MAX = 8;
 

@@ -7,7 +7,6 @@ import type {
   ClusterSpec,
   ControlApi,
   KeyRotation,
-  ReadUnlockKeyResponse,
   CaConfig,
   RootCa,
 } from "../../proto/generated.ts";
@@ -109,13 +108,9 @@ const updateCluster: Rpc<"updateCluster"> = async (modules, request, call) => {
   return { cluster: redactCluster(store.view.cluster.get(written.id) ?? written) };
 };
 
-function readUnlockKey({ store }: ControlModules): ReadUnlockKeyResponse {
-  return { unlockKey: clusterOf(store.view).unlockKey };
-}
-
 export function clusterApi(modules: ControlModules) {
   return {
     ...bindCalls(modules, { getCluster, updateCluster }),
-    readUnlockKey: async () => readUnlockKey(modules),
+    readUnlockKey: async () => ({ unlockKey: clusterOf(modules.store.view).unlockKey }),
   } satisfies Partial<ControlApi>;
 }

@@ -1,12 +1,10 @@
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
 import type { Config } from "../../proto/generated.ts";
-import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
+import { checkVersion, readView, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
-import { checkUnused, nameTaken, relabel } from "./secret-config-rules.ts";
-import { usersOf } from "./service-update.ts";
+import { createNamed, relabel, removeUnused } from "./secret-config-rules.ts";
 import { checkConfig } from "./validate/secret-config.ts";
-import { configIds } from "../../model/workload.ts";
 
 const getConfig: Rpc<"getConfig"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
@@ -21,13 +19,8 @@ const listConfigs: Rpc<"listConfigs"> = async (modules, request, call) => {
 
 const createConfig: Rpc<"createConfig"> = async ({ store, random }, request, call) => {
   const spec = checkConfig(request.spec);
-  const name = spec.annotations?.name ?? "";
-  const written = make("Config", { id: newId(random), spec });
-  await store.update((tx) => {
-    if (tx.view.config.named(name).size > 0) throw nameTaken("config", name);
-    tx.create("config", written);
-  }, call);
-  return { config: store.view.config.get(written.id) ?? written };
+  const config = make("Config", { id: newId(random), spec });
+  return { config: await createNamed("config", store, config, call) };
 };
 
 const updateConfig: Rpc<"updateConfig"> = async ({ store }, request, call) => {
@@ -44,19 +37,8 @@ const updateConfig: Rpc<"updateConfig"> = async ({ store }, request, call) => {
 };
 
 const removeConfig: Rpc<"removeConfig"> = async ({ store }, request, call) => {
-  await store.update((tx) => {
-    const config = tx.view.config.resolve(request.ref);
-    const name = config.spec?.annotations?.name ?? "";
-    checkUnused(
-      "config",
-      name,
-      usersOf(tx.view, (task) => configIds(task).includes(config.id)),
-    );
-    tx.remove("config", config);
-  }, call);
+  await store.update((tx) => removeUnused("config", tx, request.ref), call);
   return {};
 };
 
-export function configApi(modules: ControlModules) {
-  return bindCalls(modules, { getConfig, listConfigs, createConfig, updateConfig, removeConfig });
-}
+export const configCalls = { getConfig, listConfigs, createConfig, updateConfig, removeConfig };

@@ -5,28 +5,28 @@ import { accessPortApi } from "./access-port.ts";
 import { accessTokenApi } from "./access-tokens.ts";
 import { changeApi } from "./changes.ts";
 import { clusterApi } from "./clusters.ts";
-import { configApi } from "./configs.ts";
+import { configCalls } from "./configs.ts";
 import type { Store } from "../store/store.ts";
-import { readView, storeForUsers, type ControlModules } from "./context.ts";
-import { explainApi } from "./explain.ts";
-import { explainScaleApi } from "./explain-scale.ts";
-import { extensionApi } from "./extensions.ts";
+import { bindCalls, readView, storeForUsers, type ControlModules } from "./context.ts";
+import { explainCalls } from "./explain.ts";
+import { explainScale } from "./explain-scale.ts";
+import { extensionCalls } from "./extensions.ts";
 import { identityProviderApi } from "./identity-provider.ts";
 import { proxyApi } from "./proxy.ts";
 import { redactOffsite } from "./redact.ts";
-import { joinTokenApi } from "./join-tokens.ts";
+import { joinTokenCalls } from "./join-tokens.ts";
 import { networkApi } from "./networks.ts";
 import { nodeApi } from "./nodes.ts";
-import { rebalanceApi } from "./rebalance.ts";
+import { rebalanceCalls } from "./rebalance.ts";
 import { receiverApi } from "./receivers.ts";
-import { resourceApi } from "./resources.ts";
-import { secretApi } from "./secrets.ts";
+import { resourceCalls } from "./resources.ts";
+import { secretCalls } from "./secrets.ts";
 import { serviceApi } from "./services.ts";
 import { confirmingRefusals } from "./confirm-refusals.ts";
-import { taskApi } from "./tasks.ts";
+import { taskCalls } from "./tasks.ts";
 import { teamApi, teamIdOf } from "./teams.ts";
-import { volumeApi } from "./volumes.ts";
-import { watchApi } from "./watch.ts";
+import { volumeCalls } from "./volumes.ts";
+import { watch } from "./watch.ts";
 import { labelApi } from "./set-label.ts";
 import { hasKnownOwner, isOwnedBy } from "../../model/volume-access.ts";
 import { hasBuilt } from "../../model/team-images.ts";
@@ -42,24 +42,27 @@ export function openControl({
 }: Omit<ControlModules, "store"> & { readonly store: Store }): ControlApi {
   const modules = { ...others, store: storeForUsers(store) };
   const api: ControlApi = {
+    ...bindCalls(modules, {
+      ...configCalls,
+      ...secretCalls,
+      ...explainCalls,
+      ...extensionCalls,
+      ...joinTokenCalls,
+      ...rebalanceCalls,
+      ...resourceCalls,
+      ...taskCalls,
+      ...volumeCalls,
+      explainScale,
+      watch,
+    }),
     ...nodeApi(modules),
     ...serviceApi(modules),
-    ...taskApi(modules),
-    ...explainApi(modules),
-    ...explainScaleApi(modules),
     reportUsage: async (request, { caller }) =>
       modules.usage?.report(request, caller.team) ?? make("ReportUsageResponse"),
     copyUsage: async (request) => modules.usage?.copy(request) ?? make("CopyUsageResponse"),
-    ...rebalanceApi(modules),
     ...networkApi(modules),
-    ...secretApi(modules),
-    ...configApi(modules),
-    ...volumeApi(modules),
-    ...extensionApi(modules),
-    ...resourceApi(modules),
     ...changeApi(modules),
     ...clusterApi(modules),
-    ...joinTokenApi(modules),
     ...identityProviderApi(modules),
     ...teamApi(modules),
     ...proxyApi(modules),
@@ -93,7 +96,6 @@ export function openControl({
       const present = [...view.volumeCopy.all()].filter(hasKnownOwner);
       return { copies: present.filter((copy) => (team ? isOwnedBy(copy, teamId) : copy.isBound)) };
     },
-    ...watchApi(modules),
   };
   return confirmingRefusals(api, modules);
 }

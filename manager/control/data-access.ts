@@ -43,10 +43,9 @@ const FIXED_ACTIONS = /\{\{ *\.(?:Service\.(?:ID|Name)|(?:Task|Node)\.[\w.]+) *\
 type MaybeSpec = ServiceSpec | null | undefined;
 
 const denied = (text: string): SwarmError => new SwarmError("denied", text);
-const teamNameOf = (spec: MaybeSpec): string => ownerOf(spec ?? null);
 
 function teamOf(view: StoreView, spec: MaybeSpec): Team | undefined {
-  const name = teamNameOf(spec);
+  const name = ownerOf(spec);
   return [...view.team.named(name)].find((team) => team.spec?.annotations?.name === name);
 }
 
@@ -110,7 +109,7 @@ function checkMount(
     if (refusals.includes("")) continue;
     if (refusals[0]) throw denied(refusals[0]);
     // It is about to be created, or has not been reported yet.
-    const teams = [...view.service.by("volume", volume.name)].map(({ spec }) => teamNameOf(spec));
+    const teams = [...view.service.by("volume", volume.name)].map(({ spec }) => ownerOf(spec));
     if (team && teams.length > 0 && !teams.includes(team))
       throw denied(foreignVolumeText(volume.name, team));
   }
@@ -120,7 +119,7 @@ function checkMount(
 export function splitOwnerWarnings(view: StoreView, service: Service): readonly string[] {
   const { spec } = service;
   const stack = labelOf(spec, STACK_LABEL);
-  if (stack === "" || teamNameOf(spec) !== "" || view.team.size === 0) return [];
+  if (stack === "" || ownerOf(spec) !== "" || view.team.size === 0) return [];
   const copy = [...mountsOf(spec).values()]
     .flatMap(({ source }, _, all) =>
       namesOf(view, service, source, Math.ceil(EXPANSIONS_MAX / all.length)),
@@ -143,7 +142,7 @@ function accessLabels(spec: MaybeSpec): readonly string[] {
         ([key, value]) =>
           key === TEAM_ID_LABEL ||
           key === SHARED_LABEL ||
-          (key === TEAM_LABEL && value !== teamNameOf(spec)),
+          (key === TEAM_LABEL && value !== ownerOf(spec)),
       )
       .map(([key, value]) => `${key}=${value} on volume ${source}`),
   );
@@ -156,7 +155,7 @@ function checkImage(view: StoreView, spec: MaybeSpec, before: MaybeSpec): void {
   );
   if (image)
     throw denied(
-      `image ${image} does not belong to team ${teamNameOf(spec)}: build your own with swarm stack deploy --build`,
+      `image ${image} does not belong to team ${ownerOf(spec)}: build your own with swarm stack deploy --build`,
     );
 }
 
@@ -167,7 +166,7 @@ export function giveVolumes(tx: Transaction, services: readonly Service[], team:
   const teamId = [...view.team.named(team)][0]?.id ?? NO_TEAM;
   const names = services.map(({ spec }) => spec?.annotations?.name ?? "");
   const isInTeam = (name: string): boolean =>
-    names.includes(name) || teamNameOf(lookup.service(name)?.spec) === team;
+    names.includes(name) || ownerOf(lookup.service(name)?.spec) === team;
   const given = names.flatMap((name) =>
     [...view.volumeCopy.by("service", name)].filter((copy) => {
       const users = liveClaims(copy, lookup).map(({ service }) => service);
@@ -191,7 +190,7 @@ export function withTeam(
   service: Service,
   guards: readonly MountGuard[] = service.volumeAccess?.guards ?? [],
 ): Service {
-  const [team, teamId] = [teamNameOf(service.spec), teamOf(view, service.spec)?.id ?? ""];
+  const [team, teamId] = [ownerOf(service.spec), teamOf(view, service.spec)?.id ?? ""];
   const isNeeded = guards.length > 0 || teamId !== "";
   return {
     ...service,
@@ -237,8 +236,7 @@ export function withDataAccess(
   ];
   const service = withTeam(view, withConfinedUsers(wanted, caller, { stored, isRollback }), guards);
   if (!rank) {
-    if (stored && teamNameOf(stored.spec) !== teamNameOf(spec))
-      giveVolumes(tx, [stored], teamNameOf(spec));
+    if (stored && ownerOf(stored.spec) !== ownerOf(spec)) giveVolumes(tx, [stored], ownerOf(spec));
     return service;
   }
   const had = new Set(accessLabels(stored?.spec));

@@ -1,17 +1,9 @@
 import { failedPrecondition } from "../../lib/errors.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { make } from "../../proto/codec.ts";
-import type {
-  ControlApi,
-  ExplainScaleRequest,
-  ExplainScaleResponse,
-} from "../../proto/generated.ts";
-import type { ControlModules } from "./context.ts";
+import type { Rpc } from "./context.ts";
 
-function explainScale(
-  { store, scalePlan }: ControlModules,
-  { ref }: ExplainScaleRequest,
-): ExplainScaleResponse {
+export const explainScale: Rpc<"explainScale"> = async ({ store, scalePlan }, { ref }) => {
   const service = store.view.service.resolve(ref);
   const name = service.spec?.annotations?.name ?? service.id;
   if (!service.spec?.autoscale)
@@ -27,11 +19,4 @@ function explainScale(
     reason: plan?.reason ?? "the leader has no measurements yet",
     steps: service.loadScale?.steps ?? [],
   });
-}
-
-/** The read-only call that explains how the autoscaler would scale a service. */
-export function explainScaleApi(modules: ControlModules) {
-  return {
-    explainScale: async (request) => explainScale(modules, request),
-  } satisfies Partial<ControlApi>;
-}
+};

@@ -19,7 +19,7 @@ import { Pace } from "../scheduler/pace.ts";
 import { judge, smallestChange, type NodeFit } from "../scheduler/verdict.ts";
 import { planQuota } from "../store/quota.ts";
 import { Transaction } from "../store/transaction.ts";
-import { bindCalls, type ControlModules, type Rpc } from "./context.ts";
+import type { Rpc } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
 import { forecastOptions, whatIf } from "./node-loss.ts";
 import { checkReferences } from "./service-references.ts";
@@ -202,6 +202,4 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
 };
 
 /** The read-only calls that explain and forecast scheduling. */
-export function explainApi(modules: ControlModules) {
-  return bindCalls(modules, { explainTask, planService, whatIf });
-}
+export const explainCalls = { explainTask, planService, whatIf };

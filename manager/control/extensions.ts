@@ -1,7 +1,7 @@
 import { SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
-import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
+import { readView, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { requireName } from "./validate/names.ts";
 
@@ -43,6 +43,4 @@ const removeExtension: Rpc<"removeExtension"> = async ({ store }, request, call)
 };
 
 /** The calls on extensions, which define additional kinds of objects. */
-export function extensionApi(modules: ControlModules) {
-  return bindCalls(modules, { getExtension, listExtensions, createExtension, removeExtension });
-}
+export const extensionCalls = { getExtension, listExtensions, createExtension, removeExtension };

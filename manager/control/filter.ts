@@ -1,4 +1,5 @@
 import type { Labels } from "../../contract/api/base-types.ts";
+import { invalid } from "../../lib/errors.ts";
 import type { ListFilter, Node, Service, Task } from "../../proto/generated.ts";
 import { leftVolumesOf } from "../../model/task-storage.ts";
 import { taskName } from "../../model/task-name.ts";
@@ -7,20 +8,19 @@ import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
 import { upToDate } from "../../model/up-to-date.ts";
 import { troubled } from "./troubled-tasks.ts";
-import { invalid } from "./validate/check.ts";
 import { runtimeName } from "../../model/workload.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 
 type FilterKey = keyof ListFilter;
 type Test<T> = (object: T) => boolean;
 
-const COMMON = ["ids", "idPrefixes", "names", "namePrefixes", "labels"] as const;
+const COMMON: readonly FilterKey[] = ["ids", "idPrefixes", "names", "namePrefixes", "labels"];
 
-const KNOWN: { readonly [K in Kind]: readonly FilterKey[] } = {
-  node: [...COMMON, "nodeLabels", "roles", "memberships"],
-  service: [...COMMON, "runtimes", "modes"],
+/** The filters that a kind has besides the common ones. */
+const OWN: { readonly [K in Kind]?: readonly FilterKey[] } = {
+  node: ["nodeLabels", "roles", "memberships"],
+  service: ["runtimes", "modes"],
   task: [
-    ...COMMON,
     "serviceIds",
     "nodeIds",
     "desiredStates",
@@ -29,34 +29,17 @@ const KNOWN: { readonly [K in Kind]: readonly FilterKey[] } = {
     "troubled",
     "runtimes",
   ],
-  network: COMMON,
-  cluster: COMMON,
-  secret: COMMON,
-  config: COMMON,
-  volume: [...COMMON, "group"],
-  extension: COMMON,
-  resource: [...COMMON, "kind"],
-  joinToken: COMMON,
-  volumeCopy: COMMON,
-  receiver: COMMON,
-  keptImage: COMMON,
-  directory: COMMON,
-  dataOperation: COMMON,
-  offsite: COMMON,
-  proxy: COMMON,
-  siteCertificate: COMMON,
-  identityProvider: COMMON,
-  team: COMMON,
-  roleBinding: COMMON,
-  accessToken: COMMON,
+  volume: ["group"],
+  resource: ["kind"],
 };
 
 const isSet = (value: ListFilter[FilterKey]): boolean =>
   typeof value === "boolean" ? value : value.length > 0;
 
 function checkKnown(kind: Kind, filter: ListFilter): void {
+  const known = [...COMMON, ...(OWN[kind] ?? [])];
   for (const [key, value] of Object.entries(filter))
-    if (isSet(value) && !KNOWN[kind].includes(key as FilterKey))
+    if (isSet(value) && !known.includes(key as FilterKey))
       throw invalid(`filter ${key} does not apply to a ${kind}`);
 }
 

@@ -1,14 +1,13 @@
 import { NS_PER_MS } from "../../lib/units.ts";
 import { spentBy } from "../../ca/admission.ts";
 import { newJoinToken, tokenDigest } from "../../ca/tokens.ts";
-import { SwarmError, unavailable } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, SwarmError, unavailable } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
+import { readView, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { redactJoinToken } from "./redact.ts";
-import { forbidden, invalid } from "./validate/check.ts";
 import { checkJoinToken } from "./validate/join-token.ts";
 
 /** Maximum number of join tokens in addition to the cluster's own two. */
@@ -20,7 +19,7 @@ function makeRoom(tx: Transaction, now: number): void {
   if (joinToken.size < TOKENS_MAX) return;
   const spent = [...joinToken.all()].filter((token) => spentBy(token, now) !== undefined);
   if (spent.length === 0)
-    throw forbidden(
+    throw failedPrecondition(
       `there are ${joinToken.size} join tokens already, which is the maximum: ` +
         "remove some with swarm join-token rm, or let one be used more often",
     );
@@ -63,6 +62,4 @@ const removeJoinToken: Rpc<"removeJoinToken"> = async ({ store }, { ref }, call)
 };
 
 /** The calls on join tokens that users create in addition to the cluster's own two. */
-export function joinTokenApi(modules: ControlModules) {
-  return bindCalls(modules, { createJoinToken, listJoinTokens, removeJoinToken });
-}
+export const joinTokenCalls = { createJoinToken, listJoinTokens, removeJoinToken };

@@ -1,4 +1,4 @@
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { parseSubnet } from "../../lib/subnet.ts";
 import { make } from "../../proto/codec.ts";
@@ -18,7 +18,6 @@ import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts
 import { listObjects } from "./list.ts";
 import { addressUsage, networkUsage } from "./network-usage.ts";
 import { usersOf } from "./service-update.ts";
-import { forbidden, invalid } from "./validate/check.ts";
 import {
   checkConfigFrom,
   checkDriver,
@@ -54,7 +53,7 @@ function checkSubnets(view: StoreView, network: Network): void {
       : local && `${local.cidr} of ${local.user}`;
     if (taken === undefined) continue;
     const name = network.spec?.annotations?.name ?? "";
-    throw forbidden(
+    throw failedPrecondition(
       `subnet ${subnet} of network ${name} overlaps with ${taken}: choose another --subnet, or none`,
     );
   }
@@ -93,7 +92,7 @@ const updateNetwork: Rpc<"updateNetwork"> = async ({ store }, { ref, addSubnets 
     const { spec } = network;
     const { name = "" } = spec?.annotations ?? {};
     if (!spec || !isOverlay(network))
-      throw forbidden(`network ${name} is not an overlay: the nodes assign its addresses`);
+      throw failedPrecondition(`network ${name} is not an overlay: the nodes assign its addresses`);
     const withSubnets = (configs: readonly IpamConfig[]): Network => {
       const ipam = make("IpamOptions", { ...spec.ipam, configs: [...configs] });
       return { ...network, spec: { ...spec, ipam } };
@@ -113,7 +112,7 @@ const updateNetwork: Rpc<"updateNetwork"> = async ({ store }, { ref, addSubnets 
 function checkIngressUnused(view: StoreView): void {
   for (const service of view.service.all()) {
     if (!usesIngress(service.spec?.endpoint)) continue;
-    throw forbidden(
+    throw failedPrecondition(
       `ingress network cannot be removed because service ${service.id} depends on it`,
     );
   }
@@ -144,12 +143,12 @@ function containerAdvice(view: StoreView, task: Task): string {
  */
 function checkUnused(view: StoreView, network: Network, running: RunningContainers | null): void {
   for (const service of view.service.by("network", network.id))
-    throw forbidden(`network ${network.id} is in use by service ${service.id}`);
+    throw failedPrecondition(`network ${network.id} is in use by service ${service.id}`);
   for (const task of view.task.by("network", network.id)) {
     if (task.serviceId !== "" && !view.service.get(task.serviceId)) continue;
     const live = task.desiredState <= TaskState.RUNNING && stateOf(task) <= TaskState.RUNNING;
     if (live && !isStoppedContainer(task, running))
-      throw forbidden(
+      throw failedPrecondition(
         `network ${network.id} is in use by task ${task.id}${containerAdvice(view, task)}`,
       );
   }
@@ -157,7 +156,7 @@ function checkUnused(view: StoreView, network: Network, running: RunningContaine
     task?.networks.some(({ target }) => target === network.id) ?? false;
   const [service] = usersOf(view, isOn).rollback;
   if (service)
-    throw forbidden(
+    throw failedPrecondition(
       `network ${network.id} is kept for a rollback of service ${service.id}, until its update has completed`,
     );
 }
@@ -167,7 +166,9 @@ const removeNetwork: Rpc<"removeNetwork"> = async ({ store }, request, call) => 
     const network = tx.view.network.resolve(request.ref);
     const { name = "", labels = {} } = network.spec?.annotations ?? {};
     if (Object.hasOwn(labels, PREDEFINED_LABEL))
-      throw forbidden(`network ${name} is a swarm predefined network and cannot be removed`);
+      throw failedPrecondition(
+        `network ${name} is a swarm predefined network and cannot be removed`,
+      );
     if (network.spec?.ingress) checkIngressUnused(tx.view);
     else checkUnused(tx.view, network, request.running);
     // Their nodes disconnect the stopped containers.

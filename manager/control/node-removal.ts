@@ -1,3 +1,4 @@
+import { failedPrecondition } from "../../lib/errors.ts";
 import type { Call } from "../../proto/call.ts";
 import { codec, make } from "../../proto/codec.ts";
 import { NodeState, TaskState, type Node, type Task } from "../../proto/generated.ts";
@@ -5,7 +6,6 @@ import { retireNode } from "../store/retire-node.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ControlModules } from "./context.ts";
 import { memberOf } from "./manager-status.ts";
-import { forbidden } from "./validate/check.ts";
 import { stateOf } from "../../model/task-state.ts";
 
 /** Bytes of tasks updated in one transaction; well below the store's limit. */
@@ -42,14 +42,16 @@ function checkRemovable(
   { ref, force }: { readonly ref: string; readonly force: boolean },
 ): void {
   if (memberOf(raft.status(), node.id)) {
-    throw forbidden(
+    throw failedPrecondition(
       `node ${ref} is a cluster manager and is a member of the raft cluster. ` +
         "It must be demoted to worker before removal",
-      "node-is-manager",
+      { details: { reason: "node-is-manager" } },
     );
   }
   if (!force && node.status?.state === NodeState.READY)
-    throw forbidden(`node ${ref} is not down and can't be removed`, "node-not-down");
+    throw failedPrecondition(`node ${ref} is not down and can't be removed`, {
+      details: { reason: "node-not-down" },
+    });
 }
 
 /**

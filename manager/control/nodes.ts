@@ -1,5 +1,5 @@
 import { sleep } from "../../lib/clock.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { SerialQueue } from "../../lib/serial-queue.ts";
 import {
   NodeAvailability,
@@ -21,7 +21,6 @@ import {
   unreachableNodes,
   unreachableText,
 } from "../../model/unreachable-nodes.ts";
-import { forbidden } from "./validate/check.ts";
 import { checkNode } from "./validate/node.ts";
 
 /** Demotions that may be queued. A swarm never has more managers than that. */
@@ -71,12 +70,15 @@ function checkDemotion({ raft }: ControlModules, view: StoreView, node: Node): v
   const others = [...view.node.all()].filter(
     (other) => other.id !== node.id && other.spec?.desiredRole === NodeRole.MANAGER,
   );
-  if (others.length === 0) throw forbidden("attempting to demote the last manager of the swarm");
+  if (others.length === 0)
+    throw failedPrecondition("attempting to demote the last manager of the swarm");
   const status = raft.status();
   // A manager that was lost before a recovery or restore, or has not joined Raft yet, does not count for the quorum.
   if (!memberOf(status, node.id)) return;
   if (!keepsQuorum(status, demoted(view).add(node.id))) {
-    throw forbidden("can't remove member from the raft: this would result in a loss of quorum");
+    throw failedPrecondition(
+      "can't remove member from the raft: this would result in a loss of quorum",
+    );
   }
 }
 

@@ -1,10 +1,10 @@
 import { DEFAULTS } from "../../contract/defaults.ts";
+import { invalid } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { accessAddresses } from "../../model/access.ts";
 import { PortProtocol, type ServiceSpec } from "../../proto/generated.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { StoreView } from "../store/tables.ts";
-import { invalid } from "./validate/check.ts";
 
 type Members = RaftStatus["members"];
 

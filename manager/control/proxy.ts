@@ -1,6 +1,7 @@
 /** Enables the swarm's proxy: one transaction writes its settings, its network and its service. */
 import { createCsr } from "../../ca/csr.ts";
 import { createRoot, normalizePem } from "../../ca/root.ts";
+import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { isSchedulable, isWanted } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
@@ -13,7 +14,6 @@ import { readView, type ControlModules } from "./context.ts";
 import { redactProxy } from "./redact.ts";
 import { checkReferences } from "./service-references.ts";
 import { firstSpecVersion, isProven, updatedService } from "./service-update.ts";
-import { forbidden, invalid } from "./validate/check.ts";
 import { checkService } from "./validate/service.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { nameOf } from "../../model/owner.ts";
@@ -40,7 +40,7 @@ function deploy(
   const { serviceId = newId(random), networkId = newId(random) } = proxyOf(view) ?? {};
   const stored = view.service.get(serviceId);
   if (!stored && view.service.named(PROXY_NAME).size + view.network.named(PROXY_NAME).size > 0)
-    throw forbidden(
+    throw failedPrecondition(
       `a service or network has the name ${PROXY_NAME}, which the proxy needs: remove it`,
     );
   const wanted = checkService(proxyService(request, stored?.spec ?? null), stored?.spec);
@@ -48,7 +48,7 @@ function deploy(
   const { constraints } = request;
   const fits = (node: Node): boolean => isSchedulable(node) && nodeFits(node, constraints);
   if (constraints.length > 0 && ![...view.node.all()].some(fits))
-    throw forbidden(
+    throw failedPrecondition(
       `no active node meets ${constraints.join(" and ")}, so no site would be served. Label a node first: swarm node update --label-add`,
     );
   if (stored) {
@@ -74,11 +74,11 @@ function deploy(
 function disable(tx: Transaction): void {
   const { view } = tx;
   const proxy = proxyOf(view);
-  if (!proxy) throw forbidden("the proxy is not enabled");
+  if (!proxy) throw failedPrecondition("the proxy is not enabled");
   const users = [...view.service.by("network", proxy.networkId)];
   const user = users.find(({ id }) => id !== proxy.serviceId);
   if (user)
-    throw forbidden(
+    throw failedPrecondition(
       `service ${nameOf(user)} uses the proxy, and swarm proxy ls lists all that do: remove its label skep.https first, or run swarm up --https SERVICE=`,
     );
   const isDraining = [...view.task.by("network", proxy.networkId)].some(
@@ -86,7 +86,7 @@ function disable(tx: Transaction): void {
       task.serviceId !== proxy.serviceId && isWanted(task) && view.service.get(task.serviceId),
   );
   if (isDraining)
-    throw forbidden("tasks of a former site still run: wait until its update has ended");
+    throw failedPrecondition("tasks of a former site still run: wait until its update has ended");
   tx.update("proxy", { ...proxy, spec: null, serviceId: "", networkId: "", status: null });
   tx.remove("service", view.service.resolve(proxy.serviceId));
   tx.remove("network", view.network.resolve(proxy.networkId));

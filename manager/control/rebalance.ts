@@ -14,7 +14,7 @@ import { isAtRest } from "../scheduler/rebalance/candidates.ts";
 import type { RebalanceMove } from "../scheduler/rebalance/choose-moves.ts";
 import { proposeMoves, writeMoves } from "../scheduler/rebalance/rebalance.ts";
 import type { StoreView } from "../store/tables.ts";
-import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
+import { readView, type Rpc } from "./context.ts";
 
 /** Maximum number of moves requested by one call. */
 const MOVES_MAX = 1_000;
@@ -161,6 +161,4 @@ function moveStateOfForgotten(view: StoreView, successor: Task): TaskMoveState {
   });
 }
 
-export function rebalanceApi(modules: ControlModules) {
-  return bindCalls(modules, { rebalance, listMoves });
-}
+export const rebalanceCalls = { rebalance, listMoves };

@@ -1,4 +1,4 @@
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { callWebhook } from "../../contract/webhook.ts";
 import { deliveryAfter } from "../../model/delivery.ts";
@@ -11,7 +11,6 @@ import type { Transaction } from "../store/transaction.ts";
 import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { redactReceiver } from "./redact.ts";
 import { teamIdOf } from "./teams.ts";
-import { forbidden, invalid } from "./validate/check.ts";
 import { checkFileName } from "./validate/names.ts";
 
 /** For each team, and for the admins. */
@@ -89,7 +88,7 @@ const createReceiver: Rpc<"createReceiver"> = async (
       throw new SwarmError("exists", `receiver ${name} already has this URL: see swarm notify ls`);
     }
     if (all.length >= RECEIVERS_MAX)
-      throw forbidden(
+      throw failedPrecondition(
         `there are ${all.length} receivers already, which is the maximum: remove one with swarm notify rm`,
       );
     tx.create("receiver", receiver);

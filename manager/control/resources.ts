@@ -2,7 +2,7 @@ import { SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
 import type { Resource } from "../../proto/generated.ts";
-import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
+import { checkVersion, readView, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { requireName } from "./validate/names.ts";
 
@@ -59,19 +59,15 @@ const updateResource: Rpc<"updateResource"> = async (
 };
 
 const removeResource: Rpc<"removeResource"> = async ({ store }, request, call) => {
-  await store.update((tx) => {
-    tx.remove("resource", tx.view.resource.resolve(request.ref));
-  }, call);
+  await store.update((tx) => tx.remove("resource", tx.view.resource.resolve(request.ref)), call);
   return {};
 };
 
 /** The calls on resources, which are objects of the kinds defined by extensions. */
-export function resourceApi(modules: ControlModules) {
-  return bindCalls(modules, {
-    getResource,
-    listResources,
-    createResource,
-    updateResource,
-    removeResource,
-  });
-}
+export const resourceCalls = {
+  getResource,
+  listResources,
+  createResource,
+  updateResource,
+  removeResource,
+};

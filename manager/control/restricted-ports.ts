@@ -1,9 +1,9 @@
+import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import { hasFeature } from "../../model/node-features.ts";
 import { hasNetworks, usesIngress } from "../../model/overlay.ts";
 import { isRestricted } from "../../model/restricted-ports.ts";
 import type { PortConfig, ServiceSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { forbidden, invalid } from "./validate/check.ts";
 
 /** Maximum number of nodes named in an error. */
 const NAMED_MAX = 5;
@@ -46,7 +46,7 @@ export function checkRestrictedPorts(view: StoreView, spec: ServiceSpec, selfId:
     .map(({ description }) => description?.hostname);
   if (older.length === 0) return;
   const more = older.length > NAMED_MAX ? ` and ${older.length - NAMED_MAX} more` : "";
-  throw forbidden(
+  throw failedPrecondition(
     `${refusalOf(added)}: an older version of swarmd, which does not support such ports, runs on ` +
       `${older.slice(0, NAMED_MAX).join(", ")}${more}. Upgrade all nodes, or remove those that are gone with ` +
       '"swarm node rm", then try again',

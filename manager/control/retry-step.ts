@@ -1,8 +1,8 @@
+import { failedPrecondition } from "../../lib/errors.ts";
 import { digestOf } from "../../model/pre-start.ts";
 import { hasEnded, isLost } from "../../model/task-state.ts";
 import type { Service } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { forbidden } from "./validate/check.ts";
 
 /**
  * `service` without the failure of an init step of its spec, so that the orchestrator runs that step again. The steps
@@ -16,7 +16,7 @@ export function withStepRetried(tx: Transaction, service: Service): Service {
   const [task] = tx.view.task.by("service", status.jobId);
   // By removing the job, a user declares that it has ended on a lost node.
   if (task?.nodeId && !hasEnded(task) && (job || !isLost(tx.view.node.get(task.nodeId))))
-    throw forbidden(
+    throw failedPrecondition(
       `an init step of service ${spec?.annotations?.name} may still be running, so it is not started again: ` +
         (job
           ? `wait for its end, or cancel it with: swarm service rm ${job.spec?.annotations?.name}`

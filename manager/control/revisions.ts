@@ -1,10 +1,9 @@
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { codec, make } from "../../proto/codec.ts";
 import type { Asker, Service, ServiceRevision, ServiceSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { redactServiceSpec } from "./redact.ts";
 import { references } from "./service-references.ts";
-import { forbidden } from "./validate/check.ts";
 import { networkIds } from "../../model/workload.ts";
 import { withLabel } from "../../model/owner.ts";
 
@@ -120,7 +119,7 @@ export function specOfRevision(service: Service, number: number, view: StoreView
   const spec = codec("ServiceSpec").decode(revision.spec);
   const missing = missingObjects(spec, revision, view);
   if (missing.length === 0) return spec;
-  throw forbidden(
+  throw failedPrecondition(
     `service ${name} cannot go back to revision ${number}, which uses removed objects: ${missing.join(", ")}. ` +
       "Use 'swarm service update' to change the current spec instead",
   );

@@ -1,7 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { SwarmError, invalid } from "../../lib/errors.ts";
+import { nameOf } from "../../model/owner.ts";
+import { configIds, secretIds } from "../../model/workload.ts";
+import type { Call } from "../../proto/call.ts";
 import type { Annotations, Service } from "../../proto/generated.ts";
-import type { Users } from "./service-update.ts";
+import type { Objects } from "../store/schema.ts";
+import type { Transaction } from "../store/transaction.ts";
+import type { ControlStore } from "./context.ts";
+import { usersOf } from "./service-update.ts";
 
 type Noun = "secret" | "config";
 
@@ -29,9 +35,21 @@ function plain<S extends SecretOrConfigSpec>(spec: S): object {
   return { ...spec, data: Buffer.from(spec.data).toString("base64") };
 }
 
-export function nameTaken(noun: Noun, name: string): SwarmError {
+/** Stores a new secret or config. Returns it as it is stored. */
+export async function createNamed<N extends Noun>(
+  noun: N,
+  store: ControlStore,
+  object: Objects[N],
+  call: Call,
+): Promise<Objects[N]> {
+  const name = nameOf(object);
   const details = { reason: "name-taken", kind: noun } as const;
-  return new SwarmError("exists", `${noun} ${name} already exists`, { details });
+  await store.update((tx) => {
+    if (tx.view[noun].named(name).size > 0)
+      throw new SwarmError("exists", `${noun} ${name} already exists`, { details });
+    tx.create(noun, object);
+  }, call);
+  return (store.view[noun].get(object.id) as Objects[N] | undefined) ?? object;
 }
 
 const namesOf = (services: readonly Service[]): string =>
@@ -39,8 +57,12 @@ const namesOf = (services: readonly Service[]): string =>
 
 const nounOf = ({ length }: readonly Service[]): string => (length === 1 ? "service" : "services");
 
-/** Refuses to remove an object that services use or may roll back to, and names those services. */
-export function checkUnused(noun: Noun, name: string, { now, rollback }: Users): void {
+/** Removes a secret or config, unless services use it or may roll back to it. The error names those services. */
+export function removeUnused(noun: Noun, tx: Transaction, ref: string): void {
+  const object = tx.view[noun].resolve(ref);
+  const name = nameOf(object);
+  const idsOf = noun === "secret" ? secretIds : configIds;
+  const { now, rollback } = usersOf(tx.view, (task) => idsOf(task).includes(object.id));
   const users = [...now, ...rollback];
   if (now.length > 0)
     throw invalid(
@@ -51,4 +73,5 @@ export function checkUnused(noun: Noun, name: string, { now, rollback }: Users):
       `${noun} '${name}' is kept for a rollback of the following ${nounOf(rollback)}, until the update there ` +
         `has completed: ${namesOf(rollback)}. "docker service inspect --pretty" shows how far it is`,
     );
+  tx.remove(noun, object);
 }

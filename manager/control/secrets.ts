@@ -1,13 +1,11 @@
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
 import type { Secret } from "../../proto/generated.ts";
-import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
+import { checkVersion, readView, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
-import { checkUnused, nameTaken, relabel } from "./secret-config-rules.ts";
-import { usersOf } from "./service-update.ts";
+import { createNamed, relabel, removeUnused } from "./secret-config-rules.ts";
 import { redactSecret } from "./redact.ts";
 import { checkSecret } from "./validate/secret-config.ts";
-import { secretIds } from "../../model/workload.ts";
 
 const getSecret: Rpc<"getSecret"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
@@ -22,13 +20,8 @@ const listSecrets: Rpc<"listSecrets"> = async (modules, request, call) => {
 
 const createSecret: Rpc<"createSecret"> = async ({ store, random }, request, call) => {
   const spec = checkSecret(request.spec);
-  const name = spec.annotations?.name ?? "";
-  const written = make("Secret", { id: newId(random), spec });
-  await store.update((tx) => {
-    if (tx.view.secret.named(name).size > 0) throw nameTaken("secret", name);
-    tx.create("secret", written);
-  }, call);
-  return { secret: redactSecret(store.view.secret.get(written.id) ?? written) };
+  const secret = make("Secret", { id: newId(random), spec });
+  return { secret: redactSecret(await createNamed("secret", store, secret, call)) };
 };
 
 const updateSecret: Rpc<"updateSecret"> = async ({ store }, request, call) => {
@@ -45,20 +38,9 @@ const updateSecret: Rpc<"updateSecret"> = async ({ store }, request, call) => {
 };
 
 const removeSecret: Rpc<"removeSecret"> = async ({ store }, request, call) => {
-  await store.update((tx) => {
-    const secret = tx.view.secret.resolve(request.ref);
-    const name = secret.spec?.annotations?.name ?? "";
-    checkUnused(
-      "secret",
-      name,
-      usersOf(tx.view, (task) => secretIds(task).includes(secret.id)),
-    );
-    tx.remove("secret", secret);
-  }, call);
+  await store.update((tx) => removeUnused("secret", tx, request.ref), call);
   return {};
 };
 
 /** The calls on secrets. A secret's data is sent to tasks only, never back to a client. */
-export function secretApi(modules: ControlModules) {
-  return bindCalls(modules, { getSecret, listSecrets, createSecret, updateSecret, removeSecret });
-}
+export const secretCalls = { getSecret, listSecrets, createSecret, updateSecret, removeSecret };

@@ -1,5 +1,5 @@
 import { depthFirst } from "../../lib/depth-first.ts";
-import { noSuchObject } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, noSuchObject } from "../../lib/errors.ts";
 import {
   PublishMode,
   type ConfigReference,
@@ -18,7 +18,6 @@ import { checkOwnPorts } from "./own-ports.ts";
 import { checkRestrictedPorts } from "./restricted-ports.ts";
 import { behindProxy, checkSites } from "./service-sites.ts";
 import { checkSize } from "./size-limits.ts";
-import { forbidden, invalid } from "./validate/check.ts";
 import { PREDEFINED_LABEL } from "./validate/network.ts";
 import { allOf } from "../../model/workload.ts";
 import { effectiveContainers } from "../../model/containers.ts";
@@ -106,7 +105,7 @@ export function references(task: TaskSpec | null): {
   return { secrets: allOf(task, "secrets"), configs: allOf(task, "configs") };
 }
 
-function notFound(noun: string, names: readonly string[]): void {
+export function notFound(noun: string, names: readonly string[]): void {
   if (names.length === 0) return;
   const plural = names.length > 1 ? "s" : "";
   throw invalid(`${noun}${plural} not found: ${names.join(", ")}`);
@@ -190,7 +189,7 @@ export function checkReferences(
   checkPorts(view, resolved, selfId);
   checkRestrictedPorts(view, resolved, selfId);
   if (usesIngress(resolved.endpoint) && !ingressOf(view.network.all()))
-    throw forbidden("service needs ingress network, but no ingress network is present");
+    throw failedPrecondition("service needs ingress network, but no ingress network is present");
   checkSecretsAndConfigs(view, resolved);
   checkSecretValues(view, resolved);
   checkNoCycle(view, resolved);

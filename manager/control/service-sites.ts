@@ -1,5 +1,5 @@
 /** Admits the sites of a service. The store checks the claims again when it applies the change. */
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { parseSite, siteText } from "../../contract/options/sites.ts";
 import { shellWord } from "../../lib/words.ts";
 import { ownerOf } from "../../model/owner.ts";
@@ -9,7 +9,7 @@ import { EndpointSpecMode, type Service, type ServiceSpec } from "../../proto/ge
 import { ownCertificate } from "../store/own-certificate.ts";
 import { NAMES_MAX, proxyOf } from "../store/site-lookup.ts";
 import type { StoreView } from "../store/tables.ts";
-import { duplicate, forbidden, invalid } from "./validate/check.ts";
+import { duplicate } from "./validate/check.ts";
 
 const SITES_MAX = 50;
 
@@ -17,7 +17,9 @@ const SITES_MAX = 50;
 export function behindProxy(view: StoreView, spec: ServiceSpec): ServiceSpec {
   const proxy = proxyOf(view);
   if (spec.https?.sites.length && !proxy)
-    throw forbidden("skep.https needs the swarm's proxy. Next, as an admin: swarm proxy enable");
+    throw failedPrecondition(
+      "skep.https needs the swarm's proxy. Next, as an admin: swarm proxy enable",
+    );
   return withSiteParts(spec, proxy?.networkId ?? "");
 }
 
@@ -53,13 +55,13 @@ function checkClaims(view: StoreView, spec: ServiceSpec, selfId: string): void {
       );
   const foreign = foreignSite({ id: selfId, spec }, holdersOf);
   if (foreign)
-    throw forbidden(
+    throw failedPrecondition(
       `the name ${foreign.name} has another owner, and all its paths must have the same. An admin sees it in swarm proxy ls`,
     );
   for (const site of sitesOf(spec)) {
     const other = holdersOf(site.name).find((one) => one.id !== selfId && hasSite(one.spec, site));
     if (other)
-      throw forbidden(
+      throw failedPrecondition(
         `service ${other.spec?.annotations?.name} is served at ${site.name}${site.path} already`,
       );
   }
@@ -83,6 +85,6 @@ export function checkSites(view: StoreView, spec: ServiceSpec, selfId: string): 
   checkClaims(view, spec, selfId);
   const others = [...view.service.all()].filter(({ id }) => id !== selfId);
   const all = [...sites, ...others.flatMap((one) => sitesOf(one.spec))];
-  if (all.length > NAMES_MAX) throw forbidden(`a swarm has ${NAMES_MAX} sites at most`);
+  if (all.length > NAMES_MAX) throw failedPrecondition(`a swarm has ${NAMES_MAX} sites at most`);
   ownCertificate(view, spec);
 }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { awaitsSteps } from "../../model/pre-start.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -17,7 +17,6 @@ import type { StoreView } from "../store/tables.ts";
 import { asksTheSame, upToDate } from "../../model/up-to-date.ts";
 import { withoutNewEmptySections } from "../../model/empty-sections.ts";
 import { withUserScale } from "./user-scale.ts";
-import { forbidden } from "./validate/check.ts";
 import { isJob, registryAuthOf, withRegistryAuth } from "../../model/workload.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { ownerOf, withLabel } from "../../model/owner.ts";
@@ -54,7 +53,7 @@ function nextJobStatus(service: Service, spec: ServiceSpec, nowMs: number): JobS
 /** Refuses to change the name or the mode of a service. */
 function checkIdentity(service: Service, spec: ServiceSpec): void {
   if (service.stepOf !== "")
-    throw forbidden(
+    throw failedPrecondition(
       `this job runs an init step of service ${service.stepOf}: update that service, or remove the job to cancel the step`,
     );
   if (service.spec?.annotations?.name !== spec.annotations?.name)
@@ -71,7 +70,8 @@ function carryRegistryAuth(spec: ServiceSpec, from: ServiceSpec | null): Service
 }
 
 function noPreviousSpec(service: Service): SwarmError {
-  return forbidden(`service ${service.id} does not have a previous spec`, "no-previous-spec");
+  const details = { reason: "no-previous-spec" } as const;
+  return failedPrecondition(`service ${service.id} does not have a previous spec`, { details });
 }
 
 export interface ServiceUpdateOptions {

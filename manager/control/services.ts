@@ -1,4 +1,4 @@
-import { isSwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { Limit } from "../../lib/limit.ts";
 import { readTraceparent } from "../../lib/tracer.ts";
@@ -9,8 +9,6 @@ import {
   UpdateServiceRequestRollback,
   UpdateStatusState,
   type ControlApi,
-  type ListServiceStatusesRequest,
-  type ListServiceStatusesResponse,
   type Service,
   type ServiceSpec,
   type UpdateServiceRequest,
@@ -43,7 +41,6 @@ import { checkImported } from "./validate/imported.ts";
 import { checkService } from "./validate/service.ts";
 import { splitOwnerWarnings, withDataAccess } from "./data-access.ts";
 import { proxyOf } from "../store/site-lookup.ts";
-import { forbidden } from "./validate/check.ts";
 
 const getService: Rpc<"getService"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
@@ -189,20 +186,13 @@ const removeService: Rpc<"removeService"> = async ({ store }, request, call) => 
   await store.update((tx) => {
     const service = tx.view.service.resolve(request.ref);
     if (service.id === proxyOf(tx.view)?.serviceId)
-      throw forbidden("this service is the swarm's proxy. Next: swarm proxy disable");
+      throw failedPrecondition("this service is the swarm's proxy. Next: swarm proxy disable");
     const stepJob = tx.view.service.get(service.preStart?.jobId ?? "");
     tx.remove("service", service);
     if (stepJob) tx.remove("service", stepJob);
   }, call);
   return {};
 };
-
-function listStatuses(
-  { store }: ControlModules,
-  { serviceIds }: ListServiceStatusesRequest,
-): ListServiceStatusesResponse {
-  return { statuses: countTasks(store.view, serviceIds) };
-}
 
 export function serviceApi(modules: ControlModules) {
   // Concurrent changes under one quota conflict, and `store.update` repeats each only a few times.
@@ -220,6 +210,8 @@ export function serviceApi(modules: ControlModules) {
       inTurn(request.spec, call, () => createService(modules, request, call)),
     updateService: (request, call) =>
       inTurn(request.spec, call, () => updateService(modules, request, call)),
-    listServiceStatuses: async (request) => listStatuses(modules, request),
+    listServiceStatuses: async ({ serviceIds }) => ({
+      statuses: countTasks(modules.store.view, serviceIds),
+    }),
   } satisfies Partial<ControlApi>;
 }

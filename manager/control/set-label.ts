@@ -1,9 +1,9 @@
+import { invalid } from "../../lib/errors.ts";
 import { labelOf, withLabel } from "../../model/owner.ts";
 import type { ControlApi, SetLabelRequest } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ControlModules } from "./context.ts";
 import { withRevisionLabel } from "./revisions.ts";
-import { invalid } from "./validate/check.ts";
 import { PREDEFINED_LABEL } from "./validate/network.ts";
 import { giveVolumes, withTeam } from "./data-access.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";

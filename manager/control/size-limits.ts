@@ -1,7 +1,7 @@
 /** The leader holds every task in memory, so their number is limited before any is created. */
+import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import type { ServiceSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { forbidden, invalid } from "./validate/check.ts";
 
 /** Maximum number of replicas of a service, and of completions of a job. */
 export const REPLICAS_MAX = 200_000;
@@ -22,7 +22,7 @@ function tasksOf(spec: ServiceSpec | null, nodes: number): number {
  */
 export function checkSize(view: StoreView, spec: ServiceSpec, before: ServiceSpec | null): void {
   if (!before && view.service.size >= SERVICES_MAX)
-    throw forbidden(
+    throw failedPrecondition(
       `a swarm can have at most ${SERVICES_MAX} services: remove some with "swarm service rm"`,
     );
   const nodes = view.node.size;
@@ -34,7 +34,7 @@ export function checkSize(view: StoreView, spec: ServiceSpec, before: ServiceSpe
   let total = added;
   for (const service of view.service.all()) total += tasksOf(service.spec, nodes);
   if (total > TASKS_MAX)
-    throw forbidden(
+    throw failedPrecondition(
       `the services would have ${total} tasks, and a swarm can have at most ${TASKS_MAX}: scale down or remove ` +
         'others (see "swarm service ls")',
     );

@@ -1,5 +1,5 @@
 import { timeAsId } from "../../lib/timeline.ts";
-import type { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, type SwarmError } from "../../lib/errors.ts";
 import { isWaiting, progressText } from "../../model/release.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -10,7 +10,6 @@ import {
   type Service,
   type UpdateStatus,
 } from "../../proto/generated.ts";
-import { forbidden, invalid } from "./validate/check.ts";
 
 const { UPDATING, PAUSED, ROLLBACK_STARTED, ROLLBACK_PAUSED } = UpdateStatusState;
 
@@ -58,7 +57,7 @@ export function steered(
 }
 
 function refusal({ spec, id }: Service, text: string): SwarmError {
-  return forbidden(`service ${spec?.annotations?.name ?? id} ${text}`);
+  return failedPrecondition(`service ${spec?.annotations?.name ?? id} ${text}`);
 }
 
 /**

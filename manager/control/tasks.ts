@@ -1,7 +1,7 @@
 import { storageOf } from "../../model/task-storage.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
-import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
+import { readView, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { redactTask } from "./redact.ts";
 
@@ -29,12 +29,8 @@ const listTasks: Rpc<"listTasks"> = async (modules, request, call) => {
 
 /** Removes a task immediately, in any state. Its service replaces it if it should still run. */
 const removeTask: Rpc<"removeTask"> = async ({ store }, request, call) => {
-  await store.update((tx) => {
-    tx.remove("task", tx.view.task.resolve(request.ref));
-  }, call);
+  await store.update((tx) => tx.remove("task", tx.view.task.resolve(request.ref)), call);
   return {};
 };
 
-export function taskApi(modules: ControlModules) {
-  return bindCalls(modules, { getTask, listTasks, removeTask });
-}
+export const taskCalls = { getTask, listTasks, removeTask };

@@ -1,6 +1,6 @@
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { QUOTA_RESOURCES } from "../../contract/api/quotas.ts";
-import { SwarmError, invalid } from "../../lib/errors.ts";
+import { failedPrecondition, SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { isSiteName } from "../../contract/options/sites.ts";
 import { ownerOf } from "../../model/owner.ts";
@@ -53,7 +53,7 @@ function removeTeam(tx: Transaction, name: string): void {
   if (owned.length > 0) {
     const more = owned.length > NAMED_MAX ? ` and ${owned.length - NAMED_MAX} more` : "";
     const text = `team ${name} still owns ${owned.slice(0, NAMED_MAX).join(", ")}${more}: remove them first`;
-    throw new SwarmError("failed-precondition", text);
+    throw failedPrecondition(text);
   }
   for (const one of view.roleBinding.all())
     if (one.teamId === team.id) tx.remove("roleBinding", one);

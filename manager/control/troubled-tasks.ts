@@ -1,6 +1,8 @@
 import type { Clock } from "../../lib/clock.ts";
 import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
 import { inSlices } from "../../lib/in-slices.ts";
+import { addTo } from "../../lib/multimap.ts";
+import { type SlotId, slotIdOf } from "../../model/stop-rule.ts";
 import { leftDirectoriesOf, leftVolumesOf } from "../../model/task-storage.ts";
 import {
   hasEnded,
@@ -49,15 +51,12 @@ export async function maybeTroubled(
   view: () => StoreView,
   clock: Pick<Clock, "turn">,
 ): Promise<(task: Task) => boolean> {
-  const slotOf = ({ slot, nodeId }: Task): number | string => slot || nodeId;
-  const byService = new Map<string, Set<number | string>>();
+  const byService = new Map<string, Set<SlotId>>();
   const visit = (task: Task): void => {
-    if (causeOf([task], view()) === undefined) return;
-    const slots = byService.get(task.serviceId) ?? new Set();
-    byService.set(task.serviceId, slots.add(slotOf(task)));
+    if (causeOf([task], view()) !== undefined) addTo(byService, task.serviceId, slotIdOf(task));
   };
   await inSlices([...view().task.all()], visit, clock, new AbortController().signal);
-  return (task) => byService.get(task.serviceId)?.has(slotOf(task)) ?? false;
+  return (task) => byService.get(task.serviceId)?.has(slotIdOf(task)) ?? false;
 }
 
 /** A predicate for tasks whose slot needs attention. Per listing, it accepts a limited number of slots per service. */

@@ -1,6 +1,6 @@
+import { invalid } from "../../lib/errors.ts";
 import { replicasOf } from "../../model/scale.ts";
 import type { Autoscale, Service, ServiceSpec } from "../../proto/generated.ts";
-import { invalid } from "./validate/check.ts";
 
 /** Zero replicas are always allowed: that is how users stop a service. */
 function within({ replicasMin, replicasMax }: Autoscale, replicas: number): number {

@@ -1,4 +1,5 @@
 /** Adds the records of local volumes to a scheduling forecast. */
+import { addTo } from "../../lib/multimap.ts";
 import { storageAt } from "../../model/bind-sources.ts";
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
 import {
@@ -73,14 +74,13 @@ export function dataOn(
   const found = new Map<string, Set<string>>();
   for (const task of [...nodeIds].flatMap((id) => [...view.task.by("node", id)])) {
     if (task.slot === 0 || !isWanted(task) || !hasStarted(task)) continue;
-    for (const path of storageAt(task, lookup).directories)
-      found.set(task.serviceId, (found.get(task.serviceId) ?? new Set<string>()).add(path));
+    for (const path of storageAt(task, lookup).directories) addTo(found, task.serviceId, path);
   }
   for (const copy of [...nodeIds].flatMap((id) => [...view.volumeCopy.by("node", id)])) {
     if (isOutdated(copy) || !holdsData(copy)) continue;
     for (const { service, hasLeft } of liveClaims(copy, lookup)) {
       const id = lookup.service(service)?.id;
-      if (id && !hasLeft) found.set(id, (found.get(id) ?? new Set<string>()).add(copy.name));
+      if (id && !hasLeft) addTo(found, id, copy.name);
     }
   }
   return found;

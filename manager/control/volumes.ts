@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
 import type { Volume, VolumeSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
+import { checkVersion, readView, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
-import { forbidden, invalid } from "./validate/check.ts";
+import { notFound } from "./service-references.ts";
 import { checkVolume } from "./validate/volume.ts";
 
 const getVolume: Rpc<"getVolume"> = async (modules, request, call) => {
@@ -22,9 +22,7 @@ const listVolumes: Rpc<"listVolumes"> = async (modules, request, call) => {
 
 function checkSecrets(view: StoreView, spec: VolumeSpec): void {
   const missing = spec.secrets.map(({ secret }) => secret).filter((id) => !view.secret.get(id));
-  if (missing.length === 0) return;
-  const plural = missing.length > 1 ? "s" : "";
-  throw invalid(`secret${plural} not found: ${missing.join(", ")}`);
+  notFound("secret", missing);
 }
 
 const createVolume: Rpc<"createVolume"> = async ({ store, random }, request, call) => {
@@ -71,13 +69,11 @@ const removeVolume: Rpc<"removeVolume"> = async ({ store }, { ref, force }, call
   await store.update((tx) => {
     const volume = tx.view.volume.resolve(ref);
     if (force) tx.remove("volume", volume);
-    else if (volume.publishStatus.length > 0) throw forbidden("volume is still in use");
+    else if (volume.publishStatus.length > 0) throw failedPrecondition("volume is still in use");
     else if (!volume.volumeInfo && !volume.maybeMade) tx.remove("volume", volume);
     else if (!volume.pendingDelete) tx.update("volume", { ...volume, pendingDelete: true });
   }, call);
   return {};
 };
 
-export function volumeApi(modules: ControlModules) {
-  return bindCalls(modules, { getVolume, listVolumes, createVolume, updateVolume, removeVolume });
-}
+export const volumeCalls = { getVolume, listVolumes, createVolume, updateVolume, removeVolume };

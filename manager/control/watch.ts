@@ -1,3 +1,4 @@
+import { invalid } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { Call } from "../../proto/call.ts";
 import type { StoreObject, WatchEvent, WatchMessage, WatchRequest } from "../../proto/generated.ts";
@@ -5,7 +6,7 @@ import { KINDS, type Kind, type Objects } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreEvent } from "../store/tables.ts";
 import { toStoreObject } from "../store/transaction.ts";
-import { bindCalls, type ControlModules } from "./context.ts";
+import type { ControlModules } from "./context.ts";
 import { matcher } from "./filter.ts";
 import { withManagerStatus } from "./manager-status.ts";
 import {
@@ -19,7 +20,6 @@ import {
   redactTask,
   redactAccessToken,
 } from "./redact.ts";
-import { invalid } from "./validate/check.ts";
 
 type Selects = (event: StoreEvent) => boolean;
 
@@ -78,7 +78,7 @@ function toEvent(modules: ControlModules, event: StoreEvent, old: boolean): Watc
  * @throws SwarmError `invalid`; `lagged` when the version to resume from is too old, or the
  *   watcher reads too slowly
  */
-async function* watch(
+export async function* watch(
   modules: ControlModules,
   request: WatchRequest,
   call: Call,
@@ -96,8 +96,4 @@ async function* watch(
       events: chosen.map((event) => toEvent(modules, event, request.includeOldObject)),
     });
   }
-}
-
-export function watchApi(modules: ControlModules) {
-  return bindCalls(modules, { watch });
 }

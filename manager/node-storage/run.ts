@@ -1,6 +1,6 @@
 /** `swarm run`: one task created from a service's spec, which lives as long as its client is connected. */
 import { deadline } from "../../lib/deadline.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { plainEndpoint } from "../../model/endpoint.ts";
 import { hasEnded, stateOf } from "../../model/task-state.ts";
@@ -53,10 +53,7 @@ function workloadFor(task: TaskSpec, { exec, replacesEntrypoint }: RunAsk): Task
     return { ...task, process: { ...own, ...changed, mounts: withoutVolumes(own.mounts) } };
   }
   if (task.runtime !== "container")
-    throw new SwarmError(
-      "failed-precondition",
-      "the service runs neither containers nor processes",
-    );
+    throw failedPrecondition("the service runs neither containers nor processes");
   const { container: own } = task;
   const container = {
     ...detached(own),
@@ -123,7 +120,7 @@ export function untilTask(
     const [task] = view.task.by("service", view.service.resolve(serviceId).id);
     if (!task || !hasEnded(task)) return task && stateOf(task) >= state ? task : undefined;
     const why = task.status?.err || task.status?.message;
-    throw new SwarmError("failed-precondition", `the task could not be started: ${why}`);
+    throw failedPrecondition(`the task could not be started: ${why}`);
   };
   return untilStored(store, look, signal);
 }
@@ -140,7 +137,7 @@ export async function untilPlaced(
   } catch (error) {
     if (signal.aborted || !limit.signal.aborted) throw error;
     const [task] = modules.store.view.task.by("service", serviceId);
-    throw new SwarmError("failed-precondition", `no node can run the task: ${task?.status?.err}`);
+    throw failedPrecondition(`no node can run the task: ${task?.status?.err}`);
   }
 }
 

@@ -1,3 +1,4 @@
+import { invalid } from "../../../lib/errors.ts";
 import { briefDuration } from "../../../lib/units.ts";
 import {
   ClientPolicyExternalPolicy,
@@ -5,7 +6,6 @@ import {
   PublishMode,
   type ServiceSpec,
 } from "../../../proto/generated.ts";
-import { invalid } from "./check.ts";
 import { checkMetricUrl } from "./metric-url.ts";
 
 /** Limited because the leader keeps the load history of the whole cool-down in memory. */

@@ -1,12 +1,4 @@
-import { invalid, SwarmError, type ErrorReason } from "../../../lib/errors.ts";
-
-// The validators import their two errors from here.
-export { invalid };
-
-/** The error for a request that the cluster's current state does not allow; HTTP 400. */
-export function forbidden(message: string, reason?: ErrorReason): SwarmError {
-  return new SwarmError("failed-precondition", message, { details: reason ? { reason } : {} });
-}
+import { invalid } from "../../../lib/errors.ts";
 
 /** Refuses a number that is not in `values`, an enum of the wire format. */
 export function checkEnum(

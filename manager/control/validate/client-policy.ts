@@ -1,3 +1,4 @@
+import { invalid } from "../../../lib/errors.ts";
 import {
   ClientPolicyExternalPolicy,
   ClientPolicyProxyProtocol,
@@ -9,7 +10,7 @@ import {
   type EndpointSpec,
 } from "../../../proto/generated.ts";
 import { portName } from "../../../proto/port-name.ts";
-import { checkEnum, invalid } from "./check.ts";
+import { checkEnum } from "./check.ts";
 
 /**
  * Checks the policy for routing clients to the service's tasks.

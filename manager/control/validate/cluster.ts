@@ -1,3 +1,4 @@
+import { invalid } from "../../../lib/errors.ts";
 import { formatDuration } from "../../../lib/units.ts";
 import {
   PlacementStrategy,
@@ -6,7 +7,7 @@ import {
   type ClusterSpec,
   type RaftConfig,
 } from "../../../proto/generated.ts";
-import { checkEnum, invalid } from "./check.ts";
+import { checkEnum } from "./check.ts";
 import { checkGrace } from "./grace.ts";
 import { checkNumbers } from "./numbers.ts";
 import { CLUSTER_NAME, CLUSTER_NAME_REFUSAL } from "../../../model/cluster-name.ts";

@@ -1,3 +1,4 @@
+import { invalid } from "../../../lib/errors.ts";
 import {
   type ContainerSpec,
   type OptionalInt64,
@@ -12,7 +13,7 @@ import {
   type Driver,
 } from "../../../proto/generated.ts";
 import { HOST_NAMESPACES, wrongDeviceRule } from "../../../contract/api/host-access.ts";
-import { duplicate, invalid, checkEnum } from "./check.ts";
+import { duplicate, checkEnum } from "./check.ts";
 import { checkTemplate } from "./template.ts";
 import { ULIMIT_NAMES } from "../../../model/ulimits.ts";
 import type { Workload } from "../../../model/workload.ts";

@@ -1,7 +1,7 @@
 /** Limits for the parts of a spec that the leader processes once per task or node (docs/api.md#limits). */
+import { invalid } from "../../../lib/errors.ts";
 import { workloadOf, allOf } from "../../../model/workload.ts";
 import type { ServiceSpec } from "../../../proto/generated.ts";
-import { invalid } from "./check.ts";
 import { containersOf } from "../../../model/containers.ts";
 
 /** Maximum number of entries in each such list. */

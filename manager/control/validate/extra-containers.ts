@@ -1,5 +1,5 @@
 import { MAIN_CONTAINER } from "../../../contract/api/extra-containers.ts";
-import { isSwarmError } from "../../../lib/errors.ts";
+import { invalid, isSwarmError } from "../../../lib/errors.ts";
 import { extrasOf, stepContainer } from "../../../model/containers.ts";
 import { serviceSteps } from "../../../model/pre-start.ts";
 import { isLocalMount } from "../../../model/task-storage.ts";
@@ -12,7 +12,7 @@ import type {
   TaskSpec,
   ServiceSpec,
 } from "../../../proto/generated.ts";
-import { duplicate, invalid } from "./check.ts";
+import { duplicate } from "./check.ts";
 import { checkContainer, checkSecretEnv } from "./container.ts";
 import { checkRequirements, checkSwap } from "./resources.ts";
 

@@ -1,7 +1,7 @@
 import { DEFAULTS } from "../../../contract/defaults.ts";
+import { invalid } from "../../../lib/errors.ts";
 import { formatDuration, NS_PER_MS } from "../../../lib/units.ts";
 import type { Grace } from "../../../proto/generated.ts";
-import { invalid } from "./check.ts";
 
 const GRACE_NS_MIN = DEFAULTS.statelessGraceMs * NS_PER_MS;
 

@@ -1,6 +1,7 @@
+import { invalid } from "../../../lib/errors.ts";
 import { NodeAvailability, NodeRole, type JoinTokenSpec } from "../../../proto/generated.ts";
 import { blockOf } from "../../../lib/subnet.ts";
-import { checkEnum, invalid } from "./check.ts";
+import { checkEnum } from "./check.ts";
 import { checkFileName } from "./names.ts";
 
 /** Maximum number of labels that a token gives its nodes. */

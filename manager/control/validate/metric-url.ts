@@ -1,4 +1,4 @@
-import { invalid } from "./check.ts";
+import { invalid } from "../../../lib/errors.ts";
 
 const URL_CHARS_MAX = 2_048;
 

@@ -1,6 +1,6 @@
+import { invalid } from "../../../lib/errors.ts";
 import { UpdateConfigOrder, type ServiceSpec } from "../../../proto/generated.ts";
 import { isJob } from "../../../model/workload.ts";
-import { invalid } from "./check.ts";
 
 /** Refuses a limit that the service could not keep, or under which it could never be updated. */
 export function checkMinAvailable(spec: ServiceSpec): void {

@@ -1,6 +1,6 @@
 import { wrongDnsName, wrongFileName } from "../../../contract/api/object-rules.ts";
+import { invalid } from "../../../lib/errors.ts";
 import type { Annotations } from "../../../proto/generated.ts";
-import { invalid } from "./check.ts";
 
 /**
  * Returns the annotations of an object that must have a name.

@@ -1,10 +1,11 @@
+import { invalid } from "../../../lib/errors.ts";
 import {
   NodeAvailability,
   NodeMembership,
   NodeRole,
   type NodeSpec,
 } from "../../../proto/generated.ts";
-import { checkEnum, invalid } from "./check.ts";
+import { checkEnum } from "./check.ts";
 
 /** Checks the spec of a node. Its name is free text. */
 export function checkNode(spec: NodeSpec | null): NodeSpec {

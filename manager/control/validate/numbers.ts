@@ -1,5 +1,5 @@
+import { invalid } from "../../../lib/errors.ts";
 import { INT64_MAX } from "../../../lib/int64.ts";
-import { invalid } from "./check.ts";
 
 /** Fields in which a negative number is valid, for example as "unlimited" or "none". */
 const SIGNED: readonly string[] = [

@@ -1,6 +1,6 @@
+import { invalid } from "../../../lib/errors.ts";
 import { isBoundToData } from "../../../model/priority.ts";
 import type { ServiceSpec } from "../../../proto/generated.ts";
-import { invalid } from "./check.ts";
 
 /** Refuses `skep.priority` and `skep.preemptible` where they could have no effect. */
 export function checkPriority({ priority, preemptible, mode, task }: ServiceSpec): void {

@@ -1,8 +1,8 @@
 import { parseProbeHeaders, parseProbeTarget } from "../../../contract/options/probe.ts";
+import { invalid } from "../../../lib/errors.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { isJob } from "../../../model/workload.ts";
 import type { ServiceSpec } from "../../../proto/generated.ts";
-import { invalid } from "./check.ts";
 
 /** Limits the work that one task can cause on its node. */
 const INTERVAL_MIN_MS = 1_000;

@@ -1,3 +1,4 @@
+import { invalid } from "../../../lib/errors.ts";
 import { splitWords } from "../../../lib/words.ts";
 import {
   MetricGateComparison,
@@ -7,7 +8,7 @@ import {
   type ReleaseStep,
   type UpdateConfig,
 } from "../../../proto/generated.ts";
-import { checkEnum, invalid } from "./check.ts";
+import { checkEnum } from "./check.ts";
 import { checkMetricUrl } from "./metric-url.ts";
 
 const STEPS_MAX = 50;

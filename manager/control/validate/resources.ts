@@ -1,5 +1,5 @@
+import { invalid } from "../../../lib/errors.ts";
 import type { ResourceRequirements, Resources } from "../../../proto/generated.ts";
-import { invalid } from "./check.ts";
 
 /** The smallest share of a CPU that the kernel accepts. */
 const NANO_CPUS_MIN = 1e6;

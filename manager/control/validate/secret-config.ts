@@ -1,6 +1,6 @@
 import { BYTES_LIMITS } from "../../../contract/api/object-rules.ts";
+import { invalid } from "../../../lib/errors.ts";
 import type { ConfigSpec, Driver, SecretSpec } from "../../../proto/generated.ts";
-import { invalid } from "./check.ts";
 import { checkFileName } from "./names.ts";
 
 function checkTemplating(templating: Driver | null): void {

@@ -1,6 +1,6 @@
 import { refusalOfHostAddress } from "../../../lib/host-address.ts";
 import { PORT_MAX } from "../../../lib/host-port.ts";
-import { SwarmError } from "../../../lib/errors.ts";
+import { invalid, SwarmError } from "../../../lib/errors.ts";
 import { INT64_MAX } from "../../../lib/int64.ts";
 import {
   type GenericRuntimeSpec,
@@ -24,7 +24,7 @@ import {
   type ServiceDependency,
   type VolumeBackup,
 } from "../../../proto/generated.ts";
-import { invalid, checkEnum, duplicate } from "./check.ts";
+import { checkEnum, duplicate } from "./check.ts";
 import { checkAutoscale } from "./autoscale.ts";
 import { checkClientPolicy } from "./client-policy.ts";
 import { checkContainer, checkProcess, checkSecretEnv } from "./container.ts";

@@ -1,5 +1,5 @@
+import { invalid } from "../../../lib/errors.ts";
 import { splitTemplate, type Piece } from "../../../lib/template/lex.ts";
-import { invalid } from "./check.ts";
 
 /** The fields a template can use. Labels and nested calls are checked when it is expanded. */
 const FIELDS = new Set([

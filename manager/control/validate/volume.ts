@@ -1,10 +1,11 @@
+import { invalid } from "../../../lib/errors.ts";
 import {
   NodeAvailability,
   VolumeAccessModeScope,
   VolumeAccessModeSharing,
   type VolumeSpec,
 } from "../../../proto/generated.ts";
-import { checkEnum, invalid } from "./check.ts";
+import { checkEnum } from "./check.ts";
 import { requireName } from "./names.ts";
 import { checkNumbers } from "./numbers.ts";
 

@@ -1,5 +1,5 @@
+import { invalid } from "../../../lib/errors.ts";
 import { MountType, type Mount, type TaskSpec } from "../../../proto/generated.ts";
-import { invalid } from "./check.ts";
 import { allOf } from "../../../model/workload.ts";
 
 /** Drivers that keep the output on the node for `service logs`, as the process runtime does. */

@@ -1,5 +1,5 @@
 /** The command that runs in a task before its volume is backed up. */
-import { SwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition } from "../../../lib/errors.ts";
 import { isLocalMount } from "../../../model/task-storage.ts";
 import { stateOf } from "../../../model/task-state.ts";
 import { nodeScopeOf, volumeAt } from "../../../model/volume-mounts.ts";
@@ -35,8 +35,7 @@ export function taskForCommand(users: readonly Task[], own?: Replica): Task | un
   if (own)
     return running.find(({ serviceId, slot }) => serviceId === own.serviceId && slot === own.slot);
   if (new Set(running.map(({ serviceId }) => serviceId)).size <= 1) return running[0];
-  throw new SwarmError(
-    "failed-precondition",
+  throw failedPrecondition(
     `tasks of several services use the volume (${running.map(replicaName).join(", ")}), so it is not clear where the command should run. Run it with "swarm service exec", then back up without --exec`,
   );
 }
@@ -104,5 +103,5 @@ export async function runBackupCommand(
     : output.trim() || "it printed no error";
   const how = exit === undefined ? "was interrupted" : `ended with exit code ${exit}`;
   const text = `the command in ${replicaName(task)} ${how}, so no backup was made: ${reason}`;
-  throw new SwarmError("failed-precondition", text);
+  throw failedPrecondition(text);
 }
