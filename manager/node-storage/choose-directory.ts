@@ -7,7 +7,6 @@ import { hasEnded, hostnameOf, isWanted } from "../../model/task-state.ts";
 import { storageOf } from "../../model/task-storage.ts";
 import { holdsData } from "../../model/volume-copies.ts";
 import { slotCount } from "../../model/volume-location.ts";
-import { replicaOf } from "../../model/volume-mounts.ts";
 import { make } from "../../proto/codec.ts";
 import {
   BindSourceState,
@@ -19,18 +18,14 @@ import { decidedBy } from "../store/asker.ts";
 import { recordDirectory } from "../store/directory-record.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { isElsewhere, mustFit, setHolds, tasksOf } from "./choose.ts";
-import { LeaseSet, slotLease } from "./leases.ts";
+import { asTask, chosenName, haveStopped, mustFit, setHolds, tasksOf } from "./choose.ts";
+import { LeaseSet } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import type { ChosenReplica } from "./records/choice.ts";
-import { mustStayAvailable, replicaName, untilRunsAgain } from "./replicas.ts";
+import { leaseReplica, mustStayAvailable, untilMoved } from "./replicas.ts";
 import { untilStored } from "./until-stored.ts";
 
 const OCCASION = "the choice of a directory's node";
-
-function nameOf({ service, slot }: ChosenReplica): string {
-  return replicaName(replicaOf(service, slot));
-}
 
 /** How many replicas the service has, or had before it was scaled to 0. */
 function slotsOf(view: StoreView, service: Service): number {
@@ -94,15 +89,15 @@ function followersOf(
 
 /** A replica that runs elsewhere on a local volume would start without that. */
 function mustHaveVolumes(view: StoreView, replica: ChosenReplica, node: Node): void {
-  const copies = [...view.volumeCopy.by("replica", nameOf(replica))].filter(holdsData);
+  const copies = [...view.volumeCopy.by("replica", chosenName(replica))].filter(holdsData);
   const away = copies.find(
     ({ name, isBound, isRemote }) =>
       !isBound && !isRemote && !copies.some((one) => one.name === name && one.nodeId === node.id),
   );
   if (away)
     throw failedPrecondition(
-      `${nameOf(replica)} has to go with the directory, but its volume ${away.name} is on node ${away.hostname}. ` +
-        `Next: swarm service move ${nameOf(replica)} --to ${node.description?.hostname} --leave-data`,
+      `${chosenName(replica)} has to go with the directory, but its volume ${away.name} is on node ${away.hostname}. ` +
+        `Next: swarm service move ${chosenName(replica)} --to ${node.description?.hostname} --leave-data`,
     );
 }
 
@@ -155,7 +150,7 @@ export async function chooseDirectory(
   modules: DataModules,
   client: Client,
 ): Promise<void> {
-  const { store, leases, nodes } = modules;
+  const { store, nodes } = modules;
   const path = cleanPath(request.volume?.name ?? "");
   if (modules.team)
     throw new SwarmError("denied", "only an admin can choose a directory of a node");
@@ -172,7 +167,7 @@ export async function chooseDirectory(
   );
   if (stopping)
     throw failedPrecondition(
-      `${nameOf(stopping)} has not stopped yet, and its files may still change. If its node is gone: swarm node rm`,
+      `${chosenName(stopping)} has not stopped yet, and its files may still change. If its node is gone: swarm node rm`,
     );
   const signal = decidedBy(OCCASION, client.signal);
   for (const replica of replicas) mustHaveVolumes(store.view, replica, node);
@@ -199,26 +194,18 @@ export async function chooseDirectory(
     // If the command ends early, its leases end too, and the replicas start again where they were.
     using taken = new LeaseSet();
     for (const one of moving) {
-      taken.add(leases.take(slotLease(one.service.id, one.slot), nameOf(one)));
-      client.report({ step: "stop-replica", subject: nameOf(one) });
+      taken.add(leaseReplica(modules, asTask(one)));
+      client.report({ step: "stop-replica", subject: chosenName(one) });
     }
     await store.update((tx) => setHolds(tx, moving, undefined), signal);
-    const haveStopped = (view: StoreView): true | undefined =>
-      moving.every(
-        (one) => !isElsewhere(view, one, node.id) && !tasksOf(view, one).some(isWanted),
-      ) || undefined;
-    await untilStored(store, haveStopped, client.signal);
+    await untilStored(
+      store,
+      (view) => haveStopped(view, moving, node.id) || undefined,
+      client.signal,
+    );
     await store.update((tx) => setHolds(tx, moving, node.id), signal);
   }
-  for (const one of moving)
-    if (
-      await untilRunsAgain(
-        modules,
-        { task: replicaOf(one.service, one.slot), nodeId: node.id },
-        client,
-      )
-    )
-      client.report({ step: "moved", subject: nameOf(one), node: nodes.nameOf(node.id) });
+  await untilMoved(modules, moving.map(asTask), node.id, client);
   await store.update((tx) => forgetOthers(tx, path, replicas, node), signal);
   client.report({ step: "chosen-directory", subject: path, node: nodes.nameOf(node.id) });
 }

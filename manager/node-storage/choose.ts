@@ -17,19 +17,24 @@ import { decidedBy } from "../store/asker.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { putHolds } from "./holds.ts";
 import { leaseVolume } from "./incoming.ts";
-import { LeaseSet, slotLease } from "./leases.ts";
+import { LeaseSet } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { noteChoice, type Choice, type ChosenReplica, type Outcome } from "./records/choice.ts";
 import { CopyDraft, placeOf } from "./records/copy-draft.ts";
-import { mustStayAvailable, untilRunsAgain } from "./replicas.ts";
+import { leaseReplica, mustStayAvailable, replicaName, untilMoved } from "./replicas.ts";
 import { untilStored } from "./until-stored.ts";
 import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
 
 const OCCASION = "the choice of a volume's copy";
 
-function nameOf({ service, slot }: ChosenReplica): string {
-  return `${service.spec?.annotations?.name}.${slot}`;
+export function asTask({ service, slot }: ChosenReplica): Task {
+  return replicaOf(service, slot);
+}
+
+export function chosenName(replica: ChosenReplica): string {
+  return replicaName(asTask(replica));
 }
 
 export function tasksOf(view: StoreView, { service, slot }: ChosenReplica): readonly Task[] {
@@ -37,13 +42,24 @@ export function tasksOf(view: StoreView, { service, slot }: ChosenReplica): read
 }
 
 /** Whether the replica has a running or starting task on another node. A task on a down node does not stop. */
-export function isElsewhere(view: StoreView, replica: ChosenReplica, nodeId: string): boolean {
+function isElsewhere(view: StoreView, replica: ChosenReplica, nodeId: string): boolean {
   return tasksOf(view, replica).some((task) => {
     if (task.nodeId === nodeId || hasEnded(task)) return false;
     // The orchestrator rebinds a task that waits for its data.
     if (task.nodeId === "") return isWanted(task) && task.volumeNodeId === "" && !task.volumeWait;
     return isWanted(task) || !isLost(view.node.get(task.nodeId));
   });
+}
+
+/** Whether the holds of the replicas have taken effect. */
+export function haveStopped(
+  view: StoreView,
+  replicas: readonly ChosenReplica[],
+  nodeId: string,
+): boolean {
+  return replicas.every(
+    (one) => !isElsewhere(view, one, nodeId) && !tasksOf(view, one).some(isWanted),
+  );
 }
 
 function choiceOf(
@@ -85,7 +101,7 @@ export function mustFit({ store }: DataModules, replica: ChosenReplica, nodeId: 
   if (lacks.length === 0) return;
   const changes = lacks.map(({ change }) => change).join(", and ");
   throw failedPrecondition(
-    `${nameOf(replica)} cannot run on node ${node.description?.hostname}. First ${changes}`,
+    `${chosenName(replica)} cannot run on node ${node.description?.hostname}. First ${changes}`,
   );
 }
 
@@ -95,18 +111,12 @@ export function setHolds(
   replicas: readonly ChosenReplica[],
   nodeId: string | undefined,
 ): void {
-  for (const id of new Set(replicas.map(({ service }) => service.id))) {
-    const service = tx.view.service.resolve(id);
-    const own = replicas.filter((one) => one.service.id === id);
-    const holds = own.map((one) => ({
-      slot: one.slot,
-      nodeId: nodeId ?? tasksOf(tx.view, one).find(isWanted)?.nodeId ?? "",
-      isReleased: nodeId !== undefined,
-      isPinned: false,
-    }));
-    const others = service.holds.filter((hold) => !own.some(({ slot }) => slot === hold.slot));
-    tx.update("service", { ...service, holds: [...others, ...holds] });
-  }
+  const held = replicas.map((one) => ({
+    serviceId: tx.view.service.resolve(one.service.id).id,
+    slot: one.slot,
+    nodeId: nodeId ?? tasksOf(tx.view, one).find(isWanted)?.nodeId ?? "",
+  }));
+  putHolds(tx, held, nodeId === undefined ? "held" : "released");
 }
 
 /** {@link noteChoice}, if it concerns only what the caller owns. Its errors name replicas, so some checks come first. */
@@ -137,7 +147,9 @@ function commit(
   const outcome = ownChoice(choice, draft, modules);
   for (const replica of outcome.replicas) {
     if (isElsewhere(tx.view, replica, choice.nodeId))
-      throw failedPrecondition(`${nameOf(replica)} has just started on another node: try again`);
+      throw failedPrecondition(
+        `${chosenName(replica)} has just started on another node: try again`,
+      );
     // Clears the task's note that it has left its data.
     for (const task of tasksOf(tx.view, replica))
       if (task.nodeId === choice.nodeId && isWanted(task) && leftVolumesOf(task))
@@ -159,13 +171,13 @@ async function switchOver(
   modules: DataModules,
   client: Client,
 ): Promise<Outcome> {
-  const { store, records, leases } = modules;
+  const { store, records } = modules;
   const { signal } = client;
   const held = planned.replicas.filter((one) => isElsewhere(store.view, one, choice.nodeId));
   const job = held.find(({ service }) => service.spec?.mode !== "replicated");
   if (job)
     throw failedPrecondition(
-      `${nameOf(job)} is running on another copy: try again when it has ended`,
+      `${chosenName(job)} is running on another copy: try again when it has ended`,
     );
   mustStayAvailable(
     modules,
@@ -174,14 +186,12 @@ async function switchOver(
   using taken = new LeaseSet();
   for (const copy of [...planned.current, ...planned.others])
     taken.add(leaseVolume(modules, placeOf(copy)));
-  for (const one of held) taken.add(leases.take(slotLease(one.service.id, one.slot), nameOf(one)));
+  for (const one of held) taken.add(leaseReplica(modules, asTask(one)));
   for (const copy of planned.others.filter(isOutdated)) await records.lock(placeOf(copy), signal);
-  for (const one of held) client.report({ step: "stop-replica", subject: nameOf(one) });
+  for (const one of held) client.report({ step: "stop-replica", subject: chosenName(one) });
   await store.update((tx) => setHolds(tx, held, undefined), decidedBy(OCCASION, signal));
   const isSettled = (view: StoreView): true | undefined =>
-    (held.every(
-      (one) => !isElsewhere(view, one, choice.nodeId) && !tasksOf(view, one).some(isWanted),
-    ) &&
+    (haveStopped(view, held, choice.nodeId) &&
       planned.replicas.every((one) => tasksOf(view, one).every(isRecorded))) ||
     undefined;
   await untilStored(store, isSettled, signal);
@@ -215,9 +225,6 @@ export async function chooseVolume(
   for (const { name } of current) client.report({ step: "chosen", subject: name, node });
   for (const { name, hostname } of others.filter(isOutdated))
     client.report({ step: "superseded", subject: name, node: hostname });
-  for (const replica of starting.filter(({ service }) => service.spec?.mode === "replicated")) {
-    const task = replicaOf(replica.service, replica.slot);
-    if (await untilRunsAgain(modules, { task, nodeId }, client))
-      client.report({ step: "moved", subject: nameOf(replica), node });
-  }
+  const replicated = starting.filter(({ service }) => service.spec?.mode === "replicated");
+  await untilMoved(modules, replicated.map(asTask), nodeId, client);
 }

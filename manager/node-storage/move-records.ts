@@ -9,7 +9,7 @@ import { isRecorded } from "../../model/volume-use.ts";
 import { VolumeCopyState, type Task, type VolumeName } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { heldTasks, mustBeFree, nameOnTarget, type MovePlan } from "./move-plan.ts";
+import { mustBeFree, nameOnTarget, type MovePlan } from "./move-plan.ts";
 import { CopyDraft } from "./records/copy-draft.ts";
 import { handOver } from "./records/handover.ts";
 import { claimed, type Moment } from "./records/task-use.ts";
@@ -76,22 +76,6 @@ export function mustBeUntouched(view: StoreView, plan: MovePlan, known: readonly
     throw failedPrecondition(
       `${replicaName(late)} has started on the old copy during the move: try again`,
     );
-}
-
-/** Lets the replicas that are held start on the target. */
-export function releaseOnTarget(tx: Transaction, { group, target }: MovePlan): void {
-  const tasks = heldTasks(group);
-  for (const serviceId of new Set(tasks.map((task) => task.serviceId))) {
-    const service = tx.view.service.resolve(serviceId);
-    const isMoved = (slot: number): boolean =>
-      tasks.some((task) => task.serviceId === serviceId && task.slot === slot);
-    const holds = service.holds.map((hold) =>
-      isMoved(hold.slot) && !hold.isReleased
-        ? { slot: hold.slot, nodeId: target.id, isReleased: true, isPinned: false }
-        : hold,
-    );
-    tx.update("service", { ...service, holds });
-  }
 }
 
 /** Makes the target's copies the current ones, and notes that the replicas have left the volumes that were not copied. */

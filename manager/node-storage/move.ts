@@ -11,9 +11,10 @@ import type { LeftData, MoveWork } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { releaseOn } from "./holds.ts";
 import type { ImageCopies } from "./images.ts";
 import { discardIncoming, leaseVolume } from "./incoming.ts";
-import { LeaseSet, slotLease } from "./leases.ts";
+import { LeaseSet } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { VolumeTransfer } from "./move-copy.ts";
 import type { NodeContents } from "./move-group.ts";
@@ -29,13 +30,12 @@ import {
   handOverAll,
   markIncoming,
   mustBeUntouched,
-  releaseOnTarget,
   replacementOf,
   tasksOnSource,
 } from "./move-records.ts";
 import { groupNow, planMove } from "./move-survey.ts";
 import { hostnameOf } from "./node-calls.ts";
-import { hold, replicaName, untilRunsAgain } from "./replicas.ts";
+import { hold, leaseReplica, replicaName, untilRunsAgain } from "./replicas.ts";
 import { untilConfirmed } from "./records/until-confirmed.ts";
 import { untilStored } from "./until-stored.ts";
 import { imagesOf } from "../../model/containers.ts";
@@ -80,15 +80,14 @@ class ReplicaMove {
   /** Stops the replicas, completes and verifies the copies, and lets the replicas start on the target. */
   async switch(): Promise<MovePlan> {
     const [modules, client] = [this.#modules, this.#client];
-    const { store, records, leases, clock } = modules;
+    const { store, records, clock } = modules;
     for (const { from } of this.transfers) await records.lock(from, client.signal);
     await this.#untilJobsEnd();
     await records.refresh(this.#plan.target.id, client.signal);
     const plan = this.#planAgain();
     using taken = new LeaseSet();
     const tasks = heldTasks(plan.group);
-    for (const task of tasks)
-      taken.add(leases.take(slotLease(task.serviceId, task.slot), replicaName(task)));
+    for (const task of tasks) taken.add(leaseReplica(modules, task));
     for (const task of tasks) await hold(modules, task, client);
     const known = tasksOnSource(store.view, plan);
     for (const transfer of this.transfers) await transfer.complete();
@@ -102,7 +101,7 @@ class ReplicaMove {
     for (const transfer of this.transfers) await this.#commit(transfer, hasRecords);
     await this.#write((tx) => {
       check(tx.view);
-      releaseOnTarget(tx, plan);
+      releaseOn(tx, tasks, plan.target.id);
       if (hasRecords)
         handOverAll(tx, plan, { nowMs: clock.now(), newId: () => newId(modules.random) });
     });

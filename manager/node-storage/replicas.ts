@@ -15,6 +15,8 @@ import { ruleContextOf, type StoredRuleContext } from "../store/rule-context.ts"
 import { slotKey } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
+import { putHolds } from "./holds.ts";
+import { slotLease } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { untilStored } from "./until-stored.ts";
 
@@ -123,18 +125,21 @@ export function mustBeHoldable(modules: DataModules, task: Task): void {
   mustStayAvailable(modules, [now]);
 }
 
+/** Takes the lease on a replica, which covers its hold. Throws if another operation has it. */
+export function leaseReplica({ leases }: DataModules, replica: Task): Disposable {
+  return leases.take(slotLease(replica.serviceId, replica.slot), replicaName(replica));
+}
+
 /** Stops a replica, and resolves when its task has ended. The caller has the lease of its slot. */
 export async function hold(modules: DataModules, task: Task, client: Client): Promise<void> {
   const { store, nodes } = modules;
-  const { serviceId, slot, nodeId } = task;
+  const { nodeId } = task;
   if (modules.isForced) warnIfBelowMinimum(modules, [task], client);
   client.report({ step: "stop", subject: replicaName(task), node: nodes.nameOf(nodeId) });
   await store.update(
     (tx) => {
       mustBeHoldable(modules, task);
-      const service = tx.view.service.resolve(serviceId);
-      const holds = [...service.holds, { slot, nodeId, isReleased: false, isPinned: false }];
-      tx.update("service", { ...service, holds });
+      putHolds(tx, [task], "held");
     },
     decidedBy("a copy of volumes", client.signal),
     true,
@@ -149,27 +154,6 @@ export async function hold(modules: DataModules, task: Task, client: Client): Pr
     return undefined;
   };
   await untilStored(store, hasStopped, client.signal);
-}
-
-/** Lets a replica that is held start on `nodeId`, which has all its data. */
-export async function release(
-  { store }: DataModules,
-  { serviceId, slot }: Task,
-  nodeId: string,
-  signal: AbortSignal,
-): Promise<void> {
-  await store.update(
-    (tx) => {
-      const service = tx.view.service.resolve(serviceId);
-      const holds = service.holds.map((one) =>
-        one.slot === slot && !one.isReleased
-          ? { slot, nodeId, isReleased: true, isPinned: false }
-          : one,
-      );
-      tx.update("service", { ...service, holds });
-    },
-    decidedBy("a copy of volumes", signal),
-  );
 }
 
 export function tasksInSlot(view: StoreView, replica: Task): readonly Task[] {
@@ -205,4 +189,17 @@ export async function untilRunsAgain(
     return wanted.length > 0;
   };
   return await untilStored(store, runs, limit.signal);
+}
+
+/** {@link untilRunsAgain} for replicas that have changed to that node. Reports each one that runs. */
+export async function untilMoved(
+  modules: DataModules,
+  replicas: readonly Task[],
+  nodeId: string,
+  client: Client,
+): Promise<void> {
+  const node = modules.nodes.nameOf(nodeId);
+  for (const task of replicas)
+    if (await untilRunsAgain(modules, { task, nodeId }, client))
+      client.report({ step: "moved", subject: replicaName(task), node });
 }

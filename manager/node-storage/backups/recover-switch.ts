@@ -5,7 +5,6 @@ import { claimOf, namesCopy, replicaOfTask, withClaims } from "../../../model/vo
 import {
   TaskState,
   VolumeCopyState,
-  type SlotHold,
   type Task,
   type VolumeCopy,
 } from "../../../proto/generated.ts";
@@ -13,12 +12,13 @@ import { decidedBy } from "../../store/asker.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { putHolds, releaseHolds } from "../holds.ts";
 import type { PlacedVolume } from "../incoming.ts";
-import { LeaseSet, slotLease } from "../leases.ts";
+import { LeaseSet } from "../leases.ts";
 import type { Client, DataModules } from "../modules.ts";
 import { CopyDraft, placeOf } from "../records/copy-draft.ts";
 import { handOver } from "../records/handover.ts";
-import { replicaName, tasksInSlot, untilRunsAgain } from "../replicas.ts";
+import { leaseReplica, replicaName, tasksInSlot, untilMoved } from "../replicas.ts";
 import { untilStored } from "../until-stored.ts";
 import { isIn, mustBeLost, sourceOf, type Group } from "./recover-plan.ts";
 
@@ -28,30 +28,6 @@ const OCCASION = "a recovery of volumes";
 export interface Refilled {
   readonly copy: VolumeCopy;
   readonly to: PlacedVolume;
-}
-
-/** Changes the holds of each service of `replicas` in one write. */
-export function changeHolds(
-  tx: Transaction,
-  replicas: readonly Task[],
-  change: (holds: readonly SlotHold[], own: readonly Task[]) => readonly SlotHold[],
-): void {
-  for (const id of new Set(replicas.map(({ serviceId }) => serviceId))) {
-    const service = tx.view.service.get(id);
-    const own = replicas.filter(({ serviceId }) => serviceId === id);
-    if (service) tx.update("service", { ...service, holds: change(service.holds, own) });
-  }
-}
-
-/** Lets the replicas start on `nodeId`, or on the nodes of their holds. One that did not run is only no longer kept from it. */
-export function releaseHolds(tx: Transaction, replicas: readonly Task[], nodeId = ""): void {
-  changeHolds(tx, replicas, (holds, own) =>
-    holds.flatMap((hold) => {
-      if (!own.some(({ slot }) => slot === hold.slot)) return [hold];
-      if (hold.nodeId === "") return [];
-      return [{ ...hold, nodeId: nodeId || hold.nodeId, isReleased: true, isPinned: false }];
-    }),
-  );
 }
 
 /** Orphans the replica's tasks on lost nodes. Otherwise its next task would wait for them for the grace period. */
@@ -109,11 +85,9 @@ export class Switch implements Disposable {
 
   /** Stops the replicas. Those that wait for the lost node are held too, so that none starts empty at the last moment. */
   async stop(lostId: string): Promise<void> {
-    const { store, leases, nodes } = this.#modules;
+    const { store, nodes } = this.#modules;
     for (const replica of this.#replicated())
-      this.#leases.add(
-        leases.take(slotLease(replica.serviceId, replica.slot), replicaName(replica)),
-      );
+      this.#leases.add(leaseReplica(this.#modules, replica));
     this.#held = await store.update(
       (tx) => {
         mustBeLost(tx.view, lostId);
@@ -122,10 +96,7 @@ export class Switch implements Disposable {
           const nodeId = wanted && tx.view.node.get(wanted.nodeId || lostId)?.id;
           return nodeId ? [{ ...replica, nodeId }] : [];
         });
-        changeHolds(tx, held, (holds, own) => [
-          ...holds.filter(({ slot }) => !own.some((replica) => replica.slot === slot)),
-          ...own.map(({ slot, nodeId }) => ({ slot, nodeId, isReleased: false, isPinned: false })),
-        ]);
+        putHolds(tx, held, "held");
         return held;
       },
       decidedBy(OCCASION, this.#client.signal),
@@ -189,15 +160,8 @@ export class Switch implements Disposable {
   }
 
   /** Waits until the replicas run on the target. Throws if one does not. */
-  async untilRunning(): Promise<void> {
-    const [modules, nodeId, client] = [this.#modules, this.#targetId, this.#client];
-    for (const task of this.#replicated())
-      if (await untilRunsAgain(modules, { task, nodeId }, client))
-        client.report({
-          step: "moved",
-          subject: replicaName(task),
-          node: modules.nodes.nameOf(nodeId),
-        });
+  untilRunning(): Promise<void> {
+    return untilMoved(this.#modules, this.#replicated(), this.#targetId, this.#client);
   }
 
   [Symbol.dispose](): void {

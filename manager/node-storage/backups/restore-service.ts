@@ -13,15 +13,15 @@ import type {
   StoredBackup,
   Task,
 } from "../../../proto/generated.ts";
-import type { Transaction } from "../../store/transaction.ts";
+import { putHolds, releaseHolds } from "../holds.ts";
 import { discardIncoming, leaseVolume, type PlacedVolume } from "../incoming.ts";
-import { LeaseSet, slotLease } from "../leases.ts";
+import { LeaseSet } from "../leases.ts";
 import type { DataModules } from "../modules.ts";
 import { neededBy } from "../records/needs.ts";
 import {
+  leaseReplica,
   mustBeHoldable,
   mustStayAvailable,
-  replicaName,
   tasksInSlot,
   untilRunsAgain,
 } from "../replicas.ts";
@@ -29,7 +29,6 @@ import { mustOwnAlone } from "../team-scope.ts";
 import type { Attempt } from "./attempt.ts";
 import { findBackups } from "./catalog.ts";
 import { fillFromSets } from "./fill-set.ts";
-import { changeHolds, releaseHolds } from "./recover-switch.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
 import { commitIncoming, noteRestore, refreshRecords } from "./restore.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
@@ -124,14 +123,6 @@ function idleOn(volumes: readonly PlacedVolume[], { store }: DataModules): reado
   return [...idle.values()];
 }
 
-/** Keeps the replicas from starting, whatever becomes of the operation and its leader. */
-function pin(tx: Transaction, replicas: readonly Task[]): void {
-  changeHolds(tx, replicas, (holds, own) => [
-    ...holds.filter((hold) => !own.some(({ slot }) => slot === hold.slot)),
-    ...own.map(({ slot, nodeId }) => ({ slot, nodeId, isReleased: false, isPinned: true })),
-  ]);
-}
-
 /** An older manager would drop the pin, and start the replica on a part of its set. */
 function mustBePinnable(replicas: readonly ReplicaVolumes[], { store }: DataModules): void {
   if (!store.heldBack.has(PIN_FIELD) || replicas.every(({ volumes }) => volumes.length === 1))
@@ -211,8 +202,7 @@ export async function restoreService(
     // Ending the leases unlocks the copies, so that must happen before the replicas start.
     using leases = new LeaseSet();
     for (const to of volumes) leases.add(leaseVolume(modules, to));
-    for (const task of pinned)
-      leases.add(modules.leases.take(slotLease(task.serviceId, task.slot), replicaName(task)));
+    for (const task of pinned) leases.add(leaseReplica(modules, task));
     try {
       for (const { own, files } of sets) {
         const filled = await fillFromSets(files, modules, client);
@@ -228,7 +218,7 @@ export async function restoreService(
       client.mustFinish();
       await client.record(
         (one) => one,
-        (tx) => pin(tx, held),
+        (tx) => putHolds(tx, held, "pinned"),
       );
       for (const [to, file] of restored) {
         await commitIncoming(to, { overwrite: true }, modules, client);

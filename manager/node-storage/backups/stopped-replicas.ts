@@ -1,13 +1,15 @@
 import { failedPrecondition } from "../../../lib/errors.ts";
 import type { Task } from "../../../proto/generated.ts";
+import { decidedBy } from "../../store/asker.ts";
+import { releaseOn } from "../holds.ts";
 import type { PlacedVolume } from "../incoming.ts";
-import { LeaseSet, slotLease } from "../leases.ts";
+import { LeaseSet } from "../leases.ts";
 import type { Client, DataModules } from "../modules.ts";
 import {
   hold,
+  leaseReplica,
   mustBeHoldable,
   mustStayAvailable,
-  release,
   replicaName,
   untilRunsAgain,
   usersOf,
@@ -40,11 +42,9 @@ export class StoppedReplicas implements Disposable {
 
   /** Stops all of `tasks`, or none if one of them could not start again. */
   async stop(tasks: readonly Task[]): Promise<void> {
-    const { leases } = this.#modules;
     for (const task of tasks) mustBeHoldable(this.#modules, task);
     mustStayAvailable(this.#modules, tasks);
-    for (const task of tasks)
-      this.#leases.add(leases.take(slotLease(task.serviceId, task.slot), replicaName(task)));
+    for (const task of tasks) this.#leases.add(leaseReplica(this.#modules, task));
     this.#tasks = tasks;
     for (const task of tasks) await hold(this.#modules, task, this.#client);
   }
@@ -52,7 +52,9 @@ export class StoppedReplicas implements Disposable {
   /** Starts them again, and waits until they run. */
   async start(): Promise<void> {
     const [modules, client] = [this.#modules, this.#client];
-    for (const task of this.#tasks) await release(modules, task, task.nodeId, client.signal);
+    const occasion = decidedBy("a copy of volumes", client.signal);
+    for (const task of this.#tasks)
+      await modules.store.update((tx) => releaseOn(tx, [task], task.nodeId), occasion);
     this[Symbol.dispose]();
     for (const task of this.#tasks)
       await untilRunsAgain(modules, { task, nodeId: task.nodeId }, client);
