@@ -12,7 +12,6 @@ import { NodeState, type ChooseVolumeWork, type Task } from "../../proto/generat
 import { factsOf } from "../scheduler/cluster-facts.ts";
 import { outdatedCopyFilter } from "../scheduler/filters/volume-copies.ts";
 import { NodeInfo } from "../scheduler/node-info.ts";
-import { judge } from "../scheduler/verdict.ts";
 import { decidedBy } from "../store/asker.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -23,7 +22,13 @@ import { LeaseSet } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { noteChoice, type Choice, type ChosenReplica, type Outcome } from "./records/choice.ts";
 import { CopyDraft, placeOf } from "./records/copy-draft.ts";
-import { leaseReplica, mustStayAvailable, replicaName, untilMoved } from "./replicas.ts";
+import {
+  leaseReplica,
+  mustStayAvailable,
+  obstacleIn,
+  replicaName,
+  untilMoved,
+} from "./replicas.ts";
 import { untilStored } from "./until-stored.ts";
 import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
 
@@ -93,13 +98,9 @@ export function mustFit({ store }: DataModules, replica: ChosenReplica, nodeId: 
   const info = new NodeInfo(node, factsOf(store));
   const own = tasksOf(store.view, replica);
   for (const task of store.view.task.by("node", nodeId)) if (!own.includes(task)) info.add(task);
-  const { service, slot } = replica;
-  const endpoint = make("Endpoint", { spec: service.spec?.endpoint ?? null });
-  const lacks = judge({ ...replicaOf(service, slot), endpoint }, info).lacks.filter(
-    ({ filter }) => filter !== outdatedCopyFilter.name,
-  );
-  if (lacks.length === 0) return;
-  const changes = lacks.map(({ change }) => change).join(", and ");
+  const endpoint = make("Endpoint", { spec: replica.service.spec?.endpoint ?? null });
+  const changes = obstacleIn(info, { ...asTask(replica), endpoint }, [outdatedCopyFilter]);
+  if (changes === "") return;
   throw failedPrecondition(
     `${chosenName(replica)} cannot run on node ${node.description?.hostname}. First ${changes}`,
   );

@@ -6,7 +6,7 @@ import { hasFeature } from "../../model/node-features.ts";
 import { underlayOf } from "../../model/overlay.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessOutput, Inventory, NodeWork } from "../../proto/generated.ts";
-import type { Client, DataModules } from "./modules.ts";
+import type { DataModules, Reporter } from "./modules.ts";
 import type { End } from "./node-calls.ts";
 
 /** The transfer of an image or an archive, or one run of rsync. */
@@ -79,7 +79,7 @@ async function grant(
 export async function transferDirectly(
   transfer: Transfer,
   modules: Modules,
-  { signal, report }: Pick<Client, "signal" | "report">,
+  { signal, report }: Reporter,
 ): Promise<Inventory | undefined> {
   const { nodes, log } = modules;
   const { subject, senderId, receiver } = transfer;

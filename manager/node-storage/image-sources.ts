@@ -44,7 +44,7 @@ export function copiesOf({ id, imageId }: KeptImage): string {
 }
 
 /** The copy whose tag was set last. */
-export function newestOf(copies: readonly NodeImage[]): NodeImage | undefined {
+export function lastTagged(copies: readonly NodeImage[]): NodeImage | undefined {
   return copies.toSorted((a, b) => b.taggedAtMs - a.taggedAtMs)[0];
 }
 
@@ -63,6 +63,6 @@ export function sourcesOf(
   if (verifiable.length > 0) return verifiable;
   const trusted = copies.filter(({ nodeId }) => isTrusted(nodeId));
   const candidates = pinned !== undefined || trusted.length > 0 ? trusted : copies;
-  const chosen = newestOf(candidates);
+  const chosen = lastTagged(candidates);
   return candidates.filter(({ id }) => id === chosen?.id);
 }

@@ -21,12 +21,12 @@ import {
   copiesOf,
   isRunnableOn,
   keptFor,
-  newestOf,
+  lastTagged,
   sourcesOf,
   withCommonId,
 } from "./image-sources.ts";
 import { engineNodes, hasOlderEngineNodes, listImages } from "./inventory.ts";
-import type { Client, DataModules } from "./modules.ts";
+import type { Client, DataModules, Reporter } from "./modules.ts";
 import { Feed, hostnameOf, type End } from "./node-calls.ts";
 import { hasBuilt } from "../../model/team-images.ts";
 import { imagesOf } from "../../model/containers.ts";
@@ -43,9 +43,6 @@ const ATTEMPTS_MAX = 3;
 type Archive = (knownLayers: number, signal: AbortSignal) => AsyncIterable<Uint8Array>;
 
 type Delivery = Pick<Transfer, "subject" | "receiver" | "onSent">;
-
-/** The client that waits for a copy. */
-type Waiter = Pick<Client, "signal" | "report">;
 
 export class ImageCopies {
   readonly #modules: DataModules;
@@ -125,7 +122,7 @@ export class ImageCopies {
     reference: string,
     fromId: string,
     nodeId: string,
-    waiter: Waiter,
+    waiter: Reporter,
   ): Promise<void> {
     const { node } = this.#modules.store.view;
     const [from, to] = [node.get(fromId), node.get(nodeId)];
@@ -161,7 +158,7 @@ export class ImageCopies {
   async push(request: PushImageWork, client: Client): Promise<NodeImage> {
     const name = nameIn(request.name);
     const copies = request.upload ? [] : (await this.list(request.name, client.signal)).images;
-    let image = request.upload ?? newestOf(copies);
+    let image = request.upload ?? lastTagged(copies);
     if (!image)
       throw new SwarmError(
         "not-found",
@@ -189,7 +186,7 @@ export class ImageCopies {
     throw failedPrecondition(text);
   }
 
-  #warnOfAbsent(image: NodeImage, { report }: Waiter): void {
+  #warnOfAbsent(image: NodeImage, { report }: Reporter): void {
     for (const node of engineNodes(this.#modules.store.view))
       if (node.status?.state !== NodeState.READY && isRunnableOn(image, node))
         report({
@@ -239,7 +236,7 @@ export class ImageCopies {
     sources: readonly NodeImage[],
     nodeId: string,
     work: Omit<LoadImageWork, "image">,
-    waiter: Waiter,
+    waiter: Reporter,
   ): Promise<NodeImage> {
     let failure: unknown = new SwarmError("not-found", "no node has the image any more");
     for (const image of sources.slice(0, ATTEMPTS_MAX)) {
@@ -262,7 +259,7 @@ export class ImageCopies {
     nodeId: string,
     work: LoadImageWork,
     source: NodeImage | Archive,
-    waiter: Waiter,
+    waiter: Reporter,
   ): Promise<NodeImage> {
     const { nodes } = this.#modules;
     const { signal, report } = waiter;
@@ -289,7 +286,7 @@ export class ImageCopies {
   async #transfer(
     image: NodeImage,
     delivery: Delivery,
-    waiter: Waiter,
+    waiter: Reporter,
   ): Promise<NodeImage | undefined> {
     const { nodes } = this.#modules;
     const send = (knownLayers: number): NodeWork => ({

@@ -8,8 +8,6 @@ import type { PlacedVolume } from "./records/copy-draft.ts";
 
 const DISCARD_WAIT_MS = 60_000;
 
-export type { PlacedVolume };
-
 /** Takes the lease on a volume. Throws if another operation holds it. */
 export function leaseVolume({ leases }: DataModules, { nodeId, volume }: PlacedVolume): Disposable {
   return leases.take(copyId(nodeId, volume), `volume ${volume.name}`);

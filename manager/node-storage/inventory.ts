@@ -80,16 +80,11 @@ async function askAll(
   };
   const limit = new Limit(ASKED_AT_ONCE);
   const all = await Promise.all(nodes.map((node) => limit.run(() => ask(node), signal)));
-  return {
+  return make("Inventory", {
     images: all.flatMap(({ images = [] }) => images),
     volumes: all.flatMap(({ volumes = [] }) => volumes),
     unasked: all.flatMap(({ unasked = [] }) => unasked),
-    backups: [],
-    hasBackupDir: false,
-    plan: null,
-    volumeRuntimes: [],
-    hasRecords: false,
-  };
+  });
 }
 
 /** The images of `nodes`, or on each node the one that `reference` resolves to. */

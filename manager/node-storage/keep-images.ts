@@ -8,7 +8,7 @@ import { make } from "../../proto/codec.ts";
 import { NodeRole, type KeptImage, type Node, type NodeImage } from "../../proto/generated.ts";
 import { runController, type Controller } from "../store/controller.ts";
 import type { StoreView } from "../store/tables.ts";
-import { copiesOf, keptFor, newestOf, sourcesOf } from "./image-sources.ts";
+import { copiesOf, keptFor, lastTagged, sourcesOf } from "./image-sources.ts";
 import type { ImageCopies } from "./images.ts";
 import { engineNodes, listImages } from "./inventory.ts";
 import {
@@ -126,7 +126,7 @@ export class ImageKeeper {
       return pinnedId(reference) === undefined ? OTHER_PERIOD_MS : Infinity;
     }
     const { images } = found;
-    const newest = newestOf(images);
+    const newest = lastTagged(images);
     // A pull or build may be in progress, or its node may be coming back.
     if (!kept && !newest)
       return Math.min(OTHER_PERIOD_MS, 2 * (this.#visits.get(reference)?.waitMs ?? ROUND_MS));
@@ -208,37 +208,27 @@ export class ImageKeeper {
     targets: readonly Node[],
     signal: AbortSignal,
   ): Promise<void> {
-    const { store, clock } = this.#modules;
+    const { store, clock, log } = this.#modules;
     const isTrusted = (nodeId: string): boolean =>
       store.view.node.get(nodeId)?.role === NodeRole.MANAGER;
-    const sources = sourcesOf(reference, images, isTrusted);
+    const trusted = sourcesOf(reference, images, isTrusted);
+    const sources = trusted.length > 0 ? trusted : images;
     let error = "";
-    for (const { id } of targets.slice(0, TARGETS_MAX)) {
-      error = await this.#copy(reference, sources.length > 0 ? sources : images, id, signal);
-      if (error === "") break;
+    for (const { id: nodeId } of targets.slice(0, TARGETS_MAX)) {
+      using limit = deadline(clock, COPY_LIMIT_MS, signal);
+      try {
+        await this.#modules.images.keepOn(nodeId, reference, sources, limit.signal);
+        error = "";
+        break;
+      } catch (cause) {
+        if (signal.aborted || !isSwarmError(cause)) throw cause;
+        log.warn({ nodeId, image: reference, reason: cause.message }, "an image could not be kept");
+        error = cause.message.slice(0, ERROR_CHARS_MAX);
+      }
     }
     if (error === "") this.#failures.delete(reference);
     else this.#failures.set(reference, { error, atMs: clock.monotonic() });
     this.#visits.delete(reference);
-  }
-
-  /** Returns why it failed; empty if it did not. */
-  async #copy(
-    reference: string,
-    sources: readonly NodeImage[],
-    nodeId: string,
-    signal: AbortSignal,
-  ): Promise<string> {
-    const { images, clock, log } = this.#modules;
-    using limit = deadline(clock, COPY_LIMIT_MS, signal);
-    try {
-      await images.keepOn(nodeId, reference, sources, limit.signal);
-      return "";
-    } catch (error) {
-      if (signal.aborted || !isSwarmError(error)) throw error;
-      log.warn({ nodeId, image: reference, reason: error.message }, "an image could not be kept");
-      return error.message.slice(0, ERROR_CHARS_MAX);
-    }
   }
 
   /** Without `facts`, the record is removed. */

@@ -29,3 +29,19 @@ export interface Client {
   /** Reports progress on a step. Further reports on the same step are throttled. */
   readonly report: (progress: Fields<WorkProgress>) => void;
 }
+
+export type Reporter = Pick<Client, "signal" | "report">;
+
+/** Passes the chunks on, and reports after each how many bytes have passed. */
+export async function* withProgress(
+  chunks: AsyncIterable<Uint8Array>,
+  progress: Fields<WorkProgress>,
+  { report }: Reporter,
+): AsyncIterable<Uint8Array> {
+  let doneBytes = 0;
+  for await (const chunk of chunks) {
+    doneBytes += chunk.length;
+    report({ ...progress, doneBytes });
+    yield chunk;
+  }
+}

@@ -10,10 +10,10 @@ import {
   type VolumeWork,
 } from "../../proto/generated.ts";
 import { transferDirectly } from "./direct-transfer.ts";
-import type { PlacedVolume } from "./incoming.ts";
 import type { Client, DataModules } from "./modules.ts";
 import type { Replacement } from "./move-records.ts";
 import { volumeWork } from "./node-calls.ts";
+import type { PlacedVolume } from "./records/copy-draft.ts";
 
 /** A volume is copied again while its task runs, as long as the last pass took longer than this, to shrink the rest. */
 const QUICK_COPY_MS = 3_000;
@@ -95,14 +95,8 @@ export class VolumeTransfer {
   }
 
   #onTarget(fields: Fields<VolumeWork>): Promise<Inventory> {
-    const { nodeId, volume } = this.to;
-    const work = volumeWork({
-      volume,
-      labels: this.#found.labels,
-      requireUnmounted: true,
-      ...fields,
-    });
-    return this.#modules.nodes.call({ nodeId, work }, this.#client.signal);
+    const work = { labels: this.#found.labels, requireUnmounted: true, ...fields };
+    return this.#modules.nodes.onVolume(this.to, work, this.#client.signal);
   }
 
   async #run(step: keyof typeof RUNS, requireUnmounted: boolean): Promise<void> {

@@ -1,5 +1,4 @@
 /** Finds out what a move or a drain would copy and leave, from the store and from the node's own list. */
-import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, isSwarmError, unavailable } from "../../lib/errors.ts";
 import { isAnonymousName, isIncomingName, isReplacedName } from "../../contract/local-volume.ts";
 import { storageAt } from "../../model/bind-sources.ts";
@@ -41,21 +40,15 @@ import {
 import { hostnameOf } from "./node-calls.ts";
 import { replicaOf, volumesOf } from "../../model/volume-mounts.ts";
 
-const LIST_WAIT_MS = 30_000;
-
 /** Asks the node for its volumes, and updates its records. */
 export async function contentsOf(
-  { store, nodes, records, clock }: DataModules,
+  { store, records }: DataModules,
   node: Node,
   signal: AbortSignal,
 ): Promise<NodeContents> {
   if (node.status?.state !== NodeState.READY)
     throw unavailable(`node ${hostnameOf(node)} is not ready. Next: swarm node ls`);
-  using limit = deadline(clock, LIST_WAIT_MS, signal);
-  const { version } = store;
-  const work = { kind: "listVolumes", listVolumes: make("ListVolumesWork") } as const;
-  const inventory = await nodes.call({ nodeId: node.id, work }, limit.signal);
-  await records.note(node.id, inventory, { name: "", version }, signal);
+  const inventory = await records.survey(node.id, signal);
   const listed = new Map(
     inventory.volumes.flatMap((one) => (one.volume ? [[volumeKey(one.volume), one] as const] : [])),
   );

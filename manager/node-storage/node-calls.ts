@@ -14,6 +14,7 @@ import type {
   VolumeWork,
 } from "../../proto/generated.ts";
 import type { Store } from "../store/store.ts";
+import type { PlacedVolume } from "./records/copy-draft.ts";
 
 /** Opens an access session with the leader itself as the client. */
 export type OpenSession = (
@@ -63,7 +64,7 @@ export interface End {
   readonly work: NodeWork;
 }
 
-async function* nothing(): AsyncIterable<AccessInput> {}
+export async function* noInputs(): AsyncIterable<AccessInput> {}
 
 /** The leader's requests to nodes. Their errors name the node. */
 export class NodeCalls {
@@ -85,7 +86,7 @@ export class NodeCalls {
     nodeId: string,
     fields: Fields<AccessRequest>,
     signal: AbortSignal,
-    inputs: AsyncIterable<AccessInput> = nothing(),
+    inputs: AsyncIterable<AccessInput> = noInputs(),
   ): AsyncIterable<AccessOutput> {
     try {
       if (!hasFeature(this.#store.view.node.get(nodeId), "data"))
@@ -112,6 +113,15 @@ export class NodeCalls {
     for await (const output of this.outputs(end, signal))
       if (output.kind === "inventory") inventory = output.inventory;
     return inventory;
+  }
+
+  /** {@link call} for one step on a volume. */
+  onVolume(
+    { nodeId, volume }: PlacedVolume,
+    fields: Fields<VolumeWork>,
+    signal: AbortSignal,
+  ): Promise<Inventory> {
+    return this.call({ nodeId, work: volumeWork({ ...fields, volume }) }, signal);
   }
 
   /** Connects the output of each node with the input of the other, until both are done. `onSent` gets the total of the sender's bytes. */

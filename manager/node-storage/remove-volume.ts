@@ -23,7 +23,6 @@ import type { StoreView } from "../store/tables.ts";
 import { leaseVolume } from "./incoming.ts";
 import { listVolumes, recordedVolumes, shownVolumes } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
-import { volumeWork } from "./node-calls.ts";
 import { forget } from "./records/handover.ts";
 import { described } from "./records/listing.ts";
 import {
@@ -243,7 +242,7 @@ export async function removeVolume(
     if (!isAnonymousName(volume.name)) await records.lock(found, signal);
     // A task may have been placed on the copy before it was locked.
     mustBeRemovable(request, modules, found);
-    await nodes.call({ nodeId, work: volumeWork({ step: VolumeWorkStep.REMOVE, volume }) }, signal);
+    await nodes.onVolume(found, { step: VolumeWorkStep.REMOVE }, signal);
   }
   if (records.areKept)
     await store.update((tx) => forget(tx, found), decidedBy("the removal of a volume", signal));

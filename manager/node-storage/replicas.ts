@@ -8,6 +8,8 @@ import { hasEnded, isLost, isWanted, stateOf } from "../../model/task-state.ts";
 import { volumesOf } from "../../model/volume-mounts.ts";
 import { TaskState, type Node, type Task, type VolumeName } from "../../proto/generated.ts";
 import { factsOf } from "../scheduler/cluster-facts.ts";
+import type { Filter } from "../scheduler/filters/filter.ts";
+import { lockedCopyFilter, outdatedCopyFilter } from "../scheduler/filters/volume-copies.ts";
 import { NodeInfo } from "../scheduler/node-info.ts";
 import { judge } from "../scheduler/verdict.ts";
 import { decidedBy } from "../store/asker.ts";
@@ -22,8 +24,6 @@ import { untilStored } from "./until-stored.ts";
 
 /** How long a replica may take to run again before the command stops waiting for it. */
 const START_WAIT_MS = 300_000;
-/** The scheduler's filters for copy states that the operation itself sets or clears. */
-const COPY_FILTERS: ReadonlySet<string> = new Set(["outdated-volume", "locked-volume"]);
 
 /** `service.slot`, or with the node's id for a global service. */
 export function replicaName(task: Task): string {
@@ -37,6 +37,16 @@ export function usersOf(view: StoreView, node: Node, volume: VolumeName): readon
   return [...view.task.by("node", node.id)].filter(
     (task) => !hasEnded(task) && volumesOf(task, node).some(isIt),
   );
+}
+
+/**
+ * What would have to change for the scheduler to put the task on that node; empty if nothing.
+ * @param ignored the filters for states of copies that the operation itself sets or clears
+ */
+export function obstacleIn(info: NodeInfo, task: Task, ignored: readonly Filter[]): string {
+  const { lacks } = judge(task, info);
+  const lasting = lacks.filter(({ filter }) => !ignored.some(({ name }) => name === filter));
+  return lasting.map(({ change }) => change).join(", and ");
 }
 
 /**
@@ -57,9 +67,7 @@ export function obstacleOn(
   const info = new NodeInfo(node, factsOf(store));
   for (const other of store.view.task.by("node", node.id)) info.add(other);
   for (const other of arriving) info.add(successorOf(other));
-  const { lacks } = judge(successorOf(task), info);
-  const lasting = lacks.filter(({ filter }) => !COPY_FILTERS.has(filter));
-  return lasting.map(({ change }) => change).join(", and ");
+  return obstacleIn(info, successorOf(task), [outdatedCopyFilter, lockedCopyFilter]);
 }
 
 function refusal(task: Task, why: string): SwarmError {

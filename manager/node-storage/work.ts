@@ -22,7 +22,7 @@ import { chooseVolume } from "./choose.ts";
 import { listBackups, removeBackup, sendBackup } from "./backups/catalog.ts";
 import type { LeaderParts } from "./backups/back-up-service.ts";
 import type { Operations } from "./backups/operations.ts";
-import { performWork } from "./backups/requests.ts";
+import { type OperationWork, performWork } from "./backups/requests.ts";
 import { ImageCopies } from "./images.ts";
 import { recordedVolumes, shownVolumes } from "./inventory.ts";
 import { ImageKeeper } from "./keep-images.ts";
@@ -171,6 +171,8 @@ export class DataWork {
       ...modules,
       isForced: force,
     });
+    const perform = (one: OperationWork): Promise<void> =>
+      performWork(one, this.#operations, modules, client);
     await client.send({ kind: "started", started: true });
     switch (work.kind) {
       case "listImages": {
@@ -185,12 +187,7 @@ export class DataWork {
       case "buildImage":
         return buildImage(work.buildImage, { ...modules, images }, client);
       case "fillVolume":
-        return performWork(
-          { kind: "restore", restore: work.fillVolume },
-          this.#operations,
-          modules,
-          client,
-        );
+        return perform({ kind: "restore", restore: work.fillVolume });
       case "listVolumes":
         return sendInventory(await this.#listVolumes(work.listVolumes, modules, signal), client);
       case "planMoves": {
@@ -206,7 +203,7 @@ export class DataWork {
       case "backUpService":
       case "restoreService":
       case "drillService":
-        return performWork(work, this.#operations, modules, client);
+        return perform(work);
       case "setOffsite":
         return setOffsite(work.setOffsite.spec, modules, this.#modules.nodeId, client);
       case "copyOffsite":

@@ -10,6 +10,7 @@ import type {
 } from "../../../proto/generated.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { Client } from "../modules.ts";
+import { noInputs } from "../node-calls.ts";
 import type { OperationTable } from "./operation-table.ts";
 
 export const TEXT_CHARS_MAX = 1_000;
@@ -40,8 +41,6 @@ export function withWarning(known: string, message: string): string {
   return (known === "" ? message : `${known}; ${message}`).slice(0, TEXT_CHARS_MAX);
 }
 
-async function* nothing(): AsyncIterable<AccessInput> {}
-
 interface Parts {
   readonly clock: Clock;
   readonly link: Linked;
@@ -69,7 +68,7 @@ export class Attempt implements Client, AsyncDisposable {
 
   constructor(id: string, table: OperationTable, parts: Parts) {
     this.signal = parts.link.signal;
-    this.inputs = parts.client?.inputs ?? nothing();
+    this.inputs = parts.client?.inputs ?? noInputs();
     this.hasClient = parts.client !== undefined;
     this.#id = id;
     this.#table = table;
@@ -113,13 +112,13 @@ export class Attempt implements Client, AsyncDisposable {
     this.#parts.leaveClient();
   }
 
-  /** Stores a result of the attempt together with what `also` writes. Throws unless that is committed. */
+  /** Stores what `also` writes, together with the `result` of the attempt. Throws unless that is committed. */
   async record(
-    change: (operation: DataOperation) => DataOperation,
     also: (tx: Transaction) => void,
+    result: Partial<DataOperation> = {},
   ): Promise<void> {
     await this.#writes;
-    await this.#table.change(this.#id, change, this.signal, also);
+    await this.#table.change(this.#id, (one) => ({ ...one, ...result }), this.signal, also);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -129,14 +128,7 @@ export class Attempt implements Client, AsyncDisposable {
   }
 
   /** The work does not wait for these writes, or fail with them: they only inform. */
-  #note(
-    fields: Partial<
-      Pick<
-        DataOperation,
-        "step" | "stepSubject" | "stepNode" | "stepSinceMs" | "stopped" | "warning"
-      >
-    >,
-  ): void {
+  #note(fields: Partial<DataOperation>): void {
     const write = (): Promise<void> =>
       this.#table.change(this.#id, (one) => ({ ...one, ...fields }), this.signal);
     this.#writes = this.#writes.then(write).catch(() => {});

@@ -135,7 +135,7 @@ export async function backUpService(
     tx.update("service", { ...now, backupStatus: make("BackupStatus", status) });
   };
   // Old sets expire only now. If this write is refused, the attempt is repeated, and each repetition would displace one.
-  await attempt.record((one) => ({ ...one, backup: { doneSlots } }), noteStatus);
+  await attempt.record(noteStatus, { backup: { doneSlots } });
   if (!isBeingRestored(store.view, service)) for (const set of made) await set.expireOlder();
   if (failure !== undefined) throw failure;
 }

@@ -24,7 +24,7 @@ import {
   runBackupCommand,
   taskForCommand,
   type Exec,
-  type Replica,
+  type ServiceSlot,
 } from "./command.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { mustSupportPause, PausedReplicas } from "./paused-replicas.ts";
@@ -33,7 +33,7 @@ import { archiveOf, tarOf, type Source } from "./transfer.ts";
 
 /** The schedule that requests a backup. It has rights only over its own service. */
 export interface Scheduled {
-  readonly replica: Replica;
+  readonly replica: ServiceSlot;
   /** Records the command in the audit log. */
   readonly exec: (signal: AbortSignal) => Exec;
   /** How long the command may take; 0 = the default. */

@@ -33,7 +33,7 @@ const NODE_BACKUPS_MAX = 200_000;
 /** Maximum number of backups in one message. */
 const LISTED_AT_ONCE = 1_000;
 
-export interface Keeper {
+export interface BackupNode {
   readonly node: Node;
   readonly hasBackupDir: boolean;
 }
@@ -41,7 +41,7 @@ export interface Keeper {
 export interface Catalog {
   /** One entry for each node that has the file. */
   readonly backups: readonly StoredBackup[];
-  readonly keepers: readonly Keeper[];
+  readonly keepers: readonly BackupNode[];
   readonly unasked: readonly UnaskedNode[];
 }
 

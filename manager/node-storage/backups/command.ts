@@ -23,14 +23,14 @@ const NO_SHELL = /exec: "sh":/;
 export type Exec = (nodeId: string, ask: AccessRequest) => AsyncIterable<AccessOutput>;
 
 /** The replica whose schedule has asked for a backup. */
-export type Replica = Pick<Task, "serviceId" | "slot">;
+export type ServiceSlot = Pick<Task, "serviceId" | "slot">;
 
 /**
  * The running task, among a volume's `users`, in which the command may run. Anyone who can set a service's labels
  * controls its schedule's command, so that command runs only in a task of the replica `own`.
  * @throws SwarmError `failed-precondition` without `own`, if tasks of several services run
  */
-export function taskForCommand(users: readonly Task[], own?: Replica): Task | undefined {
+export function taskForCommand(users: readonly Task[], own?: ServiceSlot): Task | undefined {
   const running = users.filter((task) => stateOf(task) === TaskState.RUNNING);
   if (own)
     return running.find(({ serviceId, slot }) => serviceId === own.serviceId && slot === own.slot);

@@ -174,9 +174,8 @@ export async function drillService(
     throw new SwarmError("cancelled", `service ${subject} or its check was removed`);
   const tried = { triedAtMs: clock.now(), backupAtMs: service.backupStatus?.madeAtMs ?? 0 };
   const note = (change: Partial<DrillStatus>): Promise<void> =>
-    attempt.record(
-      (one) => one,
-      (tx) => noteDrill(tx, service, (status) => ({ ...status, ...tried, ...change })),
+    attempt.record((tx) =>
+      noteDrill(tx, service, (status) => ({ ...status, ...tried, ...change })),
     );
   const { passedSets, failure } = await new Drill(service, modules, attempt)
     .make()

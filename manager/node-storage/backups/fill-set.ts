@@ -1,7 +1,7 @@
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
-import type { PlacedVolume } from "../incoming.ts";
 import type { Client, DataModules } from "../modules.ts";
+import type { PlacedVolume } from "../records/copy-draft.ts";
 import { hasUnknownOrigin } from "./retention.ts";
 import { chooseFiles } from "../../../model/backup-sets.ts";
 import { fillFromFile } from "./transfer.ts";

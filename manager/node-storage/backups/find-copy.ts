@@ -8,9 +8,9 @@ import {
   type UserVolumeWork,
   type VolumeCopy,
 } from "../../../proto/generated.ts";
-import type { PlacedVolume } from "../incoming.ts";
 import { listVolumes } from "../inventory.ts";
 import type { DataModules } from "../modules.ts";
+import type { PlacedVolume } from "../records/copy-draft.ts";
 import { isVisible } from "../team-scope.ts";
 
 const RUNTIMES = ["docker", "process"];

@@ -6,9 +6,9 @@ import { NS_PER_MS } from "../../../lib/units.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { serves } from "../../../model/task-state.ts";
 import type { AccessOutput, Task } from "../../../proto/generated.ts";
-import type { PlacedVolume } from "../incoming.ts";
 import type { Client, DataModules } from "../modules.ts";
 import { Feed } from "../node-calls.ts";
+import type { PlacedVolume } from "../records/copy-draft.ts";
 import { mustStayAvailable, replicaName } from "../replicas.ts";
 
 /** How long the leader waits for the node to resume the tasks and to remove its clones. */

@@ -28,17 +28,15 @@ import {
   type VolumeCopy,
 } from "../../../proto/generated.ts";
 import { factsOf } from "../../scheduler/cluster-facts.ts";
+import { outdatedCopyFilter } from "../../scheduler/filters/volume-copies.ts";
 import { NodeInfo } from "../../scheduler/node-info.ts";
-import { judge } from "../../scheduler/verdict.ts";
 import type { Store } from "../../store/store.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
-import type { PlacedVolume } from "../incoming.ts";
 import { hostnameOf } from "../node-calls.ts";
+import type { PlacedVolume } from "../records/copy-draft.ts";
 import { neededBy } from "../records/needs.ts";
-
-/** The filter that a recovery satisfies by replacing the copy. */
-const OUTDATED_FILTER = "outdated-volume";
+import { obstacleIn } from "../replicas.ts";
 
 /** Volumes that must be recovered to the same node, because replicas share them. */
 export interface Group {
@@ -248,8 +246,8 @@ export function obstacleFor(store: Store, group: Group, node: Node): string {
   for (const replica of group.tasks) {
     const endpoint = view.service.get(replica.serviceId)?.endpoint ?? null;
     const task = { ...replica, id: replicaKey(replicaOfTask(replica)), endpoint };
-    const lacks = judge(task, info).lacks.filter(({ filter }) => filter !== OUTDATED_FILTER);
-    if (lacks.length > 0) return lacks.map(({ change }) => change).join(", and ");
+    const obstacle = obstacleIn(info, task, [outdatedCopyFilter]);
+    if (obstacle !== "") return obstacle;
     info.add({ ...task, nodeId: node.id, desiredState: TaskState.RUNNING });
   }
   return "";

@@ -9,10 +9,11 @@ import type {
   StoredBackup,
   VolumeCopy,
 } from "../../../proto/generated.ts";
-import { discardIncoming, leaseVolume, type PlacedVolume } from "../incoming.ts";
+import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { LeaseSet } from "../leases.ts";
 import type { Client, DataModules } from "../modules.ts";
 import { hostnameOf } from "../node-calls.ts";
+import type { PlacedVolume } from "../records/copy-draft.ts";
 import { replicaName } from "../replicas.ts";
 import { findBackups } from "./catalog.ts";
 import { fillFromSets } from "./fill-set.ts";

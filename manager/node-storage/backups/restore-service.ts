@@ -14,9 +14,10 @@ import type {
   Task,
 } from "../../../proto/generated.ts";
 import { putHolds, releaseHolds } from "../holds.ts";
-import { discardIncoming, leaseVolume, type PlacedVolume } from "../incoming.ts";
+import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { LeaseSet } from "../leases.ts";
 import type { DataModules } from "../modules.ts";
+import type { PlacedVolume } from "../records/copy-draft.ts";
 import { neededBy } from "../records/needs.ts";
 import {
   leaseReplica,
@@ -216,10 +217,7 @@ export async function restoreService(
       held = [...pinned, ...running, ...idleOn(volumes, modules)];
       // If this leader is lost between two volumes, the replicas stay stopped until the next one has restored all.
       client.mustFinish();
-      await client.record(
-        (one) => one,
-        (tx) => putHolds(tx, held, "pinned"),
-      );
+      await client.record((tx) => putHolds(tx, held, "pinned"));
       for (const [to, file] of restored) {
         await commitIncoming(to, { overwrite: true }, modules, client);
         await noteRestore(
@@ -247,10 +245,7 @@ export async function restoreService(
   for (const nodeId of new Set(volumes.map((to) => to.nodeId)))
     await refreshRecords(modules, nodeId, client);
   // Once a replica may write again, the restore must never be repeated. So both are one write.
-  await client.record(
-    (one) => ({ ...one, restore: { ...which, isDone: true } }),
-    (tx) => releaseHolds(tx, held),
-  );
+  await client.record((tx) => releaseHolds(tx, held), { restore: { ...which, isDone: true } });
   for (const task of held.filter(({ nodeId }) => nodeId !== ""))
     await untilRunsAgain(modules, { task, nodeId: task.nodeId }, client).catch((error: unknown) => {
       if (!client.signal.aborted)

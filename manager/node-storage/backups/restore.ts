@@ -20,10 +20,10 @@ import {
 import { decidedBy } from "../../store/asker.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
-import { discardIncoming, leaseVolume, type PlacedVolume } from "../incoming.ts";
-import type { Client, DataModules } from "../modules.ts";
+import { discardIncoming, leaseVolume } from "../incoming.ts";
+import { type Client, type DataModules, withProgress } from "../modules.ts";
 import { volumeWork } from "../node-calls.ts";
-import { placeOf } from "../records/copy-draft.ts";
+import { type PlacedVolume, placeOf } from "../records/copy-draft.ts";
 import { noteRestored } from "../records/handover.ts";
 import { mustBeHoldable } from "../replicas.ts";
 import { mustOwnAlone, mustOwnServices } from "../team-scope.ts";
@@ -46,14 +46,10 @@ export async function fillIncoming(
   const endOf = (step: Step) => ({ nodeId, work: volumeWork({ step, volume, ...fields }) });
   const progress = { step: "restore", subject: volume.name, node: modules.nodes.nameOf(nodeId) };
   let manifest: Manifest | undefined;
-  async function* counted(signal: AbortSignal): AsyncIterable<Uint8Array> {
-    let doneBytes = 0;
-    for await (const chunk of verified(content(signal), (found) => (manifest = found))) {
-      doneBytes += chunk.length;
-      client.report({ ...progress, totalBytes: fields.neededBytes ?? 0, doneBytes });
-      yield chunk;
-    }
-  }
+  const sound = (signal: AbortSignal): AsyncIterable<Uint8Array> =>
+    verified(content(signal), (found) => (manifest = found));
+  const counted = (signal: AbortSignal): AsyncIterable<Uint8Array> =>
+    withProgress(sound(signal), { ...progress, totalBytes: fields.neededBytes ?? 0 }, client);
   await modules.nodes.call(endOf(Step.PREPARE), client.signal);
   await upload(modules, endOf(Step.IMPORT), counted, client.signal);
   return manifest;
@@ -71,9 +67,8 @@ export async function commitIncoming(
   mustBeUnused(modules, placed, "it has started meanwhile. Try again");
   const { view, version } = modules.store;
   const generation = generationAbove(view.volumeCopy.by("volume", volumeKey(volume)), version);
-  const commit = { step: Step.COMMIT, generation };
-  const work = volumeWork({ ...commit, volume, ...fields, requireUnmounted: true });
-  const { volumes } = await modules.nodes.call({ nodeId, work }, client.signal);
+  const commit = { step: Step.COMMIT, generation, ...fields, requireUnmounted: true };
+  const { volumes } = await modules.nodes.onVolume(placed, commit, client.signal);
   const node = modules.nodes.nameOf(nodeId);
   for (const kept of volumes) client.report({ step: "replaced", subject: kept.volume?.name, node });
 }

@@ -15,7 +15,7 @@ import {
 } from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
-import type { Keeper } from "./catalog.ts";
+import type { BackupNode } from "./catalog.ts";
 
 /** When the backup was made, by the leader's clock at that time. */
 export function madeAtMs({ id }: StoredBackup): number {
@@ -48,7 +48,7 @@ export function hasUnknownOrigin({ sourceNodeId }: StoredBackup): boolean {
 }
 
 /** Whether an operator intended the node to hold other nodes' data. */
-export function isTrusted({ node, hasBackupDir }: Keeper): boolean {
+export function isTrusted({ node, hasBackupDir }: BackupNode): boolean {
   return hasBackupDir || node.role === NodeRole.MANAGER;
 }
 
@@ -56,8 +56,11 @@ export function isTrusted({ node, hasBackupDir }: Keeper): boolean {
  * Ranks the nodes for storing backups: those with a `--backup-dir`, the leader first; then managers; then workers. A
  * drained node may be about to leave, so it comes last in its class.
  */
-export function rankKeepers(keepers: readonly Keeper[], leaderId: string): readonly Keeper[] {
-  const rank = (keeper: Keeper): number => {
+export function rankKeepers(
+  keepers: readonly BackupNode[],
+  leaderId: string,
+): readonly BackupNode[] {
+  const rank = (keeper: BackupNode): number => {
     if (keeper.hasBackupDir) return keeper.node.id === leaderId ? 0 : 1;
     const isDrained = keeper.node.spec?.availability === NodeAvailability.DRAIN;
     return (isTrusted(keeper) ? 2 : 4) + Number(isDrained);

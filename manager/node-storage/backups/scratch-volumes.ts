@@ -6,17 +6,9 @@ import { newId } from "../../../lib/ids.ts";
 import { originalName } from "../../../contract/local-volume.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
-import type { Fields } from "../../../proto/codec.ts";
-import {
-  NodeState,
-  VolumeWorkStep as Step,
-  type StoredBackup,
-  type VolumeWork,
-} from "../../../proto/generated.ts";
-import type { PlacedVolume } from "../incoming.ts";
+import { NodeState, VolumeWorkStep as Step, type StoredBackup } from "../../../proto/generated.ts";
 import type { Client, DataModules } from "../modules.ts";
-import { volumeWork } from "../node-calls.ts";
-import { placeOf } from "../records/copy-draft.ts";
+import { type PlacedVolume, placeOf } from "../records/copy-draft.ts";
 import { fillFromFile } from "./transfer.ts";
 
 /** `skep-drill-VOLUME-ID`. */
@@ -27,15 +19,6 @@ const REMOVE_WAIT_MS = 60_000;
 const LOOK_AGAIN_MS = 500;
 
 const scratchLease = (id: string): string => `scratch/${id}`;
-
-async function perform(
-  { nodes }: DataModules,
-  { nodeId, volume }: PlacedVolume,
-  fields: Fields<VolumeWork>,
-  signal: AbortSignal,
-): Promise<void> {
-  await nodes.call({ nodeId, work: volumeWork({ ...fields, volume }) }, signal);
-}
 
 /** Removes the scratch volumes that no drill of this leader uses, as soon as their nodes report them. */
 export async function removeLeftScratch(modules: DataModules, signal: AbortSignal): Promise<void> {
@@ -48,7 +31,7 @@ export async function removeLeftScratch(modules: DataModules, signal: AbortSigna
   using limit = deadline(clock, REMOVE_WAIT_MS, signal);
   for (const copy of left)
     try {
-      await perform(modules, placeOf(copy), { step: Step.REMOVE }, limit.signal);
+      await modules.nodes.onVolume(placeOf(copy), { step: Step.REMOVE }, limit.signal);
       await records.refresh(copy.nodeId, limit.signal);
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;
@@ -130,7 +113,11 @@ export class ScratchVolumes implements AsyncDisposable {
   async #lackOfRoom(nodeId: string, neededBytes: number): Promise<string> {
     const probe = this.#add(nodeId, "room");
     try {
-      await perform(this.#modules, probe, { step: Step.PREPARE, neededBytes }, this.#client.signal);
+      await this.#modules.nodes.onVolume(
+        probe,
+        { step: Step.PREPARE, neededBytes },
+        this.#client.signal,
+      );
       return "";
     } catch (error) {
       if (!isSwarmError(error, "exhausted")) throw error;
@@ -143,7 +130,8 @@ export class ScratchVolumes implements AsyncDisposable {
       const to = this.#add(nodeId, volumeOf(file));
       try {
         await fillFromFile(to, file, this.#modules, this.#client);
-        return await perform(this.#modules, to, { step: Step.COMMIT }, this.#client.signal);
+        await this.#modules.nodes.onVolume(to, { step: Step.COMMIT }, this.#client.signal);
+        return;
       } catch (cause) {
         if (!isSwarmError(cause, "invalid")) throw cause;
         const message = `backup ${file.id} on ${file.hostname} is damaged: ${cause.message}`;
@@ -154,10 +142,11 @@ export class ScratchVolumes implements AsyncDisposable {
   }
 
   async #remove(placed: PlacedVolume, signal: AbortSignal): Promise<void> {
-    await perform(this.#modules, placed, { step: Step.DISCARD }, signal);
+    await this.#modules.nodes.onVolume(placed, { step: Step.DISCARD }, signal);
     for (;;)
       try {
-        return await perform(this.#modules, placed, { step: Step.REMOVE }, signal);
+        await this.#modules.nodes.onVolume(placed, { step: Step.REMOVE }, signal);
+        return;
       } catch (error) {
         // The container of the check is still being stopped or removed.
         if (!isSwarmError(error, "failed-precondition", "exists")) throw error;

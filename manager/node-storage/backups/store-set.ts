@@ -10,7 +10,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { Client, DataModules } from "../modules.ts";
 import { Backup, type Scheduled } from "./back-up.ts";
-import { onFiles, removeFile, type Catalog, type Keeper } from "./catalog.ts";
+import { onFiles, removeFile, type Catalog, type BackupNode } from "./catalog.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import type { ReplicaVolumes } from "./replica-volumes.ts";
 import { expired, isTrusted, rankKeepers, retentionOf } from "./retention.ts";
@@ -56,7 +56,7 @@ export class ScheduledSet {
     const passphrase = await modules.backupPassphrase?.();
     const set = this.#describe(volumes, passphrase !== undefined);
     const ranked = rankKeepers(catalog.keepers, leaderId);
-    const isAway = ({ node }: Keeper): boolean => node.id !== own.nodeId;
+    const isAway = ({ node }: BackupNode): boolean => node.id !== own.nodeId;
     const awayFirst = [...ranked.filter(isAway), ...ranked.filter((keeper) => !isAway(keeper))];
     const first = await this.#firstTo(awayFirst, (nodeId) => this.#checkRoom(nodeId, set));
     if (!first)
@@ -148,9 +148,9 @@ export class ScheduledSet {
 
   /** The first of `keepers` for which `work` succeeds. */
   async #firstTo(
-    keepers: readonly Keeper[],
+    keepers: readonly BackupNode[],
     work: (nodeId: string) => Promise<void>,
-  ): Promise<Keeper | undefined> {
+  ): Promise<BackupNode | undefined> {
     for (const keeper of keepers)
       try {
         await work(keeper.node.id);

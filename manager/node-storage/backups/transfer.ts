@@ -15,9 +15,9 @@ import {
   type WorkProgress,
 } from "../../../proto/generated.ts";
 import { transferDirectly, type Transfer } from "../direct-transfer.ts";
-import type { PlacedVolume } from "../incoming.ts";
-import type { Client, DataModules } from "../modules.ts";
+import { type Client, type DataModules, type Reporter, withProgress } from "../modules.ts";
 import { volumeWork, type End } from "../node-calls.ts";
+import type { PlacedVolume } from "../records/copy-draft.ts";
 import { onFiles, readFile } from "./catalog.ts";
 import type { FoundVolume } from "./find-copy.ts";
 import { fillIncoming } from "./restore.ts";
@@ -32,8 +32,6 @@ export interface Source extends FoundVolume {
   /** Set if its node has frozen it. */
   readonly freezeId?: string;
 }
-
-type Reporter = Pick<Client, "signal" | "report">;
 
 function exportOf({ volume, requireUnmounted, freezeId }: Source): VolumeWork {
   return make("VolumeWork", { step: VolumeWorkStep.EXPORT, volume, requireUnmounted, freezeId });
@@ -78,14 +76,9 @@ export async function* archiveOf(
   client: Reporter,
 ): AsyncIterable<Uint8Array> {
   const origin = { volume: source.volume.name, dataId: dataIdOf(source, modules) };
-  const progress = backupProgress(source, modules);
-  let doneBytes = 0;
+  const archive = withManifest(tarOf(source, modules, client), origin);
   try {
-    for await (const chunk of withManifest(tarOf(source, modules, client), origin)) {
-      doneBytes += chunk.length;
-      client.report({ ...progress, doneBytes });
-      yield chunk;
-    }
+    yield* withProgress(archive, backupProgress(source, modules), client);
   } catch (cause) {
     throw packingError(cause, source, modules);
   }
@@ -178,14 +171,8 @@ export async function copyFile(
     (await sendDirectly({ ...reading(file), receiver }, progress, modules, client))
   )
     return;
-  async function* content(signal: AbortSignal): AsyncIterable<Uint8Array> {
-    let doneBytes = 0;
-    for await (const chunk of readFile(modules, file, signal)) {
-      doneBytes += chunk.length;
-      client.report({ ...progress, doneBytes });
-      yield chunk;
-    }
-  }
+  const content = (signal: AbortSignal): AsyncIterable<Uint8Array> =>
+    withProgress(readFile(modules, file, signal), progress, client);
   await upload(modules, receiver, content, client.signal);
 }
 

@@ -16,7 +16,7 @@ import { TEXT_CHARS_MAX, type Attempt } from "../backups/attempt.ts";
 import type { LeaderParts } from "../backups/back-up-service.ts";
 import { readCatalog, type Catalog } from "../backups/catalog.ts";
 import { openFile } from "../backups/transfer.ts";
-import type { DataModules } from "../modules.ts";
+import { type DataModules, withProgress } from "../modules.ts";
 import {
   backupLabel,
   backupsAmong,
@@ -128,20 +128,15 @@ class CopyRun {
 
   /** Decrypted, so that the repository's password is all that a restore needs, and restic stores unchanged files once. */
   async *#archiveIn(file: StoredBackup): AsyncIterable<Uint8Array> {
-    const { signal, report } = this.#attempt;
+    const { signal } = this.#attempt;
     const progress = {
       step: "copy",
       subject: volumeOf(file),
       node: OFFSITE,
       totalBytes: file.sizeBytes,
     };
-    let doneBytes = 0;
     try {
-      for await (const chunk of openFile(file, this.#modules, signal)) {
-        doneBytes += chunk.length;
-        report({ ...progress, doneBytes });
-        yield chunk;
-      }
+      yield* withProgress(openFile(file, this.#modules, signal), progress, this.#attempt);
     } catch (cause) {
       if (signal.aborted || !isSwarmError(cause)) throw cause;
       throw new Unreadable(`backup ${file.id} cannot be read: ${cause.message}`, { cause });
@@ -177,17 +172,11 @@ function note(
   result: Partial<OffsiteStatus>,
   attempt: Attempt,
 ): Promise<void> {
-  return attempt.record(
-    (operation) => operation,
-    (tx) => {
-      const [now] = tx.view.offsite.all();
-      if (now?.setAtMs === setAtMs)
-        tx.update("offsite", {
-          ...now,
-          status: make("OffsiteStatus", { ...now.status, ...result }),
-        });
-    },
-  );
+  return attempt.record((tx) => {
+    const [now] = tx.view.offsite.all();
+    const status = make("OffsiteStatus", { ...now?.status, ...result });
+    if (now?.setAtMs === setAtMs) tx.update("offsite", { ...now, status });
+  });
 }
 
 /** Copies what is new, lets old copies expire, and once a day prunes and checks the repository. */

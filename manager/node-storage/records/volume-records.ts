@@ -160,19 +160,20 @@ export class VolumeRecords implements Controller {
       .finally(() => this.#listing.delete(nodeId));
   }
 
-  /** Asks the node for its volumes, and updates its records. */
-  async refresh(nodeId: string, signal: AbortSignal): Promise<void> {
+  /** Asks the node for its volumes, and updates its records. Returns its list. */
+  async survey(nodeId: string, signal: AbortSignal): Promise<Inventory> {
     const { store, nodes, clock } = this.#modules;
-    if (!this.areKept) return;
     using limit = deadline(clock, LIST_WAIT_MS, signal);
     const { version } = store;
     const work = { kind: "listVolumes", listVolumes: make("ListVolumesWork") } as const;
-    await this.note(
-      nodeId,
-      await nodes.call({ nodeId, work }, limit.signal),
-      { version, name: "" },
-      signal,
-    );
+    const inventory = await nodes.call({ nodeId, work }, limit.signal);
+    await this.note(nodeId, inventory, { version, name: "" }, signal);
+    return inventory;
+  }
+
+  /** Like {@link survey}, but the node is not asked while there are no records. */
+  async refresh(nodeId: string, signal: AbortSignal): Promise<void> {
+    if (this.areKept) await this.survey(nodeId, signal);
   }
 
   /** Updates a node's records from its list of volumes (all, or those with `name`), made after store `version`. */
