@@ -9,7 +9,7 @@ import {
 } from "../proto/generated.ts";
 import { mergeVariables } from "./secret-env.ts";
 
-type MaybeSpec = TaskSpec | null | undefined;
+export type MaybeSpec = TaskSpec | null | undefined;
 
 const NONE: readonly ExtraContainer[] = [];
 

@@ -19,8 +19,10 @@ import {
   hasEnded,
   indexOf,
   isAvailable,
+  isLive,
   isLost,
   isWanted,
+  keepsRunning,
   stateOf,
 } from "./task-state.ts";
 import { dirtyTest } from "./up-to-date.ts";
@@ -152,7 +154,7 @@ class Dependency {
     const condition = spec?.task?.restart?.condition ?? RestartPolicyCondition.ANY;
     const runsOnce = isJob(spec) || condition !== RestartPolicyCondition.ANY;
     const migrates =
-      this.#condition === Condition.COMPLETED && runsOnce && this.#current.some(isRunning);
+      this.#condition === Condition.COMPLETED && runsOnce && this.#current.some(keepsRunning);
     return migrates || isUpdating(this.#service) || awaitsSteps(this.#service);
   }
 
@@ -176,20 +178,12 @@ function hasCompleted(service: Service, tasks: readonly Task[]): boolean {
   return true;
 }
 
-function isLive(task: Task): boolean {
-  return isWanted(task) && !hasEnded(task);
-}
-
-function isRunning(task: Task): boolean {
-  return stateOf(task) === TaskState.RUNNING && isWanted(task);
-}
-
 function isHealthy(task: Task): boolean {
   return isAvailable(task) && isWanted(task);
 }
 
 function hasRun(task: Task): boolean {
-  return isRunning(task) || hasSucceeded(task);
+  return keepsRunning(task) || hasSucceeded(task);
 }
 
 function hasSucceeded(task: Task): boolean {

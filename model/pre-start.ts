@@ -9,7 +9,7 @@ import {
   type Service,
   type TaskSpec,
 } from "../proto/generated.ts";
-import { containersOf, stepContainer } from "./containers.ts";
+import { containersOf, type MaybeSpec, stepContainer } from "./containers.ts";
 import { plainEndpoint } from "./endpoint.ts";
 import { ownerOf } from "./owner.ts";
 import { registryAuthFor } from "./registry-logins.ts";
@@ -20,8 +20,6 @@ import { essence } from "./up-to-date.ts";
 /** Names of services have at most 63 characters. */
 const NAME_CHARS_MAX = 43;
 const SUFFIX_CHARS = 6;
-
-type MaybeSpec = TaskSpec | null | undefined;
 
 const digests = new WeakMap<TaskSpec, string>();
 

@@ -39,6 +39,16 @@ export function isWanted(task: Task): boolean {
   return task.desiredState <= TaskState.COMPLETE;
 }
 
+/** Whether the task is wanted, and has not ended. */
+export function isLive(task: Task): boolean {
+  return isWanted(task) && !hasEnded(task);
+}
+
+/** Whether the task runs, and has not been told to stop. */
+export function keepsRunning(task: Task): boolean {
+  return isWanted(task) && isRunning(task);
+}
+
 /** Whether the task of a job has completed successfully. */
 export function isCompleted(task: Task): boolean {
   return stateOf(task) === TaskState.COMPLETE && task.desiredState === TaskState.COMPLETE;

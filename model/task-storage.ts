@@ -11,9 +11,8 @@ import {
   type TaskSpec,
   type VolumeCopy,
 } from "../proto/generated.ts";
+import type { MaybeSpec } from "./containers.ts";
 import { taskMounts } from "./workload.ts";
-
-type MaybeSpec = TaskSpec | null | undefined;
 
 export interface Storage {
   /** `node` if any of the data is on the task's node only, even if some is shared. */

@@ -1,3 +1,4 @@
+import { isSwarmError } from "../lib/errors.ts";
 import { templateError } from "../lib/template/error.ts";
 import { logicFunctions, type TemplateFunctions } from "../lib/template/functions.ts";
 import { compileTemplate } from "../lib/template/template.ts";
@@ -89,4 +90,14 @@ export function expand(
     missing: "error",
     limits,
   })(scope);
+}
+
+/** Expands a host or volume name within {@link NAME_LIMITS}. Undefined if that fails: the node then gives the reason. */
+export function expandName(template: string, scope: TemplateScope): string | undefined {
+  try {
+    return expand(template, scope, {}, NAME_LIMITS);
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    return undefined;
+  }
 }

@@ -9,6 +9,7 @@ import {
 } from "../proto/generated.ts";
 import { nodeFits } from "./constraint.ts";
 import { wantedEndpoint } from "./endpoint.ts";
+import { stateOf } from "./task-state.ts";
 import { registryAuthOf, withRegistryAuth } from "./workload.ts";
 
 /** The differences between two specifications that matter to tasks. */
@@ -89,8 +90,8 @@ function compareTask(task: Task, { spec }: Service): Difference {
   return compare(made, spec ?? { task: null, endpoint: null });
 }
 
-function hasImage({ status }: Task): boolean {
-  const state = status?.state ?? TaskState.NEW;
+function hasImage(task: Task): boolean {
+  const state = stateOf(task);
   return state >= TaskState.READY && state <= TaskState.RUNNING;
 }
 

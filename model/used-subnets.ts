@@ -1,6 +1,7 @@
 import { blocksAround, overlap, parseSubnet, subnetText, type Subnet } from "../lib/subnet.ts";
 import type { Network, Node, NodeDescription } from "../proto/generated.ts";
 import { isOverlay } from "./overlay.ts";
+import { nameOf } from "./owner.ts";
 
 /** A subnet in use, and its user as named in messages. */
 export interface UsedSubnet {
@@ -45,7 +46,7 @@ export function clashOf(network: Network, node: Node): string {
     if (subnet.includes(":") && !network.ipv6) continue;
     const other = userOnNodes(subnet, [node]);
     if (!other) continue;
-    const name = network.spec?.annotations?.name ?? "";
+    const name = nameOf(network);
     return `${other.user} has ${other.cidr}, and network ${name} ${subnet}`;
   }
   return "";

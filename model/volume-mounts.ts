@@ -1,10 +1,9 @@
 /** The names of the local volumes that a replica mounts. They may be templates. */
-import { isSwarmError } from "../lib/errors.ts";
 import { make } from "../proto/codec.ts";
 import type { Node, Service, Task, TaskSpec, VolumeName } from "../proto/generated.ts";
 import { storageOf } from "./task-storage.ts";
 import { taskScope, type NodeScope } from "./task-scope.ts";
-import { expand, NAME_LIMITS } from "./template.ts";
+import { expandName } from "./template.ts";
 
 /** The sources of the spec's local volumes, each once, in the order of its mounts. */
 export function volumeSources(spec: TaskSpec | null | undefined): readonly string[] {
@@ -50,13 +49,8 @@ export function nodeScopeOf(
 export function volumeAt(source: string, task: Task, node: NodeScope): VolumeName {
   const runtime = volumeRuntime(task.spec);
   if (!source.includes("{{")) return { runtime, name: source };
-  try {
-    const scope = taskScope({ ...task, nodeId: node.nodeId }, node);
-    return { runtime, name: expand(source, scope, {}, NAME_LIMITS) };
-  } catch (error) {
-    if (!isSwarmError(error)) throw error;
-    return { runtime, name: "" };
-  }
+  const scope = taskScope({ ...task, nodeId: node.nodeId }, node);
+  return { runtime, name: expandName(source, scope) ?? "" };
 }
 
 /** The local volumes that the task mounts when it runs on `node`, in the order of its mounts. */

@@ -8,12 +8,10 @@ import {
   type TaskSpec,
   type ExtraContainer,
 } from "../proto/generated.ts";
-import { extrasOf, taskExtrasOf } from "./containers.ts";
+import { extrasOf, type MaybeSpec, taskExtrasOf } from "./containers.ts";
 
 /** What a task runs: a container or a plain process. */
 export type Workload = ContainerSpec | ProcessSpec;
-
-type MaybeSpec = TaskSpec | null | undefined;
 
 const NONE: readonly never[] = [];
 

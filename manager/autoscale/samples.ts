@@ -1,7 +1,7 @@
 import type { Clock } from "../../lib/clock.ts";
 import { replicasOf } from "../../model/scale.ts";
-import { isWanted, stateOf } from "../../model/task-state.ts";
-import { TaskState, type Service, type Task, type LoadSample } from "../../proto/generated.ts";
+import { keepsRunning } from "../../model/task-state.ts";
+import type { Service, LoadSample } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { resourceLoad, type Load } from "./load.ts";
 
@@ -51,7 +51,7 @@ export class Samples {
       if (ids.length === NODE_TASKS_MAX) break;
       const { cpuPerCent = 0, memoryPerCent = 0 } =
         view.service.get(task.serviceId)?.spec?.autoscale ?? {};
-      if (cpuPerCent + memoryPerCent > 0 && serves(task)) ids.push(task.id);
+      if (cpuPerCent + memoryPerCent > 0 && keepsRunning(task)) ids.push(task.id);
     }
     return ids;
   }
@@ -67,7 +67,7 @@ export class Samples {
     const memory: number[] = [];
     for (const task of view.task.by("service", service.id)) {
       const measured = this.#tasks.get(task.id);
-      if (!measured || !serves(task)) continue;
+      if (!measured || !keepsRunning(task)) continue;
       const { nanoCpus = 0, memoryBytes = 0 } = task.spec?.resources?.limits ?? {};
       if (measured.cpus !== undefined) cpu.push((100 * measured.cpus) / (nanoCpus / 1e9 || 1));
       if (memoryBytes > 0) memory.push((100 * measured.sample.memoryBytes) / memoryBytes);
@@ -78,8 +78,4 @@ export class Samples {
     if (memoryPerCent > 0) loads.push(resourceLoad("memory", memoryPerCent, memory, replicas));
     return loads;
   }
-}
-
-function serves(task: Task): boolean {
-  return stateOf(task) === TaskState.RUNNING && isWanted(task);
 }

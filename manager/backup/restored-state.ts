@@ -1,6 +1,6 @@
 import { assert } from "../../lib/assert.ts";
 import { invalid } from "../../lib/errors.ts";
-import { hasEnded, isWanted, stateOf } from "../../model/task-state.ts";
+import { isLive, stateOf } from "../../model/task-state.ts";
 import { hasLocalVolume } from "../../model/task-storage.ts";
 import { confirmedAmong } from "../../model/volume-copies.ts";
 import { make } from "../../proto/codec.ts";
@@ -62,7 +62,7 @@ function takeOverNode(backup: Backup, certificate: Certificate): readonly Change
 /** Whether the task would start on local volumes without a look at their records. One that runs elsewhere is never started again. */
 function mustAskDisks(task: Task, originId: string, view: StoreView): boolean {
   const isReplica = view.service.get(task.serviceId)?.spec?.mode === "replicated";
-  if (!isReplica || !isWanted(task) || hasEnded(task) || !hasLocalVolume(task.spec)) return false;
+  if (!isReplica || !isLive(task) || !hasLocalVolume(task.spec)) return false;
   return task.nodeId === originId || stateOf(task) < TaskState.RUNNING;
 }
 

@@ -1,12 +1,7 @@
 import { deleteFrom } from "../../lib/multimap.ts";
-import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
+import { isOnNode } from "../../model/task-state.ts";
+import { ChangeKind, type Task } from "../../proto/generated.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
-
-/** Whether the task uses its volumes on its node, or may start to. */
-function holdsVolumes({ nodeId, status }: Task): boolean {
-  const state = status?.state ?? TaskState.NEW;
-  return nodeId !== "" && state >= TaskState.ASSIGNED && state < TaskState.COMPLETE;
-}
 
 export class VolumeUsers {
   readonly #users = new Map<string, Map<string, string>>();
@@ -32,7 +27,7 @@ export class VolumeUsers {
   }
 
   #add(task: Task): void {
-    if (!holdsVolumes(task)) return;
+    if (task.nodeId === "" || !isOnNode(task)) return;
     for (const { id } of task.volumes) {
       const tasks = this.#users.get(id) ?? new Map<string, string>();
       this.#users.set(id, tasks.set(task.id, task.nodeId));

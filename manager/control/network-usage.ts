@@ -1,4 +1,5 @@
 import { parseAddress, sizeOf, subnetText } from "../../lib/subnet.ts";
+import { nameOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
 import type {
   GetAddressUsageResponse,
@@ -81,7 +82,7 @@ export function addressUsage(
   const all = [...view.network.all()];
   const networks = all.flatMap((network) => {
     const subnets = usageOf(network, held.on(network.id));
-    const name = network.spec?.annotations?.name ?? "";
+    const name = nameOf(network);
     return subnets.length === 0 ? [] : [{ networkId: network.id, name, subnets }];
   });
   const [cluster] = view.cluster.all();

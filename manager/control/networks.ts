@@ -1,6 +1,7 @@
 import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { parseSubnet } from "../../lib/subnet.ts";
+import { nameOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TaskState,
@@ -52,7 +53,7 @@ function checkSubnets(view: StoreView, network: Network): void {
       ? `${other.cidr} of network ${other.name}`
       : local && `${local.cidr} of ${local.user}`;
     if (taken === undefined) continue;
-    const name = network.spec?.annotations?.name ?? "";
+    const name = nameOf(network);
     throw failedPrecondition(
       `subnet ${subnet} of network ${name} overlaps with ${taken}: choose another --subnet, or none`,
     );

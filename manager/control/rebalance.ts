@@ -1,5 +1,5 @@
 import { nameOf } from "../../model/owner.ts";
-import { isMoving } from "../../model/task-state.ts";
+import { hostnameOf, isMoving, type NodeLookup } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TaskMoveStatePhase,
@@ -60,10 +60,6 @@ const rebalance: Rpc<"rebalance"> = async (modules, request, call) => {
   return { moves: moves.map((move) => plannedState(store.view, move, now)) };
 };
 
-function hostname(view: StoreView, nodeId: string): string {
-  return view.node.get(nodeId)?.description?.hostname || nodeId;
-}
-
 function plannedState(
   view: StoreView,
   { task, toNodeId }: RebalanceMove,
@@ -79,15 +75,16 @@ function plannedState(
 }
 
 function placeOf(view: StoreView, task: Task, toNodeId: string) {
+  const node: NodeLookup = (id) => view.node.get(id);
   return {
     taskId: task.id,
     serviceId: task.serviceId,
     serviceName: task.serviceAnnotations?.name ?? "",
     slot: task.slot,
     fromNodeId: task.nodeId,
-    fromHostname: hostname(view, task.nodeId),
+    fromHostname: hostnameOf(task.nodeId, node),
     toNodeId,
-    toHostname: hostname(view, toNodeId),
+    toHostname: hostnameOf(toNodeId, node),
   };
 }
 

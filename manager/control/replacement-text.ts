@@ -2,8 +2,8 @@
 import { briefDuration, NS_PER_MS } from "../../lib/units.ts";
 import { decide, startsFirst } from "../../model/stop-rule.ts";
 import {
-  hasEnded,
   hostnameOf,
+  isLive,
   isSilent,
   isVacated,
   isWanted,
@@ -23,7 +23,7 @@ import { STOPS_FIRST_FIELD } from "../store/unstorable.ts";
 /** What the rule makes a task or its successor wait for, phrased to follow "It waits for"; empty if nothing. */
 export function replacementText(view: StoreView, task: Task): string {
   const service = view.service.get(task.serviceId);
-  if (!service || !isWanted(task) || hasEnded(task)) return "";
+  if (!service || !isLive(task)) return "";
   if (task.origin?.waitsFor) return `its turn, because ${task.origin.waitsFor}`;
   if (stateOf(task) !== TaskState.RUNNING) return "";
   const successor = [...view.task.by("slot", slotKey(task))].find(

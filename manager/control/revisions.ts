@@ -3,8 +3,7 @@ import { codec, make } from "../../proto/codec.ts";
 import type { Asker, Service, ServiceRevision, ServiceSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { redactServiceSpec } from "./redact.ts";
-import { references } from "./service-references.ts";
-import { networkIds } from "../../model/workload.ts";
+import { allOf, networkIds } from "../../model/workload.ts";
 import { withLabel } from "../../model/owner.ts";
 
 /** Revisions kept for each service, including the current one. */
@@ -130,12 +129,11 @@ function missingObjects(
   { networks }: ServiceRevision,
   view: StoreView,
 ): readonly string[] {
-  const { secrets, configs } = references(task);
   return [
-    ...secrets
+    ...allOf(task, "secrets")
       .filter(({ secretId }) => !view.secret.get(secretId))
       .map(({ secretName }) => `secret ${secretName}`),
-    ...configs
+    ...allOf(task, "configs")
       .filter(({ configId }) => !view.config.get(configId))
       .map(({ configName }) => `config ${configName}`),
     ...networkIds(task)

@@ -1,5 +1,6 @@
 import { depthFirst } from "../../lib/depth-first.ts";
 import { failedPrecondition, invalid, noSuchObject } from "../../lib/errors.ts";
+import { nameOf } from "../../model/owner.ts";
 import {
   PublishMode,
   type ConfigReference,
@@ -8,7 +9,6 @@ import {
   type SecretReference,
   type Service,
   type ServiceSpec,
-  type TaskSpec,
 } from "../../proto/generated.ts";
 import { isOnLan, nativeNetworksOf, refusalOfProcess } from "../../model/native-network.ts";
 import { ingressOf, usesIngress } from "../../model/overlay.ts";
@@ -28,7 +28,7 @@ function resolveAttachment(
   attachment: NetworkAttachmentConfig,
 ): NetworkAttachmentConfig {
   const network = view.network.resolve(attachment.target);
-  const name = network.spec?.annotations?.name ?? "";
+  const name = nameOf(network);
   if (network.pendingDelete) throw noSuchObject("network", attachment.target);
   if (network.spec?.ingress) {
     const text = `Service cannot be explicitly attached to the ingress network "${name}"`;
@@ -88,7 +88,7 @@ export function checkPorts(view: StoreView, spec: ServiceSpec, selfId: string): 
       if (!mine) continue;
       const ingress = port.publishMode === PublishMode.INGRESS;
       if (!ingress && mine.publishMode !== PublishMode.INGRESS) continue;
-      const name = service.spec?.annotations?.name ?? "";
+      const name = nameOf(service);
       const kind = ingress ? "an ingress" : "a host-published";
       throw invalid(
         `port '${port.publishedPort}' is already in use by service '${name}' (${service.id}) ` +
@@ -96,13 +96,6 @@ export function checkPorts(view: StoreView, spec: ServiceSpec, selfId: string): 
       );
     }
   }
-}
-
-export function references(task: TaskSpec | null): {
-  readonly secrets: readonly SecretReference[];
-  readonly configs: readonly ConfigReference[];
-} {
-  return { secrets: allOf(task, "secrets"), configs: allOf(task, "configs") };
 }
 
 export function notFound(noun: string, names: readonly string[]): void {
@@ -113,7 +106,8 @@ export function notFound(noun: string, names: readonly string[]): void {
 
 /** Refuses references to secrets and configs unless one exists with both that id and that name. */
 function checkSecretsAndConfigs(view: StoreView, spec: ServiceSpec): void {
-  const { secrets, configs } = references(spec.task);
+  const secrets = allOf(spec.task, "secrets");
+  const configs = allOf(spec.task, "configs");
   const secretOk = ({ secretId, secretName }: SecretReference): boolean =>
     view.secret.get(secretId)?.spec?.annotations?.name === secretName;
   const configOk = ({ configId, configName }: ConfigReference): boolean =>

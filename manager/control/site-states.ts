@@ -1,5 +1,5 @@
 /** Whether each site is served, and what is wrong with it. */
-import { ownerOf } from "../../model/owner.ts";
+import { nameOf, ownerOf } from "../../model/owner.ts";
 import { isBehindProxy } from "../../model/sites.ts";
 import { serves } from "../../model/task-state.ts";
 import type { Service, SiteProblem, SiteState, Task } from "../../proto/generated.ts";
@@ -74,7 +74,7 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
       path,
       port,
       serviceId: service.id,
-      serviceName: service.spec?.annotations?.name ?? "",
+      serviceName: nameOf(service),
       isServed: isLoaded && isAnswered(view, service),
       lacksOnlyTask: isLoaded && !isAnswered(view, service),
       expiresAtMs,

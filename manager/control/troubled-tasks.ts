@@ -4,14 +4,7 @@ import { inSlices } from "../../lib/in-slices.ts";
 import { addTo } from "../../lib/multimap.ts";
 import { type SlotId, slotIdOf } from "../../model/stop-rule.ts";
 import { leftDirectoriesOf, leftVolumesOf } from "../../model/task-storage.ts";
-import {
-  hasEnded,
-  isLost,
-  isUnready,
-  isWanted,
-  stateOf,
-  hasFailed,
-} from "../../model/task-state.ts";
+import { isLive, isLost, isUnready, stateOf, hasFailed } from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -29,7 +22,7 @@ type Cause =
 
 /** Why the slot with these tasks needs attention; undefined if it does not. */
 function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
-  const open = tasks.filter((task) => isWanted(task) && !hasEnded(task));
+  const open = tasks.filter(isLive);
   const runs = open.length > 0 && open.every((task) => stateOf(task) === TaskState.RUNNING);
   if (!runs && tasks.some(hasFailed)) return "failed";
   if (!runs) return open.length > 0 ? "waits" : undefined;

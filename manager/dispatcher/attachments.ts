@@ -3,6 +3,7 @@ import { onAbort } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
+import { nameOf } from "../../model/owner.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -55,7 +56,7 @@ function addressesOf({ networks }: Task, { id }: Network): readonly string[] {
 }
 
 function responseOf(task: Task, network: Network): AttachResponse {
-  const networkName = network.spec?.annotations?.name ?? "";
+  const networkName = nameOf(network);
   const [address = "", ipv6 = ""] = addressesOf(task, network);
   return { taskId: task.id, networkId: network.id, networkName, address, ipv6, shared: false };
 }

@@ -2,9 +2,9 @@ import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 import { splitWords } from "../../lib/words.ts";
-import { createdAt, isWanted, stateOf } from "../../model/task-state.ts";
+import { createdAt, keepsRunning } from "../../model/task-state.ts";
 import { upToDate } from "../../model/up-to-date.ts";
-import { NodeState, TaskState, type Service, type Task } from "../../proto/generated.ts";
+import { NodeState, type Service, type Task } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { runCommand, type CommandModules } from "../../proto/run-command.ts";
 import { closed, OPEN, unknown, type Judgement } from "./judgement.ts";
@@ -21,8 +21,7 @@ function newestCurrent(service: Service, view: StoreView): Task | undefined {
   const isCurrent = upToDate(() => view);
   const running = [...view.task.by("service", service.id)].filter(
     (task) =>
-      stateOf(task) === TaskState.RUNNING &&
-      isWanted(task) &&
+      keepsRunning(task) &&
       isCurrent(task) &&
       view.node.get(task.nodeId)?.status?.state !== NodeState.DOWN,
   );

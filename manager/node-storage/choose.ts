@@ -3,7 +3,7 @@ import { failedPrecondition, invalid, SwarmError, unavailable } from "../../lib/
 import { newId } from "../../lib/ids.ts";
 import { isIncomingName, isReplacedName } from "../../contract/local-volume.ts";
 import { leftVolumesOf } from "../../model/task-storage.ts";
-import { hasEnded, isLost, isWanted } from "../../model/task-state.ts";
+import { hasEnded, isLive, isLost, isWanted } from "../../model/task-state.ts";
 import { isOutdated, volumeKey } from "../../model/volume-copies.ts";
 import { replicaOf, volumeRuntime } from "../../model/volume-mounts.ts";
 import { isRecorded } from "../../model/volume-use.ts";
@@ -217,9 +217,7 @@ export async function chooseVolume(
   const choice = choiceOf(store.view, request);
   const planned = ownChoice(choice, new CopyDraft(store.view), modules);
   const starting = planned.replicas.filter((one) =>
-    tasksOf(store.view, one).some(
-      (task) => isWanted(task) && !hasEnded(task) && task.nodeId !== nodeId,
-    ),
+    tasksOf(store.view, one).some((task) => isLive(task) && task.nodeId !== nodeId),
   );
   for (const replica of starting) mustFit(modules, replica, nodeId);
   const { current, others } = await switchOver(choice, planned, modules, client);

@@ -2,7 +2,7 @@
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { hasFeature } from "../../model/node-features.ts";
 import { nameOf } from "../../model/owner.ts";
-import { hasEnded, isWanted } from "../../model/task-state.ts";
+import { hasEnded, isLive, isWanted } from "../../model/task-state.ts";
 import { activeClaims, copyId, isOutdated, volumeKey } from "../../model/volume-copies.ts";
 import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../model/volume-mounts.ts";
 import type {
@@ -36,8 +36,7 @@ function placesOf(view: StoreView, service: Service): readonly Map<number, strin
   const name = nameOf(service);
   const [running, stopped] = [new Map<number, string>(), new Map<number, string>()];
   for (const task of view.task.by("service", service.id))
-    if (isWanted(task) && !hasEnded(task) && task.nodeId !== "")
-      running.set(task.slot, task.nodeId);
+    if (isLive(task) && task.nodeId !== "") running.set(task.slot, task.nodeId);
   for (const copy of view.volumeCopy.by("service", name))
     for (const claim of copy.isRemote || isOutdated(copy) ? [] : neededBy(view, copy))
       if (claim.service === name && !claim.hasLeft) stopped.set(claim.slot, copy.nodeId);

@@ -3,7 +3,7 @@ import { failedPrecondition, isSwarmError, unavailable } from "../../lib/errors.
 import { isAnonymousName, isIncomingName, isReplacedName } from "../../contract/local-volume.ts";
 import { storageAt } from "../../model/bind-sources.ts";
 import { nameOf } from "../../model/owner.ts";
-import { hasEnded, isWanted } from "../../model/task-state.ts";
+import { isLive } from "../../model/task-state.ts";
 import { staysWithData } from "../../model/volume-binding.ts";
 import { copyId, isOutdated, volumeKey } from "../../model/volume-copies.ts";
 import { make } from "../../proto/codec.ts";
@@ -146,11 +146,7 @@ function strayOf(view: StoreView, nodeId: string, found: NodeVolume): readonly L
   if (!claim) {
     const [service] = copy ? volumeLookupOf(view).mounting(copy) : [];
     return [
-      make("LeftData", {
-        kind: "unused",
-        name,
-        serviceName: service?.spec?.annotations?.name ?? "",
-      }),
+      make("LeftData", { kind: "unused", name, serviceName: service ? nameOf(service) : "" }),
     ];
   }
   const { service: serviceName, slot } = claim;
@@ -194,7 +190,7 @@ function plainDrainOf({ store: { view }, records }: DataModules, node: Node): Mo
   const lookup = volumeLookupOf(view);
   for (const task of view.task.by("node", node.id)) {
     const service = view.service.get(task.serviceId);
-    if (!service || task.slot === 0 || !isWanted(task) || hasEnded(task)) continue;
+    if (!service || task.slot === 0 || !isLive(task)) continue;
     const kind = staysWithData({ service, cluster }) ? "waits-for-bind" : "leaves-bind";
     const serviceName = task.serviceAnnotations?.name ?? "";
     for (const name of storageAt(task, lookup, service.spec?.task).directories)

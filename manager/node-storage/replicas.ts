@@ -4,7 +4,7 @@ import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
 import { slotOf } from "../../model/task-name.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { decide, slotIdOf } from "../../model/stop-rule.ts";
-import { hasEnded, isLost, isWanted, stateOf } from "../../model/task-state.ts";
+import { hasEnded, isLive, isLost, isWanted, stateOf } from "../../model/task-state.ts";
 import { volumesOf } from "../../model/volume-mounts.ts";
 import { TaskState, type Node, type Task, type VolumeName } from "../../proto/generated.ts";
 import { factsOf } from "../scheduler/cluster-facts.ts";
@@ -119,7 +119,7 @@ export function mustBeHoldable(modules: DataModules, task: Task): void {
   );
   const now = view.task.get(task.id);
   const busy = "it is being stopped or replaced. Try again afterwards";
-  if (!node || !now || !isWanted(now) || hasEnded(now)) throw refusal(task, busy);
+  if (!node || !now || !isLive(now)) throw refusal(task, busy);
   if (others.length > 0) {
     // A replacement that the stop rule holds up does not end by itself.
     const successor = others.find(isWanted);

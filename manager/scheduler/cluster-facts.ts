@@ -1,3 +1,4 @@
+import { deleteFrom } from "../../lib/multimap.ts";
 import type { PathLookup } from "../../model/bind-sources.ts";
 import { linkedServices } from "../../model/linked-services.ts";
 import type { RuleContext } from "../../model/stop-rule.ts";
@@ -140,10 +141,7 @@ export class VolumeUse {
   }
 
   remove(volumeId: string, taskId: string, nodeId: string): void {
-    const users = this.#users.get(volumeId);
     // The task may already be recorded for another node.
-    if (users?.get(taskId)?.nodeId !== nodeId) return;
-    users.delete(taskId);
-    if (users.size === 0) this.#users.delete(volumeId);
+    if (this.of(volumeId).get(taskId)?.nodeId === nodeId) deleteFrom(this.#users, volumeId, taskId);
   }
 }

@@ -1,7 +1,6 @@
-import { isSwarmError } from "../../../lib/errors.ts";
 import { taskName } from "../../../model/task-name.ts";
 import { taskScope } from "../../../model/task-scope.ts";
-import { expand, NAME_LIMITS } from "../../../model/template.ts";
+import { expandName } from "../../../model/template.ts";
 import { workloadOf } from "../../../model/workload.ts";
 import type { Node, Task } from "../../../proto/generated.ts";
 
@@ -20,13 +19,7 @@ function hostNameOf(task: Task, node: Node | undefined): string {
   const { hostname = "", platform } = node?.description ?? {};
   const { architecture = "", os = "" } = platform ?? {};
   const scope = taskScope(task, { nodeId: task.nodeId, hostname, architecture, os });
-  try {
-    return expand(template, scope, {}, NAME_LIMITS);
-  } catch (error) {
-    // The node refuses the task with the reason.
-    if (isSwarmError(error)) return "";
-    throw error;
-  }
+  return expandName(template, scope) ?? "";
 }
 
 /**

@@ -1,10 +1,9 @@
 /** The one-off service in which a drill runs its check. Changes nothing. */
 import { isSystemPath, mayHoldData } from "../../../contract/bind-mount.ts";
-import { isSwarmError } from "../../../lib/errors.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { taskScope } from "../../../model/task-scope.ts";
 import { isLocalMount } from "../../../model/task-storage.ts";
-import { expand, NAME_LIMITS, type TemplateScope } from "../../../model/template.ts";
+import { expandName, type TemplateScope } from "../../../model/template.ts";
 import { nodeScopeOf, replicaOf } from "../../../model/volume-mounts.ts";
 import { workloadOf } from "../../../model/workload.ts";
 import { make } from "../../../proto/codec.ts";
@@ -36,12 +35,7 @@ export interface DrillSite {
 
 /** The text as the replica sees it. What the leader cannot expand cheaply is left to the node. */
 function expanded(text: string, scope: TemplateScope): string {
-  try {
-    return expand(text, scope, {}, NAME_LIMITS);
-  } catch (error) {
-    if (!isSwarmError(error)) throw error;
-    return text;
-  }
+  return expandName(text, scope) ?? text;
 }
 
 /** What the check gets in place of a mount. Nothing that it gets leads to live data or to another program. */

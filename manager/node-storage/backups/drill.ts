@@ -5,17 +5,16 @@ import { shellWord } from "../../../lib/words.ts";
 import { chooseFiles, completeAmong, setOf } from "../../../model/backup-sets.ts";
 import { nodeFits } from "../../../model/constraint.ts";
 import { nameOf } from "../../../model/owner.ts";
+import { isSchedulable } from "../../../model/task-state.ts";
 import { copyId } from "../../../model/volume-copies.ts";
 import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
-import {
-  NodeAvailability,
-  NodeState,
-  type DataOperation,
-  type DrillFailure,
-  type DrillStatus,
-  type Service,
-  type StoredBackup,
+import type {
+  DataOperation,
+  DrillFailure,
+  DrillStatus,
+  Service,
+  StoredBackup,
 } from "../../../proto/generated.ts";
 import type { DataModules } from "../modules.ts";
 import { TEXT_CHARS_MAX, type Attempt } from "./attempt.ts";
@@ -120,9 +119,8 @@ class Drill {
     const usable = [...new Set([own, ...files].map(({ nodeId }) => nodeId))].filter((id) => {
       const node = store.view.node.get(id);
       return (
-        node?.status?.state === NodeState.READY &&
-        node.spec?.availability === NodeAvailability.ACTIVE &&
-        node.description?.runtimes.includes("docker") &&
+        isSchedulable(node) &&
+        node?.description?.runtimes.includes("docker") &&
         nodeFits(node, constraints)
       );
     });

@@ -1,6 +1,6 @@
 /** What changes in the records when a user makes one copy of a volume the current one. */
 import { failedPrecondition } from "../../../lib/errors.ts";
-import { hasEnded, isWanted } from "../../../model/task-state.ts";
+import { isLive, isWanted } from "../../../model/task-state.ts";
 import {
   claimOf,
   holdsData,
@@ -184,9 +184,7 @@ class Chooser {
       "slot",
       slotKey({ serviceId, slot: replica.slot, nodeId: "" }),
     );
-    const runsThere = [...tasks].some(
-      (task) => task.nodeId === old.nodeId && isWanted(task) && !hasEnded(task),
-    );
+    const runsThere = [...tasks].some((task) => task.nodeId === old.nodeId && isLive(task));
     return replica.slot > 0 && (!runsThere || claimOf(old, replica)?.hasLeft === true);
   }
 

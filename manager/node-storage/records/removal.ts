@@ -1,5 +1,6 @@
 /** Which copies of volumes may be removed without an explicit flag, and which are pruned. */
 import { isAnonymousName, originalName } from "../../../contract/local-volume.ts";
+import { nameOf } from "../../../model/owner.ts";
 import { holdsData, isOutdated, volumeKey } from "../../../model/volume-copies.ts";
 import {
   NodeState,
@@ -43,8 +44,7 @@ function mayBeLastCopy(view: StoreView, copy: VolumeCopy): boolean {
 
 /** The existing services that mount the volume, or the one whose data it holds. */
 function servicesMounting(view: StoreView, volume: VolumeName): readonly string[] {
-  const services = volumeLookupOf(view).mounting(originalOf(volume));
-  return services.map(({ spec }) => spec?.annotations?.name ?? "");
+  return volumeLookupOf(view).mounting(originalOf(volume)).map(nameOf);
 }
 
 /** Whether the data may be needed although no replica is known to use it. */

@@ -1,6 +1,6 @@
 /** If the swarm's state may have gone back in time, the disks overrule its records of volumes. Such records are called *restored*. */
 import { hasFeature } from "../../../model/node-features.ts";
-import { isLost, isWanted, stateOf } from "../../../model/task-state.ts";
+import { isLost, keepsRunning } from "../../../model/task-state.ts";
 import {
   activeClaims,
   claimOf,
@@ -18,7 +18,6 @@ import {
 import { highestOf } from "../../../model/volume-generations.ts";
 import { canListVolumes } from "../../../model/volume-location.ts";
 import {
-  TaskState,
   VolumeCopyState as State,
   VolumePolicy,
   type Node,
@@ -206,10 +205,7 @@ function protect(copy: VolumeCopy, all: readonly VolumeCopy[], draft: CopyDraft)
 function runsOn({ nodeId }: VolumeCopy, replica: Replica, view: StoreView): boolean {
   if (isLost(view.node.get(nodeId))) return false;
   return [...view.task.by("node", nodeId)].some(
-    (task) =>
-      isWanted(task) &&
-      stateOf(task) === TaskState.RUNNING &&
-      isSameReplica(replicaOfTask(task), replica),
+    (task) => keepsRunning(task) && isSameReplica(replicaOfTask(task), replica),
   );
 }
 

@@ -1,6 +1,6 @@
 import { assert } from "../../../lib/assert.ts";
 import { permits, type Permit } from "../../../model/stop-rule.ts";
-import { isWanted, stateOf } from "../../../model/task-state.ts";
+import { isWanted, keepsRunning } from "../../../model/task-state.ts";
 import { storageOf } from "../../../model/task-storage.ts";
 import { codec, make } from "../../../proto/codec.ts";
 import { TaskState, type Service, type Task, type TaskSpec } from "../../../proto/generated.ts";
@@ -140,7 +140,7 @@ export class Draft {
    */
   end(slot: Slot, task: Task, desired: TaskState, permit?: Permit): void {
     if (task.desiredState >= desired) return;
-    const runs = isWanted(task) && stateOf(task) === TaskState.RUNNING;
+    const runs = keepsRunning(task);
     assert(!runs || permits(permit, task), "the stop rule has allowed the task to stop");
     const wasOnlyPrepared =
       task.desiredState === TaskState.READY && storageOf(task.spec).isWritable;

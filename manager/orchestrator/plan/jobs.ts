@@ -1,7 +1,6 @@
 import { assert } from "../../../lib/assert.ts";
 import { importedCompletions } from "../../../model/imported.ts";
-import { endedByItself, indexOf, isCompleted } from "../../../model/task-state.ts";
-import { NodeAvailability, NodeState } from "../../../proto/generated.ts";
+import { endedByItself, indexOf, isCompleted, isSchedulable } from "../../../model/task-state.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
 import { belongsOn } from "./global.ts";
@@ -59,9 +58,7 @@ export function planGlobalJob(
     }
     planRestarts(ctx, [slot], draft);
     planStarts(ctx, [slot], draft);
-    const open =
-      node.spec?.availability === NodeAvailability.ACTIVE && node.status?.state === NodeState.READY;
-    if (!open || !hasRun(ctx) || draft.full) continue;
+    if (!isSchedulable(node) || !hasRun(ctx) || draft.full) continue;
     if (slot.wanted.length === 0 && !isDoneWith(ctx, slot)) placeTask(ctx, slot, draft);
   }
   for (const slot of run.values()) if (!view.node.get(slot.nodeId)) endUnfinished(ctx, slot, draft);

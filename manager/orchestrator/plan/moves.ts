@@ -168,8 +168,7 @@ function canBegin(ctx: ServiceContext, slot: Slot, task: Task): boolean {
 
 function begin(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
   const { nodeId = "", requestedAtMs = 0 } = task.move ?? {};
-  const host = ctx.node(task.nodeId);
-  const reason = `moved: rebalanced from node ${host?.description?.hostname || task.nodeId}`;
+  const reason = `moved: rebalanced from node ${hostnameOf(task.nodeId, ctx.node)}`;
   const moved = originAfterMove(task, ctx.service, reason);
   const origin = { ...moved, movedTaskId: task.id, moveRequestedAtMs: requestedAtMs };
   draft.create(slot, newTask(ctx, { slot: slot.slot, nodeId }, goalOf(ctx), origin));

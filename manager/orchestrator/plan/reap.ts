@@ -1,6 +1,6 @@
 import { newestOf, orderOf } from "../../../model/newest-task.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
-import { hasEnded, isWanted, stateOf } from "../../../model/task-state.ts";
+import { hasEnded, isLive, isWanted, stateOf } from "../../../model/task-state.ts";
 import { isSticky } from "../../../model/volume-binding.ts";
 import { hasStarted, isRecorded } from "../../../model/volume-use.ts";
 import { TaskState, type Cluster, type Service, type Task } from "../../../proto/generated.ts";
@@ -37,7 +37,7 @@ export function planReap(view: StoreView, tasks: Iterable<Task>, draft: Draft): 
   const old = rest.filter(isOver).sort((a, b) => orderOf(a) - orderOf(b) || (a.id < b.id ? -1 : 1));
   const last = old.at(-1);
   const isFollowed = (task: Task): boolean => orderOf(task) >= (last ? orderOf(last) : 0);
-  if (!rest.some((task) => isWanted(task) && !hasEnded(task) && isFollowed(task))) old.pop();
+  if (!rest.some((task) => isLive(task) && isFollowed(task))) old.pop();
   // Until its successor has started, the last task that did shows that this is no new release (model/dependencies.ts).
   const lastStarted = service?.spec?.dependsOn.length ? newestOf(rest, hasStarted) : undefined;
   for (const task of old.slice(0, rest.length - limit)) {

@@ -1,6 +1,6 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { nextRunAt } from "../../../lib/cron.ts";
-import { endedByItself, hasEnded, indexOf, isWanted } from "../../../model/task-state.ts";
+import { endedByItself, indexOf, isLive } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   ScheduleConcurrency,
@@ -62,7 +62,7 @@ function mayBegin(
     case ScheduleConcurrency.FORBID:
       return isRunOver(service, tasks, rule);
     case ScheduleConcurrency.ALLOW: {
-      const active = [...tasks].filter((task) => isWanted(task) && !hasEnded(task));
+      const active = [...tasks].filter(isLive);
       return new Set(active.map((task) => indexOf(task.jobIteration))).size < CONCURRENT_RUNS_MAX;
     }
   }

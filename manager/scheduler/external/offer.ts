@@ -1,12 +1,6 @@
+import { isSchedulable } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
-import {
-  NodeAvailability,
-  NodeState,
-  type GenericResource,
-  type NodeOffer,
-  type PendingTask,
-  type Task,
-} from "../../../proto/generated.ts";
+import type { GenericResource, NodeOffer, PendingTask, Task } from "../../../proto/generated.ts";
 import { genericKind, reservationOf } from "../../../model/reservation.ts";
 import { runtimeOf } from "../filters/runtime.ts";
 import type { NodeInfo } from "../node-info.ts";
@@ -35,7 +29,7 @@ export function nodeOffer(info: NodeInfo): NodeOffer {
     hostname: description?.hostname ?? "",
     role: node.role,
     addr: status?.addr ?? "",
-    available: status?.state === NodeState.READY && spec?.availability === NodeAvailability.ACTIVE,
+    available: isSchedulable(node),
     labels: spec?.annotations?.labels ?? {},
     engineLabels: description?.engine?.labels ?? {},
     platform: description?.platform ?? null,
@@ -46,7 +40,7 @@ export function nodeOffer(info: NodeInfo): NodeOffer {
       memoryBytes: info.freeMemory,
       generic: freeGeneric(info),
     }),
-    services: servicesOf(info),
+    services: [...info.serviceCounts()].map(([serviceId, tasks]) => ({ serviceId, tasks })),
   });
 }
 
@@ -57,8 +51,4 @@ function freeGeneric(info: NodeInfo): readonly GenericResource[] {
     resource: "discrete",
     discrete: { kind, value: info.freeGeneric(kind) },
   }));
-}
-
-function servicesOf(info: NodeInfo): NodeOffer["services"] {
-  return [...info.serviceCounts()].map(([serviceId, tasks]) => ({ serviceId, tasks }));
 }

@@ -1,3 +1,4 @@
+import { counted } from "../../../lib/counted.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 
@@ -33,5 +34,4 @@ export interface Filter {
 
 export const nameOf = ({ id, node }: NodeInfo): string => node.description?.hostname || id;
 
-/** `1 node`, `5 nodes`. */
-export const nodes = (count: number): string => (count === 1 ? "1 node" : `${count} nodes`);
+export const nodes = (count: number): string => counted(count, "node");

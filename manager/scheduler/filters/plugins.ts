@@ -1,7 +1,7 @@
 import { MountType, type Node, type Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
-import { taskMounts } from "../../../model/workload.ts";
+import { networkIds, taskMounts } from "../../../model/workload.ts";
 
 function has(node: Node, type: string, name: string): boolean {
   return (node.description?.engine?.plugins ?? []).some(
@@ -39,8 +39,8 @@ function pluginsOf(task: Task): readonly Plugin[] {
   return [...volumes, ...logs];
 }
 
-function networkPlugins(networkIds: readonly string[], { facts }: NodeInfo): readonly Plugin[] {
-  return networkIds
+function networkPlugins(ids: readonly string[], { facts }: NodeInfo): readonly Plugin[] {
+  return ids
     .map((id) => facts.network(id)?.spec?.driver?.name ?? "")
     .filter((name) => !OWN_NETWORK_DRIVERS.has(name))
     .map((name) => ({ type: "Network", name }));
@@ -51,16 +51,13 @@ function isThere(node: Node, { type, name }: Plugin): boolean {
   return (type === "Log" && !reports(node, type)) || has(node, type, name);
 }
 
-const networksOf = ({ spec }: Task): readonly string[] =>
-  spec?.networks.map(({ target }) => target) ?? [];
-
 /** Accepts nodes with the volume, network and log drivers that the task needs. */
 export const pluginFilter: Filter = {
   name: "plugins",
   about: "node",
   prepare(task) {
     const plugins = pluginsOf(task);
-    const networks = networksOf(task);
+    const networks = networkIds(task.spec);
     if (plugins.length === 0 && networks.length === 0) return undefined;
     return (info) =>
       plugins.every((plugin) => isThere(info.node, plugin)) &&
@@ -68,7 +65,7 @@ export const pluginFilter: Filter = {
         networkPlugins(networks, info).every((plugin) => isThere(info.node, plugin)));
   },
   shortages(task, info) {
-    const needed = [...pluginsOf(task), ...networkPlugins(networksOf(task), info)];
+    const needed = [...pluginsOf(task), ...networkPlugins(networkIds(task.spec), info)];
     return needed
       .filter((plugin) => !isThere(info.node, plugin))
       .map(({ name }) => {

@@ -1,3 +1,4 @@
+import { isSchedulable } from "../../../model/task-state.ts";
 import { NodeAvailability, NodeState } from "../../../proto/generated.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
@@ -10,9 +11,7 @@ const WORDS: Readonly<Record<NodeAvailability, string>> = {
 export const readyFilter: Filter = {
   name: "ready",
   about: "node",
-  prepare: () => (info) =>
-    info.node.status?.state === NodeState.READY &&
-    info.node.spec?.availability === NodeAvailability.ACTIVE,
+  prepare: () => (info) => isSchedulable(info.node),
   shortages(_, info) {
     const isUp = info.node.status?.state === NodeState.READY;
     const availability = info.node.spec?.availability ?? NodeAvailability.ACTIVE;
@@ -25,8 +24,5 @@ export const readyFilter: Filter = {
     const available = isActive ? state : `${state}, ${WORDS[availability]}`;
     return [{ what: "node", needed: "ready, active", available, change, cost: 1 }];
   },
-  explain: (count) =>
-    count === 1
-      ? "1 node not available for new tasks"
-      : `${nodes(count)} not available for new tasks`,
+  explain: (count) => `${nodes(count)} not available for new tasks`,
 };

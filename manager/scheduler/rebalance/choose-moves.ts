@@ -45,7 +45,7 @@ export function* chooseMoves(
 ): Iterable<RebalanceMove | null> {
   const movables: Movable[] = [];
   for (const tasks of services) {
-    if (tasks.length > 0) movables.push(byNode(tasks));
+    if (tasks.length > 0) movables.push(groupBy(tasks, ({ nodeId }) => nodeId));
     yield null;
   }
   const held = new HeldNodes();
@@ -62,10 +62,6 @@ export function* chooseMoves(
       isDone = false;
     }
   }
-}
-
-function byNode(tasks: readonly Task[]): Movable {
-  return groupBy(tasks, ({ nodeId }) => nodeId);
 }
 
 /** The nodes during the moves, when both the old and the new task use resources. */

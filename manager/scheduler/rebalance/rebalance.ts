@@ -68,15 +68,9 @@ function requestMoves(tx: Transaction, moves: readonly RebalanceMove[], nowMs: n
     const service = tx.view.service.get(task.serviceId);
     if (!current || !service || current.nodeId !== task.nodeId) continue;
     if (!isMovable(current, service)) continue;
-    const move = make("TaskMove", { nodeId: toNodeId, requestedAtMs: requestTime(current, nowMs) });
+    // Requests are identified by their time, so no two requests for one task may share it.
+    const requestedAtMs = timeAsId(current.move?.requestedAtMs ?? 0, nowMs);
+    const move = make("TaskMove", { nodeId: toNodeId, requestedAtMs });
     tx.update("task", { ...current, move });
   }
-}
-
-/** Requests are identified by their time, so no two requests for one task may share it. */
-function requestTime(
-  { move }: { readonly move: { readonly requestedAtMs: number } | null },
-  nowMs: number,
-): number {
-  return timeAsId(move?.requestedAtMs ?? 0, nowMs);
 }
