@@ -81,7 +81,6 @@ function hasEncrypted(view: StoreView): boolean {
   return false;
 }
 
-/** Keeps the keys for encrypted overlays until `signal` aborts. */
 export function runNetworkKeys(
   modules: WithStore<"clock" | "random">,
   signal: AbortSignal,

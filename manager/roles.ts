@@ -5,7 +5,6 @@ import { runController, type Controller, type WithStore } from "./store/controll
 import { isLeadershipLoss } from "./store/store.ts";
 import type { StoreEvent, StoreView } from "./store/tables.ts";
 
-/** Delay before a failed role change is retried, milliseconds. */
 const RETRY_MS = 2_000;
 
 export interface RoleModules extends WithStore<"clock" | "log"> {

@@ -16,7 +16,6 @@ const ROUNDS_PER_FULL_ROUND = 30;
 /** A manager hands over at most once in this time, in case the followers only seem to be better connected. */
 const HANDOVER_PAUSE_MS = 600_000;
 
-/** A connection to a follower. */
 export interface FollowerLink {
   ask(nodeIds: readonly string[], signal: AbortSignal): Promise<ReportResponse>;
   close(): void;

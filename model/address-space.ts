@@ -25,7 +25,6 @@ export interface AddressSpace {
   readonly ipv6?: Ipv6Block;
 }
 
-/** A block of IPv6 addresses in the subnet of a network. */
 export interface Ipv6Block {
   /** CIDR. */
   readonly block: string;
@@ -72,7 +71,6 @@ export function addressSpaces({
   });
 }
 
-/** The IPv6 subnet among those of a network; undefined if it has none. */
 export function ipv6Config(configs: readonly IpamConfig[]): IpamConfig | undefined {
   return configs.find(({ subnet }) => subnet.includes(":"));
 }

@@ -15,7 +15,6 @@ export interface Graces {
   readonly rebootMs: number;
 }
 
-/** The milliseconds of a setting; undefined if it is not set. */
 export function graceMs(grace: Grace | null | undefined): number | undefined {
   if (!grace) return undefined;
   return grace.forever ? Infinity : grace.durationNs / NS_PER_MS;

@@ -16,7 +16,6 @@ export function isOverlay({ spec }: Network): boolean {
   return isOverlayDriver(spec?.driver?.name ?? "");
 }
 
-/** The network of the routing mesh, if there is one. */
 export function ingressOf(networks: Iterable<Network>): Network | undefined {
   for (const network of networks) if (network.spec?.ingress) return network;
   return undefined;

@@ -9,7 +9,6 @@ export function nameOf({ spec }: { readonly spec: Annotated | null }): string {
   return spec?.annotations?.name ?? "";
 }
 
-/** The value of a label; empty if it is absent. */
 export function labelOf(spec: Annotated | null | undefined, key: string): string {
   return spec?.annotations?.labels[key] ?? "";
 }

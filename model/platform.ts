@@ -1,4 +1,3 @@
-/** Aliases of the same architecture. */
 const ARCHITECTURES: Readonly<Record<string, string>> = {
   x86_64: "amd64",
   aarch64: "arm64",

@@ -39,7 +39,6 @@ export function isWaiting({ updateStatus: status }: Service): boolean {
   return status?.state === UpdateStatusState.PAUSED && status.release?.waits === true;
 }
 
-/** A service while a release is under way. */
 export interface Releasing {
   readonly service: Service;
   readonly release: Release;

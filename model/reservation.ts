@@ -14,7 +14,6 @@ export function reservationOf({ spec }: Pick<Task, "spec">): Resources | null {
     : { pids: 0, generic: [], ...main, nanoCpus, memoryBytes };
 }
 
-/** The kind of a generic resource; empty if it is not set. */
 export function genericKind(resource: GenericResource): string {
   if (resource.resource === "named") return resource.named.kind;
   return resource.resource === "discrete" ? resource.discrete.kind : "";

@@ -8,7 +8,6 @@ import {
   type Version,
 } from "../proto/generated.ts";
 
-/** The observed state of `task`. */
 export function stateOf(task: Task): TaskState {
   return task.status?.state ?? TaskState.NEW;
 }

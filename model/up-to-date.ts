@@ -104,7 +104,6 @@ function isWellPlaced(
   return host !== undefined && nodeFits(host, spec?.task?.placement?.constraints ?? []);
 }
 
-/** Finds services and nodes by id. */
 interface Lookups {
   readonly service: { get(id: string): Service | undefined };
   readonly node: { get(id: string): Node | undefined };

@@ -25,7 +25,6 @@ export interface VolumeLookup {
   readonly bindingBelow: (path: string) => Iterable<Service>;
   /** The services of that stack which keep to one machine. */
   readonly machineGroup: (stack: string) => Iterable<Service>;
-  /** The record of the directory at that path. */
   readonly directory: (path: string) => Directory | undefined;
   /** Whether every node has said that it lacks the path. One that is down, or too old to say, may have it. */
   readonly isMissingEverywhere: (path: string) => boolean;

@@ -189,7 +189,6 @@ export class AddressBook {
     if (before) this.#release(before);
   }
 
-  /** Releases the addresses in `before` that are not in `now`. */
   #release(before: Holding, now?: Holding): void {
     for (const address of before.addresses) {
       const { networkId, cidr } = address;

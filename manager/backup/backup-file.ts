@@ -23,10 +23,8 @@ const FIRST_LINE = /^skep-backup (\d{1,9}) (\{.*\})$/;
 const FIRST_LINE_BYTES_MAX = 1 << 20;
 const LENGTH_BYTES = 8;
 const END_BYTES = LENGTH_BYTES + 32;
-/** Maximum number of problems named in an error. */
 const PROBLEMS_SHOWN_MAX = 5;
 
-/** A decoded and verified backup. */
 export interface Backup {
   readonly origin: BackupOrigin;
   readonly tables: Tables;

@@ -54,7 +54,6 @@ export class ChangeRecord implements Recorder {
   #noted: Commit[] = [];
   /** Lines that may not be on disk yet. */
   #waiting: Line[] = [];
-  /** Version and hash of the newest line. */
   #last: Pick<Line, "version" | "hash"> = { version: 0, hash: "" };
   /** Hash of the last line on disk. */
   #written = "";

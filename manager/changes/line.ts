@@ -29,7 +29,6 @@ export interface Line {
   readonly hash: string;
 }
 
-/** The JSON content of a line. */
 interface Written {
   readonly before: string;
   readonly version: number;
@@ -78,7 +77,6 @@ export function missingLine(version: number, before: string, hash: string): Line
   return { text: JSON.stringify(written), version, changes, before, hash };
 }
 
-/** Parses a line of the record; undefined if it is not valid. */
 export function parseLine(text: string): Line | undefined {
   let written: Partial<Written>;
   try {

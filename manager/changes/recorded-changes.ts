@@ -5,7 +5,6 @@ import type { StoreEvent } from "../store/tables.ts";
 import { type Commit } from "../store/history.ts";
 import { ownerOf, type Annotated } from "../../model/owner.ts";
 
-/** Maximum number of field names recorded for one change. */
 const FIELDS_MAX = 16;
 
 const isTree = (value: unknown): value is Tree =>

@@ -24,7 +24,6 @@ export function retryWaitMs(times: number, isAway: boolean): number {
   return Math.min(isAway ? AWAY_RETRY_MAX_MS : RETRY_MAX_MS, RETRY_FIRST_MS * 2 ** (times - 1));
 }
 
-/** Timeout of a call to a driver, milliseconds. */
 const CALL_TIMEOUT_MS = 15_000;
 
 export interface DriverCallsModules extends Pick<BaseModules, "clock" | "log"> {

@@ -10,7 +10,6 @@ import { planVolume, settled, type DriverCall, type VolumeContext } from "./plan
 import { VolumeUsers } from "./volume-users.ts";
 
 const VOLUMES_PER_TRANSACTION_MAX = 200;
-/** Maximum number of concurrent calls to drivers. */
 const CALLS_MAX = 32;
 
 export interface VolumesModules extends WithStore<"clock" | "log"> {

@@ -201,5 +201,4 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
   };
 };
 
-/** The read-only calls that explain and forecast scheduling. */
 export const explainCalls = { explainTask, planService, whatIf };

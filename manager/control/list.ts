@@ -14,7 +14,6 @@ export interface ListQuery {
   readonly page: Page | null;
 }
 
-/** One page of a list. */
 export interface Listed<T> {
   readonly items: readonly T[];
   /** `page.after` for the next page; empty when this was the last one. */

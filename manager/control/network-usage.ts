@@ -20,7 +20,6 @@ import { underlayOf } from "../../model/overlay.ts";
 export class HeldAddresses {
   readonly #held = new Map<string, number[]>();
 
-  /** The addresses on a network. */
   on(networkId: string): readonly number[] {
     return this.#held.get(networkId) ?? [];
   }

@@ -109,7 +109,6 @@ const updateNetwork: Rpc<"updateNetwork"> = async ({ store }, { ref, addSubnets 
   return { network: store.view.network.get(written.id) ?? written };
 };
 
-/** Refuses to remove the ingress network while a service publishes a port on it. */
 function checkIngressUnused(view: StoreView): void {
   for (const service of view.service.all()) {
     if (!usesIngress(service.spec?.endpoint)) continue;

@@ -16,7 +16,6 @@ import { proposeMoves, writeMoves } from "../scheduler/rebalance/rebalance.ts";
 import type { StoreView } from "../store/tables.ts";
 import { readView, type Rpc } from "./context.ts";
 
-/** Maximum number of moves requested by one call. */
 const MOVES_MAX = 1_000;
 
 /** The services in `refs`, each once, in that order; all services by name when `refs` is empty. */

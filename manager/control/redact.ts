@@ -18,19 +18,16 @@ import { withRegistryAuth } from "../../model/workload.ts";
 
 const NO_BYTES = new Uint8Array(0);
 
-/** A secret without its data. */
 export function redactSecret(secret: Secret): Secret {
   if (!secret.spec || secret.spec.data.length === 0) return secret;
   const spec: SecretSpec = { ...secret.spec, data: NO_BYTES };
   return { ...secret, spec };
 }
 
-/** A join token without its digest. */
 export function redactJoinToken(token: JoinToken): JoinToken {
   return { ...token, digest: NO_BYTES };
 }
 
-/** A token without its digest. */
 export function redactAccessToken(token: AccessToken): AccessToken {
   return { ...token, digest: "" };
 }

@@ -5,7 +5,6 @@ import { isRestricted } from "../../model/restricted-ports.ts";
 import type { PortConfig, ServiceSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 
-/** Maximum number of nodes named in an error. */
 const NAMED_MAX = 5;
 
 function refusalOf({ publishedPort, targetPort, hostAddresses }: PortConfig): string {

@@ -133,7 +133,6 @@ function runningOnOverdueNodes(view: StoreView): ReadonlyMap<string, number> {
   return counts;
 }
 
-/** How many tasks the service should have, if its mode says so. */
 function fixedCount(spec: ServiceSpec): number | undefined {
   switch (spec.mode) {
     case "replicated":

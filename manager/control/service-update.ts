@@ -50,7 +50,6 @@ function nextJobStatus(service: Service, spec: ServiceSpec, nowMs: number): JobS
   return make("JobStatus", { jobIteration: { index }, lastExecutionMs: nowMs });
 }
 
-/** Refuses to change the name or the mode of a service. */
 function checkIdentity(service: Service, spec: ServiceSpec): void {
   if (service.stepOf !== "")
     throw failedPrecondition(

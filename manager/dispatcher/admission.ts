@@ -25,7 +25,6 @@ export class Admission {
     this.#clock = clock;
   }
 
-  /** Whether a registration waits. */
   get isQueued(): boolean {
     return this.#waiting > 0;
   }

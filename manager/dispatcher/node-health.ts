@@ -21,7 +21,6 @@ import {
   type DispatcherTimes,
 } from "./options.ts";
 
-/** Delay before a failed write of node states is retried, milliseconds. */
 const RETRY_MS = 500;
 
 /** Interval at which absent nodes are judged. */

@@ -23,7 +23,6 @@ import { checkSelector, endsOfReplaced, mayAnswer, selectsTask, targetsOf } from
 
 /** Maximum number of concurrent readers. */
 const SUBSCRIPTIONS_MAX = 256;
-/** Maximum number of messages queued for a node. */
 const LISTENER_MESSAGES_MAX = 4 * SUBSCRIPTIONS_MAX;
 
 /** Restores the context, attributes and timestamp that the worker omitted from the lines. */

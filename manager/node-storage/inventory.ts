@@ -26,7 +26,6 @@ const ASKED_AT_ONCE = 32;
 /** How long a node may take for a list, and for one with the sizes of its volumes. */
 const LIST_WAIT_MS = 10_000;
 const SIZES_WAIT_MS = 120_000;
-/** Maximum number of nodes searched for one image. */
 const SEARCHED_NODES_MAX = 256;
 
 /** The nodes that run containers, managers first. */

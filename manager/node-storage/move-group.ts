@@ -106,7 +106,6 @@ export function residentsOf(view: StoreView, node: Node, hasRecords: boolean): r
   });
 }
 
-/** An entry of the list of what stays on a node. */
 export function leftOf({ service, slot }: Resident, kind: string, name: string): LeftData {
   return make("LeftData", { kind, name, serviceName: nameOf(service), slot });
 }

@@ -40,7 +40,6 @@ import { untilConfirmed } from "./records/until-confirmed.ts";
 import { untilStored } from "./until-stored.ts";
 import { imagesOf } from "../../model/containers.ts";
 
-/** How long a move waits for a job that uses one of its volumes. */
 const JOB_WAIT_MS = 300_000;
 const REFRESH_WAIT_MS = 10_000;
 

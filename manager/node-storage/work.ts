@@ -109,12 +109,10 @@ export class DataWork {
     }
   }
 
-  /** See {@link ImageKeeper}. */
   keepImages(signal: AbortSignal): Promise<void> {
     return new ImageKeeper({ ...this.#modules, images: this.#images }).run(signal);
   }
 
-  /** See {@link ImageCopies.obtain}. */
   obtainImage(request: ObtainImageRequest, { caller, signal }: Call): Promise<string> {
     return this.#images.obtain(request, caller.nodeId, signal);
   }

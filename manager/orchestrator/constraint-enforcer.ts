@@ -59,7 +59,6 @@ class ConstraintEnforcer implements Controller {
   }
 }
 
-/** Rejects tasks whose node or volume no longer fits, until `signal` aborts. */
 export function runConstraintEnforcer(modules: WithStore, signal: AbortSignal): Promise<void> {
   return runController(new ConstraintEnforcer(modules), modules, signal);
 }

@@ -5,7 +5,6 @@ import { runSchedules } from "./schedules.ts";
 import { runGlobal, runGlobalJobs, runReplicatedJobs, runReplicated } from "./service-modes.ts";
 import { runTaskReaper } from "./task-reaper.ts";
 
-/** A loop that runs on the leader until `signal` aborts. */
 export type OrchestratorLoop = (modules: WithStore, signal: AbortSignal) => Promise<void>;
 
 /** Every loop of the orchestrator, by its name in logs and metrics. */

@@ -54,7 +54,6 @@ export class DecisionBatch {
     );
   }
 
-  /** Returns the decisions and empties the batch. */
   take(): readonly Decision[] {
     const decisions = this.#decisions;
     this.#decisions = [];

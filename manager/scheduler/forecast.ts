@@ -182,7 +182,6 @@ async function victimsOf(
   return forecasts.flatMap(({ victims = [] }) => victims);
 }
 
-/** The lowest `count` numbers that no present task has. */
 function freeSlots(present: readonly Task[], count: number): readonly number[] {
   const taken = new Set(present.map(({ slot }) => slot));
   const free: number[] = [];

@@ -152,7 +152,6 @@ export class NodeInfo {
     return "taken";
   }
 
-  /** Removes a task, if it is on the node. */
   remove(task: Task): LoadChange {
     const at = this.#find(task);
     const before = this.#tasks[at];

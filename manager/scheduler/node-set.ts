@@ -5,7 +5,6 @@ import { FAILURES_MAX } from "./failure-memory.ts";
 import { groupKey, holdsResources, NodeInfo, type LoadChange } from "./node-info.ts";
 import { type GenericResource, type VolumeAttachment } from "../../proto/generated.ts";
 
-/** A task and the node it is to run on. */
 export interface Placement {
   readonly task: Task;
   readonly nodeId: string;
@@ -50,7 +49,6 @@ export class NodeSet {
     return this.#nodes.get(id);
   }
 
-  /** The current priority of the service of a task or group. */
   priorityOf({ serviceId }: Pick<Task, "serviceId">): number {
     return this.facts.serviceSpec(serviceId)?.priority ?? 0;
   }

@@ -82,7 +82,6 @@ export class PendingTasks {
     return group;
   }
 
-  /** Removes a task, if it is here. */
   remove(task: Task): void {
     if (task.nodeId !== "") {
       this.#givenReady.delete(task.id);

@@ -44,7 +44,6 @@ export class Placer {
     this.#preemptor = new Preemptor(this.nodes);
   }
 
-  /** Applies a change of a task in the store. */
   change(task: Task, old: Task | undefined): void {
     const placement = this.#deciding.get(task.id);
     if (placement && isWritten(placement, task)) {
@@ -243,7 +242,6 @@ function isHeld({ desiredState, origin }: Task): boolean {
   return desiredState === TaskState.READY && origin?.held === true && !origin.isTrial;
 }
 
-/** Whether `task` is stored as `placement` says. */
 function isWritten({ nodeId }: Placement, task: Task): boolean {
   return task.nodeId === nodeId && !isPending(task);
 }

@@ -3,7 +3,6 @@ import type { Shortage } from "./filters/filter.ts";
 import { FILTERS } from "./filters/index.ts";
 import type { NodeInfo } from "./node-info.ts";
 
-/** A shortage, and the filter that reports it. */
 export interface Lack extends Shortage {
   readonly filter: string;
 }

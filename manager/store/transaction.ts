@@ -194,7 +194,6 @@ export interface Origin {
   readonly sequence: number;
 }
 
-/** Reads the header of an entry. */
 export function originOf(entry: Uint8Array): Origin {
   const head = new DataView(entry.buffer, entry.byteOffset, ENVELOPE_BYTES);
   return { origin: head.getFloat64(0), sequence: head.getFloat64(8) };

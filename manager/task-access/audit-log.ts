@@ -6,7 +6,6 @@ import { SerialQueue } from "../../lib/serial-queue.ts";
 const FILE_BYTES_MAX = 4 << 20;
 /** Number of rotated files to keep. Older ones are deleted. */
 const OLD_FILES_MAX = 4;
-/** Maximum number of entries waiting to be written. */
 const WAITING_ENTRIES_MAX = 1024;
 const COMMAND_CHARS_MAX = 1024;
 
@@ -47,7 +46,6 @@ export interface AuditLogOptions {
   readonly fileBytesMax?: number;
 }
 
-/** Formats a command as one line, cut to {@link COMMAND_CHARS_MAX} characters. */
 export function auditCommand(command: readonly string[]): string {
   return command.join(" ").slice(0, COMMAND_CHARS_MAX);
 }

@@ -103,7 +103,6 @@ export class AccessSession implements Disposable {
     return unavailable(text, { cause });
   }
 
-  /** Whether the session has ended, successfully or not. */
   get isOver(): boolean {
     return this.#isOver;
   }

@@ -27,10 +27,6 @@ function checkZero({ autoscale, endpoint, clientPolicy }: ServiceSpec): void {
     );
 }
 
-/**
- * Checks a service's autoscaling settings.
- * @throws SwarmError `invalid`
- */
 export function checkAutoscale(spec: ServiceSpec): void {
   const { autoscale, mode, task } = spec;
   if (!autoscale) return;

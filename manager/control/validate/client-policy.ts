@@ -12,10 +12,6 @@ import {
 import { portName } from "../../../proto/port-name.ts";
 import { checkEnum } from "./check.ts";
 
-/**
- * Checks the policy for routing clients to the service's tasks.
- * @throws SwarmError `invalid`
- */
 export function checkClientPolicy(policy: ClientPolicy, endpoint: EndpointSpec | null): void {
   const { externalPolicy, proxyProtocol, sessionAffinity } = policy;
   checkEnum(externalPolicy, ClientPolicyExternalPolicy, "external policy");

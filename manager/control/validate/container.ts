@@ -60,7 +60,6 @@ const DURATIONS = {
   startIntervalNs: "StartInterval",
 } as const;
 
-/** Checks that the durations of a health check are unset or at least 1 ms. */
 function checkHealth(health: HealthConfig | null): void {
   if (!health) return;
   for (const [key, name] of Object.entries(DURATIONS)) {

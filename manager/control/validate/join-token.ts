@@ -4,9 +4,7 @@ import { blockOf } from "../../../lib/subnet.ts";
 import { checkEnum } from "./check.ts";
 import { checkFileName } from "./names.ts";
 
-/** Maximum number of labels that a token gives its nodes. */
 const LABELS_MAX = 64;
-/** Maximum number of address ranges that a token names. */
 const RANGES_MAX = 64;
 
 /** Checks the spec of a join token. Returns it with normalised address ranges. */

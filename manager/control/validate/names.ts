@@ -2,10 +2,6 @@ import { wrongDnsName, wrongFileName } from "../../../contract/api/object-rules.
 import { invalid } from "../../../lib/errors.ts";
 import type { Annotations } from "../../../proto/generated.ts";
 
-/**
- * Returns the annotations of an object that must have a name.
- * @throws SwarmError `invalid`
- */
 export function requireName(annotations: Annotations | null): Annotations {
   if (!annotations || annotations.name === "") throw invalid("meta: name must be provided");
   return annotations;

@@ -52,7 +52,6 @@ function checkPool({ subnet, range, gateway }: IpamConfig): void {
 /** Maximum number of subnets of any network. Each is compared with all others. */
 const POOLS_MAX = 256;
 
-/** Refuses more subnets than any network can have. */
 export function checkPoolCount({ length }: readonly IpamConfig[]): void {
   if (length > POOLS_MAX)
     throw invalid(
@@ -80,7 +79,6 @@ function checkCount(name: string, pools: readonly IpamConfig[]): void {
   );
 }
 
-/** Checks that a subnet has addresses for tasks. */
 function checkRoom(pool: IpamConfig): void {
   const space = addressSpace(pool);
   if (space && capacityOf(space) === 0)

@@ -15,7 +15,6 @@ function checkDuration(label: string, ns: number, minMs: number): void {
     throw invalid(`${label} must be between ${minMs / 1_000}s and ${DURATION_MAX_HOURS}h`);
 }
 
-/** Checks the readiness and liveness probes of a service. Throws `invalid`. */
 export function checkProbes(spec: ServiceSpec): void {
   const { readiness, liveness, runtime } = spec.task ?? {};
   if (readiness && isJob(spec))

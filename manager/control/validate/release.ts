@@ -54,10 +54,6 @@ function checkMetric({ url, comparison, limit }: MetricGate): void {
   checkMetricUrl(url, "a gate");
 }
 
-/**
- * Checks the steps, gates and deadline of a release.
- * @throws SwarmError `invalid`
- */
 export function checkRelease(release: Release, update: UpdateConfig | null): void {
   const { steps, gateCommand, gateMetric, deadlineNs } = release;
   checkSteps(steps);

@@ -77,7 +77,6 @@ function checkPlacement(placement: Placement | null, before: Placement | null): 
       throw invalid("an affinity needs a service label");
 }
 
-/** Maximum number of addresses, subnets and interfaces of one published port. */
 const HOST_ADDRESSES_MAX = 16;
 
 function checkPort(port: PortConfig): void {

@@ -35,7 +35,6 @@ const LASTING_STEPS: ReadonlySet<string> = new Set([
 /** The lasting steps in which a node sends data. */
 const TRANSFERS: ReadonlySet<string> = new Set(["backup", "copy", "restore"]);
 
-/** The stored warnings with one more. */
 export function withWarning(known: string, message: string): string {
   if (known.includes(message)) return known;
   return (known === "" ? message : `${known}; ${message}`).slice(0, TEXT_CHARS_MAX);

@@ -28,7 +28,6 @@ import {
 
 const ASKED_AT_ONCE = 32;
 const LIST_WAIT_MS = 60_000;
-/** Maximum number of backups that one node may list. */
 const NODE_BACKUPS_MAX = 200_000;
 /** Maximum number of backups in one message. */
 const LISTED_AT_ONCE = 1_000;
@@ -45,7 +44,6 @@ export interface Catalog {
   readonly unasked: readonly UnaskedNode[];
 }
 
-/** A request about the backups on a node. */
 export function onFiles(nodeId: string, fields: Fields<BackupFileWork>): End {
   return { nodeId, work: { kind: "backupFile", backupFile: make("BackupFileWork", fields) } };
 }

@@ -29,7 +29,6 @@ export interface DrillSite {
   readonly home: Node | undefined;
   /** The names of the scratch volumes, by the sources of the mounts that they replace. */
   readonly volumes: ReadonlyMap<string, string>;
-  /** The id of the predefined network `bridge`. */
   readonly bridgeId: string;
 }
 

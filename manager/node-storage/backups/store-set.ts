@@ -17,7 +17,6 @@ import { expired, isTrusted, rankKeepers, retentionOf } from "./retention.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
 import { copyFile, storeArchive } from "./transfer.ts";
 
-/** A set that a schedule requests. */
 export interface DueSet {
   readonly service: string;
   readonly own: ReplicaVolumes;
@@ -36,7 +35,6 @@ export class ScheduledSet {
   readonly #client: Client;
   /** The files on each node that has the whole set. */
   readonly #stored: (readonly StoredBackup[])[] = [];
-  /** Why nodes have refused it. */
   readonly #refusals: string[] = [];
 
   constructor(due: DueSet, modules: DataModules, client: Client) {

@@ -23,7 +23,6 @@ import { historyOf, isOccupied, placeTask, type ServiceContext } from "./service
 import { bindingOf, DATA_NODE_WAIT_MS, goesByRecords } from "./slot-data.ts";
 import type { Slot } from "./slot.ts";
 
-/** Whether the task waits for its slot's data. */
 function awaitsData({ nodeId, volumeNodeId, volumeWait }: Task): boolean {
   return nodeId === "" && (volumeNodeId !== "" || volumeWait !== VolumeWait.NONE);
 }

@@ -50,7 +50,6 @@ function planPaused(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   planSucceeded(ctx, slot, draft);
 }
 
-/** Whether the service should have a task on `node`. */
 export function belongsOn(ctx: ServiceContext, node: Node): boolean {
   const spec = ctx.service.spec?.task ?? null;
   if (isVacated(node) || ctx.isGivenUp(node.id, spec)) return false;

@@ -14,12 +14,10 @@ import { groupTasks, type Slot, type SlotRule, type Slots } from "./slot.ts";
 import { planStarts } from "./starts.ts";
 import { giveUp } from "./stops.ts";
 
-/** The number of the current run of `service`, a job. */
 export function runNumber(service: Service): number {
   return indexOf(service.jobStatus?.jobIteration ?? null);
 }
 
-/** Whether several runs of the job may overlap. */
 function runsSideBySide({ spec }: Service): boolean {
   return spec?.schedule?.concurrency === ScheduleConcurrency.ALLOW;
 }
@@ -45,7 +43,6 @@ export function presentRun(ctx: ServiceContext, slots: Slots, rule: SlotRule, dr
   return run;
 }
 
-/** Ends the tasks of a slot that has not completed. */
 export function endUnfinished(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   if (!slot.wanted.every(isCompleted)) endAll(ctx, slot, draft);
 }

@@ -68,7 +68,6 @@ function mayBegin(
   }
 }
 
-/** Whether the latest run is finished. */
 function isRunOver(service: Service, tasks: Iterable<Task>, rule: SlotRule): boolean {
   if ((service.jobStatus?.lastExecutionMs ?? 0) === 0) return true;
   const run = runNumber(service);

@@ -54,7 +54,6 @@ export class SlotTable implements ServiceSlots {
     return this.#others;
   }
 
-  /** Applies one change of a task of the service. */
   apply(change: ChangeKind, old: Task | undefined, task: Task): void {
     const gone = change === ChangeKind.REMOVE;
     if (old && (gone || !this.#replace(old, task))) this.#drop(old);

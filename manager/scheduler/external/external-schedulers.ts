@@ -12,10 +12,8 @@ import type { WithStore } from "../../store/controller.ts";
 import { Offers } from "./offers.ts";
 import { PlacementQueue } from "./placement-queue.ts";
 
-/** Maximum number of connected external schedulers. */
 const LISTENERS_MAX = 64;
 
-/** Maximum number of placements in one call. */
 const PLACEMENTS_MAX = 1_000;
 
 /**

@@ -44,7 +44,6 @@ export class Offers {
     this.#modules = modules;
   }
 
-  /** Streams until `signal` aborts. */
   async *stream(signal: AbortSignal): AsyncIterable<OffersMessage> {
     const { store, clock } = this.#modules;
     const unsubscribe = store.onCommit(({ events }) => {

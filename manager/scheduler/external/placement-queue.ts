@@ -12,7 +12,6 @@ import type { NodeInfo } from "../node-info.ts";
 import type { Placer } from "../placer.ts";
 import { judge } from "../verdict.ts";
 
-/** Maximum number of placements queued for the scheduler's loop. */
 const WAITING_MAX = 10_000;
 
 /** A placement whose caller waits for the result. */
@@ -71,7 +70,6 @@ export class PlacementQueue {
     this.#waiting = [];
   }
 
-  /** Decides on all waiting placements. */
   *decide(placer: Placer, store: Pick<Store, "view">): Iterable<Decision> {
     const queued = this.#waiting;
     this.#waiting = [];

@@ -4,7 +4,6 @@ import type { NodeCondition, Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
-/** A filter's name and message texts. */
 interface Words {
   readonly name: string;
   readonly needed: string;

@@ -16,7 +16,6 @@ import { nameOf, nodes, type Filter } from "./filter.ts";
 import { guardOf } from "../../../model/volume-access.ts";
 import { taskMounts } from "../../../model/workload.ts";
 
-/** Human-readable purpose of each feature. */
 const PURPOSES = {
   "native-networks": "non-overlay networks",
   "port-addresses": "ports on certain addresses",

@@ -16,7 +16,6 @@ function volumeDrivers({ spec }: Task): readonly string[] {
     .filter((name) => name !== "" && name !== "local");
 }
 
-/** Whether the node reports its plugins of that type. */
 function reports(node: Node, type: string): boolean {
   return (node.description?.engine?.plugins ?? []).some((plugin) => plugin.type === type);
 }
