@@ -94,7 +94,7 @@ function replaceTasks(
   return [...ended, ...held];
 }
 
-/** Replicas may have moved since the backup, and this machine may lack its volumes. See data/records/restored-records.ts. */
+/** Replicas may have moved since the backup, and this machine may lack its volumes. See `restored-records.ts`. */
 function doubtRecords({ tables, origin }: Backup): readonly Change[] {
   const confirmed = new Set(confirmedAmong(tables.view.volumeCopy.all()));
   return [...tables.view.volumeCopy.all()].map((copy) => {

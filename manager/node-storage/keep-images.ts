@@ -26,6 +26,7 @@ import { imagesOf } from "../../model/containers.ts";
 const ROUND_MS = 3_000;
 const KEPT_PERIOD_MS = 15_000;
 const OTHER_PERIOD_MS = 600_000;
+/** Maximum number of images examined in one round. */
 const EXAMINED_MAX = 50;
 /** Maximum concurrent copies, nodes tried per copy, the timeout of each, and the pause after a failure. */
 const COPYING_MAX = 2;

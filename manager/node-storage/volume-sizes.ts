@@ -9,6 +9,7 @@ import type { DataModules } from "./modules.ts";
 
 /** Maximum number of volumes measured for one list. */
 const MEASURED_MAX = 32;
+/** How long a measurement is cached. */
 const KEPT_MS = 600_000;
 /** How long a list waits for measurements. Slower ones continue, for the next list. */
 const WAIT_MS = 3_000;

@@ -1,6 +1,7 @@
 import {
   createdAt,
   hasEnded,
+  hostnameOf,
   isAvailable,
   isDrained,
   isLost,

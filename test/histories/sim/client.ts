@@ -274,7 +274,7 @@ export class SimClient {
       if (archive) yield { kind: "data", data: archive };
       yield { kind: "end", end: true };
     }
-    const { taskAccess } = this.#manager.leader;
+    const { taskAccess } = this.#manager.leader.serving ?? {};
     if (!taskAccess) throw new SwarmError("not-leader", "the swarm has no leader");
     const parts: Inventory[] = [];
     for await (const output of taskAccess.open(inputs(), this.#call))

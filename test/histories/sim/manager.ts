@@ -159,7 +159,7 @@ export class SimManager implements Process, Server {
   api(service: RpcService<unknown>, { nodeId }: Caller): object | undefined {
     const [cluster] = this.store.view.cluster.all();
     if (cluster?.blacklistedCertificates[nodeId]) throw removedNodeError(nodeId);
-    const { dispatcher, taskAccess } = this.leader;
+    const { dispatcher, taskAccess } = this.leader.serving ?? {};
     const node = this.#world.node(nodeId);
     if (!dispatcher || !taskAccess) notLeader();
     if (service === NetworkMapsService) return dispatcher.networkMaps;
