@@ -28,3 +28,8 @@ export function genericAmount(resources: readonly GenericResource[], kind: strin
   }
   return amount;
 }
+
+/** The number of units of each kind that occurs in `resources`. */
+export function amountsByKind(resources: readonly GenericResource[]): Map<string, number> {
+  return new Map(resources.map(genericKind).map((kind) => [kind, genericAmount(resources, kind)]));
+}

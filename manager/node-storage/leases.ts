@@ -13,11 +13,6 @@ export function slotLease(serviceId: string, slot: number): string {
 /** The operation has done nothing, and can be tried again in a moment. */
 export class Busy extends SwarmError {}
 
-/** Whether the error only says that something else has to end first. */
-export function isBusy(error: unknown): boolean {
-  return error instanceof Busy;
-}
-
 /** Leases that end together. */
 export class LeaseSet implements Disposable {
   readonly #leases: Disposable[] = [];

@@ -9,7 +9,7 @@ import { make } from "../../../proto/codec.ts";
 import type { AccessInput, DataOperation, ReachApi, Service } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
-import { isBusy } from "../leases.ts";
+import { Busy } from "../leases.ts";
 import type { DataModules } from "../modules.ts";
 import { untilConfirmed } from "../records/until-confirmed.ts";
 import { TEXT_CHARS_MAX, withWarning, type Attempt } from "./attempt.ts";
@@ -117,11 +117,11 @@ export async function backUpService(
       failures.push(error);
     }
   }
-  const failure = failures.find((error) => !isBusy(error)) ?? failures[0];
+  const failure = failures.find((error) => !(error instanceof Busy)) ?? failures[0];
   const noteStatus = (tx: Transaction): void => {
     const now = tx.view.service.get(service.id);
     // A volume that another operation has in use is tried again in a moment.
-    if (!now || isBusy(failure)) return;
+    if (!now || failure instanceof Busy) return;
     const error = failure === undefined ? "" : messageOf(failure).slice(0, TEXT_CHARS_MAX);
     const madeAtMs = error === "" ? triedAtMs : (now.backupStatus?.madeAtMs ?? 0);
     const status = {

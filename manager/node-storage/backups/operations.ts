@@ -17,7 +17,7 @@ import { ownerOf } from "../../../model/owner.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import { DataOperationPhase as Phase, type DataOperation } from "../../../proto/generated.ts";
 import { runController } from "../../store/controller.ts";
-import { isBusy } from "../leases.ts";
+import { Busy } from "../leases.ts";
 import type { Client, DataModules } from "../modules.ts";
 import { Attempt, TEXT_CHARS_MAX } from "./attempt.ts";
 import { hasEnded, isAlike, OperationTable } from "./operation-table.ts";
@@ -310,7 +310,7 @@ function afterAttempt(
   if (!failure) return { ...over, phase: Phase.SUCCEEDED, step: "", error: "" };
   const { attempts } = operation;
   const error = messageOf(failure.error).slice(0, TEXT_CHARS_MAX);
-  if (mayRetry && isBusy(failure.error))
+  if (mayRetry && failure.error instanceof Busy)
     return {
       ...over,
       phase: Phase.WAITING,

@@ -1,5 +1,5 @@
 import { nodeFits } from "../../../model/constraint.ts";
-import { genericAmount, genericKind, reservationOf } from "../../../model/reservation.ts";
+import { amountsByKind, reservationOf } from "../../../model/reservation.ts";
 import { decide } from "../../../model/stop-rule.ts";
 import { stateOf } from "../../../model/task-state.ts";
 import { isHalted, isUpdating } from "../../../model/update-options.ts";
@@ -9,7 +9,6 @@ import {
   NodeAvailability,
   TaskState,
   type Node,
-  type Resources,
   type Service,
   type Task,
   type Volume,
@@ -91,8 +90,7 @@ interface Room {
 function roomOf(node: Node): Room | undefined {
   const resources = node.description?.resources;
   if (!resources) return undefined;
-  const generic = new Map<string, number>();
-  for (const kind of kindsOf(resources)) generic.set(kind, genericAmount(resources.generic, kind));
+  const generic = amountsByKind(resources.generic);
   return { cpu: resources.nanoCpus, memory: resources.memoryBytes, generic };
 }
 
@@ -101,18 +99,14 @@ function take(room: Room | undefined, task: Task): boolean {
   const wanted = reservationOf(task);
   if (!room || !wanted) return true;
   if (wanted.nanoCpus > room.cpu || wanted.memoryBytes > room.memory) return false;
-  const generic = [...kindsOf(wanted)].map(
-    (kind) => [kind, (room.generic.get(kind) ?? 0) - genericAmount(wanted.generic, kind)] as const,
+  const generic = [...amountsByKind(wanted.generic)].map(
+    ([kind, amount]) => [kind, (room.generic.get(kind) ?? 0) - amount] as const,
   );
   if (generic.some(([, left]) => left < 0)) return false;
   room.cpu -= wanted.nanoCpus;
   room.memory -= wanted.memoryBytes;
   for (const [kind, left] of generic) room.generic.set(kind, left);
   return true;
-}
-
-function kindsOf({ generic }: Resources): Set<string> {
-  return new Set(generic.map(genericKind));
 }
 
 function rejectedTask(task: Task, now: number, message: string, err: string): Task {

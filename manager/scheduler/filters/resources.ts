@@ -1,4 +1,4 @@
-import { genericAmount, genericKind, reservationOf } from "../../../model/reservation.ts";
+import { amountsByKind, genericAmount, reservationOf } from "../../../model/reservation.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter, type Shortage } from "./filter.ts";
@@ -12,11 +12,7 @@ export const resourceFilter: Filter = {
     if (!reserved) return undefined;
     const { nanoCpus, memoryBytes, generic } = reserved;
     if (nanoCpus === 0 && memoryBytes === 0 && generic.length === 0) return undefined;
-    const kinds = new Map<string, number>();
-    for (const wanted of generic) {
-      const kind = genericKind(wanted);
-      kinds.set(kind, genericAmount(generic, kind));
-    }
+    const kinds = amountsByKind(generic);
     return (info) => {
       // Only reserved resources are checked: others may be overdrawn after a node has lost some of them.
       if (nanoCpus > 0 && info.freeCpu < nanoCpus) return false;
@@ -46,13 +42,13 @@ export const resourceFilter: Filter = {
         free: info.freeMemory,
         text: formatBytes,
       },
-      ...[...new Set(generic.map(genericKind))].map((kind) => ({
+      ...[...amountsByKind(generic)].map(([kind, needed]) => ({
         what: kind,
-        needed: genericAmount(generic, kind),
+        needed,
         total: genericAmount(total?.generic ?? [], kind),
         free: info.freeGeneric(kind),
         text: String,
-        offer: `swarmd --generic-resource ${kind}=${genericAmount(generic, kind)}`,
+        offer: `swarmd --generic-resource ${kind}=${needed}`,
       })),
     ];
     return wants.flatMap((want) => missing(want, info));
