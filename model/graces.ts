@@ -59,7 +59,9 @@ export function isBootAwaited(node: Node | undefined): boolean {
 export function isGivenUp(node: Node | undefined, task: GraceSubject, graces: Graces): boolean {
   if (!isLost(node)) return false;
   const absence = node?.status?.absence;
+  // Without an absence there is no time to count: the node was removed, has left, or was evicted.
   if (!absence) return true;
+  // A machine that reboots comes back with its data, so a task with data there waits at least for the boot.
   if (storageOf(task.spec).kind === "node" && isBootAwaited(node))
     return absence.countedMs >= Math.max(graceOf(task, graces), graces.rebootMs);
   // Nothing runs on a machine that was shut down, so only its data is worth waiting for.

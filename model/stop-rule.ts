@@ -227,6 +227,7 @@ function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
       ? wait("one-writer", "the task has to be replaced in order")
       : undefined;
   }
+  // Only a running task is worth keeping, and a loss is not a choice that waiting could change.
   if (cause === "loss" || stateOf(task) !== TaskState.RUNNING) return undefined;
   // A successor that serves has taken over, so nothing is lost.
   if (successor && serves(successor, ctx.node)) return undefined;
@@ -235,6 +236,7 @@ function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
     return startsFirst(ctx.service, cause, task)
       ? wait("prepare-first", "the successor is not ready")
       : wait("one-writer", "it has writable storage, and its service does not say start-first");
+  // Two rules remain: prepare first, then stay available. Running out of time waives only the first.
   const unprepared = successor && !stop.isOutOfTime && successorObstacle(ctx, stop, successor);
   return unprepared || availabilityObstacle(ctx, stop);
 }
@@ -244,8 +246,11 @@ function successorObstacle(ctx: RuleContext, stop: Stop, successor: Task): Wait 
   if (hasNoNodeToGoTo(stop, successor)) return undefined;
   const isStarted = successor.desiredState > TaskState.READY;
   const overlaps = isStarted || startsFirst(ctx.service, stop.cause, stop.task);
+  // A successor that may run beside the task has to serve first, unless the task itself is in its way.
   if (overlaps && !successor.blockedByPredecessor)
     return wait("prepare-first", "the successor is not ready");
+  // Otherwise there is a gap, which should be short: the successor has got as far as it can without the stop, and
+  // nothing else would delay its start.
   const isPrepared = stateOf(successor) === TaskState.READY || needsStopToPrepare(stop, successor);
   return isPrepared
     ? (silentWriterAmong(ctx, stop.earlier ?? []) ?? startPrecondition(ctx, successor))

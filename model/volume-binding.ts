@@ -87,9 +87,13 @@ export function bindingTo(
   mayLeave: boolean,
 ): Binding | undefined {
   const waiting = (volumeWait: VolumeWait): Binding => ({ ...UNBOUND, volumeWait });
+  // 1. Never guess, because a start on the wrong copy makes that one current. The task waits while a disk may still
+  // correct the records, or while several copies could be its own.
   if (locations.some(({ isUnconfirmed }) => isUnconfirmed)) return waiting(VolumeWait.UNCONFIRMED);
   if (locations.some(({ own, found }) => !own && found.length > 1))
     return waiting(VolumeWait.UNCLEAR);
+  // 2. A task has one node, so one volume decides for all: the one whose own copy was used last, or else the first
+  // that has exactly one candidate.
   const own = lastUsed(locations.flatMap((one) => one.own ?? []));
   const main = locations.find((one) => (own ? one.own === own : one.found.length === 1));
   if (!main) return undefined;
@@ -105,12 +109,15 @@ export function bindingTo(
     const host = ctx.node(nodeId);
     return host !== undefined && !mayLeave && waitsFor(ctx, host);
   };
+  // 3. The own copy comes before the spare one. Either must exist, on a node that is worth waiting for.
   const choices = [own, spare].filter((copy) => copy !== undefined);
   const target = choices.filter(exists).find(isAwaited);
   const isIncomplete = locations.some(
     (one) => one.own && isDeleted(one.own) && one.own.nodeId === target?.nodeId,
   );
   if ((!target || isIncomplete) && needsData) return waiting(VolumeWait.LOST);
+  // 4. Without a target, even a deleted copy keeps the replica on its node. Data on any other node goes into
+  // `leftVolumes`, so that a start without it is reported.
   const nodeId = (target ?? choices.find(isAwaited))?.nodeId ?? "";
   const elsewhere = locations
     .flatMap((one) => one.own ?? one.found)

@@ -107,6 +107,21 @@ export function isNodeOwn({ claims }: VolumeCopy): boolean {
   return claims.some(({ slot }) => slot === 0);
 }
 
+/**
+ * The copy with these claims, and the state that follows from them. Invariants of the states:
+ * - A copy with an active claim is CURRENT. So is one that no replica has claimed, unless it is outdated.
+ * - LEFT_BEHIND: its replicas have all gone on elsewhere. It may have the only version of some writes.
+ * - SUPERSEDED (another copy has taken its place) and INCOMING (a move is filling it) are outdated: no task starts on
+ *   them. Only an active claim ends that here, so an operation that fills or chooses a copy sets CURRENT itself.
+ *
+ * The flags are independent of the state:
+ * - `isPresent`, `isEmpty`: the node's last list, or what has just been done to the volume. A task may have written since.
+ * - `lostAtMs`: a report showed that data is gone. It stays when the volume appears again, since that does not bring the
+ *   data back. A fill, a move or a choice clears it.
+ * - `isLocked`: no task is placed on the copy. It is set under a lease, and cleared once no operation has that lease.
+ * - `restoredVersion`: the record may be older than the disk. A comparison with the disk, a fill or a choice clears it.
+ * - `hasGoneBack`: the disk or the record is back at an earlier time, so another copy may be newer than it seems.
+ */
 export function withClaims(copy: VolumeCopy, claims: readonly VolumeClaim[]): VolumeCopy {
   const isUsed = claims.some(({ hasLeft }) => !hasLeft);
   const unused = claims.length > 0 ? State.LEFT_BEHIND : State.CURRENT;

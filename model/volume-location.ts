@@ -97,11 +97,14 @@ export class Locator {
     const claimed = this.#claimed(source, task);
     const own = claimed.find((copy) => claimOf(copy, replica)?.hasLeft === false);
     const left = lastUsed(claimed.filter((copy) => copy !== own && holdsData(copy)));
+    // Replicas that share one name have independent data under it. One that has a copy, or has left one, must not
+    // be offered another.
     const isShared = !isPerSlot(source) && slotCount(this.#service) > 1;
     let found: readonly VolumeCopy[] = [];
     if (isShared) found = own || left ? [] : this.#oneOfFree(source, task);
     else if (own) found = this.#inPlaceOf(own, this.#filled(source, task));
     else found = this.#forNewReplica(this.#filled(source, task), replica);
+    // A copy that the replica has left has missed the writes since, so it is the last resort.
     const location = { own, left, found: found.length === 0 && left ? [left] : found };
     return this.#isUnconfirmed(source, task, own) ? { ...location, isUnconfirmed: true } : location;
   }

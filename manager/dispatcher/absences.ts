@@ -139,6 +139,8 @@ export class Absences {
     const isArriving = this.#isArriving;
     const isCrowded = this.#isCrowded;
     if (!isCrowded) this.#reconnected.clear();
+    // Invariant: calm time is part of open time, which is part of awake time. A node is not blamed for time in which the
+    // leader may have been too busy to hear it.
     this.#now = {
       awakeMs: awakeMs + ms,
       openMs: openMs + (isQueued || (isArriving && isCrowded) ? 0 : ms),
@@ -284,9 +286,11 @@ export class Absences {
       // It runs, and so do its tasks.
       const dueMs = isHeard ? Math.max(downAfterMs, facts.graces.restartMs) : downAfterMs;
       if (awayMs < dueMs) return CUT_OFF;
+      // The brake is asked last, because each node that it allows uses up a part of its allowance.
       if (entry.isSilent && !this.#brake.allows(census(), this.#now.openMs)) return HELD;
       return this.#down(entry, isHeard ? CUT_OFF_MESSAGE : DOWN_MESSAGES[cause], dueMs, facts);
     }
+    // Before the time is up, only a READY node changes its status, so a verdict never becomes milder here.
     if (verdict?.state !== NodeState.READY) return undefined;
     if (cause === "connection" && awakeMs >= suspectMs) return SUSPECTED;
     return cause === "new-leader" && awayMs >= newLeaderGraceMs ? UNKNOWN : undefined;

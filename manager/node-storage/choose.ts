@@ -175,6 +175,7 @@ async function switchOver(
   const { store, records } = modules;
   const { signal } = client;
   const held = planned.replicas.filter((one) => isElsewhere(store.view, one, choice.nodeId));
+  // Refusals come before the first write, so that a refused choice stops nothing.
   const job = held.find(({ service }) => service.spec?.mode !== "replicated");
   if (job)
     throw failedPrecondition(
@@ -188,9 +189,11 @@ async function switchOver(
   for (const copy of [...planned.current, ...planned.others])
     taken.add(leaseVolume(modules, placeOf(copy)));
   for (const one of held) taken.add(leaseReplica(modules, asTask(one)));
+  // These copies are superseded only in the plan so far. The lock keeps new tasks off them until that is written.
   for (const copy of planned.others.filter(isOutdated)) await records.lock(placeOf(copy), signal);
   for (const one of held) client.report({ step: "stop-replica", subject: chosenName(one) });
   await store.update((tx) => setHolds(tx, held, undefined), decidedBy(OCCASION, signal));
+  // A start that was recorded after the choice would claim the old copy again, so every task must be recorded first.
   const isSettled = (view: StoreView): true | undefined =>
     (haveStopped(view, held, choice.nodeId) &&
       planned.replicas.every((one) => tasksOf(view, one).every(isRecorded))) ||

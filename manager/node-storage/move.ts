@@ -80,6 +80,7 @@ class ReplicaMove {
   async switch(): Promise<MovePlan> {
     const [modules, client] = [this.#modules, this.#client];
     const { store, records, clock } = modules;
+    // 1. The lock keeps new tasks off the source. The first pass may have taken long, so the plan is made again.
     for (const { from } of this.transfers) await records.lock(from, client.signal);
     await this.#untilJobsEnd();
     await records.refresh(this.#plan.target.id, client.signal);
@@ -87,6 +88,7 @@ class ReplicaMove {
     using taken = new LeaseSet();
     const tasks = heldTasks(plan.group);
     for (const task of tasks) taken.add(leaseReplica(modules, task));
+    // 2. The last pass is exact only while nothing writes. `check` fails the move if a task has come to the source since.
     for (const task of tasks) await hold(modules, task, client);
     const known = tasksOnSource(store.view, plan);
     for (const transfer of this.transfers) await transfer.complete();
@@ -97,7 +99,9 @@ class ReplicaMove {
     check(store.view);
     const hasRecords = records.areKept;
     client.report({ step: "switch", node: hostnameOf(plan.target) });
+    // 3. The target gets the data while its record is INCOMING. The source is untouched, so a failure still loses nothing.
     for (const transfer of this.transfers) await this.#commit(transfer, hasRecords);
+    // 4. Replicas and records change sides in one write, so no leader sees one without the other.
     await this.#write((tx) => {
       check(tx.view);
       releaseOn(tx, tasks, plan.target.id);

@@ -229,8 +229,10 @@ export async function removeVolume(
   const { nodeId, volume, record } = found;
   const original = originalOf(volume);
   using _ = leaseVolume(modules, found);
+  // An incoming or replaced volume belongs to the operation on its original, so that lease is needed too.
   using _original =
     original.name === volume.name ? undefined : leaseVolume(modules, { nodeId, volume: original });
+  // An outdated copy is dispensable only if a newer one still exists. The records may be behind, so its node is asked.
   if (record && isOutdated(record) && !request.force)
     await refreshSuccessors(modules, found, signal);
   mustOwnAlone(modules, found);
@@ -244,6 +246,7 @@ export async function removeVolume(
     mustBeRemovable(request, modules, found);
     await nodes.onVolume(found, { step: VolumeWorkStep.REMOVE }, signal);
   }
+  // The record goes last. Data without its record would be found again as a current copy.
   if (records.areKept)
     await store.update((tx) => forget(tx, found), decidedBy("the removal of a volume", signal));
 }

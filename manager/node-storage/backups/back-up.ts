@@ -71,6 +71,7 @@ export class Backup {
   async make(read: (source: Source) => Promise<void>): Promise<void> {
     const { command, stop, pause = false, pauseLimitNs = 0, scheduled } = this.#options;
     const modules = this.#modules;
+    // 1. Check first, so that no replica is disturbed for a backup that cannot be made.
     using leases = new LeaseSet();
     for (const found of this.#volumes) leases.add(leaseVolume(modules, found));
     using stopped = new StoppedReplicas(modules, this.#client);
@@ -95,11 +96,14 @@ export class Backup {
       return { ...found, requireUnmounted: stop && others.length === 0 };
     });
     const own = this.#users().filter(isOwn);
+    // 2. Stop or pause once for all volumes, so that they are from one moment. If a later step throws, the disposal of
+    // `paused` and `stopped` lets the replicas run again.
     await stopped.stop(stop ? own : []);
     const started = own.filter((task) => stateOf(task) >= TaskState.STARTING);
     const freezeId = await paused.pause(pause ? started : [], this.#volumes, pauseLimitNs);
     // A command is how users get a dump, which is consistent whatever the other files do.
     const isLive = !stop && freezeId === undefined && (pause || !hasDump);
+    // 3. Read. Where nothing keeps the files consistent, changes during the read lead to a warning.
     const before = isLive ? await this.#fingerprints() : [];
     for (const source of sources) await read({ ...source, freezeId });
     if (isLive) await this.#warnOfChanges(before);

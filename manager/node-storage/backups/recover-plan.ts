@@ -170,11 +170,14 @@ export function predecessorOf(view: StoreView, copy: VolumeCopy): VolumeCopy | u
 }
 
 export function planRecovery(view: StoreView, nodeId: string): RecoveryPlan {
+  // A deleted copy is included: its data may now exist only in a backup.
   const all = [...view.volumeCopy.by("node", nodeId)]
     .filter((copy) => !isOutdated(copy) && !copy.isRemote && (holdsData(copy) || copy.lostAtMs > 0))
     .toSorted((a, b) => (volumeKey(a) < volumeKey(b) ? -1 : 1))
     .map((copy) => ({ copy, why: whySkipped(view, copy) }));
   const keyOf = (task: Task): string => replicaKey(replicaOfTask(task));
+  // Invariant: no replica is in two groups, since it needs all its volumes on one node. So a copy merges all the groups
+  // that share a replica with it.
   let groups: readonly Group[] = [];
   for (const { copy } of all.filter(({ why }) => why === "")) {
     const own = tasksNeeding(view, copy);

@@ -128,6 +128,7 @@ class Recovery {
         leases.add(leaseVolume(modules, one.to));
         leased.push(one);
       }
+      // 1. Unpack beside the volumes. If that fails, the replicas and their data are as before.
       used = await fillFromSets(
         new Map(all.map(({ copy, to }) => [to, this.#filesOf(copy)])),
         modules,
@@ -150,6 +151,7 @@ class Recovery {
         );
         if (misfit !== "") this.#warn(misfit);
       }
+      // 2. Unpacking can take long, so the node is judged again.
       const obstacle = obstacleFor(
         modules.store,
         group,
@@ -160,6 +162,8 @@ class Recovery {
           "aborted",
           `node ${hostnameOf(target)} no longer suits. Try again, or ${obstacle}`,
         );
+      // 3. The order matters: stop, withdraw the copies that are replaced, exchange the volumes, and only then hand over.
+      // If the leader is lost in between, the records do not offer a partial set as the replicas' data.
       await change.stop(this.#lostId);
       await change.withdraw(all);
       for (const { copy, to } of all) {

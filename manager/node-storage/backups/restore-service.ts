@@ -184,6 +184,7 @@ export async function restoreService(
   const meant = replicasToRestore(service, which, modules);
   const replicas = meant.filter((own) => client.hasClient || isPinned(own));
   if (replicas.length === 0) return await giveUp(meant, modules);
+  // 1. Choose the sets and check. A refusal here has changed nothing.
   mustBePinnable(replicas, modules);
   const { backups, unasked } = await findBackups(modules, subject, client.signal);
   for (const { reason } of unasked) warn(`There may be other backups, but ${reason}.`);
@@ -205,6 +206,7 @@ export async function restoreService(
     for (const to of volumes) leases.add(leaseVolume(modules, to));
     for (const task of pinned) leases.add(leaseReplica(modules, task));
     try {
+      // 2. Unpack beside the volumes. A damaged file shows now, while the replicas still run on their data.
       for (const { own, files } of sets) {
         const filled = await fillFromSets(files, modules, client);
         for (const [to, file] of filled) restored.set(to, file);
@@ -212,6 +214,7 @@ export async function restoreService(
         if (misfit !== "") warn(misfit);
       }
       for (const to of volumes) mustOwnAlone(modules, to);
+      // 3. Stop and exchange. Idle replicas are held too, or one could start between two volumes.
       const running = users();
       await stopped.stop(running);
       held = [...pinned, ...running, ...idleOn(volumes, modules)];

@@ -144,13 +144,17 @@ function expiredOfVolume(
   { keep, nowMs, ...retention }: Retention,
 ): readonly StoredBackup[] {
   const lostOn = retention.lostOn(made);
+  // Only backups of the same replica and volume compete: an id is `service.slot/volume/time`.
   const beside = all.filter((one) => directoryOf(one) === directoryOf(made));
   const isOnlyLineage =
     lostOn.size === 0 && beside.every((one) => hasUnknownOrigin(one) || isSameLineage(one, made));
   const own = newestFirst(beside, nowMs).filter((one) =>
     hasUnknownOrigin(one) ? isOnlyLineage : isSameLineage(one, made),
   );
+  // A backup on several nodes counts once. The new one comes first whatever the dates say, since clocks can be wrong.
   const ids = [...new Set([made, ...own].map(({ id }) => id))];
+  // Beyond `keep`, the newest of each kind stays that later backups may not replace: of unknown origin, with any files,
+  // stored away from the volume's node, and from each node where data was lost or left.
   const lasts = [
     own.find(hasUnknownOrigin),
     own.find((one) => !one.isEmpty),
@@ -167,10 +171,13 @@ export function expired(
   retention: Retention,
 ): readonly StoredBackup[] {
   const complete = new Set(completeAmong(all));
+  // Each volume is judged alone, and only among complete sets: failed attempts must not push out a usable backup.
   const surplus = new Set(
     retention.made.flatMap((made) => expiredOfVolume([...complete], made, retention)),
   );
+  // A restore needs the volumes of one moment, so one file that stays keeps its whole set.
   const kept = new Set([...complete].filter((file) => !surplus.has(file)).map(setOf));
+  // A part of a set may be all there is of a volume. It goes only once the same data has a complete set.
   const isRemnant = (file: StoredBackup): boolean =>
     !complete.has(file) &&
     retention.made.some(

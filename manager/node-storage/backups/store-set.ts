@@ -56,6 +56,7 @@ export class ScheduledSet {
     const ranked = rankKeepers(catalog.keepers, leaderId);
     const isAway = ({ node }: BackupNode): boolean => node.id !== own.nodeId;
     const awayFirst = [...ranked.filter(isAway), ...ranked.filter((keeper) => !isAway(keeper))];
+    // Room is found before any replica stops. Another machine is preferred, because the set should outlive this one.
     const first = await this.#firstTo(awayFirst, (nodeId) => this.#checkRoom(nodeId, set));
     if (!first)
       throw new SwarmError("exhausted", `no node can store the backup: ${this.#whyNot()}`);
@@ -71,6 +72,7 @@ export class ScheduledSet {
       });
     } catch (error) {
       if (client.signal.aborted) throw error;
+      // With all files written, only a later step has failed, such as the start of the replica. The set counts.
       if (written.length === files.length && isSwarmError(error))
         this.startError = new SwarmError(error.code, `the set was stored, but ${error.message}`);
       else {
@@ -91,6 +93,7 @@ export class ScheduledSet {
       for (const file of files) await copyFile(file, nodeId, modules, client);
       this.#stored.push(set.map((file) => ({ ...file, nodeId })));
     }).catch(async (error: unknown) => {
+      // Copying has shown that the first set is damaged. It must not count as a backup.
       if (isSwarmError(error, "invalid"))
         for (const file of files) await this.#remove(file, "a damaged backup");
       throw error;

@@ -64,6 +64,8 @@ class Chooser {
 
   run(): Outcome {
     const draft = this.#draft;
+    // 1. A replica needs all its volumes on one node. So the choice spreads to its other volumes, and from those to the
+    // replicas that share them.
     const chosen = this.#take(this.#choice, true);
     const rivals = [...this.#lookup.copies(volumeKey(chosen))].filter(({ id }) => id !== chosen.id);
     const replicas = new Map<string, ChosenReplica>();
@@ -75,11 +77,13 @@ class Chooser {
       replicas.set(replicaKey(replica), { service, slot: replica.slot });
       queue.push(...this.#turn(replica, service));
     }
+    // 2. Copies with data that no replica claims lose as well, or they would remain candidates for the next start.
     for (const { volume } of this.#current.values())
       for (const rival of this.#lookup.copies(volumeKey(volume))) {
         const isUnused = holdsData(rival) && !isNodeOwn(rival) && this.#live(rival).length === 0;
         if (isUnused && !this.#current.has(rival.id)) this.#others.set(rival.id, placeOf(rival));
       }
+    // 3. The losers are retired last, when all claims have moved. That changes only records: no data is deleted.
     const others = [...this.#others.values()].flatMap((place) => draft.get(place) ?? []);
     return {
       replicas: [...replicas.values()],

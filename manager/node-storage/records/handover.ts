@@ -59,11 +59,14 @@ export function handOver(
   const kept = activeClaims(target).filter((claim) => !claimOf(source, claim));
   const claims = [...kept, ...taken];
   const { owner, dataId } = source;
+  // An empty team would let the labels of the target decide, and give the data to the team that it had before.
   const teamId = source.teamId || (target.teamId && NO_TEAM);
   draft.put(
     withClaims({ ...target, ...FILLED, owner, teamId, dataId, lastUsedAtMs: nowMs }, claims),
   );
   const left = source.claims.map((claim) => ({ ...claim, hasLeft: true }));
+  // After a move the target has everything, so the source is superseded. After a recovery the source may have writes
+  // that the backup lacks: it keeps its claims, which protect it.
   if (isLeftBehind) draft.put({ ...withClaims(source, left), state: State.LEFT_BEHIND });
   else draft.put({ ...source, claims: [], state: State.SUPERSEDED, lostAtMs: 0 });
   if (isLeftBehind) noteRewound(draft, source);

@@ -98,11 +98,13 @@ function withGeneration(
   const generation = highestOf(generations);
   // A restored record keeps what it has known until it is confirmed.
   if (generation >= copy.generation) return isRestored(copy) ? copy : { ...copy, generation };
+  // A fall is no return to a snapshot if the volume was created anew, and needs no action if no replica uses it.
   const isAnother = generation === 0 && instanceId !== copy.instanceId;
   if (isAnother || activeClaims(copy).length === 0) return { ...copy, generation };
   let older = { ...copy, generation, instanceId, hasGoneBack: true };
   let [newer] = predecessorsOf(copy, draft);
   if (!newer || newer.generation <= generation) return { ...older, lostAtMs: nowMs };
+  // The two copies change places. An active claim makes the superseded one current again.
   for (const replica of activeClaims(copy)) {
     newer = claimed(newer, replica, false);
     older = leave(older, replica);
@@ -202,12 +204,14 @@ export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment)
     if (!one.volume || isAnonymousName(one.volume.name)) continue;
     listed.add(copyId(nodeId, one.volume));
     const known = draft.getOrMake({ nodeId, volume: one.volume }, moment.newId);
+    // Invariant of both loops: a list never overrules a record that was written after the list was asked for.
     if (versionOf(known) > version) continue;
     const copy = withAccess(
       known.meta ? known : { ...known, state: stateByName(known) },
       one,
       draft,
     );
+    // Generation and identity are compared with the old record, so they come before `found` overwrites it.
     const dated = hasGenerations
       ? withGeneration(copy, one, draft, moment.nowMs)
       : { ...copy, generation: 0 };
@@ -218,6 +222,8 @@ export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment)
     draft.put(isUnknown ? leftByFormerUsers(next, one.generations, draft) : next);
     if (draft.size >= RECORD_CHANGES_MAX) return false;
   }
+  // Then the records that the list lacks. That proves nothing if the runtime did not answer, or if an operation is
+  // working on the volume.
   const { volumeCopy: table } = draft.view;
   const asked = runtimes.flatMap((runtime) => table.get(copyId(nodeId, { runtime, name })) ?? []);
   for (const copy of name === "" ? table.by("node", nodeId) : asked) {

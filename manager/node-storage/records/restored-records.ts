@@ -118,12 +118,14 @@ export class RestoredRecords {
       if (draft.size >= RECORD_CHANGES_MAX) return;
       const version = Math.min(...all.filter(isRestored).map((copy) => copy.restoredVersion));
       const listed = unconfirmedAmong(all).filter((copy) => this.#listed.has(copy.nodeId));
+      // 1. The disks know of starts that the restored state lacks. Each replica follows the latest of them.
       for (const key of new Set(listed.flatMap((copy) => Object.keys(this.#notesOf(copy))))) {
         const known = Math.min(version, this.#lastKnownStart(key, all));
         const startOf = (copy: VolumeCopy): number => this.#unknownStart(copy, key, known);
         const used = listed.filter(startOf).sort((a, b) => startOf(b) - startOf(a));
         this.#follow(key, used, all, draft);
       }
+      // 2. Only copies whose node has sent its list are confirmed. The others stay open until theirs does.
       for (const copy of listed) {
         const generation = Math.max(copy.generation, highestOf(this.#notesOf(copy)));
         // A node older than 0.5.0 has no notes, and a note may be of a service that this state does not have.

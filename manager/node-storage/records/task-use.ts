@@ -150,7 +150,9 @@ class MountUse {
     const isOvertaken = this.#isOvertaken();
     // The task predates the records. Its data may have been moved or left behind, so the copy gets no claim.
     if (isOvertaken && this.#task.volumeUse === VolumeUse.NONE) return;
+    // A start that is seen late, or is in doubt, must not take the replica away from the copy that it uses now.
     if (isOvertaken || (used.length > 0 && this.#isDoubtful)) return this.#noteSide(copy);
+    // Invariant: a replica has one active claim for each mount. So it leaves the others in the write that claims this copy.
     for (const other of used) draft.put(claimed(other, replica, true));
     if (others.length === 0 && !claimOf(copy, replica)) this.#noteLeft();
     // The runtime has created a deleted volume again.
