@@ -68,11 +68,11 @@ describe("a planner that stops a running task", () => {
       filesWith(/TaskState\.REJECTED;\n/).filter((file) => file.includes("/plan/")),
       plans("enforce"),
     );
-    assert.deepEqual(filesWith(/isReleased: (?:false|nodeId !== undefined)/), [
-      "data/backups/recover-switch.ts",
-      "data/backups/restore-service.ts",
-      "data/choose.ts",
-      "data/replicas.ts",
+    assert.deepEqual(filesWith(/putHolds\(tx|isReleased: false/), [
+      "node-storage/backups/recover-switch.ts",
+      "node-storage/backups/restore-service.ts",
+      "node-storage/choose.ts",
+      "node-storage/replicas.ts",
     ]);
   });
 });
