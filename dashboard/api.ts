@@ -89,3 +89,10 @@ export async function* chunksOf({ body }: Response): AsyncGenerator<Uint8Array> 
     await reader?.cancel().catch(() => {});
   }
 }
+
+/** Has the browser save `content` under the file name `download`. */
+export function save(content: Blob, download: string): void {
+  const href = URL.createObjectURL(content);
+  Object.assign(document.createElement("a"), { href, download }).click();
+  URL.revokeObjectURL(href);
+}

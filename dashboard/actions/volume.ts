@@ -6,7 +6,7 @@ import { nodeName, serviceName, type Swarm } from "../../client/views/swarm.ts";
 import { sentText, stepText } from "../../client/views/work-progress.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { SwarmError, unavailable } from "../../lib/errors.ts";
-import { chunksOf, ENDED, fetchCall } from "../api.ts";
+import { chunksOf, ENDED, fetchCall, save } from "../api.ts";
 import { sizeText } from "../core/text.ts";
 import type { OperationLine } from "../server/calls.ts";
 import { swarmLine, type Action, type ActionWork } from "./action.ts";
@@ -56,12 +56,6 @@ function move(user: NodeVolume["Users"][number], others: readonly string[]): Act
       );
     },
   };
-}
-
-function save(content: Blob, download: string): void {
-  const href = URL.createObjectURL(content);
-  Object.assign(document.createElement("a"), { href, download }).click();
-  URL.revokeObjectURL(href);
 }
 
 function backUp(volume: VolumeRef, node: string, isUsed: boolean): Action {

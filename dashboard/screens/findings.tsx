@@ -1,10 +1,11 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Finding, Problem } from "../../contract/api/skep-types.ts";
-import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
+import { merge, type Line } from "../../client/logs/log-lines.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
-import { read, fetchCall, chunksOf } from "../api.ts";
+import { pageApi } from "../api.ts";
+import { readLog } from "../read-log.ts";
 import { LogText } from "../ui/log-text.tsx";
 import { nodeLink, serviceLink } from "../route.ts";
 import { Command } from "../ui/command.tsx";
@@ -13,30 +14,16 @@ import { findingActions } from "../actions/finding.ts";
 import { adviceParts } from "../core/advice.ts";
 import { Actions } from "../ui/layout.tsx";
 import type { View } from "./view.ts";
-import { callTo } from "../../client/api.ts";
+import { useAnswer } from "../use-answer.ts";
 
 /** Findings shown at first. */
 const SHOWN = 3;
 
 /** The scheduler's suggestion for making a task schedulable. Fetched once per task and reason. */
-function SmallestChange({
-  task,
-  why,
-}: {
-  readonly task: string;
-  readonly why: string;
-}): JSX.Element {
-  const [text, setText] = useState("");
-  useEffect(() => {
-    const closing = new AbortController();
-    read("GET /skep/v1/tasks/:id/why", { id: task }, closing.signal).then(
-      ({ SmallestChange }) => setText(SmallestChange),
-      // The reason is still shown, and the command gives details.
-      () => {},
-    );
-    return () => closing.abort();
-  }, [task, why]);
-  return <>{text !== "" && <p class="help">Smallest change that helps: {text}</p>}</>;
+function SmallestChange({ task, why }: Record<"task" | "why", string>): JSX.Element {
+  // An error is not shown: the reason still is, and the command gives details.
+  const text = useAnswer("GET /skep/v1/tasks/:id/why", { id: task }, why).value?.SmallestChange;
+  return <>{text && <p class="help">Smallest change that helps: {text}</p>}</>;
 }
 
 const OUTPUT_LINES = 3;
@@ -48,14 +35,10 @@ function LastOutput({ task }: { readonly task: string }): JSX.Element {
   const [failure, setFailure] = useState("");
   useEffect(() => {
     const closing = new AbortController();
-    const query = { stdout: 1, stderr: 1, timestamps: 1, details: 1, tail: OUTPUT_LINES } as const;
-    const call = callTo("GET /tasks/:id/logs", { id: first, query });
+    const api = pageApi(closing.signal);
     const readAll = async (): Promise<void> => {
-      const reader = new LogReader();
-      for await (const chunk of chunksOf(await fetchCall(call, closing.signal))) {
-        const more = reader.push(chunk);
-        if (more.length > 0) setLines((known) => merge(known, more));
-      }
+      for await (const more of readLog(api, { kind: "task", id: first }, { tail: OUTPUT_LINES }))
+        setLines((known) => merge(known, more.lines));
     };
     readAll().catch((error: unknown) => {
       // Not everybody may read logs, and a task's may be gone.

@@ -1,85 +1,146 @@
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
-import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
-import { fetchCall, chunksOf } from "../api.ts";
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { merge, type Line } from "../../client/logs/log-lines.ts";
+import type { Slot } from "../../client/views/swarm.ts";
+import { counted } from "../../lib/counted.ts";
+import { messageOf } from "../../lib/errors.ts";
+import { pageApi, save } from "../api.ts";
+import type { ServiceRow } from "../core/service-rows.ts";
+import { readKeptLog, readLog, type KeptLog, type LogSource } from "../read-log.ts";
 import { Card, Filter } from "../ui/layout.tsx";
 import { LogText, plainText } from "../ui/log-text.tsx";
-import { callTo } from "../../client/api.ts";
 
-/** Number of earlier log lines to read per slot. */
+/** Earlier lines of each replica that a followed log begins with. */
 const TAIL = 100;
 
-/** Lines drawn at once, the newest. */
-const SHOWN_MAX = 300;
+/** Lines drawn at first, and with each request for older ones. */
+const LINES_STEP = 300;
 
-/** The output of all tasks of a service in the order of time, new tasks included, with a search. */
-export function ServiceLog(props: {
-  readonly serviceId: string;
-  /** Slots of the tasks, by their ids. */
-  readonly places: ReadonlyMap<string, string>;
-}): JSX.Element {
-  const { serviceId, places } = props;
-  const [lines, setLines] = useState<readonly Line[]>([]);
-  const [search, setSearch] = useState("");
-  const [end, setEnd] = useState("");
-  const [attempt, setAttempt] = useState(0);
+const textOf = ({ container, text }: Line): string => (container ? `[${container}] ${text}` : text);
+
+interface Log extends Partial<KeptLog> {
+  /** Why no more lines come. */
+  readonly end?: string;
+}
+
+/** Follows the end of a log, or else reads once what the nodes keep. It starts again when `attempt` changes. */
+function useLog(source: LogSource, replicas: number, follows: boolean, attempt: number): Log {
+  const [log, setLog] = useState<Log>({});
   useEffect(() => {
     const closing = new AbortController();
-    const query = {
-      stdout: 1,
-      stderr: 1,
-      follow: 1,
-      timestamps: 1,
-      details: 1,
-      tail: TAIL,
-    } as const;
-    const follow = async (): Promise<void> => {
-      const reader = new LogReader();
-      const call = callTo("GET /services/:id/logs", {
-        id: serviceId,
-        query: { ...query, warnings: 1 },
-      });
-      for await (const chunk of chunksOf(await fetchCall(call, closing.signal))) {
-        const more = reader.push(chunk);
-        if (more.length > 0) setLines((known) => merge(known, more));
-      }
+    const api = pageApi(closing.signal);
+    const read = async (): Promise<void> => {
+      if (!follows) return setLog(await readKeptLog(api, source, replicas));
+      for await (const { lines } of readLog(api, source, { tail: TAIL, follow: true }))
+        setLog((known) => ({ lines: merge(known.lines ?? [], lines) }));
+      setLog((known) => ({ ...known, end: "The log has ended." }));
     };
-    setLines([]);
-    setEnd("");
-    follow().then(
-      () => setEnd("The log has ended."),
-      (error: unknown) => {
-        if (!closing.signal.aborted) setEnd(error instanceof Error ? error.message : "It ended.");
-      },
-    );
+    setLog({});
+    read().catch((error: unknown) => {
+      if (!closing.signal.aborted) setLog((known) => ({ ...known, end: messageOf(error) }));
+    });
     return () => closing.abort();
-  }, [serviceId, attempt]);
-  const found = lines.filter(({ text }) =>
-    plainText(text).toLowerCase().includes(search.toLowerCase()),
+  }, [source.id, follows, attempt]);
+  return log;
+}
+
+/** The output of a service's tasks in the order of time. It follows them until the user searches, or asks for older lines. */
+export function ServiceLog(props: {
+  readonly row: ServiceRow;
+  readonly slots: readonly Slot[];
+  /** The names of the nodes, by their ids. */
+  readonly names: ReadonlyMap<string, string>;
+}): JSX.Element {
+  const { row, slots, names } = props;
+  const [task, setTask] = useState("");
+  const [search, setSearch] = useState("");
+  const [count, setCount] = useState(LINES_STEP);
+  const [attempt, setAttempt] = useState(0);
+  const [download, setDownload] = useState("");
+  const source: LogSource = { kind: task ? "task" : "service", id: task || row.service.ID };
+  const replicas = task ? 1 : Math.max(row.goal, slots.length);
+  const follows = search === "" && count === LINES_STEP;
+  const { lines = [], warnings = [], scope, end } = useLog(source, replicas, follows, attempt);
+  const found = useMemo(
+    () =>
+      lines.filter((one) => plainText(textOf(one)).toLowerCase().includes(search.toLowerCase())),
+    [lines, search],
+  );
+  const places = new Map(
+    slots.flatMap(({ place, tasks }) => tasks.map(({ ID }) => [ID, names.get(place) ?? place])),
+  );
+  const placeOf = (taskId: string): string => places.get(taskId) ?? taskId.slice(0, 6);
+  const follow = (): void => {
+    setSearch("");
+    setCount(LINES_STEP);
+    setAttempt(attempt + 1);
+  };
+  const saveLog = async (): Promise<void> => {
+    setDownload("Downloading …");
+    const kept = await readKeptLog(pageApi(new AbortController().signal), source, replicas);
+    const texts = kept.lines.map((one) => `${one.time} ${placeOf(one.taskId)} | ${textOf(one)}\n`);
+    save(new Blob(texts), `${row.name}.log`);
+    setDownload([`Saved ${kept.scope}.`, ...kept.warnings].join(" "));
+  };
+  const summary = search ? `${counted(found.length, "line")} found. Searched` : "Loaded";
+  const progress = scope ? `${summary} ${scope}. New lines are not added.` : "Reading …";
+  const tools = (
+    <>
+      <select
+        aria-label="Replica"
+        value={task}
+        onChange={(event) => setTask(event.currentTarget.value)}
+      >
+        <option value="">All replicas</option>
+        {task !== "" && !places.has(task) && <option value={task}>A removed task</option>}
+        {slots.flatMap(({ tasks }) =>
+          tasks.toReversed().map(({ ID, Status }) => (
+            <option key={ID} value={ID}>
+              {placeOf(ID)}: {Status.State}, task {ID.slice(0, 6)}
+            </option>
+          )),
+        )}
+      </select>
+      <Filter label="Search the log" value={search} onChange={setSearch} />
+    </>
   );
   return (
-    <Card title="Log" tools={<Filter label="Search the log" value={search} onChange={setSearch} />}>
-      <ol class="log" tabIndex={0} aria-label="Log, the newest line first">
-        {found
-          .slice(-SHOWN_MAX)
-          .toReversed()
-          .map(({ key, time, taskId, container, text }) => (
-            <li key={key}>
-              <time>{time && new Date(time).toTimeString().slice(0, 8)}</time>
-              <b>{places.get(taskId) ?? taskId.slice(0, 6)}</b>
-              <LogText text={container ? `[${container}] ${text}` : text} search={search} />
+    <Card title="Log" tools={tools}>
+      <div class="log" role="group" tabIndex={0} aria-label="Log, the newest line last">
+        <ol>
+          {found.slice(-count).map((line) => (
+            <li key={line.key}>
+              <time title={line.time}>
+                {line.time && new Date(line.time).toTimeString().slice(0, 8)}
+              </time>
+              <b>{placeOf(line.taskId)}</b>
+              <LogText text={textOf(line)} search={search} />
             </li>
           ))}
-        {found.length === 0 && <li class="quiet">No lines{search && ` with “${search}”`}</li>}
-      </ol>
-      {end !== "" && (
-        <p class="quiet">
-          {end}{" "}
-          <button type="button" onClick={() => setAttempt(attempt + 1)}>
-            Read it again
+        </ol>
+      </div>
+      {warnings.length > 0 && <p class="banner warn">{warnings.join("\n")}</p>}
+      <p class="quiet" role="status">
+        {end ?? (follows ? "New lines appear as they are written." : progress)} {download}
+      </p>
+      <footer>
+        {(follows || found.length > count) && (
+          <button type="button" onClick={() => setCount(count + LINES_STEP)}>
+            Load older lines
           </button>
-        </p>
-      )}
+        )}
+        {(!follows || end !== undefined) && (
+          <button type="button" onClick={follow}>
+            Follow the log
+          </button>
+        )}
+        <button
+          type="button"
+          onClick={() => void saveLog().catch((error: unknown) => setDownload(messageOf(error)))}
+        >
+          Download
+        </button>
+      </footer>
     </Card>
   );
 }

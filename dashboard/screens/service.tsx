@@ -36,11 +36,6 @@ export function ServiceScreen({ name, ...view }: View & { readonly name: string 
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
   const tasks = swarm.tasks.filter(({ ServiceID }) => ServiceID === service.ID);
   const slots = slotsOf(tasks, names);
-  const places = new Map(
-    slots.flatMap(({ place, tasks: all }) =>
-      all.map(({ ID }) => [ID, names.get(place) ?? place] as const),
-    ),
-  );
   const stack = stackOf(service);
   const about = (
     <>
@@ -71,7 +66,7 @@ export function ServiceScreen({ name, ...view }: View & { readonly name: string 
             )}
             <SlotTable outdated={swarm.outdated} slots={slots} names={names} now={now} />
           </Card>
-          {may("GET /services/:id/logs") && <ServiceLog serviceId={service.ID} places={places} />}
+          {may("GET /services/:id/logs") && <ServiceLog row={row} slots={slots} names={names} />}
           <UsageOf id={service.ID} now={now} />
         </div>
         <div>

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import fs from "node:fs";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { readPage } from "../../dashboard/server/page-files.ts";
 import { skipWhere } from "../skip-where.ts";
@@ -128,6 +129,35 @@ describe("the dashboard in a browser", function () {
     await page.locator("td .short", { hasText: "non-zero exit (3)" }).first().waitFor();
     assert.equal(await page.title(), "crashes – Skep");
     assert.equal(await page.locator("img").count(), 0);
+  });
+
+  it("searches older lines of a log, loads them, shows one replica, and downloads", async () => {
+    await cluster.create("talks", {
+      script: 'echo "FATAL in $SLOT"; seq 200; exec sleep 1000',
+      env: ["SLOT={{.Task.Slot}}"],
+      replicas: 2,
+    });
+    await page.goto(`${address}#/services/talks`);
+    const lines = page.locator(".log bdi");
+    const click = (name: string) => page.getByRole("button", { name }).click();
+    await lines.getByText("200", { exact: true }).nth(1).waitFor();
+    assert.equal(await lines.last().innerText(), "200");
+
+    await page.getByLabel("Search the log").fill("fatal");
+    await page.getByText("2 lines found. Searched all that the nodes keep (402 lines)").waitFor();
+    assert.deepEqual((await lines.allInnerTexts()).toSorted(), ["FATAL in 1", "FATAL in 2"]);
+
+    await page.getByLabel("Replica").selectOption({ index: 2 });
+    await page.getByText("1 line found. Searched all that the nodes keep (201 lines)").waitFor();
+    await click("Follow the log");
+    await click("Load older lines");
+    await page.getByText("Loaded all that the nodes keep (201 lines)").waitFor();
+    const all = ["FATAL in 2", ...Array.from({ length: 200 }, (_, at) => String(at + 1))];
+    assert.deepEqual(await lines.allInnerTexts(), all);
+
+    const [download] = await Promise.all([page.waitForEvent("download"), click("Download")]);
+    const saved = fs.readFileSync(await download.path(), "utf8");
+    assert.equal(saved.replace(/^\S+Z 2 \| /gm, ""), `${all.join("\n")}\n`);
   });
 
   it("rolls a service back with the command that it shows", async () => {

@@ -1,0 +1,70 @@
+/** Reads the log of a service or a task. The API cannot search, so the page reads what the nodes keep, within a limit. */
+import { callTo } from "../client/api.ts";
+import type { FollowModules } from "../client/follow/follow.ts";
+import { LogReader, type Line } from "../client/logs/log-lines.ts";
+import { counted } from "../lib/counted.ts";
+
+/** About 100,000 lines of ordinary length, with their details. */
+const KEPT_BYTES_MAX = 32 << 20;
+
+type Streams = Pick<FollowModules["api"], "stream">;
+
+export interface LogSource {
+  readonly kind: "service" | "task";
+  readonly id: string;
+}
+
+export interface KeptLog {
+  /** The oldest first. */
+  readonly lines: readonly Line[];
+  /** Why lines are missing, such as a node that is down. */
+  readonly warnings: readonly string[];
+  /** Which lines these are, to follow a verb such as "Searched". */
+  readonly scope: string;
+}
+
+/** Yields the lines that each chunk of the response completes, and the size of that chunk. */
+export async function* readLog(
+  api: Streams,
+  { kind, id }: LogSource,
+  options: { readonly tail?: number; readonly follow?: boolean },
+): AsyncGenerator<{ readonly lines: readonly Line[]; readonly bytes: number }> {
+  const format = { stdout: 1, stderr: 1, timestamps: 1, details: 1, warnings: 1 } as const;
+  const call = callTo(`GET /${kind}s/:id/logs`, { id, query: { ...format, ...options } });
+  const reader = new LogReader();
+  for await (const chunk of await api.stream(call))
+    yield { lines: reader.push(chunk), bytes: chunk.length };
+}
+
+/** Reads the whole log, with that of replaced tasks. If it is too large, reads the end of each of the `replicas` instead. */
+export async function readKeptLog(
+  api: Streams,
+  source: LogSource,
+  replicas: number,
+  bytesMax = KEPT_BYTES_MAX,
+): Promise<KeptLog> {
+  const readUpToLimit = async (tail?: number): Promise<{ all: Line[]; isCut: boolean }> => {
+    const all: Line[] = [];
+    let total = 0;
+    for await (const { lines, bytes } of readLog(api, source, { tail })) {
+      all.push(...lines);
+      total += bytes;
+      if (total > bytesMax) return { all, isCut: true };
+    }
+    return { all, isCut: false };
+  };
+  const whole = await readUpToLimit();
+  // Nodes send the oldest lines first, so a log that was cut lacks the newest. The half leaves room for longer lines.
+  const tail = Math.ceil(whole.all.length / 2 / Math.max(1, replicas));
+  const { all, isCut } = whole.isCut ? await readUpToLimit(tail) : whole;
+  const warnings = all.filter(({ taskId }) => taskId === "").map(({ text }) => text);
+  const lines = all
+    .filter(({ taskId }) => taskId !== "")
+    .toSorted((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
+  const count = counted(lines.length, "line");
+  const tasks = source.kind === "task" ? "the task" : "each replica's latest task";
+  let scope = `all that the nodes ${warnings.length > 0 ? "sent" : "keep"} (${count})`;
+  if (whole.isCut) scope = `only the last ${tail} lines of ${tasks}, as the log is too large`;
+  if (isCut) scope = `only ${count}, and not the newest, as the log is too large`;
+  return { lines, warnings, scope };
+}
