@@ -38,6 +38,7 @@ export function useSwarm(route: Route, done: number): Followed {
     renew.current = followSwarm(modules, setKnown);
     return () => closing.abort();
   }, []);
-  useEffect(() => renew.current(), [shown.current?.id, done]);
+  // A deployment leads to its stack's screen, and not every user gets events about it.
+  useEffect(() => renew.current(), [shown.current?.id, done, route.screen === "stack"]);
   return known;
 }

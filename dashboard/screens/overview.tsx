@@ -55,6 +55,7 @@ function Figures({ swarm, findings }: View): JSX.Element {
   const tones = rows.map(({ state }) => state.tone);
   const unwell = tones.filter((tone) => tone === "bad" || tone === "warn").length;
   const worst = (["bad", "warn", "busy"] as const).find((tone) => tones.includes(tone)) ?? "good";
+  const shortage = unwell > 0 ? "warn" : "busy";
   const sum = (key: "running" | "goal"): number => rows.reduce((all, row) => all + row[key], 0);
   return (
     <div class="figures">
@@ -64,7 +65,7 @@ function Figures({ swarm, findings }: View): JSX.Element {
       <Figure
         title="Tasks"
         link="#/services"
-        tone={sum("running") < sum("goal") ? "warn" : "good"}
+        tone={sum("running") < sum("goal") ? shortage : "good"}
         value={sum("running")}
       >
         of {sum("goal")} run

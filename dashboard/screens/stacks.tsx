@@ -7,11 +7,13 @@ import {
   type Member,
   type Stack,
 } from "../../client/views/stacks.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { removeStack } from "../actions/service.ts";
 import { serviceRows, type ServiceRow } from "../core/service-rows.ts";
 import type { Tone } from "../core/states.ts";
 import { serviceLink, stackLink } from "../route.ts";
 import { Actions, Card, Missing, Title } from "../ui/layout.tsx";
+import { useAnswer } from "../use-answer.ts";
 import { DeployLink } from "./deploy-link.tsx";
 import { Findings } from "./findings.tsx";
 import { Rollout } from "./rollout.tsx";
@@ -27,15 +29,8 @@ const tonesOf = (rows: readonly ServiceRow[]): Tones =>
 /** Maximum number of stacks shown; each has its own page. */
 const STACKS_MAX = 100;
 
-function MemberCard({
-  member,
-  stack,
-  tones,
-}: {
-  member: Member;
-  stack: string;
-  tones: Tones;
-}): JSX.Element {
+function MemberCard(props: { member: Member; stack: string; tones: Tones }): JSX.Element {
+  const { member, stack, tones } = props;
   const { name, shortName, dependencies, waits, isHeld, running, goal } = member;
   return (
     <li class="member">
@@ -106,10 +101,19 @@ export function StacksScreen({ swarm, findings }: View): JSX.Element {
   );
 }
 
+/** The page's lists lag behind a deployment, so only the leader can say that a stack does not exist. */
+function UnlistedStack({ name, changes }: { name: string; changes: number }): JSX.Element {
+  const filters = { label: [`${STACK_LABEL}=${name}`] };
+  const query = { filters, consistency: "linearizable" } as const;
+  const { value, error } = useAnswer("GET /services", { query }, changes);
+  if (value?.length === 0) return <Missing kind="stack" name={name} />;
+  return <Title text={name} about={error || "Reading the stack …"} />;
+}
+
 export function StackScreen({ name, ...view }: View & { readonly name: string }): JSX.Element {
   const { swarm, findings, now } = view;
   const stack = stacksOf(swarm).find((one) => one.name === name);
-  if (!stack) return <Missing kind="stack" name={name} />;
+  if (!stack) return <UnlistedStack key={name} name={name} changes={view.changes} />;
   const rows = serviceRows(
     swarm,
     findings,

@@ -31,6 +31,7 @@ function Use({ team, of }: { readonly team: Team; readonly of: QuotaResource }):
   return (
     <>
       {use && useText(use)}
+      {use?.Limit === undefined && <small class="quiet"> (no limit)</small>}
       {use?.Limit !== undefined && (
         <meter
           class="minor"
@@ -90,7 +91,7 @@ export function TeamQuota({ name, ...view }: View & { readonly name: string }): 
   const { value = [], error } = useAnswer("GET /skep/v1/teams", {}, useRefreshKey(view));
   const team = value.find(({ Name }) => Name === name);
   return (
-    <Card title={`Quota of team ${name}`}>
+    <Card title={`Usage of team ${name}`}>
       {team ? (
         <dl class="figures">
           {QUOTA_RESOURCES.map((of) => (

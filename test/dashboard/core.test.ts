@@ -31,6 +31,16 @@ describe("the map of a swarm", () => {
 });
 
 describe("the state of a service", () => {
+  it("is starting, and not broken, while its first tasks start", () => {
+    const ServiceStatus = { RunningTasks: 0, DesiredTasks: 3, CompletedTasks: 0 };
+    const tasks = [1, 2, 3].map((Slot) => task("starting", MINUTE, { Slot }));
+    const lists = swarm({ tasks, services: [service("web", { ServiceStatus })] });
+    assert.deepEqual(serviceRows(lists, findingsIn(lists))[0]?.state, {
+      tone: "busy",
+      text: "starting",
+    });
+  });
+
   it("is not good while the server has a finding about it, even if its tasks run", () => {
     const tasks = [1, 2, 3].map((Slot) => task("running", MINUTE, { Slot }));
     const toneOf = (lists = swarm({ tasks })) =>

@@ -199,6 +199,19 @@ describe("the dashboard in a browser", function () {
     assert.equal(await page.title(), "shop – Skep");
   });
 
+  it("says that a stack does not exist only if the leader does not know it", async () => {
+    const Labels = { "skep.runtime": "process", "com.docker.stack.namespace": "fresh" };
+    await cluster.create("fresh_web", { script: "true", replicas: 0, spec: { Labels } });
+    // The page's own list is from before the deployment.
+    await page.route("**/api/services?*status=true*", (route) => route.fulfill({ json: [] }));
+    const asked = page.waitForResponse(/linearizable.*fresh/);
+    await page.goto(`${address}#/stacks/fresh`);
+    assert.equal(((await (await asked).json()) as unknown[]).length, 1);
+    await page.getByText("Reading the stack").waitFor();
+    await page.goto(`${address}#/stacks/other`);
+    await page.getByText("No stack is called other").waitFor();
+  });
+
   it("refreshes for users who may not read events", async () => {
     const refusal = { status: 403, json: { message: "operators with a label get no events" } };
     await page.route("**/api/events*", (route) => route.fulfill(refusal));

@@ -160,6 +160,7 @@ describe("teams in the dashboard", function () {
     for (const page of [operator, viewer]) {
       await go(page, "#/");
       await page.locator("dd", { hasText: "1 of 5" }).waitFor();
+      assert.equal(await page.locator("dd", { hasText: "(no limit)" }).count(), 4);
       const links = await page
         .locator("nav a")
         .evaluateAll((all) => all.map((a) => a.getAttribute("href") ?? ""));
