@@ -1,11 +1,10 @@
 import type { JSX } from "preact";
 import { swarmImages, usesImage, type SwarmImage } from "../../client/views/inventory.ts";
 import { nodeName } from "../../client/views/swarm.ts";
-import { ago } from "../../lib/ago.ts";
 import { namesText } from "../actions/action.ts";
 import { sizeText } from "../core/text.ts";
 import { Title } from "../ui/layout.tsx";
-import { Table, type Column } from "../ui/table.tsx";
+import { ageColumn, Table, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
 import { ServiceLinks } from "./services.tsx";
 import { SkippedNodes } from "./skipped-nodes.tsx";
@@ -22,12 +21,7 @@ export function ImagesScreen({ swarm, now }: View): JSX.Element {
       cell: ({ ID }) => <code>{ID.replace("sha256:", "").slice(0, 12)}</code>,
     },
     { title: "Size", class: "number", key: ({ Size }) => Size, cell: ({ Size }) => sizeText(Size) },
-    {
-      title: "Created",
-      class: "minor",
-      key: ({ CreatedAt }) => CreatedAt,
-      cell: ({ CreatedAt }) => ago(CreatedAt, now),
-    },
+    ageColumn("Created", ({ CreatedAt }) => CreatedAt, now),
     {
       title: "Nodes",
       class: "minor",

@@ -12,7 +12,7 @@ import { usePage } from "../page-context.ts";
 import { nodeLink, serviceLink } from "../route.ts";
 import { Actions, Card, Facts, Filter, Missing, Title } from "../ui/layout.tsx";
 import { StateLabel } from "../ui/state.tsx";
-import { Table, type Column } from "../ui/table.tsx";
+import { actionsColumn, Table, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
 import { Charts, useUsage } from "./charts.tsx";
 import { Findings } from "./findings.tsx";
@@ -35,7 +35,7 @@ const TOKEN_COLUMNS: readonly Column<JoinToken>[] = [
     class: "minor",
     cell: ({ ExpiresAt }) => (ExpiresAt ? clockText(ExpiresAt) : "never"),
   },
-  { title: "Actions", class: "tools", cell: (token) => <Actions of={[revoke(token)]} /> },
+  actionsColumn((token) => [revoke(token)]),
 ];
 
 function JoinTokens({ changes }: { readonly changes: number }): JSX.Element {

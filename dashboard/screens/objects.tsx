@@ -1,13 +1,13 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { isStackFiles, usesObject } from "../../client/views/inventory.ts";
-import { ago, capitalize } from "../../lib/ago.ts";
+import { capitalize } from "../../lib/ago.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { createObject, objectActions, type ObjectKind } from "../actions/objects.ts";
 import { plainText, withoutBidi } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { Actions, Title } from "../ui/layout.tsx";
-import { Table, type Column } from "../ui/table.tsx";
+import { actionsColumn, ageColumn, Table, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
 import { ServiceLinks } from "./services.tsx";
 import type { View } from "./view.ts";
@@ -44,17 +44,8 @@ export function ObjectsScreen({
         <ServiceLinks of={swarm.services.filter((one) => usesObject(one, ID))} none="unused" />
       ),
     },
-    {
-      title: "Created",
-      class: "minor",
-      key: ({ CreatedAt }) => CreatedAt,
-      cell: ({ CreatedAt }) => ago(CreatedAt, now),
-    },
-    {
-      title: "Actions",
-      class: "tools",
-      cell: (one) => <Actions of={objectActions(kind, one, swarm, caller?.Label ?? "")} />,
-    },
+    ageColumn("Created", ({ CreatedAt }) => CreatedAt, now),
+    actionsColumn((one) => objectActions(kind, one, swarm, caller?.Label ?? "")),
   ];
   return (
     <>

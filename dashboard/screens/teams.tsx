@@ -11,11 +11,10 @@ import {
   revokeToken,
   teamActions,
 } from "../actions/access.ts";
-import type { Action } from "../actions/action.ts";
 import { clockText } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { Actions, Card, Title } from "../ui/layout.tsx";
-import { Table, type Column } from "../ui/table.tsx";
+import { actionsColumn, Table, textColumn, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
 import type { View } from "./view.ts";
 
@@ -45,46 +44,38 @@ function Use({ team, of }: { readonly team: Team; readonly of: QuotaResource }):
   );
 }
 
-function text<T>(title: string, of: (row: T) => string, look?: string): Column<T> {
-  return { title, key: of, cell: of, class: look };
-}
-
-function tools<T>(of: (row: T) => readonly Action[]): Column<T> {
-  return { title: "Actions", class: "tools", cell: (row) => <Actions of={of(row)} /> };
-}
-
 function roleText({ Role, Team: team }: Partial<Grant>): string {
   return Role ? `${Role} of ${team ? `team ${team}` : "the whole swarm"}` : "the user's roles";
 }
 
 const TEAM_COLUMNS: readonly Column<Team>[] = [
-  text("Name", ({ Name }) => Name),
+  textColumn("Name", ({ Name }) => Name),
   ...QUOTA_RESOURCES.map((of): Column<Team> => ({
     title: QUOTA_TITLES[of],
     class: of === "tasks" ? undefined : "minor",
     cell: (team) => <Use team={team} of={of} />,
   })),
-  tools(teamActions),
+  actionsColumn(teamActions),
 ];
 
 const MEMBER_COLUMNS: readonly Column<RoleBinding>[] = [
-  text("Name", ({ User, Group }) => User ?? `${Group} (group)`),
-  text("Team", ({ Team: team }) => team ?? "whole swarm"),
-  text("Role", ({ Role }) => Role),
-  tools(bindingActions),
+  textColumn("Name", ({ User, Group }) => User ?? `${Group} (group)`),
+  textColumn("Team", ({ Team: team }) => team ?? "whole swarm"),
+  textColumn("Role", ({ Role }) => Role),
+  actionsColumn(bindingActions),
 ];
 
 const TOKEN_COLUMNS: readonly Column<AccessToken>[] = [
-  text("Name", ({ Name, DisplayName }) => DisplayName ?? Name),
-  text("Purpose", ({ Purpose }) => Purpose),
-  text("Role", roleText, "minor"),
+  textColumn("Name", ({ Name, DisplayName }) => DisplayName ?? Name),
+  textColumn("Purpose", ({ Purpose }) => Purpose),
+  textColumn("Role", roleText, "minor"),
   {
     title: "Expires",
     class: "minor",
     key: ({ ExpiresAt }) => ExpiresAt,
     cell: ({ ExpiresAt }) => clockText(ExpiresAt),
   },
-  tools((token) => [revokeToken(token)]),
+  actionsColumn((token) => [revokeToken(token)]),
 ];
 
 export function TeamQuota({ name, ...view }: View & { readonly name: string }): JSX.Element {

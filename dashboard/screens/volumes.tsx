@@ -8,9 +8,9 @@ import { copyState } from "../core/states.ts";
 import { sizeText } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { nodeLink, serviceLink } from "../route.ts";
-import { Actions, Title } from "../ui/layout.tsx";
+import { Title } from "../ui/layout.tsx";
 import { StateLabel } from "../ui/state.tsx";
-import { Table, type Column } from "../ui/table.tsx";
+import { actionsColumn, Table, textColumn, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
 import { SkippedNodes } from "./skipped-nodes.tsx";
 import type { View } from "./view.ts";
@@ -70,7 +70,7 @@ export function VolumesScreen({ swarm, now }: View): JSX.Element {
       cell: ({ Size }) => (Size < 0 ? "" : sizeText(Size)),
     },
     { title: "Used by", key: ({ Users }) => Users.map(userName).join(), cell: usersOf },
-    { title: "Owner", class: "minor", key: ({ Owner = "" }) => Owner, cell: ({ Owner }) => Owner },
+    textColumn("Owner", ({ Owner = "" }) => Owner, "minor"),
     {
       title: "Last used",
       class: "minor",
@@ -78,7 +78,7 @@ export function VolumesScreen({ swarm, now }: View): JSX.Element {
       cell: ({ Users, LastUsedAt }) =>
         Users.some(({ TaskID }) => TaskID !== "") ? "Now" : LastUsedAt && ago(LastUsedAt, now),
     },
-    { title: "Actions", class: "tools", cell: (one) => <Actions of={volumeActions(one, swarm)} /> },
+    actionsColumn((one) => volumeActions(one, swarm)),
   ];
   const idOf = ({ NodeID, Runtime, Name }: NodeVolume): string => `${NodeID} ${Runtime} ${Name}`;
   return (

@@ -1,6 +1,9 @@
 import { Fragment, type ComponentChildren, type JSX } from "preact";
 import { useState } from "preact/hooks";
+import { ago } from "../../lib/ago.ts";
 import { byName } from "../../lib/by-name.ts";
+import type { Action } from "../actions/action.ts";
+import { Actions } from "./layout.tsx";
 
 /** Rows drawn at first, and with each request for more. */
 const ROWS_STEP = 100;
@@ -12,6 +15,19 @@ export interface Column<T> {
   readonly key?: (row: T) => string | number;
   /** `minor` is hidden on a phone, `number` is aligned right, and the title of `tools` is for screen readers only. */
   readonly class?: string;
+}
+
+export function textColumn<T>(title: string, of: (row: T) => string, look?: string): Column<T> {
+  return { title, key: of, cell: of, class: look };
+}
+
+export function actionsColumn<T>(of: (row: T) => readonly Action[]): Column<T> {
+  return { title: "Actions", class: "tools", cell: (row) => <Actions of={of(row)} /> };
+}
+
+/** A column of RFC 3339 times, which shows how long ago they were. */
+export function ageColumn<T>(title: string, of: (row: T) => string, now: number): Column<T> {
+  return { title, class: "minor", key: of, cell: (row) => of(row) && ago(of(row), now) };
 }
 
 interface Order {
