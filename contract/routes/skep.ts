@@ -95,6 +95,7 @@ export const SKEP_ROUTES = {
   /** restoreService: Restores a set of scheduled backups over the volumes of a service. */
   "POST /skep/v1/services/:id/restore": route<{ body: Ask.RestoreServiceRequest }>(
     orMembers(ADMIN, operate("service")),
+    "dashboard",
     "upgrades",
   ),
   /** drillService: Restores the latest sets of a service into scratch volumes, and runs its check on them. */
@@ -207,6 +208,7 @@ export const SKEP_ROUTES = {
   /** listVolumeBackups: The scheduled backups of all volumes, or of one. */
   "GET /skep/v1/volume-backups": route<Get<Data.VolumeBackups, { volume?: string }>>(
     view("team"),
+    "dashboard",
     "untimed",
   ),
   /** listDataOperations: The backups, restores and recoveries that are under way, or have ended recently. */
@@ -296,13 +298,17 @@ export const SKEP_ROUTES = {
   "DELETE /skep/v1/tokens/:id": route(ADMIN, "dashboard", 204),
 
   /** listReceivers: The receivers of notifications. */
-  "GET /skep/v1/receivers": route<Get<readonly Receiver[]>>(ADMIN_OR_OWNER),
+  "GET /skep/v1/receivers": route<Get<readonly Receiver[]>>(ADMIN_OR_OWNER, "dashboard"),
   /** createReceiver: Adds a webhook, or a URL for heartbeats. */
-  "POST /skep/v1/receivers": route<Post<Ask.ReceiverRequest, Receiver>>(ADMIN_OR_OWNER, 201),
+  "POST /skep/v1/receivers": route<Post<Ask.ReceiverRequest, Receiver>>(
+    ADMIN_OR_OWNER,
+    "dashboard",
+    201,
+  ),
   /** removeReceiver: Removes a receiver. */
-  "DELETE /skep/v1/receivers/:id": route(ADMIN_OR_OWNER, 204),
+  "DELETE /skep/v1/receivers/:id": route(ADMIN_OR_OWNER, "dashboard", 204),
   /** testReceiver: Sends a test message. The status is 502 if the receiver does not accept it. */
-  "POST /skep/v1/receivers/:id/test": route(ADMIN_OR_OWNER, 204),
+  "POST /skep/v1/receivers/:id/test": route(ADMIN_OR_OWNER, "dashboard", 204),
   /** setNotifyAddress: Lets a team have receivers at an address, or with `Remove` takes it away and removes those. */
   "POST /skep/v1/teams/:name/notify": route<{ body: NotifyGrant }>(ADMIN, 204),
 
