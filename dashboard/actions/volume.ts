@@ -1,24 +1,28 @@
-import { callTo } from "../../client/api.ts";
+import { callTo, type Call } from "../../client/api.ts";
 import { removeVolume, type VolumeRef } from "../../client/calls/inventory.ts";
 import { linesOf } from "../../client/transport/lines.ts";
 import { isUnused, userName } from "../../client/views/inventory.ts";
 import { nodeName, serviceName, type Swarm } from "../../client/views/swarm.ts";
 import { sentText, stepText } from "../../client/views/work-progress.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
-import { SwarmError, unavailable } from "../../lib/errors.ts";
+import { invalid, SwarmError, unavailable } from "../../lib/errors.ts";
 import { chunksOf, ENDED, fetchCall, save } from "../api.ts";
-import { sizeText } from "../core/text.ts";
+import { drillState, type BackupSet } from "../core/backups.ts";
+import { clockText, sizeText } from "../core/text.ts";
 import type { OperationLine } from "../server/calls.ts";
 import { swarmLine, type Action, type ActionWork } from "./action.ts";
 
-/** Shows the steps of an operation until it ends. */
-async function follow(response: Response, { onStep, onWarning }: ActionWork): Promise<void> {
-  for await (const text of linesOf(chunksOf(response))) {
+/** Steps that say where the data is now. They stay in the dialog. */
+const RESULTS = ["kept", "replaced", "recovered"];
+
+/** Runs an operation, and shows its steps until it ends. */
+async function follow(call: Call, { onStep, onWarning, signal }: ActionWork): Promise<void> {
+  for await (const text of linesOf(chunksOf(await fetchCall(call, signal)))) {
     const { Progress, Warning, Error: error, Done } = JSON.parse(text) as OperationLine;
     if (Done) return;
     if (error !== undefined) throw new SwarmError("aborted", error);
     if (Warning !== undefined) onWarning(Warning);
-    if (Progress?.Step === "kept") onWarning(stepText(Progress));
+    if (Progress && RESULTS.includes(Progress.Step)) onWarning(stepText(Progress));
     else if (Progress) onStep(stepText(Progress) + sentText(Progress));
   }
   throw unavailable(ENDED);
@@ -47,13 +51,7 @@ function move(user: NodeVolume["Users"][number], others: readonly string[]): Act
       swarmLine(`service move${values("overwrite") && " --overwrite"} --to`, values("to"), replica),
     async run(values, work) {
       const body = { Slot: user.Slot, Node: values("to"), Overwrite: values("overwrite") !== "" };
-      await follow(
-        await fetchCall(
-          callTo("POST /skep/v1/services/:id/move", { id: user.Service, body }),
-          work.signal,
-        ),
-        work,
-      );
+      await follow(callTo("POST /skep/v1/services/:id/move", { id: user.Service, body }), work);
     },
   };
 }
@@ -100,6 +98,7 @@ export function volumeActions(volume: NodeVolume, { nodes, services }: Swarm): r
   const [user, second] = Users.filter(({ HasLeft }) => !HasLeft);
   const service = services.find((one) => serviceName(one) === user?.Service);
   const isMovable = IsLocal && !second && service?.Spec.Mode?.Replicated && others.length > 0;
+  const isUsed = Users.some(({ TaskID }) => TaskID !== "");
   const remove: Action = {
     label: "Remove",
     title: `Remove volume ${name} on ${node}`,
@@ -114,15 +113,34 @@ export function volumeActions(volume: NodeVolume, { nodes, services }: Swarm): r
   };
   return [
     ...(user && isMovable ? [move(user, others)] : []),
-    ...(IsLocal
-      ? [
-          backUp(
-            ref,
-            node,
-            Users.some(({ TaskID }) => TaskID !== ""),
-          ),
-        ]
-      : []),
+    ...(IsLocal ? [backUp(ref, node, isUsed)] : []),
     ...(isUnused(volume) ? [remove] : []),
   ];
+}
+
+/** A restore, if the set is whole and its replica can take it. */
+export function backupActions(set: BackupSet): readonly Action[] {
+  const { Set: id, replica, service, volumes } = set;
+  if (id === undefined || set.IsSetIncomplete || !service?.Spec.Mode?.Replicated) return [];
+  const restore: Action = {
+    label: "Restore",
+    title: `Restore ${replica} from its backup`,
+    needs: "POST /skep/v1/services/:id/restore",
+    isDestructive: true,
+    fields: [{ name: "replica", label: `Type ${replica} to confirm` }],
+    affects: [
+      `This replaces all data in ${volumes.join(", ")} with that of ${clockText(set.CreatedAt)}. ${replica} goes on without what was written since.`,
+      ...(drillState(set).tone === "bad" ? ["This backup has failed its drill."] : []),
+      "The replicas that use that data are stopped for the exchange.",
+      "The replaced data is kept as volume NAME.skep-replaced-TIME until you remove it.",
+      "Closing this page cancels the restore, unless the exchange has begun.",
+    ],
+    command: () => swarmLine("service restore --set", id, replica),
+    async run(values, work) {
+      if (values("replica").trim() !== replica) throw invalid(`Type ${replica} to confirm.`);
+      const input = { id: service.ID, body: { Set: id } };
+      await follow(callTo("POST /skep/v1/services/:id/restore", input), work);
+    },
+  };
+  return [restore];
 }

@@ -3,15 +3,17 @@ import { isUnused, userName, userText } from "../../client/views/inventory.ts";
 import { nodeName } from "../../client/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
-import { volumeActions } from "../actions/volume.ts";
+import { backupActions, volumeActions } from "../actions/volume.ts";
+import { drillState, setsOf, type BackupSet } from "../core/backups.ts";
 import { copyState } from "../core/states.ts";
-import { sizeText } from "../core/text.ts";
+import { clockText, sizeText } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { nodeLink, serviceLink } from "../route.ts";
-import { Title } from "../ui/layout.tsx";
+import { Card, Title } from "../ui/layout.tsx";
 import { StateLabel } from "../ui/state.tsx";
 import { actionsColumn, Table, textColumn, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
+import { Findings } from "./findings.tsx";
 import { SkippedNodes } from "./skipped-nodes.tsx";
 import type { View } from "./view.ts";
 
@@ -49,9 +51,29 @@ function usersOf(volume: NodeVolume): JSX.Element {
   );
 }
 
-/** The volumes of all nodes. Measuring them is expensive, so they are read again only after an action. */
-export function VolumesScreen({ swarm, now }: View): JSX.Element {
-  const answer = useAnswer("GET /skep/v1/volumes", { query: { size: true } }, usePage().done);
+const SET_COLUMNS: readonly Column<BackupSet>[] = [
+  { title: "Made", cell: ({ CreatedAt }) => <time>{clockText(CreatedAt)}</time> },
+  textColumn("Replica", ({ replica }) => replica),
+  textColumn("Volumes", ({ volumes }) => volumes.join(", "), "minor"),
+  { title: "Size", class: "minor number", cell: ({ Size }) => sizeText(Size) },
+  textColumn("Stored on", ({ StoredOn }) => StoredOn.map(({ Node }) => Node).join(", "), "minor"),
+  { title: "Drill", cell: (set) => <StateLabel {...drillState(set)} /> },
+  actionsColumn(backupActions),
+];
+
+/** The volumes of all nodes, and their backups. Both are expensive to list, so they are read again only after an action. */
+export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
+  const { done } = usePage();
+  const answer = useAnswer("GET /skep/v1/volumes", { query: { size: true } }, done);
+  const backups = useAnswer("GET /skep/v1/volume-backups", {}, done);
+  const sets = setsOf(backups.value?.Backups ?? [], swarm.services);
+  // A volume of the same name may hold other data, so the lineage has to match.
+  const lastBackup = ({ Name, DataID }: NodeVolume): string => {
+    const times = (backups.value?.Backups ?? [])
+      .filter((one) => one.Volume === Name && one.DataID === DataID && !one.IsSetIncomplete)
+      .map(({ CreatedAt }) => CreatedAt);
+    return times.length > 0 ? ago(times.toSorted().at(-1), now) : "none found";
+  };
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
   const nodeOf = ({ NodeID, Node }: NodeVolume): string => names.get(NodeID) ?? (Node || NodeID);
   const columns: readonly Column<NodeVolume>[] = [
@@ -78,12 +100,14 @@ export function VolumesScreen({ swarm, now }: View): JSX.Element {
       cell: ({ Users, LastUsedAt }) =>
         Users.some(({ TaskID }) => TaskID !== "") ? "Now" : LastUsedAt && ago(LastUsedAt, now),
     },
+    { title: "Last backup", class: "minor", cell: (one) => backups.value && lastBackup(one) },
     actionsColumn((one) => volumeActions(one, swarm)),
   ];
   const idOf = ({ NodeID, Runtime, Name }: NodeVolume): string => `${NodeID} ${Runtime} ${Name}`;
   return (
     <>
       <Title text="Volumes" />
+      <Findings swarm={swarm} findings={findings.filter(({ Code }) => Code.startsWith("volume"))} />
       <SkippedNodes {...answer} />
       {answer.value && (
         <Table
@@ -93,6 +117,17 @@ export function VolumesScreen({ swarm, now }: View): JSX.Element {
           empty="No node has a volume."
         />
       )}
+      <Card title="Backups">
+        <SkippedNodes {...backups} />
+        {backups.value && (
+          <Table
+            columns={SET_COLUMNS}
+            rows={sets}
+            idOf={({ ID }) => ID}
+            empty="No backups. The label skep.backup.schedule of a service schedules them."
+          />
+        )}
+      </Card>
     </>
   );
 }

@@ -46,6 +46,7 @@ export function ActionDialog(props: {
 }): JSX.Element {
   const { action, onDone, onClose } = props;
   const { title, label, fields = [], isDestructive = false } = action;
+  const verb = fields.length > 0 && !isDestructive ? "Apply" : label;
   const [values, setValues] = useState(() =>
     Object.fromEntries(fields.map(({ name, value = "" }) => [name, value])),
   );
@@ -130,7 +131,7 @@ export function ActionDialog(props: {
               autofocus={!isDestructive && fields.length === 0}
               aria-disabled={run.phase === "running" || wrong !== ""}
             >
-              {run.phase === "running" ? "Working …" : fields.length > 0 ? "Apply" : label}
+              {run.phase === "running" ? "Working …" : verb}
             </button>
           )}
         </footer>

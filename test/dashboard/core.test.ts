@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { addressesOf } from "../../dashboard/core/addresses.ts";
+import type { VolumeBackup } from "../../contract/api/data-types.ts";
+import { drillState, setsOf } from "../../dashboard/core/backups.ts";
 import { columnsOf, tilesOf, TILES_MAX } from "../../dashboard/core/columns.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
@@ -50,6 +52,45 @@ describe("the state of a service", () => {
     assert.match(
       toneOf(swarm({ tasks, services: [service("web", { UpdateStatus })] })) ?? "",
       /warn|bad/,
+    );
+  });
+});
+
+describe("the backups of volumes", () => {
+  const file = (Volume: string, day: number, more = {}): VolumeBackup => ({
+    ID: `db.1/${Volume}/${day}.tar`,
+    Set: `db.1/${day}`,
+    Service: "db",
+    Volume,
+    CreatedAt: `2026-01-0${day}T00:00:00Z`,
+    Size: 10,
+    IsEncrypted: false,
+    DataID: "d",
+    SourceNode: "n1",
+    StoredOn: [],
+    ...more,
+  });
+
+  it("are shown as sets, the newest first, each with its own drill", () => {
+    const Failure = { Set: "db.1/3", At: "", Reason: "exit 1" };
+    const db = service("db", { DrillStatus: { PassedSets: ["db.1/2"], Failure } });
+    const files = [
+      file("data", 1, { Set: undefined }),
+      file("wal", 1, { Set: undefined }),
+      ...[2, 3].flatMap((day) => [file("data", day), file("wal", day)]),
+      file("data", 4, { IsSetIncomplete: true }),
+    ];
+    assert.deepEqual(
+      setsOf(files, [db]).map((set) =>
+        [set.replica, ...set.volumes, set.Size, drillState(set).text].join(" "),
+      ),
+      [
+        "db.1 data 10 incomplete",
+        "db.1 data wal 20 failed",
+        "db.1 data wal 20 passed",
+        "db.1 data 10 no result",
+        "db.1 wal 10 no result",
+      ],
     );
   });
 });

@@ -61,3 +61,57 @@ describe("the volume of a stopped replica in the dashboard", function () {
     }
   });
 });
+
+describe("the backups of a volume in the dashboard", function () {
+  this.timeout(3 * WAIT_MS);
+  const cluster = useCluster(chromiumPath() === "" ? 0 : 1, 0);
+
+  it("are listed, and restored only after the replica's name is typed", async function () {
+    skipWhere(this, chromiumPath() === "" ? "needs Chromium" : sandboxRefusal());
+    const Target = path.join(cluster.root, "mnt");
+    fs.mkdirSync(Target);
+    await cluster.create("db", {
+      script: "exec sleep 3600",
+      container: { Mounts: [{ Type: "volume", Source: "data", Target }] },
+      spec: { Labels: { "skep.runtime": "process", "skep.backup.schedule": "0 3 1 1 *" } },
+    });
+    await cluster.running("db", 1);
+    const manager = cluster.node("m1");
+    const rows = (volume: string): string =>
+      path.join(manager.dir, "runtime/processes/volumes", volume, "_data/rows");
+    fs.writeFileSync(rows("data"), "saved");
+    const backup = await manager.swarm("service", "backup", "db");
+    assert.equal(backup.code, 0, backup.err);
+    fs.writeFileSync(rows("data"), "later");
+    await using browser = await openBrowser(chromiumPath());
+    const page = await browser.newPage();
+    page.setDefaultTimeout(WAIT_MS);
+    const command = manager.follow("dashboard", "--url");
+    try {
+      await page.goto(await linkOf(command));
+      await page.locator("nav").getByRole("link", { name: "Volumes" }).click();
+      await page.getByRole("row", { name: /^data .*Now .* ago/ }).waitFor();
+      await page.setViewportSize({ width: 360, height: 800 });
+      await assertReadable(page, "backups on a phone");
+      await page.getByRole("button", { name: "Restore" }).first().click();
+      const dialog = page.getByRole("dialog");
+      await dialog.getByText("This replaces all data in data with that of").waitFor();
+      await assertReadable(page, "a restore on a phone");
+      const confirm = async (typed: string): Promise<void> => {
+        await dialog.getByRole("textbox").fill(typed);
+        await dialog.getByRole("button", { name: "Restore", exact: true }).click();
+      };
+      await confirm("db");
+      await dialog.getByRole("alert").getByText("Type db.1 to confirm.").waitFor();
+      assert.equal(fs.readFileSync(rows("data"), "utf8"), "later");
+
+      await confirm("db.1");
+      await dialog.getByRole("button", { name: "Close" }).waitFor();
+      const [kept = ""] = /data\.skep-replaced-\d\w+/.exec(await dialog.innerText()) ?? [];
+      assert.equal(fs.readFileSync(rows("data"), "utf8"), "saved");
+      assert.equal(fs.readFileSync(rows(kept), "utf8"), "later");
+    } finally {
+      await command.stop();
+    }
+  });
+});
