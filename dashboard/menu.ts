@@ -30,5 +30,9 @@ export const MENU: readonly (readonly MenuItem[])[] = [
     item("Secrets", "GET /secrets"),
     item("Configs"),
   ],
-  [item("History", "GET /skep/v1/changes"), item("Teams", "GET /skep/v1/role-bindings")],
+  [
+    item("History", "GET /skep/v1/changes"),
+    item("Notifications", "GET /skep/v1/receivers"),
+    item("Teams", "GET /skep/v1/role-bindings"),
+  ],
 ];

@@ -14,6 +14,7 @@ const PLAIN = [
   "secrets",
   "configs",
   "history",
+  "notifications",
   "teams",
 ] as const;
 

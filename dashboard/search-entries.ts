@@ -8,6 +8,7 @@ import { CREATE_TEAM } from "./actions/access.ts";
 import type { Action } from "./actions/action.ts";
 import { addNode, nodeActions } from "./actions/node.ts";
 import { CREATE_NETWORK, createObject, objectActions } from "./actions/objects.ts";
+import { ADD_RECEIVER } from "./actions/receiver.ts";
 import { removeStack, rolloutActions, serviceActions } from "./actions/service.ts";
 import { volumeActions } from "./actions/volume.ts";
 import { MENU } from "./menu.ts";
@@ -116,6 +117,7 @@ export function search(
       createObject("config"),
       CREATE_NETWORK,
       CREATE_TEAM,
+      ADD_RECEIVER,
     ]),
   ];
   const objects = words.length === 0 ? [] : objectsOf(swarm, others, ownLabel);

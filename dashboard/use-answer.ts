@@ -3,6 +3,10 @@ import { read } from "./api.ts";
 import type { Input } from "../client/api.ts";
 import type { RouteKey, ResponseOf } from "../contract/routes/table.ts";
 import { messageOf } from "../lib/errors.ts";
+import { usePage } from "./page-context.ts";
+import type { View } from "./screens/view.ts";
+
+const REFRESH_MS = 15_000;
 
 export interface Answer<T> {
   readonly value: T | undefined;
@@ -32,4 +36,9 @@ export function useAnswer<K extends RouteKey>(
     return () => closing.abort();
   }, [route, "id" in input && input.id, key]);
   return answer;
+}
+
+/** A key for lists whose changes have no events. They are read again after an action, and from time to time. */
+export function useRefreshKey({ changes, now }: View): string {
+  return `${changes} ${usePage().done} ${Math.floor(now / REFRESH_MS)}`;
 }

@@ -4,6 +4,7 @@ import { hasFailed, isJob, type Count } from "../../client/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
+import type { Receiver } from "../../contract/api/notify-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
@@ -76,4 +77,12 @@ export function copyState({ State: state, Trouble, IsReachable }: NodeVolume): S
   if (IsReachable === false) return { tone: "warn", text: `${text}, node not reachable` };
   if (Trouble === "left") return { tone: "warn", text };
   return { tone: state === "current" ? "good" : "idle", text };
+}
+
+export function deliveryState({ Delivery }: Receiver): State {
+  if (!Delivery) return { tone: "idle", text: "nothing sent" };
+  if (Delivery.Error !== undefined)
+    return { tone: Delivery.Failing ? "bad" : "warn", text: "failed" };
+  if (Delivery.Lost) return { tone: "warn", text: `${Delivery.Lost} lost` };
+  return { tone: "good", text: "delivered" };
 }

@@ -12,6 +12,7 @@ import { JobsScreen } from "./jobs.tsx";
 import { ManagersScreen } from "./managers.tsx";
 import { NetworksScreen } from "./networks.tsx";
 import { NodeScreen, NodesScreen } from "./nodes.tsx";
+import { NotificationsScreen } from "./notifications.tsx";
 import { ObjectsScreen } from "./objects.tsx";
 import { OverviewScreen } from "./overview.tsx";
 import { ServiceScreen } from "./service.tsx";
@@ -83,6 +84,8 @@ export function Screen({ known, route }: { known: Followed; route: Route }): JSX
       return <ObjectsScreen key="config" kind="config" {...view} />;
     case "history":
       return <HistoryScreen {...view} />;
+    case "notifications":
+      return <NotificationsScreen {...view} />;
     case "teams":
       return <TeamsScreen {...view} />;
     case "terminal":

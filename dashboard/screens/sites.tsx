@@ -1,5 +1,4 @@
 import type { JSX } from "preact";
-import { capitalize } from "../../lib/ago.ts";
 import type { Site } from "../../contract/api/site-types.ts";
 import type { Tone } from "../core/states.ts";
 import { serviceLink } from "../route.ts";
@@ -52,7 +51,7 @@ export function SitesScreen({ now }: View): JSX.Element {
   return (
     <>
       <Title text="Sites" />
-      {error !== "" && <p class="quiet">{capitalize(error)}.</p>}
+      {error !== "" && <p class="banner">{error}</p>}
       {value && (
         <Table
           columns={COLUMNS}

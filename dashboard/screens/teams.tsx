@@ -12,18 +12,10 @@ import {
   teamActions,
 } from "../actions/access.ts";
 import { clockText } from "../core/text.ts";
-import { usePage } from "../page-context.ts";
 import { Actions, Card, Title } from "../ui/layout.tsx";
 import { actionsColumn, Table, textColumn, type Column } from "../ui/table.tsx";
-import { useAnswer } from "../use-answer.ts";
+import { useAnswer, useRefreshKey } from "../use-answer.ts";
 import type { View } from "./view.ts";
-
-/** Teams, roles and tokens have no events, so they are read this often. */
-const REFRESH_MS = 15_000;
-
-function useRefreshKey({ changes, now }: View): string {
-  return `${changes} ${usePage().done} ${Math.floor(now / REFRESH_MS)}`;
-}
 
 function Use({ team, of }: { readonly team: Team; readonly of: QuotaResource }): JSX.Element {
   const use = team.Quota.find(({ Resource }) => Resource === of);

@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import fs from "node:fs";
+import http from "node:http";
+import type { AddressInfo } from "node:net";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { readPage } from "../../dashboard/server/page-files.ts";
 import { skipWhere } from "../skip-where.ts";
@@ -259,6 +262,52 @@ describe("the dashboard in a browser", function () {
       .locator(".finding", { hasText: "On m3:" })
       .getByText("ufw allow 4789/udp", { exact: true })
       .waitFor();
+  });
+
+  it("adds, tests and removes a receiver, and never shows its URL", async () => {
+    let status = 200;
+    const webhook = http.createServer((_, response) => response.writeHead(status).end());
+    await once(webhook.listen(0, "127.0.0.1"), "listening");
+    const { port } = webhook.address() as AddressInfo;
+    const dialog = page.getByRole("dialog");
+    const act = async (name: string): Promise<void> => {
+      await page.getByRole("button", { name, exact: true }).click();
+      await dialog.locator("[type=submit]").click();
+    };
+    try {
+      await page.setViewportSize({ width: 360, height: 700 });
+      await page.goto(`${address}#/notifications`);
+      await page.getByRole("button", { name: "New receiver" }).click();
+      await dialog.getByRole("textbox", { name: "Name" }).fill("chat");
+      await dialog.getByRole("textbox", { name: "URL" }).fill(`http://127.0.0.1:${port}/s3cret`);
+      await dialog.getByText("swarm notify add --name chat", { exact: true }).waitFor();
+      await dialog.locator("[type=submit]").click();
+      await act("Test");
+      await dialog.waitFor({ state: "detached" });
+      await page.getByRole("row", { name: "chat delivered" }).waitFor();
+
+      status = 500;
+      await act("Test");
+      await dialog.getByRole("alert").getByText("did not accept the test").waitFor();
+      await page.reload();
+      await page.getByRole("row", { name: /chat failed .*500/ }).waitFor();
+      assert.doesNotMatch(await page.content(), /s3cret/);
+      await assertReadable(page, "notifications");
+      await act("Remove");
+      await page.getByText("No receivers.").waitFor();
+    } finally {
+      webhook.close().closeAllConnections();
+    }
+  });
+
+  it("shows what is wrong with a site, as text and also on a phone", async () => {
+    const Problem = { Text: MARKUP, Next: "point the domain at the swarm" };
+    const site = { URL: "https://shop.example.com", ServiceName: "web", State: "failing", Problem };
+    await page.route("**/api/skep/v1/sites*", (route) => route.fulfill({ json: [site] }));
+    await page.setViewportSize({ width: 360, height: 700 });
+    await page.goto(`${address}#/sites`);
+    await page.getByText(`${MARKUP}. Next: point the domain at the swarm`).waitFor();
+    await assertReadable(page, "sites");
   });
 
   it("shows markup as text on every screen", async () => {
