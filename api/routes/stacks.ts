@@ -33,6 +33,11 @@ export const stackRoutes = {
   "POST /skep/v1/stacks/:name": (request, { name, body }) =>
     runJob(request, { action: "deploy", name, body, wantsProblems: false }),
 
+  "POST /skep/v1/stacks/:name/rollback": async (request, { name, body }) => {
+    const { rollBackAsPlanned } = await import("../stacks/roll-back.ts");
+    return run(request, (work) => rollBackAsPlanned(work, name, body.Planned));
+  },
+
   "GET /skep/v1/stacks/:name/files": async (request, { name }) => {
     const { readKeptStack } = await import("../../client/stack/kept-files.ts");
     return run(request, ({ api }) => readKeptStack(api, name));

@@ -171,3 +171,11 @@ export type PlannedStack = StackPlan & StackReport;
 export type StackProblems = { readonly Problems: readonly FileProblem[] } & StackReport;
 export type DeployedStack = { readonly Services: readonly Deployed[] } & StackReport;
 export type StackFiles = KeptStack & StackReport;
+
+/** What rolling a stack back changes. */
+export interface StackRollback extends StackPlan, StackReport {
+  /** How many deployments it undoes: more than one if those before the last had not succeeded. */
+  readonly Deployments: number;
+  /** The removed services that do not come back, each with the reason. */
+  readonly Missing: readonly string[];
+}

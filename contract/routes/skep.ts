@@ -56,6 +56,12 @@ export const SKEP_ROUTES = {
     "dashboard",
     "untimed",
   ),
+  /** rollBackStack: Undoes a stack's last deployment, and does not wait for its tasks. Without `Planned`, the `ID` of an earlier response, it only plans that. */
+  "POST /skep/v1/stacks/:name/rollback": route<Post<{ Planned?: string }, Stack.StackRollback>>(
+    COMPOSITE,
+    "dashboard",
+    "untimed",
+  ),
   /** getStackFiles: The Compose files that a stack was deployed from. */
   "GET /skep/v1/stacks/:name/files": route<Get<Stack.StackFiles>>(COMPOSITE, "dashboard"),
 

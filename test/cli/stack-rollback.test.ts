@@ -82,6 +82,21 @@ describe("swarm stack rollback", function () {
     assert.equal(await kept(), file(1, 2) + secrets);
   });
 
+  it("is done by the API only for the plan that it has shown", async () => {
+    const rollBack = (Planned?: string) =>
+      send(rig.admin, "POST /skep/v1/stacks/:name/rollback", { name: "app", body: { Planned } });
+    await rig.deploy(service("web", 1));
+    await rig.deploy(service("web", 2));
+    const stale = await rollBack();
+    await rig.deploy(service("web", 3) + service("cache", 1));
+    await assert.rejects(rollBack(stale.ID), /has changed since the rollback was planned/);
+    const plan = await rollBack();
+    assert.deepEqual([plan.Removed, plan.Deployments, plan.Missing], [["app_cache"], 1, []]);
+    assert.equal(await images(), "cache:1 web:3");
+    await rollBack(plan.ID);
+    assert.equal(await images(), "web:2");
+  });
+
   it("passes over failed deployments, and says so", async () => {
     const file = (api: number, web: number) =>
       service("api", api) + service("web", web, "", BACK) + service("worker", web);

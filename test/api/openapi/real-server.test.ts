@@ -303,6 +303,7 @@ describe("the OpenAPI document and a real swarmd", () => {
     await until("the update is in progress", () => call("POST /skep/v1/services/:id/pause", web));
     await call("POST /skep/v1/services/:id/continue", web);
     await call("POST /skep/v1/services/:id/abort", web);
+    await call("POST /skep/v1/stacks/:name/rollback", { ref, body: {} });
     assertFilled((await call("GET /skep/v1/services/:id/history", web)).Revisions);
     await call("GET /skep/v1/usage");
     await call("GET /skep/v1/nodes/:id/usage", m1);

@@ -115,7 +115,11 @@ describe("the objects of teams", () => {
       deploy(blue, "new", `${COMPOSE}  default: { name: shop_default }`),
       /shop_default is taken/,
     );
-    for (const key of ["GET /skep/v1/stacks/:name/files", "DELETE /skep/v1/stacks/:name"] as const)
+    for (const key of [
+      "GET /skep/v1/stacks/:name/files",
+      "POST /skep/v1/stacks/:name/rollback",
+      "DELETE /skep/v1/stacks/:name",
+    ] as const)
       await assert.rejects(send(blue, key, { name: "shop" }), { code: "not-found" });
     assert.deepEqual(owners(""), before);
   });
