@@ -9,7 +9,7 @@ import type { Action } from "./actions/action.ts";
 import { addNode, nodeActions } from "./actions/node.ts";
 import { CREATE_NETWORK, createObject, objectActions } from "./actions/objects.ts";
 import { ADD_RECEIVER } from "./actions/receiver.ts";
-import { removeStack, rolloutActions, serviceActions } from "./actions/service.ts";
+import { removeStack, rollBackStack, rolloutActions, serviceActions } from "./actions/service.ts";
 import { volumeActions } from "./actions/volume.ts";
 import { MENU } from "./menu.ts";
 import { editorLink, nodeLink, serviceLink, stackLink } from "./route.ts";
@@ -63,6 +63,7 @@ function objectsOf(swarm: Swarm, others: Others, ownLabel: string): readonly Fou
     more: () => [
       { title: `Edit stack ${name}`, kind: "action", link: editorLink(name), needs: DEPLOY },
       ...entriesOf([
+        rollBackStack(name),
         removeStack(name, swarm.services.filter((one) => stackOf(one) === name).map(serviceName)),
       ]),
     ],

@@ -199,6 +199,38 @@ export function serviceActions(service: Service): readonly Action[] {
   ];
 }
 
+/** It does only what its dialog has shown: the manager refuses a plan that is no longer current. */
+export function rollBackStack(name: string): Action {
+  const needs = "POST /skep/v1/stacks/:name/rollback";
+  let Planned = "";
+  return {
+    label: "Roll back",
+    title: `Roll back stack ${name}`,
+    needs,
+    affects: ["The data in volumes stays as it is, so a migration is not undone."],
+    async forecast(api) {
+      const plan = await send(api, needs, { name, body: {} });
+      Planned = plan.ID;
+      return [
+        `This undoes ${counted(plan.Deployments, "deployment")}.`,
+        ...plan.Services.map(({ Action: kind, Name, Fields }) =>
+          kind === "create"
+            ? `${Name} is created again.`
+            : `${Name}: ${Fields.map(changeText).join("; ")}`,
+        ),
+        ...plan.Removed.map((service) => `${service} is removed.`),
+        ...plan.Missing.map((why) => `It cannot bring back ${why}.`),
+      ];
+    },
+    command: () => swarmLine("stack rollback", name),
+    async run(_, { api, onWarning }) {
+      if (Planned === "") throw failedPrecondition("Nothing was changed, as there is no plan yet.");
+      const { Warnings, Missing } = await send(api, needs, { name, body: { Planned } });
+      [...Warnings, ...Missing.map((why) => `Still missing is ${why}.`)].forEach(onWarning);
+    },
+  };
+}
+
 export function removeStack(name: string, services: readonly string[]): Action {
   return {
     label: "Remove",

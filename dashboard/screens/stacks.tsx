@@ -8,7 +8,7 @@ import {
   type Stack,
 } from "../../client/views/stacks.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
-import { removeStack } from "../actions/service.ts";
+import { removeStack, rollBackStack } from "../actions/service.ts";
 import { serviceRows, type ServiceRow } from "../core/service-rows.ts";
 import type { Tone } from "../core/states.ts";
 import { serviceLink, stackLink } from "../route.ts";
@@ -124,7 +124,7 @@ export function StackScreen({ name, ...view }: View & { readonly name: string })
     <>
       <Title text={name}>
         <DeployLink stack={name} />
-        <Actions of={[removeStack(name, [...tones.keys()])]} />
+        <Actions of={[rollBackStack(name), removeStack(name, [...tones.keys()])]} />
       </Title>
       <Findings
         swarm={swarm}

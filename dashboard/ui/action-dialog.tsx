@@ -23,7 +23,7 @@ function useAffects({ affects = [], forecast }: Action, signal: AbortSignal): re
   const [told, setTold] = useState<readonly string[]>([]);
   useEffect(() => {
     forecast?.(pageApi(signal)).then(setTold, (error: unknown) => {
-      setTold([`There is no forecast for its tasks: ${messageOf(error)}`]);
+      setTold([`There is no forecast: ${messageOf(error)}`]);
     });
   }, [forecast, signal]);
   return [...told, ...affects];

@@ -202,6 +202,29 @@ describe("the dashboard in a browser", function () {
     assert.equal(await page.title(), "shop – Skep");
   });
 
+  it("rolls a stack back after showing what that changes", async () => {
+    const manager = await cluster.manager();
+    const web = (release: number) => ({
+      image: "process",
+      command: ["sleep", String(release)],
+      deploy: { replicas: 0, labels: { "skep.runtime": "process" } },
+    });
+    for (const services of [{ web: web(1) }, { web: web(2), cache: web(1) }]) {
+      const Files = [{ Path: "c.yaml", Data: btoa(JSON.stringify({ services })) }];
+      const body = { Files, ComposeFiles: ["c.yaml"], ResolveImage: "never" };
+      await manager.post("/skep/v1/stacks/blog", body, WAIT_MS);
+    }
+    await page.goto(`${address}#/stacks/blog`);
+    await page.getByRole("row", { name: "blog_cache" }).waitFor();
+    await page.locator(".title").getByRole("button", { name: "Roll back" }).click();
+    const dialog = page.getByRole("dialog");
+    await dialog.getByText(/This undoes|no forecast/).waitFor();
+    assert.match(await dialog.innerText(), /blog_web: Args -2 \+1\s+blog_cache is removed/);
+    await dialog.locator("[type=submit]").click();
+    await page.getByText("Roll back stack blog: done").waitFor();
+    await page.getByRole("row", { name: "blog_cache" }).waitFor({ state: "detached" });
+  });
+
   it("says that a stack does not exist only if the leader does not know it", async () => {
     const Labels = { "skep.runtime": "process", "com.docker.stack.namespace": "fresh" };
     await cluster.create("fresh_web", { script: "true", replicas: 0, spec: { Labels } });
