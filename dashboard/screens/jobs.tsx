@@ -1,6 +1,5 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import type { Swarm } from "../../client/views/swarm.ts";
 import { ago, capitalize } from "../../lib/ago.ts";
 import { browserClock } from "../browser-clock.ts";
 import { jobsOf, PLANNED_MAX, plannedRuns, type Job, type Run } from "../core/jobs.ts";
@@ -9,6 +8,7 @@ import { serviceLink } from "../route.ts";
 import { useLater } from "../use-later.ts";
 import { Actions } from "../ui/layout.tsx";
 import { Command } from "../ui/command.tsx";
+import type { View } from "./view.ts";
 
 /** Maximum number of jobs shown; each has a page of its own. */
 const JOBS_MAX = 100;
@@ -138,13 +138,7 @@ function JobCard({ job, now }: { readonly job: Job; readonly now: number }): JSX
 }
 
 /** The jobs of the swarm: a calendar of those with a schedule, and the last result of each. */
-export function JobsScreen({
-  swarm,
-  now,
-}: {
-  readonly swarm: Swarm;
-  readonly now: number;
-}): JSX.Element {
+export function JobsScreen({ swarm, now }: View): JSX.Element {
   const all = useMemo(() => jobsOf(swarm), [swarm]);
   const jobs = all.slice(0, JOBS_MAX);
   const scheduled = jobs.filter(({ schedule }) => schedule !== undefined);

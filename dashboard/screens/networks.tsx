@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Finding, SubnetUsage } from "../../contract/api/skep-types.ts";
+import type { SubnetUsage } from "../../contract/api/skep-types.ts";
 import { diagnosisOf, lost, type NodeDiagnosis } from "../../client/views/network-diagnosis.ts";
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";
 import { capitalize } from "../../lib/ago.ts";
@@ -8,49 +8,33 @@ import type { Network, Node } from "../../contract/api/types.ts";
 import { addressesOf } from "../core/addresses.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { CREATE_NETWORK, networkActions } from "../actions/objects.ts";
-import { Actions, Title } from "../ui/layout.tsx";
+import { Actions, Filter, Title } from "../ui/layout.tsx";
 import { read } from "../api.ts";
 import { usePage } from "../page-context.ts";
 import { serviceLink } from "../route.ts";
 import { useAnswer } from "../use-answer.ts";
 import { Command } from "../ui/command.tsx";
+import { actionsColumn, Table, type Column } from "../ui/table.tsx";
 import { FindingCard, Findings } from "./findings.tsx";
-
-/** Addresses drawn; the search finds the others. */
-const ADDRESSES_MAX = 200;
+import type { View } from "./view.ts";
 
 /** Nodes that are examined at once. A browser has six connections, and the events need one. */
 const AT_ONCE = 4;
 
-function UsageRow({
-  name,
-  usage,
-  network,
-}: {
-  name: string;
-  usage: SubnetUsage;
-  network?: Network;
-}): JSX.Element {
-  const ownLabel = usePage().caller?.Label ?? "";
-  const { Subnet, Used, Reserved, Free } = usage;
-  return (
-    <tr>
-      <th scope="row">{name}</th>
-      <td>{Subnet}</td>
-      <td class="minor">
-        <meter max={Math.max(1, Used + Free)} high={(Used + Free) * 0.9} value={Used} />
-      </td>
-      <td>{Used}</td>
-      <td class="minor">{Reserved}</td>
-      <td>{Free}</td>
-      <td>{network && <Actions of={networkActions(network, ownLabel)} />}</td>
-    </tr>
-  );
+interface Subnet extends SubnetUsage {
+  readonly name: string;
+  /** Only in the row of its first subnet. */
+  readonly network?: Network | undefined;
+}
+
+function meterOf({ Used, Free }: Subnet): JSX.Element {
+  return <meter max={Math.max(1, Used + Free)} high={(Used + Free) * 0.9} value={Used} />;
 }
 
 /** How much of the subnets, and of the pools that they come from, is in use. */
 function Usage({ swarm }: { readonly swarm: Swarm }): JSX.Element {
   const { value, error } = useAnswer("GET /skep/v1/networks/usage", {}, swarm);
+  const ownLabel = usePage().caller?.Label ?? "";
   const query = { filters: JSON.stringify({ scope: ["swarm"] }) };
   const listed = useAnswer("GET /networks", { query }, value?.Networks.map(({ ID }) => ID).join());
   const networks = new Map(listed.value?.map((one) => [one.Id, one]));
@@ -61,41 +45,38 @@ function Usage({ swarm }: { readonly swarm: Swarm }): JSX.Element {
         <Command text="swarm network ls" />
       </>
     );
-  return (
-    <>
-      <div class="wide" tabIndex={0}>
-        <table>
-          <thead>
-            <tr>
-              <th>Network</th>
-              <th>Subnet</th>
-              <th class="minor">Use</th>
-              <th>In use</th>
-              <th class="minor">Reserved</th>
-              <th>Free</th>
-              <td />
-            </tr>
-          </thead>
-          <tbody>
-            {value.Networks.flatMap(({ ID, Name, Subnets }) =>
-              Subnets.map((usage, at) => (
-                <UsageRow
-                  key={`${ID} ${usage.Subnet}`}
-                  name={Name}
-                  usage={usage}
-                  network={at === 0 ? networks.get(ID) : undefined}
-                />
-              )),
-            )}
-            {value.Pools.map((usage) => (
-              <UsageRow key={usage.Subnet} name="pool of subnets" usage={usage} />
-            ))}
-          </tbody>
-        </table>
-      </div>
-    </>
-  );
+  const rows: readonly Subnet[] = [
+    ...value.Networks.flatMap(({ ID, Name: name, Subnets }) =>
+      Subnets.map((usage, at) => ({
+        ...usage,
+        name,
+        network: at === 0 ? networks.get(ID) : undefined,
+      })),
+    ),
+    ...value.Pools.map((usage) => ({ ...usage, name: "pool of subnets" })),
+  ];
+  const columns: readonly Column<Subnet>[] = [
+    { title: "Network", cell: ({ name }) => name },
+    { title: "Subnet", cell: (row) => row.Subnet },
+    { title: "Use", class: "minor", cell: meterOf },
+    { title: "In use", cell: ({ Used }) => Used },
+    { title: "Reserved", class: "minor", cell: ({ Reserved }) => Reserved },
+    { title: "Free", cell: ({ Free }) => Free },
+    actionsColumn(({ network }) => (network ? networkActions(network, ownLabel) : [])),
+  ];
+  const idOf = (row: Subnet): string => `${row.name} ${row.Subnet}`;
+  return <Table columns={columns} rows={rows} idOf={idOf} empty="No networks." />;
 }
+
+const ADDRESS_COLUMNS: readonly Column<ReturnType<typeof addressesOf>[number]>[] = [
+  { title: "Network", cell: ({ network }) => network },
+  { title: "Address", cell: ({ address }) => address },
+  {
+    title: "Owner",
+    cell: ({ owner, service }) => (service ? <a href={serviceLink(service)}>{owner}</a> : owner),
+  },
+  { title: "Where", class: "minor", cell: ({ place }) => place || "virtual, on every node" },
+];
 
 function Addresses({ swarm }: { readonly swarm: Swarm }): JSX.Element {
   const [only, setOnly] = useState("");
@@ -107,49 +88,14 @@ function Addresses({ swarm }: { readonly swarm: Swarm }): JSX.Element {
     <>
       <div class="heading">
         <h2>Addresses</h2>
-        <input
-          type="search"
-          placeholder="Find an address"
-          aria-label="Find an address, a service, a network or a node"
-          value={only}
-          onInput={(event) => setOnly(event.currentTarget.value)}
-        />
+        <Filter label="Find an address" value={only} onChange={setOnly} />
       </div>
-      {found.length === 0 ? (
-        <p class="quiet">
-          {all.length === 0 ? "No service is on a network of the swarm." : "None is found."}
-        </p>
-      ) : (
-        <div class="wide" tabIndex={0}>
-          <table>
-            <thead>
-              <tr>
-                <th>Network</th>
-                <th>Address</th>
-                <th>Owner</th>
-                <th class="minor">Where</th>
-              </tr>
-            </thead>
-            <tbody>
-              {found.slice(0, ADDRESSES_MAX).map(({ network, address, owner, service, place }) => (
-                <tr key={`${network} ${address}`}>
-                  <td>{network}</td>
-                  <td>{address}</td>
-                  <th scope="row">
-                    {service === undefined ? owner : <a href={serviceLink(service)}>{owner}</a>}
-                  </th>
-                  <td class={place === "" ? "minor quiet" : "minor"}>
-                    {place || "virtual, on every node"}
-                  </td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
-      )}
-      {found.length > ADDRESSES_MAX && (
-        <p class="quiet">and {found.length - ADDRESSES_MAX} more: the search finds them</p>
-      )}
+      <Table
+        columns={ADDRESS_COLUMNS}
+        rows={found}
+        idOf={({ network, address }) => `${network} ${address}`}
+        empty={all.length === 0 ? "No service is on a network of the swarm." : "None is found."}
+      />
     </>
   );
 }
@@ -238,11 +184,7 @@ function Doctor({ nodes }: { readonly nodes: readonly Node[] }): JSX.Element {
 const NETWORK_CODES = new Set(["node-unreachable", "addresses-scarce", "subnets-scarce"]);
 
 /** The swarm's networks: nodes that others do not reach, use of subnets, owners of addresses, and faults. */
-export function NetworksScreen(props: {
-  readonly swarm: Swarm;
-  readonly findings: readonly Finding[];
-}): JSX.Element {
-  const { swarm, findings } = props;
+export function NetworksScreen({ swarm, findings }: View): JSX.Element {
   const { may } = usePage();
   return (
     <>
