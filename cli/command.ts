@@ -149,13 +149,12 @@ export class SwarmCommand extends Command {
 
   #rewriteBooleans(argv: readonly string[]): string[] {
     const rewritten: string[] = [];
+    let operands = 0;
     for (let at = 0; at < argv.length; at++) {
       const argument = argv[at] ?? "";
       if (argument === "--" || (!argument.startsWith("-") && this.#endsOptions(argument)))
         return [...rewritten, ...argv.slice(at)];
-      // Before any flag is read, because `swarm down -v` would print the version and succeed.
-      if (!this.parent && GUESSES.has(argument))
-        throw new UsageError(this, `unknown command '${argument}'. Use ${GUESSES.get(argument)}`);
+      if (!argument.startsWith("-") && operands++ === 0) this.#refuseGuess(argument);
       const [, flag = argument, value] = /^(--[^=]+)=(.*)$/s.exec(argument) ?? [];
       const option = this.options.find((o) => o.long === flag || o.short === flag);
       if (option?.isBoolean() && value !== undefined)
@@ -165,6 +164,12 @@ export class SwarmCommand extends Command {
         rewritten.push(argv[++at] ?? "");
     }
     return rewritten;
+  }
+
+  /** Names the right command for one that people guess. It runs before any flag is read: `swarm down -v` would print the version. */
+  #refuseGuess(word: string): void {
+    if (!this.parent && GUESSES.has(word))
+      throw new UsageError(this, `unknown command '${word}'. Use ${GUESSES.get(word)}`);
   }
 
   /** Whether the rest of the line after the operand `word` belongs to a subcommand or a program. */

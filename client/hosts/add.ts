@@ -122,7 +122,10 @@ async function installMissing(
 ): Promise<boolean> {
   const lacking = examined.filter(({ facts }) => installCommand(facts) !== "");
   if (!mayInstall || lacking.length === 0) return false;
-  const plan = lacking.map(({ host, facts }) => `  ${host.destination}: ${installCommand(facts)}`);
+  const plan = lacking.map(({ host, facts }) => {
+    const start = facts.lacksEngine ? ", and start Docker" : "";
+    return `  ${host.destination}: ${installCommand(facts)}${start}`;
+  });
   const isNeeded = lacking.some(({ facts }) => facts.lacksEngine || facts.missingTools.length > 0);
   if (!(await mayInstall(plan.join("\n"), isNeeded))) {
     if (!isNeeded) return false;

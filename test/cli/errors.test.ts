@@ -111,6 +111,7 @@ describe("errors", () => {
 
   const usage: readonly (readonly [string, number, RegExp])[] = [
     ["servce ls", 1, /^swarm: unknown command 'servce'\. Did you mean service\?\n/],
+    ["stak deploy", 1, /^swarm: unknown command 'stak'\. Did you mean stack\?\n/],
     ["down -v", 1, /^swarm: unknown command 'down'\. Use "swarm stack rm STACK"\n/],
     ["-H unix:///none exec -it web sh", 1, /Use "swarm service exec SERVICE COMMAND"\n/],
     ["rollback", 1, /Use "swarm stack rollback STACK" or "swarm service rollback SERVICE"\n/],

@@ -54,7 +54,10 @@ describe("swarm node add, on hosts that lack packages", () => {
   it("shows what each needs, and installs that after a yes", async () => {
     const hosts = { a: { before: BARE }, b: { before: FIT }, c: { before: `missing=ip\n${FIT}` } };
     const { text, installs, hasPassed } = await add("", hosts, "y");
-    assert.match(text, /a: apt install docker.io nftables rsync\n {2}c: apt install iproute2\n/);
+    assert.match(
+      text,
+      /a: apt install docker.io nftables rsync, and start Docker\n {2}c: apt install iproute2\n/,
+    );
     assert.deepEqual([Object.keys(installs), hasPassed], [["a", "c"], true]);
     assert.match(installs["a"] ?? "", /--no-remove.*\nsystemctl enable --now docker$/);
     assert.doesNotMatch(installs["c"] ?? "", /docker/);
@@ -123,11 +126,16 @@ describe("the context of a new swarm", () => {
   });
   afterEach(() => fs.rmSync(configDir, { recursive: true }));
 
-  async function adopt(destination: string, world: World = {}, ping = async () => {}) {
+  async function adopt(
+    destination: string,
+    world: World = {},
+    ping = async () => {},
+    maySwitch = true,
+  ) {
     let text = "";
     const context = contextOf(undefined, { configDir, ...world }, (_, more) => (text += more));
     const connect: Context["connect"] = async () => ({ ping }) as Api;
-    await adoptSwarm(destination, { ...context, connect });
+    await adoptSwarm(destination, maySwitch, { ...context, connect });
     return { text, current: currentContext(configDir) };
   }
 
@@ -149,6 +157,13 @@ describe("the context of a new swarm", () => {
     fs.writeFileSync(path.join(configDir, "contexts/swarm-a-2.json"), "{");
     assert.equal((await adopt("a")).current, "swarm-a-3");
     assert.deepEqual(readContext(configDir, "swarm-a"), ofTeam);
+  });
+
+  it("is only saved in a script without --yes, whose later commands keep their swarm", async () => {
+    const { text, current } = await adopt("root@a", {}, undefined, false);
+    assert.equal(text, "Your commands still go to prod. Next: swarm context use swarm-a\n");
+    assert.equal(current, "prod");
+    assert.equal(readContext(configDir, "swarm-a").host, "ssh://root@a");
   });
 
   it("has a valid name for an IPv6 address", async () => {

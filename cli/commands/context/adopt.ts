@@ -52,11 +52,19 @@ async function workingContext(destination: string, context: Context): Promise<st
 }
 
 /** Points the user's next commands at the swarm on a host. The swarm works either way, so a failure is only a warning. */
-export async function adoptSwarm(destination: string, context: Context): Promise<void> {
+export async function adoptSwarm(
+  destination: string,
+  maySwitch: boolean,
+  context: Context,
+): Promise<void> {
   const { configDir, out, err, signal } = context;
   try {
     const before = currentContext(configDir);
     const name = await workingContext(destination, context);
+    if (name !== before && !maySwitch) {
+      out.write(`Your commands still go to ${before}. Next: swarm context use ${name}\n`);
+      return;
+    }
     useContext(configDir, name);
     if (name !== before)
       out.write(`The current context is ${name}. To go back: swarm context use ${before}\n`);
@@ -64,6 +72,9 @@ export async function adoptSwarm(destination: string, context: Context): Promise
     out.write("Next: swarm proxy enable --email ADDRESS for HTTPS, and swarm up in your project\n");
   } catch (error) {
     if (!isSwarmError(error) || signal.aborted) throw error;
-    err.write(`WARNING: your current context is unchanged: ${errorText(error, context.env)}\n`);
+    const cause = errorText(error, context.env);
+    err.write(
+      `WARNING: your commands do not go to this swarm yet, but where they went before: ${cause}\n`,
+    );
   }
 }

@@ -31,7 +31,7 @@ export function addNodeAdd(command: SwarmCommand, context: Context): void {
     .addOption(boolFlag("init", "Create a swarm on the first host unless it has one, and use it"))
     .addOption(listFlag("l,label", 'Label of the nodes ("key=value")'))
     .addOption(choiceFlag("role", "Role of the nodes (default worker)", ["worker", "manager"]))
-    .addOption(boolFlag("y,yes", "Install missing packages, such as Docker, without asking"))
+    .addOption(boolFlag("y,yes", "Do not ask to install packages; with --init, use the new swarm"))
     .action(async (destinations: readonly string[], flags: AddFlags) => {
       const mayInstall = async (plan: string, isNeeded: boolean): Promise<boolean> => {
         // Optional packages alone are worth a warning, but no question at which a script would stop.
@@ -53,6 +53,8 @@ export function addNodeAdd(command: SwarmCommand, context: Context): void {
       if (manager) await listNodes(manager);
       context.out.write("Adding nodes\n");
       await addNodes(hostWorkOf(context), hosts, manager, options);
-      if (flags.init) await adoptSwarm(destinations[0] ?? "", context);
+      // Scripts written for 0.4.0 have no --yes, and their later commands must keep their swarm.
+      const maySwitch = flags.yes === true || context.terminal.isInputTTY;
+      if (flags.init) await adoptSwarm(destinations[0] ?? "", maySwitch, context);
     });
 }
