@@ -6,6 +6,7 @@ import { pinImages } from "../../client/calls/pin-image.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
 import { differs, revisionBefore } from "../../client/calls/rollback-target.ts";
 import { readService, revisionsIfKept, writeService } from "../../client/calls/services.ts";
+import { hostAccessLines } from "../../client/stack/host-access.ts";
 import { formatPorts } from "../../client/views/ports.ts";
 import { steering } from "../../client/views/rollout.ts";
 import { serviceChanges } from "../../client/views/service-changes.ts";
@@ -207,24 +208,35 @@ export function rollBackStack(name: string): Action {
     label: "Roll back",
     title: `Roll back stack ${name}`,
     needs,
+    isDestructive: true,
     affects: ["The data in volumes stays as it is, so a migration is not undone."],
     async forecast(api) {
       const plan = await send(api, needs, { name, body: {} });
+      const missing = plan.Missing.map((why) => `It cannot bring back ${why}.`);
+      // A rollback never goes further back than the last one.
+      if (plan.Services.length + plan.Removed.length === 0) {
+        Planned = "";
+        return [`No service of stack ${name} has to change.`, ...missing];
+      }
       Planned = plan.ID;
       return [
         `This undoes ${counted(plan.Deployments, "deployment")}.`,
-        ...plan.Services.map(({ Action: kind, Name, Fields }) =>
+        ...plan.Services.flatMap(({ Action: kind, Name, Fields, HostAccess, Tasks }) => [
           kind === "create"
             ? `${Name} is created again.`
             : `${Name}: ${Fields.map(changeText).join("; ")}`,
-        ),
+          ...hostAccessLines(HostAccess).map((line) => `${Name} ${line}.`),
+          ...(Tasks.Waiting > 0
+            ? [`${counted(Tasks.Waiting, "task")} would wait: ${Tasks.Explanation}`]
+            : []),
+        ]),
         ...plan.Removed.map((service) => `${service} is removed.`),
-        ...plan.Missing.map((why) => `It cannot bring back ${why}.`),
+        ...missing,
       ];
     },
     command: () => swarmLine("stack rollback", name),
     async run(_, { api, onWarning }) {
-      if (Planned === "") throw failedPrecondition("Nothing was changed, as there is no plan yet.");
+      if (Planned === "") throw failedPrecondition("Nothing was changed, as no change is planned.");
       const { Warnings, Missing } = await send(api, needs, { name, body: { Planned } });
       [...Warnings, ...Missing.map((why) => `Still missing is ${why}.`)].forEach(onWarning);
     },

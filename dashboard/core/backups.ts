@@ -22,6 +22,10 @@ export function setsOf(
     const first = files[0]!;
     return {
       ...first,
+      // Only a node with all of its files can restore it.
+      StoredOn: first.StoredOn.filter(({ Node }) =>
+        files.every((file) => file.StoredOn.some((place) => place.Node === Node)),
+      ),
       Size: files.reduce((sum, { Size }) => sum + Size, 0),
       replica: first.ID.slice(0, first.ID.indexOf("/")),
       volumes: files.map(({ Volume }) => Volume),

@@ -15,6 +15,7 @@ const TAIL = 100;
 
 /** Lines drawn at first, and with each request for older ones. */
 const LINES_STEP = 300;
+const DOWNLOADING = "Downloading …";
 
 const textOf = ({ container, text }: Line): string => (container ? `[${container}] ${text}` : text);
 
@@ -76,7 +77,7 @@ export function ServiceLog(props: {
     setAttempt(attempt + 1);
   };
   const saveLog = async (): Promise<void> => {
-    setDownload("Downloading …");
+    setDownload(DOWNLOADING);
     const kept = await readKeptLog(pageApi(new AbortController().signal), source, replicas);
     const texts = kept.lines.map((one) => `${one.time} ${placeOf(one.taskId)} | ${textOf(one)}\n`);
     save(new Blob(texts), `${row.name}.log`);
@@ -136,6 +137,7 @@ export function ServiceLog(props: {
         )}
         <button
           type="button"
+          disabled={download === DOWNLOADING}
           onClick={() => void saveLog().catch((error: unknown) => setDownload(messageOf(error)))}
         >
           Download

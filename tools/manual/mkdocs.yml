@@ -83,6 +83,7 @@ nav:
       - docs/data-reference.md
       - docs/network-reference.md
       - docs/operations-reference.md
+      - docs/dashboard-reference.md
       - docs/failures.md
       - docs/conditions.md
       - docs/mixed-versions.md
