@@ -9,6 +9,7 @@ import { printable } from "../render/printable.ts";
 import { taskName } from "../render/task-rows.ts";
 import type { Subject } from "./core/lists.ts";
 
+/** Number of log lines read per task. */
 const TAIL = 200;
 
 /** Reads the last lines of logs, one log at a time. */

@@ -144,5 +144,7 @@ export async function openMetrics(
     const text = `cannot serve metrics on ${addr}: ${messageOf(cause)}; choose another --metrics-addr`;
     throw unavailable(text, { cause });
   }
+  // A failed accept, as without file descriptors, concerns only that client.
+  server.on("error", () => {});
   return { close };
 }

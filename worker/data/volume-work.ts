@@ -201,7 +201,7 @@ export class VolumeStep {
     const volume = { name, path: await this.#pathOf(name) };
     // The note precedes the swap, so that the new data never appears with the old generation.
     await writeNote(volume.path, FILLED, this.#work.generation);
-    // The swap is the commit: the volume has all of the old data or all of the new.
+    // The swap is the commit: once `undoInterruptedSwap` has run after a crash, the volume has all of the old data or all of the new.
     // The old data is deleted only afterwards, and only on request.
     const replaced = await swapData(volume, incoming, this.#clock.now(), { store, signal });
     const isKept = replaced !== "" && !this.#work.dropReplaced;

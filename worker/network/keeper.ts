@@ -9,6 +9,7 @@ import { TOOL_ENV } from "./kernel/tools.ts";
 /** Timeout for a process to become ready, milliseconds, and the interval between checks. */
 const START_MAX_MS = 20_000;
 const CHECK_MS = 10;
+/** Maximum length of its output in an error message, characters. */
 const FAILURE_MAX = 300;
 
 /** The idle process that keeps the namespaces of `dir`, if there is one. */

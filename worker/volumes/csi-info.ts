@@ -5,6 +5,7 @@ import { messageOf } from "../../lib/errors.ts";
 import type { CsiNodeInfo } from "../../proto/generated.ts";
 import type { NodeDriver, NodeDrivers } from "./node-driver.ts";
 
+/** Timeout for a driver's node info, for which the node's registration waits. */
 const INFO_TIMEOUT_MS = 2_000;
 
 export interface CsiInfoModules extends Pick<BaseModules, "clock" | "log"> {

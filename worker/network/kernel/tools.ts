@@ -6,6 +6,7 @@ import { spawn } from "../../../lib/spawn.ts";
 
 const TOOL_TIMEOUT_MS = 10_000;
 const WAITING_MAX = 10_000;
+/** Maximum length of a program's error output in an error message, characters. */
 const FAILURE_MAX = 500;
 /** Marks the end of a program's output on either stream; no program prints it. */
 const END = "\x01";

@@ -1,3 +1,4 @@
+import type Docker from "dockerode";
 import { onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
 import { sleep, type Clock } from "../../../lib/clock.ts";
@@ -174,8 +175,6 @@ function factsOf([first]: readonly AddressHolder[]): TaskFacts {
   const attached = { names, stopped: !isRunning };
   return { containerId, pid: 0, exitCode: 0, ports: [], networkNamespace: "", attached };
 }
-
-import type Docker from "dockerode";
 
 /** The container with the name or id `ref`, running or not, if it is on the native network. */
 async function nativeMember(

@@ -66,6 +66,7 @@ const STARTS_PER_CPU = 3;
 const REMOVALS_PER_CPU = 8;
 /** Maximum wait for an engine's first answer; less than the time that a session may take to open. */
 const ANSWER_TIMEOUT_MS = 3_000;
+/** Maximum wait for an engine's description before the last one is used instead. */
 const DESCRIBE_TIMEOUT_MS = 3_000;
 
 export interface ImageOptions extends ImagesOptions {

@@ -16,6 +16,7 @@ import { outputOf } from "./docker-exec.ts";
 import type { DockerModules } from "./docker-modules.ts";
 import { engineCall } from "./engine-client.ts";
 
+/** Maximum time for all post_start hooks of a container. */
 const POST_START_MS_MAX = 600_000;
 /** Minimum time for the pre_stop hooks, however short the grace period is. */
 const PRE_STOP_MS_MIN = 2_000;

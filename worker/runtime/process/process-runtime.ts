@@ -38,8 +38,9 @@ import { SandboxIsolation } from "./sandbox-isolation.ts";
 import { Toolbox } from "./toolbox.ts";
 import { Volumes } from "./volumes.ts";
 
-/** Maximum concurrent starts. More cost the kernel more CPU and gain nothing (docs/benchmarks.md). */
+/** Maximum concurrent starts. More cost the kernel more CPU and gain nothing (bench/README.md). */
 const STARTS_MAX = 2;
+/** Log bytes kept per task and stream. */
 const LOG_BYTES_MAX = 8 << 20;
 
 export interface ProcessRuntimeOptions {

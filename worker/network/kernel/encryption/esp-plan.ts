@@ -11,6 +11,7 @@ const SPI_BYTES = 4;
 const KEY_BYTES = 16 + 4;
 /** SPIs below are reserved (RFC 4303 §2.1). */
 const SPI_MIN = 256;
+/** Size of the anti-replay window, in packets. */
 const REPLAY_WINDOW = 128;
 
 export interface EspPeer {

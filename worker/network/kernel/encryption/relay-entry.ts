@@ -12,6 +12,7 @@ import { Relay, type RelayedOverlay } from "./relay.ts";
 
 /** Bytes that may wait in the UDP socket in each direction. The kernel may grant less. */
 const QUEUE_MAX = 2 ** 21;
+/** Timeout for `nft` at shutdown, milliseconds. */
 const END_MS = 5_000;
 
 export interface RelayPlace {
