@@ -180,7 +180,7 @@ export interface Task extends Stored {
   };
   /** Replaces `CreatedAt` in the order of its slot, if an earlier task was created by a clock that was ahead. */
   readonly OrderedAt?: string;
-  /** Why it cannot start yet (docs/monitoring.md lists the reasons). */
+  /** Why it cannot start yet (docs/operations-reference.md lists the reasons). */
   readonly Waiting?: string;
   /** Whether its container is frozen. */
   readonly Paused?: boolean;
