@@ -62,6 +62,7 @@ class Agent {
   /** The term of the last leader that has registered this node or announced itself. */
   #term = 0;
   #lastSessionId = "";
+  #lastFailure = "";
   /** The time that all nodes need to connect to one manager, as the last leader has stated it. */
   #connectAllMs = 0;
   /** Monotonic time of the current session's registration. */
@@ -131,7 +132,10 @@ class Agent {
     }
     const leader = (this.#named = leaderOf(error));
     if (leader === "") managers.observe(addr, false);
-    log.info({ addr, leader, err: error }, "session ended");
+    // While no manager answers, each attempt ends alike.
+    const isRepeated = servedMs === 0 && error.code === this.#lastFailure;
+    log[isRepeated ? "debug" : "info"]({ addr, leader, err: error }, "session ended");
+    this.#lastFailure = error.code;
     const waitMs = this.#reconnection.next(servedMs, error, random, this.#connectAllMs);
     if (this.#announced !== "") return;
     this.#addr = leader || managers.pick(random, addr);
