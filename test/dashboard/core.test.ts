@@ -71,6 +71,14 @@ describe("the backups of volumes", () => {
     ...more,
   });
 
+  it("count as stored only on nodes that have all files of their set", () => {
+    const on = (...nodes: string[]) => ({
+      StoredOn: nodes.map((Node) => ({ Node, NodeID: Node })),
+    });
+    const [set] = setsOf([file("data", 2, on("a", "b")), file("wal", 2, on("b"))], []);
+    assert.deepEqual(set?.StoredOn, on("b").StoredOn);
+  });
+
   it("are shown as sets, the newest first, each with its own drill", () => {
     const Failure = { Set: "db.1/3", At: "", Reason: "exit 1" };
     const db = service("db", { DrillStatus: { PassedSets: ["db.1/2"], Failure } });
