@@ -16,8 +16,10 @@ export function newestOf(
 }
 
 function isNewer(a: Task, b: Task): boolean {
-  const [madeA, madeB] = [orderOf(a), orderOf(b)];
+  const madeA = orderOf(a);
+  const madeB = orderOf(b);
   if (madeA !== madeB) return madeA > madeB;
-  const [restartsA, restartsB] = [a.origin?.restarts ?? 0, b.origin?.restarts ?? 0];
+  const restartsA = a.origin?.restarts ?? 0;
+  const restartsB = b.origin?.restarts ?? 0;
   return restartsA === restartsB ? a.id > b.id : restartsA > restartsB;
 }

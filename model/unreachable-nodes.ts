@@ -64,7 +64,8 @@ export function unreachableText(others: readonly string[], nameOf: (id: string) 
 
 /** The NAT hint for a node that connects to the leader from another address than it advertises. */
 export function translationText(node: Node): string {
-  const [advertised, seen] = [underlayOf(node), node.status?.addr ?? ""];
+  const advertised = underlayOf(node);
+  const seen = node.status?.addr ?? "";
   if (seen === "" || seen === advertised) return "";
   return `; it advertises ${advertised} but connects from ${seen}: if it is behind NAT, it needs a tunnel`;
 }

@@ -42,7 +42,8 @@ export function foreignVolumeText(name: string, team: string): string {
 
 /** Why the task may not use a local volume for `mount`; empty if it may. */
 export function mountRefusal(task: Mounter, mount: Mount, volume: VolumeFacts): string {
-  const [guard, { name }] = [guardOf(task, mount), volume];
+  const guard = guardOf(task, mount);
+  const { name } = volume;
   if (!guard) return "";
   if (volume.isBound)
     return `volume ${name} refers to a directory or device of its node, so only an admin may mount it: use another name`;

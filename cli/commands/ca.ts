@@ -56,7 +56,8 @@ async function rotate(flags: CaFlags, api: Api, context: Context): Promise<void>
     throw invalid("--ca-key needs --ca-cert, the certificate that belongs to it");
   const read = async (path: string | undefined): Promise<string | undefined> =>
     path === undefined ? undefined : await readText(path, context);
-  const [cert, key] = [await read(flags.caCert), await read(flags.caKey)];
+  const cert = await read(flags.caCert);
+  const key = await read(flags.caKey);
   const port = await ifFound(send(api, "GET /skep/v1/access-port"));
   await updateSwarm(api, (spec) => rotatedSpec(spec, flags, cert, key), context);
   if (port?.Port && !port.Certificate)

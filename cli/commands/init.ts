@@ -48,10 +48,8 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
       "This swarm is empty, because swarmd found no state of an earlier one. If there is one, leave this " +
         "swarm and start swarmd with the --state-dir that holds it.\n\n",
     );
-  const [node, cluster] = [
-    await send(api, "GET /nodes/:id", { id: nodeId }),
-    await send(api, "GET /swarm"),
-  ];
+  const node = await send(api, "GET /nodes/:id", { id: nodeId });
+  const cluster = await send(api, "GET /swarm");
   // A forced new cluster keeps autolock: the API cannot tell `false` from a request that does not name the setting.
   if (flags.autolock === false && cluster.Spec.EncryptionConfig?.AutoLockManagers)
     await updateSwarm(api, (spec) => applySwarmFlags(spec, { autolock: false }), context);

@@ -137,7 +137,8 @@ async function begin(
   const from = work.openHost(flags.from ?? THIS_HOST);
   const [only, other] = await swarmsOf(work, from);
   if (only === target && other === undefined) {
-    const [old, next] = [PRODUCT_NAMES[sourceOf(target)], PRODUCT_NAMES[target]];
+    const old = PRODUCT_NAMES[sourceOf(target)];
+    const next = PRODUCT_NAMES[target];
     context.out.write(
       `Nothing to move: ${from.destination} is in a swarm of ${next}, and in none of ${old}.\n`,
     );

@@ -25,7 +25,8 @@ export function leftLines(left: readonly LeftData[]): string {
 export function interruptionText(steps: readonly WorkProgress[]): string {
   const find = (step: string): WorkProgress | undefined => steps.find(({ Step }) => Step === step);
   const names = steps.flatMap(({ Step, Subject }) => (Step === "move" ? [Subject] : [])).join(", ");
-  const [source, target] = [find("move")?.Node, find("switch")?.Node];
+  const source = find("move")?.Node;
+  const target = find("switch")?.Node;
   if (source === undefined) return "";
   if (find("switched")) return `The data has been moved: ${names} will run on ${target}.`;
   if (target === undefined)

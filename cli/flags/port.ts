@@ -77,7 +77,8 @@ function hostAddress(text: string): string {
 
 function range(text: string): readonly [number, number] {
   const [first = "", last = first] = text.split("-");
-  const [from, to] = [portNumber(first), portNumber(last)];
+  const from = portNumber(first);
+  const to = portNumber(last);
   if (to < from) throw new Error(`invalid range of ports: ${text}`);
   return [from, to];
 }

@@ -15,7 +15,8 @@ const OUTPUT_LINES = 5;
 /** Lines that show the end of a task's output, or say why it cannot be shown. */
 export async function lastOutput(api: Api, task: Task): Promise<readonly string[]> {
   const { ID, Spec } = task;
-  let [text, failure] = ["", ""];
+  let text = "";
+  let failure = "";
   try {
     const stream = await api.stream(
       callTo("GET /tasks/:id/logs", {

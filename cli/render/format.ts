@@ -4,7 +4,8 @@ import { formatValue, readField } from "../../lib/template/value.ts";
 
 function compare(a: unknown, b: unknown): number {
   if (typeof a === "number" && typeof b === "number") return a - b;
-  const [left, right] = [formatValue(a), formatValue(b)];
+  const left = formatValue(a);
+  const right = formatValue(b);
   return left < right ? -1 : left > right ? 1 : 0;
 }
 

@@ -30,7 +30,8 @@ function listsText({ Networks, Configs, Secrets, Containers }: Plan): string {
 }
 
 function orderText({ Target, Hosts, FirstManager, DowntimeSeconds, GraceSeconds }: Plan): string {
-  const [old, next] = [PRODUCT_NAMES[sourceOf(Target)], PRODUCT_NAMES[Target]];
+  const old = PRODUCT_NAMES[sourceOf(Target)];
+  const next = PRODUCT_NAMES[Target];
   const form = `${next}'s swarm is created on ${FirstManager}, and gets the networks, configs and secrets.`;
   const stop = `The services stop in ${old}, those with data last. The hosts leave ${old}, ${Hosts.at(-1)?.Hostname} last.`;
   const steps = [

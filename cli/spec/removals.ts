@@ -61,7 +61,8 @@ function removals(
 ): readonly (readonly [string, readonly string[] | undefined, readonly string[]])[] {
   const { TaskTemplate: task, Labels, EndpointSpec } = spec;
   const container = task.ContainerSpec ?? {};
-  const [secrets, configs] = [secretsOf(spec), configsOf(spec)];
+  const secrets = secretsOf(spec);
+  const configs = configsOf(spec);
   const dns = container.DNSConfig ?? {};
   const hosts = (container.Hosts ?? []).flatMap((line) => {
     const [address = "", ...names] = line.split(" ");

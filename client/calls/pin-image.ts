@@ -125,7 +125,8 @@ export async function pinImages(
   { logins, before, only }: PinOptions,
 ): Promise<ServiceSpec> {
   const isAsked = (name: string): boolean => only?.includes(name) ?? true;
-  const [earlier, platforms] = [containersIn(before), before?.TaskTemplate.Placement?.Platforms];
+  const earlier = containersIn(before);
+  const platforms = before?.TaskTemplate.Placement?.Platforms;
   const pins = new Map<string, Pin | undefined>();
   for (const [name, container] of containersIn(spec)) {
     const image = imageOf(container);
@@ -198,7 +199,8 @@ async function findBuilt(
     Architecture === last?.Architecture && Digests.length === 0;
   if (!last || !copies.every(isAlike)) return undefined;
   if (before === undefined) return last;
-  const [earlier, pinned] = [await copiesOf(api, before), pinnedId(before)];
+  const earlier = await copiesOf(api, before);
+  const pinned = pinnedId(before);
   const contentOf = ({ ID, ConfigID }: NodeImage): string => ConfigID ?? ID;
   const kept = (await send(api, "GET /skep/v1/images/kept").catch(orNothing))?.find(
     ({ Image }) => Image === before,

@@ -176,7 +176,8 @@ function ulimitsOf(service: Section): readonly Ulimit[] {
       return both === undefined ? [] : [{ Name: name, Soft: both, Hard: both }];
     }
     const pair = limits.section(name);
-    const [soft, hard] = [pair?.number("soft"), pair?.number("hard")];
+    const soft = pair?.number("soft");
+    const hard = pair?.number("hard");
     pair?.finish();
     if (soft !== undefined && hard !== undefined) return [{ Name: name, Soft: soft, Hard: hard }];
     limits.error(name, "both soft and hard are needed");

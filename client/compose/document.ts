@@ -120,7 +120,8 @@ class Reader {
     if (anchor === undefined) return this.#read(node, at, depth);
     const slot: { target?: Anchored } = {};
     this.#anchors.set(anchor, slot);
-    const [before, deepest] = [this.#budget.spent, this.#deepest];
+    const before = this.#budget.spent;
+    const deepest = this.#deepest;
     this.#deepest = depth;
     const value = this.#read(node, at, depth);
     const { values, chars } = this.#budget.spent;

@@ -173,7 +173,8 @@ export function merge(base: Value, over: Value, context: Context, key = ""): Val
   const [before, after] = [base, over].map((one) => asList(key, asMapping(key, one, isCompose)));
   if (before?.kind === "mapping" && after?.kind === "mapping") {
     // Options of one log driver do not apply to another.
-    const [old, now] = [fieldOf(before, "driver"), fieldOf(after, "driver")];
+    const old = fieldOf(before, "driver");
+    const now = fieldOf(after, "driver");
     const isOther = key === "logging" && old !== undefined && now !== undefined && old !== now;
     return isOther ? over : mergeMappings(before, after, context, key);
   }

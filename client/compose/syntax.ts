@@ -49,7 +49,9 @@ function parse(source: readonly string[], file: string): Parsed {
 
 /** The number of the first line, up to `last`, that a tab breaks. Tabs are allowed in block scalars. */
 function firstTabbed(source: readonly string[], last: number, file: string): number | undefined {
-  let [suspects, chars, parsedChars] = [0, 0, 0];
+  let suspects = 0;
+  let chars = 0;
+  let parsedChars = 0;
   for (const [index, text] of source.slice(0, last).entries()) {
     chars += text.length + 1;
     if (!/^ *\t/.test(text)) continue;

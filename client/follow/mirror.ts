@@ -43,7 +43,8 @@ export class Mirror {
   }
 
   async #lists(): Promise<Swarm> {
-    const [areNodesStale, stale] = [this.#areNodesStale, this.#staleTasks];
+    const areNodesStale = this.#areNodesStale;
+    const stale = this.#staleTasks;
     this.#areNodesStale = false;
     this.#staleTasks = new Set();
     try {

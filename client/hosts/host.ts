@@ -116,7 +116,8 @@ async function runCommand(
     // With SIGTERM, ssh restores the terminal if it is asking for a password.
     const limits = { signal, killSignal: "SIGTERM", outputCharsMax: OUTPUT_CHARS_MAX } as const;
     const { code, out, messages } = await tryProgram(command, { ...limits, input });
-    const [begin, end] = [out.indexOf(BEGIN), out.lastIndexOf(END)];
+    const begin = out.indexOf(BEGIN);
+    const end = out.lastIndexOf(END);
     if (code === 0 && begin >= 0 && end > begin) return out.slice(begin + BEGIN.length, end);
     // What the script itself has printed may be secret.
     const printed = begin < 0 ? stderrText(out.slice(-STDERR_KEPT)) : "";

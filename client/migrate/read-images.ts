@@ -31,7 +31,8 @@ export async function inspectImage(
  * only Skep can tell it. Without Skep, the tags of its copies are left.
  */
 async function otherNamesOf(reference: string, skep: Api): Promise<readonly string[]> {
-  const [pinned, name] = [pinnedId(reference), nameIn(reference)];
+  const pinned = pinnedId(reference);
+  const name = nameIn(reference);
   const found = await listImages(skep, reference).catch((error: unknown) => {
     if (!isSwarmError(error) || error.code === "cancelled") throw error;
   });
@@ -53,7 +54,8 @@ async function readEngine(
     const named = await inspectImage(engine, reference);
     let found = named;
     for (const other of otherNames) found ??= await inspectImage(engine, other);
-    const [id, digests] = [found?.Id ?? "", found?.RepoDigests ?? []];
+    const id = found?.Id ?? "";
+    const digests = found?.RepoDigests ?? [];
     images.set(reference, { hostname, architecture, id, digests, isNamed: named !== undefined });
   }
   return images;

@@ -238,7 +238,8 @@ export async function applyEdit(
   let hasDrift = false;
   const services = (await specsOf(next, kept)).flatMap((wanted) => {
     const { Name = "" } = wanted;
-    const [old, now] = [earlier.get(Name), live.get(Name)];
+    const old = earlier.get(Name);
+    const now = live.get(Name);
     if (!now && isDeepStrictEqual(old, wanted)) {
       onWarning(`Service ${Name} was removed outside the files, and is not created again.`);
       return [];

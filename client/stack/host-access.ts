@@ -56,7 +56,8 @@ export function hostAccessChange(
   wanted: ServiceSpec,
   networkNames: ReadonlyMap<string, string>,
 ): HostAccessChange | undefined {
-  const [before, after] = [accessOf(present, networkNames), accessOf(wanted, networkNames)];
+  const before = accessOf(present, networkNames);
+  const after = accessOf(wanted, networkNames);
   const Gained = [...after].filter((one) => !before.has(one));
   const Lost = [...before].filter((one) => !after.has(one));
   return Gained.length + Lost.length > 0 ? { Gained, Lost } : undefined;

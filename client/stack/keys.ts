@@ -55,9 +55,11 @@ export function newKeyWarnings({
     new Set(serviceChanges(a, b, present.networkNames).map(({ Field }) => Field));
   const wanted = new Map(stack.services.map((spec) => [spec.Name, spec]));
   const warnings = services.flatMap(({ name, service, changes }) => {
-    const [without, spec] = [stack.keys?.get(name)?.without, wanted.get(name)];
+    const without = stack.keys?.get(name)?.without;
+    const spec = wanted.get(name);
     if (!service || !without || !spec || changes.length === 0) return [];
-    const [byKeys, byOthers] = [fieldsOf(without, spec), fieldsOf(service.Spec, without)];
+    const byKeys = fieldsOf(without, spec);
+    const byOthers = fieldsOf(service.Spec, without);
     const fresh = changes.filter(
       ({ Field }) => Field !== "Image" && byKeys.has(Field) && !byOthers.has(Field),
     );

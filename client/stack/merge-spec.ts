@@ -83,7 +83,9 @@ function mergeContainers(label: string, specs: readonly ServiceSpec[]): string {
   const isSidecars = label === SIDECARS_LABEL;
   const of = (spec: ServiceSpec | undefined): Entries =>
     new Map([...extrasIn(spec)].filter(([, { Name }]) => (Name !== undefined) === isSidecars));
-  const [base, next, live] = [of(specs[0]), of(specs[1]), of(specs[2])];
+  const base = of(specs[0]);
+  const next = of(specs[1]);
+  const live = of(specs[2]);
   // Steps are known only by their positions.
   const isAligned = isSidecars || (base.size === next.size && base.size === live.size);
   const merged = isAligned ? mergeEntries(base, next, live) : next;

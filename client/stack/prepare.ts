@@ -139,9 +139,11 @@ async function prepareService(
   },
   { resolveImage = "always", logins }: DeployOptions,
 ): Promise<PreparedService> {
-  const [live, containers] = [containersIn(service?.Spec), containersIn(wanted)];
+  const live = containersIn(service?.Spec);
+  const containers = containersIn(wanted);
   const keepsImage = (container: string): boolean => {
-    const [now, image] = [imageOf(live.get(container)), imageOf(containers.get(container))];
+    const now = imageOf(live.get(container));
+    const image = imageOf(containers.get(container));
     if (resolveImage === "always") return false;
     if (untouched || now === "") return now === image;
     return service?.Spec.Labels?.[imageLabel(container)] === wanted.Labels?.[imageLabel(container)];

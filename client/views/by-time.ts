@@ -5,7 +5,8 @@
 export function byTime(a: string, b: string): number {
   const order = Date.parse(a) - Date.parse(b);
   if (order !== 0) return order;
-  const [left, right] = [fractionOf(a), fractionOf(b)];
+  const left = fractionOf(a);
+  const right = fractionOf(b);
   return left === right ? 0 : left < right ? -1 : 1;
 }
 

@@ -29,7 +29,8 @@ function isNext(last: Port | undefined, port: Port): boolean {
 }
 
 function formatRun(run: readonly Port[]): string {
-  const [first, last] = [run[0], run.at(-1)];
+  const first = run[0];
+  const last = run.at(-1);
   const range = (from = 0, to = 0): string => (from === to ? `${from}` : `${from}-${to}`);
   const published = range(first?.PublishedPort, last?.PublishedPort);
   const target = range(first?.TargetPort, last?.TargetPort);

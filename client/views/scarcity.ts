@@ -8,7 +8,8 @@ function sum(subnets: readonly SubnetUsage[], key: "Used" | "Free"): number {
 /** The networks with less than a tenth of their addresses left, and the pools with under a tenth of their subnets. */
 export function scarcities({ Networks, Pools }: AddressUsage): readonly KnownFinding[] {
   const networks = Networks.flatMap(({ ID, Name, Subnets }): KnownFinding[] => {
-    const [used, free] = [sum(Subnets, "Used"), sum(Subnets, "Free")];
+    const used = sum(Subnets, "Used");
+    const free = sum(Subnets, "Free");
     if (!isScarce(used, free)) return [];
     return [
       {

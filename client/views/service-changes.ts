@@ -130,7 +130,8 @@ function ownChanges(
   wanted: ServiceSpec,
   networkNames: ReadonlyMap<string, string>,
 ): readonly FieldChange[] {
-  const [before, after] = [readable(present, networkNames), readable(wanted, networkNames)];
+  const before = readable(present, networkNames);
+  const after = readable(wanted, networkNames);
   return specChanges(plain(before, after) as object, plain(after, before) as object);
 }
 
@@ -145,9 +146,11 @@ export function extraChanges(
   present: ServiceSpec | undefined,
   wanted: ServiceSpec,
 ): readonly FieldChange[] {
-  const [before, after] = [extrasIn(present), extrasIn(wanted)];
+  const before = extrasIn(present);
+  const after = extrasIn(wanted);
   const changes = [...new Map([...before, ...after])].flatMap(([name, { Name }]) => {
-    const [old, now] = [before.get(name), after.get(name)];
+    const old = before.get(name);
+    const now = after.get(name);
     const path = Name === undefined ? name.replace("pre-start-", "PreStart.") : `Sidecars.${name}`;
     if (!old || !now)
       return specChanges({ [path]: old && summary(old) }, { [path]: now && summary(now) });

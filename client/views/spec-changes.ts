@@ -20,14 +20,16 @@ function entryOf(name: string, entry: unknown): string {
 
 function listChanges(name: string, before: readonly unknown[], after: readonly unknown[]): string {
   const known = (list: readonly unknown[]) => new Set(list.map((entry) => JSON.stringify(entry)));
-  const [old, now] = [known(before), known(after)];
+  const old = known(before);
+  const now = known(after);
   const shown = (list: readonly unknown[], others: ReadonlySet<string>) =>
     new Set(
       list
         .filter((entry) => !others.has(JSON.stringify(entry)))
         .map((entry) => entryOf(name, entry)),
     );
-  const [removed, added] = [shown(before, now), shown(after, old)];
+  const removed = shown(before, now);
+  const added = shown(after, old);
   const words = [
     ...[...removed].map((text) => (added.has(text) ? text : `-${text}`)),
     ...[...added].filter((text) => !removed.has(text)).map((text) => `+${text}`),
@@ -39,7 +41,8 @@ function* differences(before: unknown, after: unknown, path: string): Iterable<F
   if (JSON.stringify(before) === JSON.stringify(after)) return;
   const isInner = (value: unknown): boolean => isTree(value) || value === undefined;
   if (isInner(before) && isInner(after)) {
-    const [old, now] = [(before ?? {}) as Tree, (after ?? {}) as Tree];
+    const old = (before ?? {}) as Tree;
+    const now = (after ?? {}) as Tree;
     for (const key of new Set([...Object.keys(old), ...Object.keys(now)]))
       yield* differences(old[key], now[key], path === "" ? key : `${path}.${key}`);
     return;

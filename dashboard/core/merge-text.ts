@@ -20,10 +20,12 @@ export const splitLines = (text: string): Lines => text.split(/\r?\n/);
 /** The changes from `before` to `after`, by their longest common subsequence. */
 export function hunksOf(before: Lines, after: Lines): readonly Hunk[] {
   const shorter = Math.min(before.length, after.length);
-  let [head, tail] = [0, 0];
+  let head = 0;
+  let tail = 0;
   while (head < shorter && before[head] === after[head]) head++;
   while (head + tail < shorter && before.at(-1 - tail) === after.at(-1 - tail)) tail++;
-  const [a, b] = [before.slice(head, before.length - tail), after.slice(head, after.length - tail)];
+  const a = before.slice(head, before.length - tail);
+  const b = after.slice(head, after.length - tail);
   if (a.length * b.length > CELLS_MAX) return [{ from: head, to: head + a.length, lines: b }];
   const table = new Uint16Array((a.length + 1) * (b.length + 1));
   const common = (i: number, j: number): number => table[i * (b.length + 1) + j] ?? 0;
@@ -33,7 +35,8 @@ export function hunksOf(before: Lines, after: Lines): readonly Hunk[] {
         a[i] === b[j] ? common(i + 1, j + 1) + 1 : Math.max(common(i + 1, j), common(i, j + 1));
   const hunks: Hunk[] = [];
   for (let i = 0, j = 0; i < a.length || j < b.length; i++, j++) {
-    const [from, first] = [i, j];
+    const from = i;
+    const first = j;
     while (a[i] !== b[j])
       if (i < a.length && (j === b.length || common(i + 1, j) >= common(i, j + 1))) i++;
       else j++;
@@ -73,7 +76,8 @@ export function mergeText(base: string, mine: string, theirs: string): string {
         from,
         to,
       );
-    const [a, b] = [side(true), side(false)];
+    const a = side(true);
+    const b = side(false);
     const both = [CONFLICT_START, ...a, "=======", ...b, ">>>>>>> deployed"];
     return { from, to, lines: a.join("\n") === b.join("\n") ? a : both };
   });

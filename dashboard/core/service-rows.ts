@@ -21,7 +21,8 @@ export function serviceRows(
   findings: readonly Finding[],
   services = swarm.services,
 ): readonly ServiceRow[] {
-  const [tasks, levels] = [tasksByService(swarm.tasks), levelsOf(findings)];
+  const tasks = tasksByService(swarm.tasks);
+  const levels = levelsOf(findings);
   return services.map((service) => {
     const count = countOf(service, tasks.get(service.ID) ?? [], swarm);
     const state = serviceState(service, count, levels.get(service.ID));

@@ -6,7 +6,8 @@ import { textIn, textsOf, type Draft } from "./draft.ts";
 import { DiffLines, type Line } from "./plan.tsx";
 
 function changeLines(base: KeptStack, newer: KeptStack): readonly Line[] {
-  const [before, after] = [textsOf(base.Files), textsOf(newer.Files)];
+  const before = textsOf(base.Files);
+  const after = textsOf(newer.Files);
   const isSingle = before.length === 1 && after.length === 1;
   const paths = new Set([...after, ...(isSingle ? [] : before)].map(({ path }) => path));
   return [...paths].flatMap((path) => {

@@ -81,7 +81,8 @@ export function textIn(files: Draft["files"], path: string, isSingle: boolean): 
 /** The draft with the changes of a later deployment merged in. */
 export function rebased(draft: Draft, base: KeptStack): Draft {
   if (base.Files.length === 0) return { ...draft, base };
-  const [old, theirs] = [draftOf(draft.name, draft.base), draftOf(draft.name, base)];
+  const old = draftOf(draft.name, draft.base);
+  const theirs = draftOf(draft.name, base);
   const isSingle = [old, theirs, draft].every(({ files }) => files.length === 1);
   const paths = [...theirs.files, ...(isSingle ? [] : draft.files)].map(({ path }) => path);
   const files = [...new Set(paths)].map((path) => {

@@ -26,7 +26,8 @@ export function Gauge(props: {
   readonly point: UsagePoint | undefined;
 }): JSX.Element {
   const { of, column, point } = props;
-  const [all, reserved] = [column.capacity[of], column.allocated[of]];
+  const all = column.capacity[of];
+  const reserved = column.allocated[of];
   const used = point && (of === "cpu" ? point.CPUs * NANO : point.MemoryBytes);
   const text = (value: number): string => (of === "cpu" ? cpusText(value / NANO) : sizeText(value));
   const width = (value = 0): string => `${Math.min(100, (100 * value) / (all || 1))}%`;

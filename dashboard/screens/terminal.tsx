@@ -72,7 +72,8 @@ export function TerminalScreen(props: {
   readonly swarm: Swarm;
 }): JSX.Element {
   const { target, swarm } = props;
-  const [taskId, container] = [taskIdOf(target), containerNameOf(target)];
+  const taskId = taskIdOf(target);
+  const container = containerNameOf(target);
   const host = useRef<HTMLDivElement>(null);
   const [shell, setShell] = useState<string>(SHELLS[0]);
   const [end, setEnd] = useState<EndMessage>();

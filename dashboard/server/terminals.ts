@@ -24,7 +24,8 @@ function readAsked(url: string): Asked {
   const target = /^\/(\w[\w.-]*)$/.exec(path)?.[1];
   const query = new URLSearchParams(search);
   const shell = SHELLS.find((name) => name === query.get("shell"));
-  const [rows, columns] = [Number(query.get("rows")), Number(query.get("columns"))];
+  const rows = Number(query.get("rows"));
+  const columns = Number(query.get("columns"));
   if (target === undefined || shell === undefined || !isCount(rows) || !isCount(columns))
     throw invalid("a terminal needs a task, a shell and a size");
   return { target, shell, size: { rows, columns } };

@@ -85,7 +85,8 @@ export function concernsUsers({ kind, change, object, old }: StoreEvent): boolea
   const fields = USERS_FIELDS[kind];
   if (!fields) return false;
   if (change !== ChangeKind.UPDATE) return true;
-  const [after, before] = [object as unknown as Fields, old as unknown as Fields];
+  const after = object as unknown as Fields;
+  const before = old as unknown as Fields;
   return fields.some((field) => after[field] !== before[field]);
 }
 

@@ -149,7 +149,8 @@ function accessLabels(spec: MaybeSpec): readonly string[] {
 }
 
 function checkImage(view: StoreView, spec: MaybeSpec, before: MaybeSpec): void {
-  const [team, had] = [teamOf(view, spec), imagesOf(before?.task)];
+  const team = teamOf(view, spec);
+  const had = imagesOf(before?.task);
   const image = imagesOf(spec?.task).find(
     (one) => team && !had.includes(one) && isForeignImage(one, team, [...view.team.all()]),
   );
@@ -190,7 +191,8 @@ export function withTeam(
   service: Service,
   guards: readonly MountGuard[] = service.volumeAccess?.guards ?? [],
 ): Service {
-  const [team, teamId] = [ownerOf(service.spec), teamOf(view, service.spec)?.id ?? ""];
+  const team = ownerOf(service.spec);
+  const teamId = teamOf(view, service.spec)?.id ?? "";
   const isNeeded = guards.length > 0 || teamId !== "";
   return {
     ...service,
@@ -227,7 +229,9 @@ export function withDataAccess(
   caller: Caller,
   { stored, isRollback }: { readonly stored?: Service; readonly isRollback?: boolean } = {},
 ): Service {
-  const [{ view }, { spec }, { rank, team }] = [tx, wanted, caller];
+  const { view } = tx;
+  const { spec } = wanted;
+  const { rank, team } = caller;
   const added =
     isRollback && !rank ? new Map<string, Mount>() : addedMounts(spec, stored?.spec, caller);
   const guards = [

@@ -111,7 +111,8 @@ export function specOfRevision(service: Service, number: number, view: StoreView
   const name = service.spec?.annotations?.name ?? service.id;
   const revision = revisions.find((one) => one.number === number);
   if (!revision) {
-    const [first, last] = [revisions[0]?.number, revisions.at(-1)?.number];
+    const first = revisions[0]?.number;
+    const last = revisions.at(-1)?.number;
     const known = first === undefined ? "it was never updated" : `it has ${first} to ${last}`;
     throw new SwarmError("not-found", `service ${name} has no revision ${number}: ${known}`);
   }

@@ -38,14 +38,17 @@ async function grant(
   for (const id of [senderId, receiver.nodeId])
     if (!hasFeature(store.view.node.get(id), "direct-transfers"))
       throw new NotConnected(`${nodes.nameOf(id)} does not support direct transfers`);
-  const [from, to] = [nodes.nameOf(senderId), nodes.nameOf(receiver.nodeId)];
+  const from = nodes.nameOf(senderId);
+  const to = nodes.nameOf(receiver.nodeId);
   const host = underlayOf(store.view.node.resolve(receiver.nodeId));
   if (host === "") throw new NotConnected(`the address of ${to} is not known`);
   const grantId = newId(random);
   const scope = new Scope(signal);
   const open = ({ nodeId, work }: End, peerId: string, address = ""): AsyncIterable<AccessOutput> =>
     nodes.ask(nodeId, { kind: "direct", direct: { work, grantId, peerId, address } }, scope.signal);
-  let [inventory, knownLayers, address] = [make("Inventory"), 0, ""];
+  let inventory = make("Inventory");
+  let knownLayers = 0;
+  let address = "";
   const runSender = async (): Promise<void> => {
     const sender = { nodeId: senderId, work: send(knownLayers) };
     for await (const output of open(sender, receiver.nodeId, address)) {

@@ -31,7 +31,8 @@ export function withCommonId(
  * nor its manifest digest. For a tag, this is the image that had the tag last.
  */
 export function keptFor(reference: string, all: Iterable<KeptImage>): KeptImage | undefined {
-  const [pinned, name] = [pinnedId(reference), listedName(reference)];
+  const pinned = pinnedId(reference);
+  const name = listedName(reference);
   const isMeant = ({ id, imageId, nodeIds }: KeptImage): boolean =>
     pinned === undefined
       ? listedName(id) === name && (nodeIds.length > 0 || id === reference)

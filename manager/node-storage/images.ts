@@ -125,7 +125,8 @@ export class ImageCopies {
     waiter: Reporter,
   ): Promise<void> {
     const { node } = this.#modules.store.view;
-    const [from, to] = [node.get(fromId), node.get(nodeId)];
+    const from = node.get(fromId);
+    const to = node.get(nodeId);
     if (!from || !to) return;
     const { images } = await listImages(this.#modules, reference, [from, to], waiter.signal);
     if (images.some((image) => image.nodeId === nodeId)) return;

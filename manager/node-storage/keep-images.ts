@@ -117,7 +117,8 @@ export class ImageKeeper {
 
   /** Returns the time until it is due again. */
   async #examine(reference: string, serviceId: string, scope: Scope): Promise<number> {
-    const [{ store }, { signal }] = [this.#modules, scope];
+    const { store } = this.#modules;
+    const { signal } = scope;
     const kept = store.view.keptImage.get(reference);
     const likely = kept?.nodeIds ?? runnersOf(store.view, serviceId, reference);
     const found = await this.#find(reference, likely, signal);

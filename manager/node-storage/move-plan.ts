@@ -136,7 +136,9 @@ function isInTheWay(copy: VolumeCopy | undefined, node: Node): boolean {
 /** Throws unless the target's volume for `from` may be replaced. */
 export function mustBeFree(view: StoreView, plan: MovePlan, from: VolumeName): void {
   const { group, target, overwrite } = plan;
-  const [to, there, name] = [nameOnTarget(plan, from), hostnameOf(target), group.members[0]?.name];
+  const to = nameOnTarget(plan, from);
+  const there = hostnameOf(target);
+  const name = group.members[0]?.name;
   const [user] = usersOf(view, target, to);
   if (user)
     throw failedPrecondition(

@@ -78,7 +78,8 @@ class ReplicaMove {
 
   /** Stops the replicas, completes and verifies the copies, and lets the replicas start on the target. */
   async switch(): Promise<MovePlan> {
-    const [modules, client] = [this.#modules, this.#client];
+    const modules = this.#modules;
+    const client = this.#client;
     const { store, records, clock } = modules;
     // 1. The lock keeps new tasks off the source. The first pass may have taken long, so the plan is made again.
     for (const { from } of this.transfers) await records.lock(from, client.signal);
@@ -175,7 +176,8 @@ class ReplicaMove {
   }
 
   async #commit(transfer: VolumeTransfer, hasRecords: boolean): Promise<void> {
-    const [plan, from] = [this.#plan, transfer.from.volume];
+    const plan = this.#plan;
+    const from = transfer.from.volume;
     const replacement = hasRecords
       ? await this.#write((tx) => markIncoming(tx, plan, from, newId(this.#modules.random)))
       : { overwrite: plan.overwrite, dropReplaced: false };

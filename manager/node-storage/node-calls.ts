@@ -131,7 +131,8 @@ export class NodeCalls {
     signal: AbortSignal,
   ): Promise<void> {
     const scope = new Scope(signal);
-    const [toSender, toReceiver] = [new Feed(), new Feed()];
+    const toSender = new Feed();
+    const toReceiver = new Feed();
     let doneBytes = 0;
     const pump = async (end: End, own: Feed, other: Feed, inner: AbortSignal): Promise<void> => {
       for await (const output of this.outputs(end, inner, own.inputs(inner))) {

@@ -177,7 +177,8 @@ export async function untilRunsAgain(
   { task, nodeId }: { readonly task: Task; readonly nodeId: string },
   client: Client,
 ): Promise<boolean> {
-  const [subject, node] = [replicaName(task), nodes.nameOf(nodeId)];
+  const subject = replicaName(task);
+  const node = nodes.nameOf(nodeId);
   const failure = (why: string): SwarmError =>
     failedPrecondition(
       `${subject} has its data on node ${node}, but ${why}. Next: swarm service ps ${task.serviceAnnotations?.name}`,

@@ -64,7 +64,8 @@ export function accessOfRun(service: Service, spec: TaskSpec | null): Service["v
   const original = replicaOf(service, 1);
   const mounts = workloadOf(spec)?.mounts ?? [];
   const guards = (workloadOf(original.spec)?.mounts ?? []).flatMap((mount, at) => {
-    const [guard, own] = [guardOf(original, mount), mounts[at]];
+    const guard = guardOf(original, mount);
+    const own = mounts[at];
     return guard && own ? { ...guard, key: mountKey(spec, own) } : [];
   });
   return service.volumeAccess && { ...service.volumeAccess, guards };

@@ -50,7 +50,8 @@ export function mustOwnServices(
 export function mustOwnAlone(scope: TeamScope, { nodeId, volume }: PlacedVolume): void {
   if (!scope.team) return;
   const { view } = scope.store;
-  const [copy, node] = [view.volumeCopy.get(copyId(nodeId, volume)), view.node.get(nodeId)];
+  const copy = view.volumeCopy.get(copyId(nodeId, volume));
+  const node = view.node.get(nodeId);
   if (copy ? !isVisible(scope, copy) : isAnonymousName(volume.name))
     throw new SwarmError(
       "denied",

@@ -53,7 +53,8 @@ export class VolumeSizes {
   async #measure({ nodeId, volume, record }: NodeVolume): Promise<Measures | undefined> {
     if (!volume) return undefined;
     const id = copyId(nodeId, volume);
-    const [atMs, version] = [this.#modules.clock.monotonic(), record?.meta?.version?.index];
+    const atMs = this.#modules.clock.monotonic();
+    const version = record?.meta?.version?.index;
     const known = this.#known.get(id);
     if (known && known.version === version && atMs - known.atMs < KEPT_MS) {
       const earlier = await known.measures;

@@ -164,7 +164,9 @@ export class DataWork {
     const { view } = this.#modules.store;
     const [team] = view.team.named(caller.team ?? "");
     if (caller.team && !team) throw new SwarmError("denied", `team ${caller.team} was removed`);
-    const [modules, images, { signal }] = [{ ...this.#modules, team }, this.#images, client];
+    const modules = { ...this.#modules, team };
+    const images = this.#images;
+    const { signal } = client;
     const forcedBy = ({ force }: { readonly force: boolean }): DataModules => ({
       ...modules,
       isForced: force,

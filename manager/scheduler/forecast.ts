@@ -210,7 +210,8 @@ async function placeAtData(
   const leaving: number[] = [];
   const victims: Task[] = [];
   const { pace } = options;
-  let [waiting, explanation] = [0, ""];
+  let waiting = 0;
+  let explanation = "";
   for (const slot of slots) {
     if (pace.isOver(false)) await pace.pause();
     const task = before.get(slot);

@@ -17,7 +17,8 @@ interface Blocked {
  * each change of a task, so the usual case avoids building a string.
  */
 function keyWithin(task: Task): string | number {
-  const [version, volumes] = [task.specVersion?.index ?? 0, volumeGroup(task)];
+  const version = task.specVersion?.index ?? 0;
+  const volumes = volumeGroup(task);
   return volumes === "" ? version : `${version}${volumes}`;
 }
 

@@ -51,7 +51,8 @@ class Scheduler implements Controller {
       else this.#markTask(object, old);
       this.#openIfAwaited(change === ChangeKind.REMOVE ? object : old);
     } else if (kind === "service" && old) {
-      const [now, before] = [object.spec, old.spec];
+      const now = object.spec;
+      const before = old.spec;
       if (now?.priority !== before?.priority || now?.preemptible !== before?.preemptible)
         this.#placer.nodes.openAll();
       // The node has kept a place for the replica that was held.

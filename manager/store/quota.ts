@@ -56,7 +56,8 @@ export function usageByTeam(view: StoreView): (team: string) => Readonly<Amounts
     const team = ownerOf(spec);
     // An init step is free, like the surge of an update.
     if (team === "" || stepOf !== "") continue;
-    const [total, charge] = [usage.get(team) ?? { ...NOTHING }, chargeOf(spec, view.node.size)];
+    const total = usage.get(team) ?? { ...NOTHING };
+    const charge = chargeOf(spec, view.node.size);
     for (const resource of QUOTA_RESOURCES)
       total[resource] = combined(resource, total[resource], charge[resource]);
     usage.set(team, total);

@@ -181,7 +181,8 @@ export class UsageHistory {
 
   #count(taskId: string): void {
     const { view } = this.#store;
-    const [task, measured] = [view.task.get(taskId), this.#tasks.get(taskId)];
+    const task = view.task.get(taskId);
+    const measured = this.#tasks.get(taskId);
     const isReady = view.node.get(task?.nodeId ?? "")?.status?.state === NodeState.READY;
     if (!task || !measured || !runs(task) || !isReady) this.#tasks.delete(taskId);
     else

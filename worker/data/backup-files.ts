@@ -144,7 +144,8 @@ export class BackupFiles implements BackupStore {
     signal: AbortSignal,
   ): Promise<void> {
     const id = checked(backup.id);
-    const [path, index] = [archiveIn(this.#dir, id), indexIn(this.#dir, id)];
+    const path = archiveIn(this.#dir, id);
+    const index = indexIn(this.#dir, id);
     if (existsSync(path)) return this.#mustBeSame(id, content);
     for (const file of [path, index]) await mkdir(dirname(file), { recursive: true, mode: 0o700 });
     const hash = createHash("sha256");
@@ -179,7 +180,8 @@ export class BackupFiles implements BackupStore {
   async *read(id: string): AsyncIterable<Uint8Array> {
     const dir = this.#dirs.find((one) => existsSync(archiveIn(one, checked(id))));
     if (dir === undefined) throw new SwarmError("not-found", `there is no backup ${id}`);
-    const [{ sha256 }, hash] = [await describe(dir, id), createHash("sha256")];
+    const { sha256 } = await describe(dir, id);
+    const hash = createHash("sha256");
     const file = createReadStream(archiveIn(dir, id), { highWaterMark: CHUNK_BYTES });
     for await (const chunk of file as AsyncIterable<Buffer>) {
       hash.update(chunk);

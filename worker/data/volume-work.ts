@@ -196,7 +196,9 @@ export class VolumeStep {
     await this.#sync(incoming);
     // Check again: a container may have mounted or filled the volume during the transfer.
     await this.#mustBeWritable();
-    const [store, signal, name] = [this.#store, this.#signal, this.#name];
+    const store = this.#store;
+    const signal = this.#signal;
+    const name = this.#name;
     await store.create(name, this.#work.labels, signal);
     const volume = { name, path: await this.#pathOf(name) };
     // The note precedes the swap, so that the new data never appears with the old generation.

@@ -24,7 +24,8 @@ export function addServiceMove(command: SwarmCommand, context: Context): void {
       textFlag("to", "Node to move it to (default: the one with the fewest tasks)", "node"),
     )
     .action(async (name: string, flags: MoveOptions) => {
-      const [api, replica] = [await apiOf(command, context), replicaNamed(name)];
+      const api = await apiOf(command, context);
+      const replica = replicaNamed(name);
       const leaveData = flags.leaveData || (await askToLeaveData(api, replica, flags, context));
       await runMove(api, replica, { ...flags, leaveData }, context);
     });

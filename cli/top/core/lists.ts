@@ -157,7 +157,8 @@ function nodeEntries({ swarm, usage }: Known, findings: BySubject): readonly Ent
     // Of a large swarm, only some tasks are known.
     const used = (key: keyof Usage): number | undefined =>
       swarm.loads ? undefined : sum(running.map(({ ID }) => usage.get(ID)?.[key]));
-    const [cpus, memory] = [used("cpus"), used("memory")];
+    const cpus = used("cpus");
+    const memory = used("memory");
     const room = loads.get(node.ID) ?? NO_LOAD;
     const all = capacityOf(node);
     const own = findings.get(node.ID) ?? [];
@@ -261,7 +262,8 @@ export function tasksOf({ kind, id }: Subject, { swarm, now }: Known): List {
   });
   const entries = rows.map((row) => {
     const task = row[OBJECT] as Task;
-    const [name, state] = [String(row["Name"]), String(row["CurrentState"])];
+    const name = String(row["Name"]);
+    const state = String(row["CurrentState"]);
     return entry(
       { kind: "task", id: task.ID, name: name.replace(/^ \\_ /, "") },
       [name, String(row["Node"]), state, reasonOf(task)],

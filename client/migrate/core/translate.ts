@@ -119,7 +119,8 @@ export function changesBetween(before: Snapshot, after: Snapshot): readonly stri
       ...snapshot.secrets.map((one) => [`secret ${one.Name}`, one] as const),
       ...snapshot.services.map(({ name, spec }) => [`service ${name}`, spec] as const),
     ]);
-  const [old, now] = [objectsOf(before), objectsOf(after)];
+  const old = objectsOf(before);
+  const now = objectsOf(after);
   return [...new Set([...old.keys(), ...now.keys()])].filter(
     (name) => !isSame(old.get(name) ?? {}, now.get(name) ?? {}),
   );

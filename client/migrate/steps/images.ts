@@ -15,7 +15,8 @@ async function copyImage(
   name: string,
   { id, from, to }: ImageCopy,
 ): Promise<void> {
-  const [source, target] = [move.host(move.node(from)), move.host(move.node(to))];
+  const source = move.host(move.node(from));
+  const target = move.host(move.node(to));
   if (name !== id) await source.run(`docker tag ${shellWord(id)} ${shellWord(name)}`);
   if (await inspectImage(target.engine, name)) return;
   move.work.onStep(`gets the image ${name} from ${from}`, to);

@@ -196,7 +196,8 @@ export async function leaveSkep(move: Migration): Promise<void> {
 }
 
 export async function restoreAvailability(move: Migration): Promise<void> {
-  const [ids, manager] = [await move.newNodeIds(), await move.newManager()];
+  const ids = await move.newNodeIds();
+  const manager = await move.newManager();
   await move.onHosts(move.snapshot.nodes, ({ hostname, spec: { Availability } }) =>
     changeNode(move.work, manager, ids.get(hostname) ?? "", (spec) => ({ ...spec, Availability })),
   );

@@ -83,10 +83,12 @@ export async function verify(move: Migration): Promise<void> {
   const manager = await move.newManager();
   await awaitNodes(move, manager);
   const ids = await newIdsOf(move, manager);
-  const [specs, tasksOf] = [await readSpecs(manager), await readTasks(manager)];
+  const specs = await readSpecs(manager);
+  const tasksOf = await readTasks(manager);
   for (const service of startedServices(move)) {
     const { name, slots } = service;
-    const [sent, stored] = [specFor(move.target, service), specs.get(name)];
+    const sent = specFor(move.target, service);
+    const stored = specs.get(name);
     // A job that has stayed in Docker is unchanged.
     const isCompared = sent && stored && (move.record.route !== "restore" || sent === service.spec);
     const differences = isCompared ? specDifferences(translateSpec(sent, ids), stored) : [];

@@ -28,7 +28,8 @@ export async function chooseVolumes(move: Migration): Promise<void> {
   // A choice would supersede the copy of a service that is still missing. The next attempt makes it.
   if (move.failedServices.size > 0) return;
   const { signal, onStep, onWarning } = move.work;
-  const [api, ids] = [await move.newManager(), await move.newNodeIds()];
+  const api = await move.newManager();
+  const ids = await move.newNodeIds();
   const known = await readCopies(
     api,
     [],

@@ -203,10 +203,8 @@ export function checkSecretEnv(
   log: Driver | null,
 ): void {
   if (secretEnv.length === 0) return;
-  const [targets, taken] = [
-    new Set(secrets.map(({ file }) => file?.name)),
-    new Set(env.map(variableOf)),
-  ];
+  const targets = new Set(secrets.map(({ file }) => file?.name));
+  const taken = new Set(env.map(variableOf));
   // No entry is quoted, because it may have the value by mistake.
   for (const entry of secretEnv) {
     const variable = variableOf(entry);

@@ -29,7 +29,8 @@ function actionsIn(texts: readonly string[]): number {
 
 function countsOf(spec: ServiceSpec | null): readonly Count[] {
   const { placement, networks = [], resources } = spec?.task ?? {};
-  const [mounts, env] = [allOf(spec?.task, "mounts"), allOf(spec?.task, "env")];
+  const mounts = allOf(spec?.task, "mounts");
+  const env = allOf(spec?.task, "env");
   const hostname = workloadOf(spec?.task)?.hostname ?? "";
   const secretEnv = containersOf(spec?.task).flatMap((one) => one.secretEnv);
   const templates = [hostname, ...mounts.map(({ source }) => source)].filter((text) =>

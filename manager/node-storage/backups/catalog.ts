@@ -54,7 +54,8 @@ async function listNode(
   service: string,
   signal: AbortSignal,
 ): Promise<Partial<Catalog>> {
-  const [nodeId, hostname] = [node.id, hostnameOf(node)];
+  const nodeId = node.id;
+  const hostname = hostnameOf(node);
   const unasked = (reason: string, isOlder = false): Partial<Catalog> => ({
     unasked: [{ nodeId, reason, isOlder }],
   });

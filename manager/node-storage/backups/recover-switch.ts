@@ -42,10 +42,12 @@ function orphanLost(tx: Transaction, replica: Task, nowMs: number): void {
 
 /** Removes the group's claims from the copies that its replicas started on meanwhile. Returns the copies now unused. */
 function supersede(tx: Transaction, group: Group, { copy, to }: Refilled): readonly VolumeCopy[] {
-  const [draft, lookup] = [new CopyDraft(tx.view), volumeLookupOf(tx.view)];
+  const draft = new CopyDraft(tx.view);
+  const lookup = volumeLookupOf(tx.view);
   const used = new Set(
     group.tasks.flatMap((task) => {
-      const [replica, source] = [replicaOfTask(task), sourceOf(tx.view, task, copy)];
+      const replica = replicaOfTask(task);
+      const source = sourceOf(tx.view, task, copy);
       return [...lookup.claimedBy(replica)].filter(
         (other) =>
           ![copy.nodeId, to.nodeId].includes(other.nodeId) &&

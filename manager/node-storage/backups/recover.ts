@@ -88,7 +88,8 @@ class Recovery {
   /** Throws if a move left newer data on another node than the backups have. Only the user may revert to that copy. */
   #refuseIfOutdone(copy: VolumeCopy): void {
     const { store, clock } = this.#modules;
-    const [earlier, [file]] = [predecessorOf(store.view, copy), this.#filesOf(copy)];
+    const earlier = predecessorOf(store.view, copy);
+    const [file] = this.#filesOf(copy);
     if (!earlier || (file && madeAtMs(file) >= earlier.lastUsedAtMs)) return;
     const age = (atMs: number): string => humanDuration(clock.now() - atMs).toLowerCase();
     const lack = file
@@ -113,7 +114,8 @@ class Recovery {
   }
 
   async #recoverTo(group: Group, target: Node): Promise<void> {
-    const [modules, client] = [this.#modules, this.#client];
+    const modules = this.#modules;
+    const client = this.#client;
     const all = group.copies.map((copy) => ({
       copy,
       to: placeOn(modules.store.view, group, copy, target),

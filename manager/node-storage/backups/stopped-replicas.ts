@@ -51,7 +51,8 @@ export class StoppedReplicas implements Disposable {
 
   /** Starts them again, and waits until they run. */
   async start(): Promise<void> {
-    const [modules, client] = [this.#modules, this.#client];
+    const modules = this.#modules;
+    const client = this.#client;
     const occasion = decidedBy("a copy of volumes", client.signal);
     for (const task of this.#tasks)
       await modules.store.update((tx) => releaseOn(tx, [task], task.nodeId), occasion);

@@ -163,7 +163,8 @@ class Chooser {
 
   /** Gives the replica the node's copy of each of its volumes. Returns the sharers of the old copies that follow it. */
   #turn(replica: Replica, service: Service): readonly Replica[] {
-    const [draft, { nodeId }] = [this.#draft, this.#choice];
+    const draft = this.#draft;
+    const { nodeId } = this.#choice;
     const task = replicaOf(service, replica.slot);
     return volumeSources(task.spec).flatMap((source) => {
       const old = draft

@@ -143,7 +143,9 @@ class MountUse {
   }
 
   #noteStart(): void {
-    const [draft, replica, { nowMs, newId }] = [this.#draft, this.#replica, this.#moment];
+    const draft = this.#draft;
+    const replica = this.#replica;
+    const { nowMs, newId } = this.#moment;
     const others = this.#elsewhere();
     const used = others.filter((other) => claimOf(other, replica)?.hasLeft === false);
     const copy = this.#copy();
@@ -170,7 +172,9 @@ class MountUse {
 
   /** The recorded start has failed, so the replica's data is still where it was. */
   #undoStart(): void {
-    const [draft, task, replica] = [this.#draft, this.#task, this.#replica];
+    const draft = this.#draft;
+    const task = this.#task;
+    const replica = this.#replica;
     const copy = draft.get(this.#placed);
     const left = this.#elsewhere().find(({ nodeId }) => nodeId === leftVolumesOf(task)?.nodeId);
     // A user's choice or a later task may have decided since.

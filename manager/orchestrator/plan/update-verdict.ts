@@ -77,7 +77,8 @@ export function handoverOf(
   if (!successor || ctx.isDirty(successor)) return undefined;
   // If the successor runs, the next step ends the others.
   if (isAvailable(successor)) return {};
-  const [made, begun] = [createdAt(successor, ctx.now), runningUpdate(ctx.service)];
+  const made = createdAt(successor, ctx.now);
+  const begun = runningUpdate(ctx.service);
   return awaitDeadline(ctx, successor, ctx.timeline.between(made, begun) > 0 ? begun : made, plan);
 }
 

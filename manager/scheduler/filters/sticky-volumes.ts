@@ -21,7 +21,8 @@ export const stickyVolumeFilter: Filter = {
   shortages(task, info) {
     if (!isElsewhere(task, info)) return [];
     const change = `move the replica's volumes to node ${nameOf(info)}`;
-    const [needed, available] = [`node ${task.volumeNodeId}`, "volumes on another node"];
+    const needed = `node ${task.volumeNodeId}`;
+    const available = "volumes on another node";
     return [{ what: "sticky volumes", needed, available, change, cost: 2 }];
   },
   explain: (count) => `volumes of the replica are not on ${nodes(count)}`,

@@ -35,7 +35,8 @@ async function* divert(
   clock: Clock,
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {
-  let [sentBytes, countedAtMs] = [0, clock.monotonic()];
+  let sentBytes = 0;
+  let countedAtMs = clock.monotonic();
   yield { kind: "sentBytes", sentBytes };
   for await (const output of outputs) {
     if (output.kind !== "stdout") {

@@ -19,7 +19,8 @@ const V2_TCP = { ipv4: 0x11, ipv6: 0x21 } as const;
  */
 export function proxyHeader(version: ClientPolicyProxyProtocol, client: End, server: End): Buffer {
   // IPv4 clients of a socket for both families have addresses such as ::ffff:192.0.2.1.
-  const [from, to] = [plainAddress(client), plainAddress(server)];
+  const from = plainAddress(client);
+  const to = plainAddress(server);
   const kind = from.kind();
   if (version === ClientPolicyProxyProtocol.V1) {
     const family = kind === "ipv4" ? "TCP4" : "TCP6";

@@ -163,7 +163,8 @@ export class ProcessTable {
   ): Promise<void> {
     if (this.#entries.has(taskId)) return;
     if (this.#uncertain.delete(taskId) && (await this.#find(taskId))) return;
-    const [exit, record] = [this.#exitPath(taskId), this.#recordPath(taskId)];
+    const exit = this.#exitPath(taskId);
+    const record = this.#recordPath(taskId);
     const request = { taskId, bootId: this.#boot, line, ...output, exit, record };
     let launched: Launched;
     try {

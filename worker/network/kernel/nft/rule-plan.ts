@@ -88,7 +88,8 @@ class RuleBatch {
       const gone = [...elements].filter(([key, value]) => wanted?.get(key) !== value);
       this.#elements(this.#removed, "delete", set, gone);
     }
-    const [there, wanted] = [objectsOf(before), objectsOf(after)];
+    const there = objectsOf(before);
+    const wanted = objectsOf(after);
     for (const object of wanted)
       if (object.startsWith("counter ") && !there.has(object))
         this.#chains.push(`add ${objectIn(object, this.#family)}`);

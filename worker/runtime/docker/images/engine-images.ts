@@ -106,7 +106,8 @@ export class EngineImages {
 
   /** The local image that a name, a registry digest or either id refers to. */
   async find(reference: string, signal: AbortSignal): Promise<NodeImage | undefined> {
-    const [found, pinned] = [await this.#look(reference, signal), pinnedId(reference)];
+    const found = await this.#look(reference, signal);
+    const pinned = pinnedId(reference);
     if (found || pinned === undefined) return found;
     const name = nameIn(reference);
     const likely = [this.#engineIds.get(pinned), pinned, name && copyTag(name, pinned), name];
