@@ -146,13 +146,19 @@ function stranded({ service, name, slots, down }: Examined): Found | undefined {
     .find((one) => isWanted(one) && down.has(one.NodeID ?? ""));
   if (!task) return undefined;
   const node = down.get(task.NodeID ?? "") ?? "";
-  const hasVolumes = localVolumes(service.Spec).length > 0;
-  const data = hasVolumes ? ", with empty volumes unless it has to wait for them" : "";
-  return {
+  const found = {
     Code: "task-on-down-node",
     Cause: `${name}.${placeOf(task)} is on node ${node}, which is down`,
-    Evidence: "it is replaced when its grace period is over",
-    Next: `to replace it now${data}: swarm node evict ${shellWord(node)}`,
+  } as const;
+  if (localVolumes(service.Spec).length === 0) {
+    const Evidence = "it is replaced when its grace period is over";
+    return { ...found, Evidence, Next: `to replace it now: swarm node evict ${shellWord(node)}` };
+  }
+  return {
+    ...found,
+    Evidence:
+      "its volumes are there. Unless it is set to wait for them, it starts elsewhere with empty ones when its grace period is over",
+    Next: `start that node. If it is lost, restore its volumes from their backups: swarm volume recover ${shellWord(node)}`,
   };
 }
 

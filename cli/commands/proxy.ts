@@ -87,6 +87,8 @@ async function enable(command: SwarmCommand, flags: EnableFlags, context: Contex
   const body = { ...settings, Image: imageOf(pinned), Constraints };
   const { ServiceID } = await send(api, "POST /skep/v1/proxy", { body });
   if (!flags.detach) await watchService(api, ServiceID, context, { isQuiet: false });
+  // After Ctrl-C, the proxy may not run.
+  if (context.signal.aborted) return;
   const source = settings.ACMEDirectory
     ? `${new URL(settings.ACMEDirectory).host}, whose terms of service apply`
     : "the swarm's own CA. Your clients need to trust it: swarm proxy ca";

@@ -142,7 +142,7 @@ export function unreachable(endpoint: Endpoint, cause: unknown): SwarmError {
     return unavailable(`cannot reach ${endpoint.url}: ${reason}`, { cause, details });
   if (endpoint.kind === "ssh")
     return unavailable(
-      `cannot reach ${endpoint.url}: ${reason}\nTo try it by hand: ssh ssh://${sshHostText(endpoint.machine)} swarm version`,
+      `cannot reach ${endpoint.url}: ${reason}\nTo try it by hand: ssh ssh://${sshHostText(endpoint.machine)} swarm version\nIf that machine is down, name another manager with -H`,
       { cause, details },
     );
   const denied = errno === "EACCES" || errno === "EPERM";

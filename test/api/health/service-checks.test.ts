@@ -230,6 +230,17 @@ describe("the checks of services", () => {
     ]);
   });
 
+  it("point to the backups if that node has the task's volumes", () => {
+    const { Spec } = service("web");
+    const Mounts = [{ Type: "volume", Source: "data", Target: "/data" }];
+    const TaskTemplate = { ContainerSpec: { Image: "db", Mounts } };
+    const services = [service("web", { Spec: { ...Spec, TaskTemplate } })];
+    const found = told({ services, nodes: [node("n1", "down")], tasks: [task("running", MINUTE)] });
+    const [, evidence, next] = found.find(([cause]) => cause?.startsWith("web.1 is on")) ?? [];
+    assert.match(evidence ?? "", /^its volumes are there\. Unless it is set to wait/);
+    assert.match(next ?? "", /swarm volume recover n1$/);
+  });
+
   it("report a sidecar that fails beside a ready task", () => {
     const Err = "sidecar log failed: exit code 3";
     const log = { Name: "log", Kind: "sidecar", Image: "log", State: "failed", Err } as const;
