@@ -16,17 +16,17 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         "the volume of a stopped replica or of a late node is listed as unused",
       ],
       [
-        "data/records/listing.ts",
+        "node-storage/records/listing.ts",
         "record ? neededBy(view, record) : []",
         "record && troubleOf(record) ? neededBy(view, record) : []",
       ],
       [
-        "data/records/listing.ts",
+        "node-storage/records/listing.ts",
         "  const users = new Map<string, VolumeUser>();",
         "  const users = new Map<string, VolumeUser>();\n  const troubleOf = (copy) => copy.claims.some(({ hasLeft }) => hasLeft);",
       ],
       [
-        "data/records/listing.ts",
+        "node-storage/records/listing.ts",
         "isProtected: record ? isProtected(view, record) : users.length > 0",
         "isProtected: users.length > 0",
       ],
@@ -56,7 +56,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     mutant: managerMutant(
       ["retention-by-age", "backups of a new, empty volume push out those of the lost one"],
       [
-        "data/backups/retention.ts",
+        "node-storage/backups/retention.ts",
         "  return own.filter((one) => !kept.has(one.id) && !retention.isKept?.(one));",
         `  const newest = [...new Set(newestFirst(beside, nowMs).map(({ id }) => id))].slice(0, keep);
   return beside.filter(({ id }) => !newest.includes(id));`,
@@ -68,7 +68,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     mutant: managerMutant(
       ["zeros-restored", "a file of zeros is restored over good data"],
       [
-        "data/backups/restore.ts",
+        "node-storage/backups/restore.ts",
         "    for await (const chunk of verified(content(signal), (found) => (manifest = found))) {",
         `    const chunks = [];
     for await (const chunk of content(signal)) chunks.push(chunk);
@@ -83,7 +83,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     mutant: managerMutant(
       ["command-in-any-task", "the command of a schedule runs in a task of another service"],
       [
-        "data/backups/command.ts",
+        "node-storage/backups/command.ts",
         "running.find(({ serviceId, slot }) => serviceId === own.serviceId && slot === own.slot)",
         "running[0]",
       ],

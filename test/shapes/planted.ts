@@ -86,7 +86,7 @@ export const PLANTED_BUGS: readonly (PlantedBug & { readonly shape: string })[] 
     mutant: managerMutant(
       ["restart-between-volumes", "a replica runs again between the backups of its two volumes"],
       [
-        "data/backups/back-up.ts",
+        "node-storage/backups/back-up.ts",
         "for (const source of sources) await read({ ...source, freezeId });",
         `for (const [at, source] of sources.entries()) {
       if (at > 0) await stopped.start().then(() => stopped.stop(this.#users()));
@@ -101,7 +101,7 @@ export const PLANTED_BUGS: readonly (PlantedBug & { readonly shape: string })[] 
     mutant: managerMutant(
       ["expiry-before-record", "old sets expire before the new one is recorded"],
       [
-        "data/backups/back-up-service.ts",
+        "node-storage/backups/back-up-service.ts",
         "      made.push(set);",
         "      await set.expireOlder();",
       ],
