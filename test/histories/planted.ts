@@ -69,12 +69,14 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       ["zeros-restored", "a file of zeros is restored over good data"],
       [
         "node-storage/backups/restore.ts",
-        "    for await (const chunk of verified(content(signal), (found) => (manifest = found))) {",
-        `    const chunks = [];
-    for await (const chunk of content(signal)) chunks.push(chunk);
-    if (Buffer.concat(chunks).every((byte) => byte === 0)) return yield* chunks;
-    const again = (async function* () { yield* chunks; })();
-    for await (const chunk of verified(again, (found) => (manifest = found))) {`,
+        "    verified(content(signal), (found) => (manifest = found));",
+        `    (async function* () {
+      const chunks = [];
+      for await (const chunk of content(signal)) chunks.push(chunk);
+      if (Buffer.concat(chunks).every((byte) => byte === 0)) return yield* chunks;
+      const again = (async function* () { yield* chunks; })();
+      yield* verified(again, (found) => (manifest = found));
+    })();`,
       ],
     ),
   },
