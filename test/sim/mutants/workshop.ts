@@ -26,7 +26,7 @@ const COPIED = [
   "test/shapes",
   "test/sim",
 ];
-const CODE = ["lib", "proto", "ca", "worker", "api", "client", "health"];
+const CODE = ["lib", "contract", "proto", "ca", "worker", "api", "client", "health"];
 const SHARED = [...CODE, "node_modules", "package.json", "tsconfig.json"];
 
 /** A copy of the repository with a mutant in it. */
