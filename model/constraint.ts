@@ -59,6 +59,8 @@ const compiled = new WeakMap<readonly string[], readonly ((node: Node) => boolea
 
 /** Whether `node` meets all constraints of a placement. No node meets a constraint that cannot be parsed. */
 export function nodeFits(node: Node, texts: readonly string[]): boolean {
+  // Callers often pass a new empty list, and each would get an entry in the cache.
+  if (texts.length === 0) return true;
   let checks = compiled.get(texts);
   if (!checks) compiled.set(texts, (checks = texts.map(textCheck)));
   return checks.every((check) => check(node));

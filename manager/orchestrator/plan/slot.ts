@@ -58,8 +58,9 @@ export const BY_NODE: SlotRule = {
   placeOf: (key) => ({ slot: 0, nodeId: String(key) }),
 };
 
-export function emptySlot(place: Place): Slot {
-  return { ...place, wanted: [], past: [], steady: undefined };
+export function emptySlot({ slot, nodeId }: Place): Slot & { wanted: Task[]; past: Task[] } {
+  // No spread: with fields after it, V8 gives each object a hidden class of its own, and reading slots gets slow.
+  return { slot, nodeId, wanted: [], past: [], steady: undefined };
 }
 
 /** The slot at `key`, or a new empty one that is not in `slots`. */
@@ -72,7 +73,7 @@ export function groupTasks(tasks: Iterable<Task>, rule: SlotRule): Map<SlotKey, 
   for (const task of tasks) {
     const key = rule.keyOf(task);
     let slot = groups.get(key);
-    if (!slot) groups.set(key, (slot = { ...emptySlot(rule.placeOf(key)), wanted: [], past: [] }));
+    if (!slot) groups.set(key, (slot = emptySlot(rule.placeOf(key))));
     (isWanted(task) ? slot.wanted : slot.past).push(task);
   }
   return groups;

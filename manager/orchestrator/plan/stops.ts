@@ -86,14 +86,16 @@ export function markStopsFirst(slot: Slot, task: Task, draft: Draft): void {
 
 /** The running task of `slot` that has to stop before the other one may start; undefined if there is no such pair. */
 export function predecessorIn({ wanted }: Slot): Task | undefined {
-  const isPrepared = (task: Task): boolean =>
-    task.desiredState === TaskState.READY || task.blockedByPredecessor;
   const [first, second, third] = wanted;
   if (!first || !second || third || wanted.some(isStandIn)) return undefined;
   const predecessor = isPrepared(first) ? second : first;
   return stateOf(predecessor) === TaskState.RUNNING && wanted.some(isPrepared)
     ? predecessor
     : undefined;
+}
+
+function isPrepared(task: Task): boolean {
+  return task.desiredState === TaskState.READY || task.blockedByPredecessor;
 }
 
 /** Withdraws a stop-first replacement that has not stopped its task yet. A successor that has failed stays as history. */
