@@ -94,7 +94,16 @@ export function hasEnded({ Status: { State: state } }: Task): boolean {
   return stateRank(state) > stateRank("running");
 }
 
-/** Whether tasks of other specs matter besides `tasks`, which is rare: one has ended, or all are to end. */
-export function needsOtherSpecs({ Spec }: Service, tasks: readonly Task[]): boolean {
-  return Spec.Mode?.Replicated?.Replicas === 0 || tasks.some(hasEnded);
+export function isUpdating({ UpdateStatus: update }: Service): boolean {
+  return update?.State === "updating" || update?.State === "rollback_started";
+}
+
+/**
+ * Whether tasks of other specs matter besides `tasks`, which is rare: one has ended, all are to end, or only they show
+ * how many nodes an update has yet to reach.
+ */
+export function needsOtherSpecs(service: Service, tasks: readonly Task[]): boolean {
+  const { Mode: mode } = service.Spec;
+  if (mode?.Global && isUpdating(service)) return true;
+  return mode?.Replicated?.Replicas === 0 || tasks.some(hasEnded);
 }

@@ -11,6 +11,7 @@ import {
   type Snapshot,
   isOfThisRun,
   isOnActiveNode,
+  isUpdating,
   newestTasks,
   stateRank,
 } from "./snapshot.ts";
@@ -169,10 +170,6 @@ function endedOutcome(snapshot: Snapshot): Outcome {
   const why = reason === "" ? "" : `: ${reason}`;
   const message = `${failed} of ${total} tasks failed and are not restarted${why}`;
   return { kind: "failed", message };
-}
-
-export function isUpdating({ UpdateStatus: update }: Service): boolean {
-  return update?.State === "updating" || update?.State === "rollback_started";
 }
 
 export function isPaused({ UpdateStatus: update }: Service): boolean {

@@ -7,6 +7,7 @@ import {
   hasEnded,
   isOfThisRun,
   isOnActiveNode,
+  isUpdating,
   stateRank,
   taskLine,
   type Snapshot,
@@ -68,15 +69,21 @@ export function isRunningAsWanted(task: Task): boolean {
   );
 }
 
+/** Counts the nodes with a wanted task. That includes a prepared one, and an outdated one that an update has yet to reach. */
 function tallyGlobal(snapshot: Snapshot, failures: Failures): Tally {
-  const byNode = new Map<string, Task>();
-  for (const task of snapshot.tasks) {
-    if (!task.NodeID || task.DesiredState !== "running" || !isOnActiveNode(task, snapshot))
-      continue;
+  const counts = (task: Task): task is Task & { NodeID: string } =>
+    Boolean(task.NodeID) &&
+    stateRank(task.DesiredState) <= stateRank("running") &&
+    isOnActiveNode(task, snapshot);
+  const byNode = new Map<string, Task | undefined>();
+  if (isUpdating(snapshot.service))
+    for (const task of snapshot.newest.values())
+      if (counts(task)) byNode.set(task.NodeID, undefined);
+  for (const task of snapshot.tasks.filter(counts)) {
     const best = byNode.get(task.NodeID);
     if (!best || isBefore(task, best)) byNode.set(task.NodeID, task);
   }
-  const done = [...byNode.values()].filter(isRunningAsWanted).length;
+  const done = [...byNode.values()].filter((task) => task && isRunningAsWanted(task)).length;
   return {
     done,
     total: byNode.size,

@@ -5,14 +5,8 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { Deployed } from "../../contract/api/stack-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { countFailures, failureText, type Failure } from "../progress/failures.ts";
-import { hasEnded, type Snapshot } from "../progress/snapshot.ts";
-import {
-  isPaused,
-  isUpdating,
-  PROGRESS_START,
-  stepProgress,
-  type ProgressState,
-} from "../progress/step.ts";
+import { hasEnded, isUpdating, type Snapshot } from "../progress/snapshot.ts";
+import { isPaused, PROGRESS_START, stepProgress, type ProgressState } from "../progress/step.ts";
 import { tally } from "../progress/tally.ts";
 import { isUnplaced, PLACEMENT_PATIENCE_MS, type Trouble } from "../progress/trouble.ts";
 import { outdatedVolumes, type OutdatedVolume } from "../views/outdated-volumes.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { changedLines, progressLines, redraw } from "../../cli/progress/render.ts";
-import { newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
+import { needsOtherSpecs, newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
 import {
   PROGRESS_START,
   stepProgress as stepWith,
@@ -268,6 +268,38 @@ describe("progress of a service", () => {
     assert.equal(step.view.lines[0]?.id, "one");
     const none = stepProgress(PROGRESS_START, withMode(snapshot(1, []), { Global: {} }), 0);
     assert.equal(none.state.convergedSince, undefined, "no node yet is not converged");
+  });
+
+  describe("while one of two nodes has the new task of a global service", () => {
+    const updating = { UpdateStatus: { State: "updating" } };
+    const first = withMode(snapshot(1, ["running"], updating), { Global: {} });
+    const onSecond = (state: string): Task =>
+      ({
+        ...first.tasks[0],
+        ID: "other",
+        NodeID: "n2",
+        Slot: undefined,
+        Status: { State: state },
+      }) as Task;
+    const activeNodes = new Map([...NODES, ["n2", "two"]]);
+
+    function assertWaits(seen: Seen & Partial<Snapshot>): void {
+      const { state } = stepProgress(PROGRESS_START, seen, 0);
+      const later = stepProgress(state, seen, 60_000);
+      assert.deepEqual(later.outcome, { kind: "waiting" });
+      assert.equal(later.view.overall, "overall progress: 1 out of 2 tasks");
+    }
+
+    it("waits for a successor that is being prepared on the other", () => {
+      const prepared = { ...onSecond("preparing"), DesiredState: "ready" } as Task;
+      assertWaits({ ...first, activeNodes, tasks: [...first.tasks, prepared] });
+    });
+
+    it("waits for the update to reach the other", () => {
+      assert.ok(needsOtherSpecs(first.service, first.tasks));
+      const newest = newestTasks([...first.tasks, onSecond("running")]);
+      assertWaits({ ...first, activeNodes, newest });
+    });
   });
 
   it("ends a job as soon as its tasks are complete", () => {
