@@ -201,11 +201,12 @@ export class VolumeStep {
     const name = this.#name;
     await store.create(name, this.#work.labels, signal);
     const volume = { name, path: await this.#pathOf(name) };
-    // The note precedes the swap, so that the new data never appears with the old generation.
-    await writeNote(volume.path, FILLED, this.#work.generation);
     // The swap is the commit: once `undoInterruptedSwap` has run after a crash, the volume has all of the old data or all of the new.
     // The old data is deleted only afterwards, and only on request.
     const replaced = await swapData(volume, incoming, this.#clock.now(), { store, signal });
+    // The note follows the swap: with it, the old data would pass for the latest copy. A crash in between leaves the new
+    // data with the old generation. No record expects a higher one before this step has answered, and the source still exists.
+    await writeNote(volume.path, FILLED, this.#work.generation);
     const isKept = replaced !== "" && !this.#work.dropReplaced;
     if (replaced !== "" && !isKept) await store.remove(replaced, signal);
     const kept = make("NodeVolume", { volume: { runtime: store.runtime, name: replaced } });

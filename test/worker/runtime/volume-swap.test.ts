@@ -7,6 +7,7 @@ import { Readable } from "node:stream";
 import { make, type Fields } from "../../../proto/codec.ts";
 import { VolumeWorkStep as Step, type VolumeWork } from "../../../proto/generated.ts";
 import { systemRandom } from "../../../lib/random.ts";
+import { FILLED, generationsOf } from "../../../worker/data/generation.ts";
 import { listVolumes } from "../../../worker/data/volume-list.ts";
 import { VolumeStep } from "../../../worker/data/volume-work.ts";
 import type { VolumeStore } from "../../../worker/runtime/node-data.ts";
@@ -114,6 +115,20 @@ describe("the replacement of a volume's data", () => {
     await step({ step: Step.COMMIT, overwrite: true });
     await assert.rejects(step({ step: Step.COMMIT, overwrite: true }));
     assert.equal(await seenByTask(), NEW);
+  });
+
+  it("gives the new generation only to the new data", async () => {
+    const commit = { step: Step.COMMIT, overwrite: true, generation: 7 };
+    const create = store.create.bind(store);
+    store.create = (name, labels) =>
+      name === "db" ? create(name, labels) : Promise.reject(new Error("interrupted"));
+    await assert.rejects(step(commit), /interrupted/);
+    assert.equal(await seenByTask(), OLD);
+    assert.deepEqual(await generationsOf(pathOf("db")), {});
+    store.create = create;
+    await step(commit);
+    assert.equal(await seenByTask(), NEW);
+    assert.deepEqual(await generationsOf(pathOf("db")), { [FILLED]: 7 });
   });
 
   /** What all volumes contain in the end, for each change that can fail. */
