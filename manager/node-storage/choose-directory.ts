@@ -19,6 +19,7 @@ import { recordDirectory } from "../store/directory-record.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { asTask, chosenName, haveStopped, mustFit, setHolds, tasksOf } from "./choose.ts";
+import { mustNotBeHalfRestored } from "./holds.ts";
 import { LeaseSet } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import type { ChosenReplica } from "./records/choice.ts";
@@ -170,6 +171,7 @@ export async function chooseDirectory(
       `${chosenName(stopping)} has not stopped yet, and its files may still change. If its node is gone: swarm node rm`,
     );
   const signal = decidedBy(OCCASION, client.signal);
+  mustNotBeHalfRestored(store.view, moving.map(asTask));
   for (const replica of replicas) mustHaveVolumes(store.view, replica, node);
   mustStayAvailable(
     modules,

@@ -1,5 +1,8 @@
+import { failedPrecondition } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
+import { nameOf } from "../../model/owner.ts";
 import type { SlotHold, Task } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 
 /** The writes to `Service.holds`. A hold keeps a replica stopped. Once it is released, the replica starts on the hold's node. */
@@ -18,12 +21,29 @@ function changeHolds(
   }
 }
 
-/** Gives each replica a new hold on its `nodeId`. A pinned one outlasts the operation and its leader. */
+/** Throws if one of the replicas has a pinned hold, so that its volumes may not be from one moment. */
+export function mustNotBeHalfRestored(
+  view: StoreView,
+  replicas: readonly Pick<Held, "serviceId" | "slot">[],
+): void {
+  for (const { serviceId, slot } of replicas) {
+    const service = view.service.get(serviceId);
+    if (!service?.holds.some((hold) => hold.slot === slot && hold.isPinned)) continue;
+    const text = `a restore has replaced only a part of the volumes of ${nameOf(service)}.${slot}. Next: swarm doctor`;
+    throw failedPrecondition(text);
+  }
+}
+
+/**
+ * Gives each replica a new hold on its `nodeId`. A pinned one outlasts the operation, its lease and its leader. So the lease
+ * does not entitle the caller to replace it: only {@link releaseHolds} ends it, once the replica has a whole set.
+ */
 export function putHolds(
   tx: Transaction,
   replicas: readonly Held[],
   kind: "held" | "pinned" | "released",
 ): void {
+  if (kind !== "pinned") mustNotBeHalfRestored(tx.view, replicas);
   const flags = { isReleased: kind === "released", isPinned: kind === "pinned" };
   changeHolds(tx, replicas, (holds, own) => [
     ...holds.filter((hold) => !own.some(({ slot }) => slot === hold.slot)),

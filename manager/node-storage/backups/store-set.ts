@@ -1,6 +1,6 @@
 /** One set of a replica's backups: it is made, stored on other nodes, and replaces older ones. */
 import { backupId, parseBackupId } from "../../../contract/backup-id.ts";
-import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { copyId } from "../../../model/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -8,6 +8,7 @@ import {
   type StoredBackup,
   type VolumeBackup,
 } from "../../../proto/generated.ts";
+import { mustNotBeHalfRestored } from "../holds.ts";
 import type { Client, DataModules } from "../modules.ts";
 import { Backup, type Scheduled } from "./back-up.ts";
 import { onFiles, removeFile, type Catalog, type BackupNode } from "./catalog.ts";
@@ -64,7 +65,8 @@ export class ScheduledSet {
     const written: StoredBackup[] = [];
     try {
       await new Backup(volumes, { ...rule, scheduled }, modules, client).make(async (source) => {
-        this.#mustNotBeHalfRestored();
+        // The volumes are leased by now, so no restore is changing them.
+        mustNotBeHalfRestored(modules.store.view, [scheduled.replica]);
         for (const file of files.filter((one) => volumeOf(one) === source.volume.name)) {
           await storeArchive(source, file, passphrase, modules, client);
           written.push(file);
@@ -108,16 +110,6 @@ export class ScheduledSet {
     const retention = retentionOf(store.view, rule, this.#stored[0] ?? [], clock.now());
     const surplus = expired([...catalog.backups, ...this.#stored.flat()], retention);
     for (const file of surplus) await this.#remove(file, "an old backup");
-  }
-
-  /** Such volumes are not from one moment. The caller has their leases, so no restore is changing them. */
-  #mustNotBeHalfRestored(): void {
-    const { service, scheduled } = this.#due;
-    const { serviceId, slot } = scheduled.replica;
-    const holds = this.#modules.store.view.service.get(serviceId)?.holds ?? [];
-    if (!holds.some((hold) => hold.slot === slot && hold.isPinned)) return;
-    const text = `a restore has replaced only a part of the volumes of ${service}.${slot}. Next: swarm doctor`;
-    throw failedPrecondition(text);
   }
 
   #describe(volumes: readonly FoundVolume[], isEncrypted: boolean): readonly StoredBackup[] {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { chooseDirectory } from "../../../manager/node-storage/choose-directory.ts";
+import { putHolds } from "../../../manager/node-storage/holds.ts";
 import { recordDirectory } from "../../../manager/store/directory-record.ts";
 import { leftDirectoriesOf } from "../../../model/task-storage.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
@@ -81,6 +82,45 @@ describe("the choice of a directory's node", () => {
     await cluster.harness.setAvailability("node1", NodeAvailability.DRAIN);
     await assert.rejects(choose("node1"), /cannot run on node/);
     assert.equal(store.view.directory.get(PATH)?.isShared, true);
+  });
+
+  describe("with a replica that a restore has pinned", () => {
+    const holds = () => cluster.harness.store.view.service.resolve("db").holds;
+    const pin = () =>
+      cluster.harness.store.update((tx) => {
+        const serviceId = tx.view.service.resolve("db").id;
+        putHolds(tx, [{ serviceId, slot: 1, nodeId: "node2" }], "pinned");
+      });
+    const PINNED = [{ slot: 1, nodeId: "node2", isReleased: false, isPinned: true }];
+
+    it("is refused before it changes anything", async () => {
+      const { store } = cluster.harness;
+      await store.update((tx) => recordDirectory(tx, PATH, null));
+      await pin();
+      await pass();
+      await assert.rejects(choose("node1"), /only a part of the volumes of db\.1/);
+      await pass();
+      assert.deepEqual(holds(), PINNED);
+      assert.deepEqual(placeOf("db"), []);
+      assert.equal(store.view.directory.get(PATH)?.isShared, true);
+    });
+
+    it("keeps a pin that was set while it waited for the replicas to stop", async () => {
+      const { store } = cluster.harness;
+      const update = store.update.bind(store);
+      store.update = async (...args) => {
+        const result = await update(...args);
+        if (holds().some(({ isPinned }) => !isPinned)) {
+          store.update = update;
+          await pin();
+        }
+        return result;
+      };
+      await assert.rejects(choose("node1"), /only a part of the volumes of db\.1/);
+      await pass();
+      assert.deepEqual(holds(), PINNED);
+      assert.deepEqual(placeOf("db"), []);
+    });
   });
 
   it("works while the services are scaled to 0, when their files can be copied", async () => {
