@@ -3,6 +3,7 @@
  * or the archive of a volume. Its host names the writer, and a tag describes the file.
  */
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
+import { groupBy } from "../../lib/group-by.ts";
 import type { Snapshot, SnapshotLabel } from "./repository.ts";
 
 /** On all snapshots of this format. */
@@ -32,6 +33,8 @@ export interface Writer {
 
 export interface StateSnapshot extends Snapshot, Writer {
   readonly takenAtMs: number;
+  /** Above that of every state that the repository had before, whoever wrote it. Clocks may be wrong, so this gives the order. */
+  readonly serial: number;
 }
 
 export function hostOf({ clusterId, sinceMs }: Writer): string {
@@ -54,34 +57,38 @@ export function aboutOf({ tags }: Snapshot): Readonly<Record<string, unknown>> {
   >;
 }
 
-export function stateLabel(writer: Writer, takenAtMs: number): SnapshotLabel {
-  return labelOf(writer, STATE_FILE, { takenAtMs });
+/** @param earlier the repository's snapshots, of all writers */
+export function stateLabel(
+  writer: Writer,
+  takenAtMs: number,
+  earlier: readonly Snapshot[],
+): SnapshotLabel {
+  const [latest] = statesAmong(earlier);
+  return labelOf(writer, STATE_FILE, { takenAtMs, serial: (latest?.serial ?? 0) + 1 });
 }
 
 /** The complete copies of a swarm's state, the newest first. */
 export function statesAmong(snapshots: readonly Snapshot[]): readonly StateSnapshot[] {
   const states = snapshots.flatMap((snapshot) => {
     const [, clusterId, since] = HOST.exec(snapshot.host) ?? [];
-    const { takenAtMs } = aboutOf(snapshot);
+    const { takenAtMs, serial = 0 } = aboutOf(snapshot);
     return snapshot.file === STATE_FILE && clusterId && typeof takenAtMs === "number"
-      ? [{ ...snapshot, clusterId, sinceMs: Number(since), takenAtMs }]
+      ? [{ ...snapshot, clusterId, sinceMs: Number(since), takenAtMs, serial: Number(serial) }]
       : [];
   });
-  return states.sort((a, b) => b.takenAtMs - a.takenAtMs);
+  return states.sort((a, b) => b.serial - a.serial || b.takenAtMs - a.takenAtMs);
 }
 
-/** The copies of one writer's state that are no longer kept. One from the future was made by a wrong clock, and would hide the newest. */
-export function expiredStates(
-  states: readonly StateSnapshot[],
-  nowMs: number,
-): readonly StateSnapshot[] {
-  const past = states.filter(({ takenAtMs }) => takenAtMs <= nowMs);
-  const dayOf = ({ takenAtMs }: StateSnapshot): number => Math.floor(takenAtMs / DAY_MS);
-  const lastOfDays = past.filter(
-    (one, at) => at === 0 || dayOf(one) !== dayOf(past[at - 1] ?? one),
-  );
+/**
+ * The copies of one writer's state that are no longer kept. The present time plays no part, so a copy with a wrong date
+ * displaces at most one day, like any other.
+ * @param states the newest first
+ */
+export function expiredStates(states: readonly StateSnapshot[]): readonly StateSnapshot[] {
+  const days = groupBy(states, ({ takenAtMs }) => Math.floor(takenAtMs / DAY_MS));
+  const lastOfDays = [...days.values()].map(([last]) => last);
   const kept = new Set([
-    ...past.slice(0, STATES_KEPT.latest),
+    ...states.slice(0, STATES_KEPT.latest),
     ...lastOfDays.slice(0, STATES_KEPT.days),
   ]);
   return states.filter((one) => !kept.has(one));

@@ -10,7 +10,7 @@ import {
 const DAY_MS = 24 * 3_600_000;
 
 function state(id: string, takenAtMs: number, sinceMs = 0, clusterId = "c1") {
-  const label = stateLabel({ clusterId, sinceMs }, takenAtMs);
+  const label = stateLabel({ clusterId, sinceMs }, takenAtMs, []);
   const tags: readonly string[] = [...label.tags, "whole"];
   return { ...label, id, tags };
 }
@@ -22,12 +22,12 @@ describe("the copies of a swarm's state in a repository", () => {
     const tags = ["skep-1", "about:eyJ0YWtlbkF0TXMiOjV9", "whole"];
     const stored = { id: "a", host: "skep-c1-3", file: "swarm.backup", tags };
     assert.deepEqual(statesAmong([stored]), [
-      { ...stored, clusterId: "c1", sinceMs: 3, takenAtMs: 5 },
+      { ...stored, clusterId: "c1", sinceMs: 3, takenAtMs: 5, serial: 0 },
     ]);
   });
 
   it("count only when they are whole", () => {
-    const part = { ...stateLabel({ clusterId: "c1", sinceMs: 0 }, 9), id: "part" };
+    const part = { ...stateLabel({ clusterId: "c1", sinceMs: 0 }, 9, []), id: "part" };
     assert.equal(choose([state("old", 1), part]), "old");
     assert.throws(() => choose([part]), /has no copy of a swarm's state/);
   });
@@ -51,10 +51,24 @@ describe("the copies of a swarm's state in a repository", () => {
     const hourly = Array.from({ length: 40 * 24 }, (_, hour) =>
       state(`h${hour}`, hour * 3_600_000),
     );
-    const all = statesAmong([...hourly, state("future", 999 * DAY_MS)]);
-    const expired = new Set(expiredStates(all, 500 * DAY_MS));
+    const all = statesAmong(hourly);
+    const expired = new Set(expiredStates(all));
     const kept = all.filter((one) => !expired.has(one)).map(({ id }) => id);
     assert.deepEqual([kept.length, kept.slice(0, 4)], [32, ["h959", "h958", "h957", "h935"]]);
+  });
+
+  it("expire in the order in which they were written, whatever their dates are", () => {
+    const written: ReturnType<typeof state>[] = [];
+    const days = [9_999, ...Array.from({ length: 29 }, (_, at) => 100 + at), 5];
+    for (const day of days) {
+      const label = stateLabel({ clusterId: "c1", sinceMs: 0 }, day * DAY_MS, written);
+      written.push({ ...label, id: `day${day}`, tags: [...label.tags, "whole"] });
+    }
+    assert.deepEqual(
+      expiredStates(statesAmong(written)).map(({ id }) => id),
+      ["day9999"],
+    );
+    assert.equal(choose(written), "day5");
   });
 });
 

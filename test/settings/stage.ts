@@ -73,7 +73,7 @@ function filesIn(dir: string): readonly string[] {
 function repositoryWithStates(): MemoryRepository {
   const repository = new MemoryRepository();
   repository.snapshots = ["older", "newer"].map((id, takenAtMs) => {
-    const label = stateLabel({ clusterId: "c1", sinceMs: 0 }, takenAtMs);
+    const label = stateLabel({ clusterId: "c1", sinceMs: 0 }, takenAtMs, []);
     return { ...label, id, tags: [...label.tags, WHOLE_TAG], content: Buffer.from("state") };
   });
   return repository;

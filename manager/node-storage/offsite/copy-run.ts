@@ -3,6 +3,7 @@ import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
 import { failedPrecondition, isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import {
   expiredStates,
+  FORMAT_TAG,
   hostOf,
   stateLabel,
   statesAmong,
@@ -78,7 +79,7 @@ class CopyRun {
       ...expiredCopies(store.view, backupsAmong(all), clock.now()).map(
         ({ snapshotId }) => snapshotId,
       ),
-      ...expiredStates(statesAmong(own), clock.now()).map(({ id }) => id),
+      ...expiredStates(statesAmong(own)).map(({ id }) => id),
     ]);
     const ids = own
       .filter(({ id, tags }) => surplus.has(id) || !tags.includes(WHOLE_TAG))
@@ -98,7 +99,7 @@ class CopyRun {
     const { signal, report } = this.#attempt;
     report({ step: "offsite-state" });
     const saved = await repository.save(
-      stateLabel(writer, clock.now()),
+      stateLabel(writer, clock.now(), await repository.list(FORMAT_TAG, signal)),
       await state.backUp(signal),
       signal,
     );

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
+import { parseBackupId } from "../../../../contract/backup-id.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
-import { statesAmong } from "../../../../contract/offsite/snapshots.ts";
+import { chooseState, statesAmong } from "../../../../contract/offsite/snapshots.ts";
 import { findBackups, removeBackup } from "../../../../manager/node-storage/backups/catalog.ts";
 import type { Operations } from "../../../../manager/node-storage/backups/operations.ts";
 import { backupsAmong } from "../../../../manager/node-storage/offsite/copies.ts";
@@ -80,6 +81,49 @@ describe("off-site copies", () => {
     // The latest three, and the last of the day before.
     assert.equal(statesAmong(world.repository.snapshots).length, 4);
     assert.equal(offsite().status?.copiedAtMs, world.clock.now());
+  });
+
+  describe("with a wrong clock", () => {
+    const states = () => statesAmong(world.repository.snapshots);
+    const shiftClock = (byMs: number) => {
+      const now = world.clock.now.bind(world.clock);
+      world.clock.now = () => now() + byMs;
+    };
+
+    it("keep the states of earlier days while the leader is weeks behind", async () => {
+      for (let day = 0; day < 5; day++) {
+        shiftClock(24 * HOUR_MS);
+        await copy();
+      }
+      const before = states();
+      shiftClock(-21 * 24 * HOUR_MS);
+      await copy();
+      const [newest, ...older] = states();
+      assert.deepEqual(older, before);
+      assert.equal(newest?.takenAtMs, world.clock.now());
+    });
+
+    it("restore the state that was copied last, after the leader was years ahead", async () => {
+      shiftClock(1_000 * 24 * HOUR_MS);
+      await copy();
+      shiftClock(-1_000 * 24 * HOUR_MS);
+      await copy();
+      assert.equal(chooseState(states(), "").takenAtMs, world.clock.now());
+    });
+
+    it("include the latest set, although it is dated in the leader's future", async () => {
+      await backUp("second");
+      await copy();
+      await backUp("third");
+      await world.store.update((tx) => {
+        const backupStatus = make("BackupStatus", { madeAtMs: world.clock.now() });
+        tx.update("service", { ...tx.view.service.resolve("db"), backupStatus });
+      });
+      const latestMs = parseBackupId(onNodes().at(-1) ?? "")?.madeAtMs ?? assert.fail();
+      shiftClock(latestMs - 1 - world.clock.now());
+      await copy();
+      assert.deepEqual(copies(), onNodes());
+    });
   });
 
   it("stay when the nodes lose their files, and recover an encrypted set without its passphrase", async () => {
