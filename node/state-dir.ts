@@ -40,7 +40,9 @@ const NO_WRITES = ["ENOSPC", "EDQUOT", "EROFS"];
 const MEMBERSHIP_FILE = "node.json";
 /** The notifications that this manager sent while it had no leader. */
 export const NOTIFICATIONS_FILE = "notifications.json";
+/** Names its holder as `PID START_TIME`. */
 const LOCK_FILE = "swarmd.pid";
+const GUARD_SUFFIX = ".guard";
 /** Exists while the node leaves its swarm. */
 const LEAVING_FILE = "leaving";
 /** The directories of a membership, without the manager's state. Sockets, logs and other files are not part of it. */
@@ -181,23 +183,46 @@ export class StateDir {
 
   async #lock(): Promise<void> {
     const file = this.join(LOCK_FILE);
-    const mine = `${process.pid} ${(await startTime(process.pid)) ?? ""}\n`;
-    for (;;) {
-      try {
-        await fs.writeFile(file, mine, { flag: "wx", mode: 0o600 });
-        return;
-      } catch (error) {
-        if (!isErrnoException(error, "EEXIST")) throw error;
-      }
-      const [pid = "", started = ""] = (await fs.readFile(file, "utf8")).trim().split(" ");
-      if (pid !== "" && (await startTime(Number(pid))) === started) {
-        const text =
-          `state directory ${this.path} is in use by another swarmd (pid ${pid}): ` +
-          "stop that one first, or choose another with --state-dir";
-        throw new SwarmError("exists", text);
-      }
+    const mine = `${process.pid} ${(await startTime(process.pid)) ?? ""}`;
+    const holder = (): Promise<string> => fs.readFile(file, "utf8").catch(onErrno("", "ENOENT"));
+    // A full or read-only disk may refuse the guard. A running swarmd must be noticed all the same.
+    await this.#mustHaveEnded(await holder());
+    await this.#withGuard(file, mine, async () => {
+      await this.#mustHaveEnded(await holder());
       await fs.rm(file, { force: true });
+      await fs.writeFile(file, `${mine}\n`, { flag: "wx", mode: 0o600 });
+    });
+  }
+
+  /**
+   * Runs `work` as the only process that may replace `file`. Otherwise, of two that have found it stale, one could remove
+   * the other's new file. The guard is a symlink, because that appears together with its holder's name, and needs no block.
+   */
+  async #withGuard(file: string, mine: string, work: () => Promise<void>): Promise<void> {
+    const guard = file + GUARD_SUFFIX;
+    const holder = (): Promise<string> => fs.readlink(guard).catch(onErrno("", "ENOENT"));
+    while (!(await fs.symlink(mine, guard).then(() => true, onErrno(false, "EEXIST"))))
+      // The guard of a process that was killed is a stale file too.
+      await this.#withGuard(guard, mine, async () => {
+        const found = await holder();
+        await this.#mustHaveEnded(found);
+        // It may have released the guard before it ended, and another may have that now.
+        if (found !== "" && found === (await holder())) await fs.unlink(guard);
+      });
+    try {
+      await work();
+    } finally {
+      await fs.unlink(guard);
     }
+  }
+
+  async #mustHaveEnded(holder: string): Promise<void> {
+    const [pid = "", started = ""] = holder.trim().split(" ");
+    if (pid === "" || (await startTime(Number(pid))) !== started) return;
+    const text =
+      `state directory ${this.path} is in use by another swarmd (pid ${pid}): ` +
+      "stop that one first, or choose another with --state-dir";
+    throw new SwarmError("exists", text);
   }
 }
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { StateDir } from "../../node/state-dir.ts";
 
 describe("a state directory", () => {
@@ -16,6 +17,36 @@ describe("a state directory", () => {
     await state.close();
     await rm(dir, { recursive: true });
   });
+
+  const ENDED = `${process.pid} 1`;
+  const STALE = {
+    "no lock": () => Promise.resolve(),
+    "a stale lock": () => writeFile(state.join("swarmd.pid"), `${ENDED}\n`),
+    "the remains of a start that was killed": async () => {
+      await writeFile(state.join("swarmd.pid"), "");
+      await symlink(ENDED, state.join("swarmd.pid.guard"));
+      await symlink(ENDED, state.join("swarmd.pid.guard.guard"));
+    },
+  };
+
+  for (const [what, leave] of Object.entries(STALE))
+    it(`is locked by exactly one of several that start together on ${what}`, async () => {
+      const open = async (turns: number): Promise<string> => {
+        for (let turn = 0; turn < turns; turn++) await setImmediate();
+        return StateDir.open(dir).then(
+          () => "locked",
+          (error) => error.code,
+        );
+      };
+      // The stagger changes which steps overlap.
+      for (let stagger = 0; stagger < 20; stagger++) {
+        await state.close();
+        await leave();
+        const outcomes = await Promise.all([0, 1, 2, 3].map((at) => open(at * stagger)));
+        assert.deepEqual(outcomes.toSorted(), ["exists", "exists", "exists", "locked"]);
+        assert.deepEqual(await readdir(dir), ["swarmd.pid"]);
+      }
+    });
 
   it("deletes only the membership's files when it is wiped", async () => {
     await state.save({
