@@ -168,6 +168,10 @@ export async function openProcessRuntime(
     covers: new CoverWatch({ clock, log, table, isolation }),
     volumes: new Volumes(join(dir, "volumes")),
   };
+  // Deleting a large volume must not delay the adoption of tasks.
+  modules.volumes.finishRemovals().catch((error: unknown) => {
+    log.warn({ err: error }, "the files of a removed volume are left");
+  });
   const data = { volumes: [modules.volumes] };
   return Object.assign(new ProcessRuntime(options.node, launcher, modules), { data });
 }

@@ -1,7 +1,7 @@
 import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
-import { rename, rm } from "node:fs/promises";
+import { readdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { onErrno } from "../../../lib/errno.ts";
+import { isErrnoException, onErrno } from "../../../lib/errno.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { boundDirectory, isOnDisk } from "../../../contract/local-volume.ts";
 import type { MountVolumeOptions, Task } from "../../../proto/generated.ts";
@@ -21,6 +21,12 @@ import { replaceFileSync } from "../../../lib/durable-file.ts";
 import { LENGTHY, runProgram } from "../../../lib/run-program.ts";
 
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
+/** Prefix of a directory that is being deleted. No volume's name begins like that. */
+const REMOVED = ".removed-";
+
+function removeTree(path: string): Promise<void> {
+  return rm(path, { recursive: true, force: true });
+}
 
 interface VolumeRecord {
   readonly labels: Readonly<Record<string, string>>;
@@ -79,14 +85,26 @@ export class Volumes implements VolumeStore {
   }
 
   async remove(name: string): Promise<void> {
-    const record = this.#recordOf(name);
+    const path = dirname(this.#recordOf(name));
     // The directory first loses its name. If the deletion is cut off, a new volume must not inherit what is left.
-    const removed = join(this.#dir, `.removed-${name}`);
-    await rm(removed, { recursive: true, force: true });
-    await rename(dirname(record), removed).catch(onErrno(undefined));
-    // On a full disk, that can fail.
-    for (const path of [record, dirname(record), removed])
-      await rm(path, { recursive: true, force: true });
+    const removed = join(this.#dir, REMOVED + name);
+    await removeTree(removed);
+    try {
+      await rename(path, removed);
+    } catch (error) {
+      if (isErrnoException(error, "ENOENT")) return;
+      // A full disk can refuse that. The record then goes last, so that what is left is still this volume.
+      await removeTree(join(path, "_data"));
+      await removeTree(path);
+    }
+    await removeTree(removed);
+  }
+
+  /** Deletes what is left of volumes whose removal was cut off. */
+  async finishRemovals(): Promise<void> {
+    const names = await readdir(this.#dir).catch(onErrno([], "ENOENT"));
+    const left = names.filter((name) => name.startsWith(REMOVED));
+    await Promise.all(left.map((name) => removeTree(join(this.#dir, name))));
   }
 
   /** Names of those of `wanted` that exist with other options. */
