@@ -1,5 +1,5 @@
 import { assert } from "../../../../lib/assert.ts";
-import { parseSubnet, subnetText } from "../../../../lib/subnet.ts";
+import { blockOf } from "../../../../lib/subnet.ts";
 import type { Difference, KernelPart } from "../difference.ts";
 import { ROUTE_ORIGIN } from "../names.ts";
 import type { Device, Devices } from "./devices.ts";
@@ -103,11 +103,13 @@ class PlanWriter implements DevicePlan {
   }
 
   #restoreSubnet(device: string, cidr: string): void {
-    const subnet = parseSubnet(cidr);
-    assert(subnet, "only IPv4 addresses are unrouted");
+    const subnet = blockOf(cidr);
+    assert(subnet, "an interface's address has a subnet");
     const [source = ""] = cidr.split("/");
-    this.#put("route append", subnetText(subnet), device, `proto kernel src ${source}`);
-    this.#differIn("route", subnetText(subnet), device, { expected: source, actual: "" });
+    // The same attributes as the kernel gives it, so that the route goes with the address.
+    const attributes = source.includes(":") ? "metric 256" : `src ${source}`;
+    this.#put("route append", subnet, device, `proto kernel ${attributes}`);
+    this.#differIn("route", subnet, device, { expected: source, actual: "" });
   }
 
   #forwarding(

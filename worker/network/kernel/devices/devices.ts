@@ -21,7 +21,7 @@ export interface Device {
   readonly forwarding: ReadonlyMap<string, string>;
   /** Routes through the interface, by destination: the source address (the node's own), and the MTU if set. */
   readonly routes: ReadonlyMap<string, string>;
-  /** IPv4 addresses whose subnet's route was deleted. The kernel adds it only with the address. @default none */
+  /** Addresses whose subnet's route was deleted. The kernel adds it only with the address. @default none */
   readonly unrouted?: readonly string[];
 }
 

@@ -1,5 +1,6 @@
 import { isIPv4 } from "node:net";
 import { groupBy } from "../../../../lib/group-by.ts";
+import { isAddressIn } from "../../../../lib/subnet.ts";
 import { isVxlan, ROUTE_ORIGIN } from "../names.ts";
 import type { Tools } from "../tools.ts";
 import { NO_IPV6_CHECKSUM, type Device, type Devices } from "./devices.ts";
@@ -47,8 +48,8 @@ export interface KernelState {
     readonly prefsrc?: string;
     readonly metrics?: readonly { readonly mtu?: number }[];
   }[];
-  /** The routes that the kernel has added for IPv4 addresses. */
-  readonly subnets: readonly { readonly dev?: string; readonly prefsrc?: string }[];
+  /** The routes that the kernel has added for addresses. */
+  readonly subnets: KernelState["routes"];
   readonly forwarding: readonly ShownForwarding[];
 }
 
@@ -57,7 +58,8 @@ const SHOW = [
   "address show type vxlan",
   "neigh show nud permanent",
   `route show ${ROUTE_ORIGIN}`,
-  "route show proto kernel",
+  // Only with `table all` does one command list both families.
+  "route show table all type unicast proto kernel",
 ];
 
 /** Reads the VXLAN interfaces of the namespace in which `tools` run. */
@@ -84,8 +86,7 @@ export function devicesIn(shown: KernelState): Devices {
     // Interfaces also get link-local addresses by themselves.
     const given = addresses.filter(({ scope }) => scope !== "link");
     const unrouted = given
-      .filter(({ local = "", prefixlen }) => isIPv4(local) && prefixlen < 32)
-      .filter(({ local }) => !subnets.get(name)?.some(({ prefsrc }) => prefsrc === local))
+      .filter(({ local = "", prefixlen }) => !isRouted(local, prefixlen, subnets.get(name) ?? []))
       .map(({ local, prefixlen }) => `${local}/${prefixlen}`);
     devices.set(name, {
       ...readKind(link),
@@ -105,6 +106,13 @@ export function devicesIn(shown: KernelState): Devices {
     });
   }
   return devices;
+}
+
+/** A single address needs no route. Unlike that of IPv4, the route of an IPv6 subnet does not name its address. */
+function isRouted(address: string, bits: number, subnets: KernelState["subnets"]): boolean {
+  if (isIPv4(address)) return bits === 32 || subnets.some(({ prefsrc }) => prefsrc === address);
+  const isOwn = (dst: string): boolean => dst.endsWith(`/${bits}`) && isAddressIn(address, [dst]);
+  return bits === 128 || subnets.some(({ dst }) => isOwn(dst));
 }
 
 /** Forwarding entries: the path to a node, by MAC. */
