@@ -106,8 +106,12 @@ function filesFor(
   return candidates;
 }
 
-/** The replicas that have their data in these volumes, but do not run. Unless a task of theirs waits, their `nodeId` is empty. */
-function idleOn(volumes: readonly PlacedVolume[], { store }: DataModules): readonly Task[] {
+/** The replicas besides `held` that have their data in these volumes. Their `nodeId` is empty unless they wait to start. */
+function idleOn(
+  volumes: readonly PlacedVolume[],
+  held: readonly Task[],
+  { store }: DataModules,
+): readonly Task[] {
   const { view } = store;
   const idle = new Map<string, Task>();
   for (const { nodeId, volume } of volumes) {
@@ -115,9 +119,12 @@ function idleOn(volumes: readonly PlacedVolume[], { store }: DataModules): reado
     for (const claim of copy ? neededBy(view, copy) : []) {
       const [service] = view.service.named(claim.service);
       if (claim.hasLeft || service?.spec?.mode !== "replicated") continue;
-      if (service.holds.some(({ slot }) => slot === claim.slot)) continue;
+      if (held.some((one) => one.serviceId === service.id && one.slot === claim.slot)) continue;
       const replica = replicaOf(service, claim.slot);
-      const isWaiting = tasksInSlot(view, replica).some(isWanted);
+      const isStopped = service.holds.some(
+        (hold) => hold.slot === claim.slot && hold.nodeId !== "",
+      );
+      const isWaiting = isStopped || tasksInSlot(view, replica).some(isWanted);
       idle.set(replicaKey(claim), { ...replica, nodeId: isWaiting ? nodeId : "" });
     }
   }
@@ -217,7 +224,10 @@ export async function restoreService(
       // 3. Stop and exchange. Idle replicas are held too, or one could start between two volumes.
       const running = users();
       await stopped.stop(running);
-      held = [...pinned, ...running, ...idleOn(volumes, modules)];
+      const idle = idleOn(volumes, [...pinned, ...running], modules);
+      // Another command that holds one of them would start it when it ends.
+      for (const task of idle) leases.add(leaseReplica(modules, task));
+      held = [...pinned, ...running, ...idle];
       // If this leader is lost between two volumes, the replicas stay stopped until the next one has restored all.
       client.mustFinish();
       await client.record((tx) => putHolds(tx, held, "pinned"));

@@ -4,6 +4,8 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { abortable } from "../../../../lib/abort.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
+import { putHolds } from "../../../../manager/node-storage/holds.ts";
+import { slotLease } from "../../../../manager/node-storage/leases.ts";
 import { hasEnded, isWanted } from "../../../../model/task-state.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
@@ -375,6 +377,16 @@ describe("operations on volumes", () => {
       await until(() => tasksOf("db").length === 0 && log.length > 0);
       await restore();
       assert.deepEqual([rows(), db().holds, tasksOf("db")], [["row 2", "row 2"], [], []]);
+    });
+
+    it("or nothing, while another command holds its replica", async () => {
+      using _ = world.modules.leases.take(slotLease(db().id, 1), "db.1");
+      await world.store.update((tx) =>
+        putHolds(tx, [{ serviceId: db().id, slot: 1, nodeId: "w1" }], "held"),
+      );
+      await until(() => tasksOf("db").length === 0 && log.length > 0);
+      await assert.rejects(restore(), /another command is moving, backing up or restoring db\.1/);
+      assert.deepEqual(rows(), ["row 3", "row 3"]);
     });
 
     it("into volumes that were deleted, and start the replica that waits for them", async () => {
