@@ -182,6 +182,7 @@ async function create(request: ApiRequest): Promise<ReplyTo<"POST /containers/cr
 /** The parts of an inspected container that we use. */
 interface InspectedContainer {
   readonly Name: string;
+  readonly State?: { readonly Running?: boolean; readonly Restarting?: boolean };
   readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, Json>> | null };
 }
 
@@ -272,7 +273,10 @@ async function connect(request: ApiRequest): Promise<ReplyTo<"POST /networks/:id
       `${name} is already attached to network ${held.part.name}. To change its settings there, disconnect it ` +
         `first: docker network disconnect ${held.part.name} ${name}`,
     );
-  const reply = await (held
+  // A running container has settings without an endpoint after a connect that has failed. The engine refuses to
+  // disconnect it, but replaces those settings at the next connect.
+  const isRunning = container.State?.Running && !container.State.Restarting;
+  const reply = await (held && !isRunning
     ? reconnect(request, name, held)
     : connectWith(request, name, body.object("EndpointConfig")));
   return reply ? passOn(reply) : LOCAL;

@@ -104,6 +104,21 @@ describe("overlays and the engine networks that implement them", () => {
       );
   });
 
+  for (const [state, Running, verbs] of [
+    ["running container whose earlier connect has failed", true, ["connect"]],
+    ["stopped container after it has left its old settings", false, ["disconnect", "connect"]],
+  ] as const)
+    it(`connect a ${state}`, async () => {
+      Object.assign(engine.replies, {
+        "/containers/c1/json": { ...container("open.2", ""), Name: "/db", State: { Running } },
+        "/networks/open.2/connect": {},
+        "/networks/open.2/disconnect": {},
+      });
+      assert.equal((await rig.post("/networks/open/connect", { Container: "c1" })).status, 200);
+      const sent = engine.seen.flatMap((line) => /^POST \S*open\.2\/(\w+)/.exec(line)?.[1] ?? []);
+      assert.deepEqual(sent, verbs);
+    });
+
   it("have their flags and labels on a worker", async () => {
     rig.node.state = { ...rig.node.state, controlAvailable: false };
     const flags = (network: unknown): readonly unknown[] =>

@@ -91,6 +91,18 @@ describe("containers that docker run joins to an overlay", function () {
     assert.match(await docker(...address), /no value/);
   });
 
+  it("can connect after the engine has failed to connect them", async () => {
+    await docker("run", "-d", "--name", "late", IMAGE, "sleep", "1000");
+    const badName = ["--driver-opt", "com.docker.network.endpoint.ifname=a;b"];
+    assert.match(await refused("network", "connect", ...badName, "open", "late"), /15 letters/);
+    await docker("network", "connect", "--alias", "x", "open", "late");
+    const format =
+      "{{with .NetworkSettings.Networks.open}}{{.Aliases}} {{.IPAddress}} {{.IPAMConfig.IPv4Address}}{{end}}";
+    assert.equal(await docker("inspect", "-f", format, "late"), "[x] 10.0.1.10 10.0.1.10");
+    await docker("exec", "late", "busybox", "ping", "-c1", "-W5", "10.0.1.2");
+    assert.deepEqual(rig.node.detached, ["task1"]);
+  });
+
   it("accept new network settings while stopped, and keep the old ones if those are rejected", async () => {
     await docker("create", "--name", "db", "--network", "open", IMAGE, "sleep", "1000");
     const format =
