@@ -4,7 +4,7 @@ import type { Labels } from "../../contract/api/types.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { Limit } from "../../lib/limit.ts";
-import { shellWord } from "../../lib/words.ts";
+import { connectFailure } from "./connect-failure.ts";
 import { installCommand, installScript, onceInstalled } from "./distribution.ts";
 import { forEach } from "./each.ts";
 import { readFacts } from "./facts.ts";
@@ -33,8 +33,6 @@ import {
 } from "./prerequisites.ts";
 import { about, type HostWork } from "./until.ts";
 
-const CONNECT_SECONDS = 5;
-
 export interface AddOptions {
   /** Undefined keeps the role of a node that has joined before, and makes a new one a worker. */
   readonly role: "worker" | "manager" | undefined;
@@ -52,13 +50,10 @@ interface Examined {
   readonly facts: RemoteHostFacts;
 }
 
-/** The obstacle of a host that cannot connect to `address`. Without bash, the join itself finds that out. */
 async function pathObstacles(host: Host, address: string): Promise<readonly Obstacle[]> {
-  const { host: ip, port } = splitHostPort(address);
-  const connect = `timeout ${CONNECT_SECONDS} bash --norc -c ${shellWord(`: </dev/tcp/${shellWord(ip)}/${port}`)}`;
-  if ((await host.run(`! command -v bash >/dev/null || ${connect} >&2 || echo closed`)) === "")
-    return [];
-  const Remedy = `open port ${port}/tcp in the manager's firewall`;
+  const manager = splitHostPort(address);
+  if ((await connectFailure(host, manager)) === "") return [];
+  const Remedy = `open port ${manager.port}/tcp in the manager's firewall`;
   return [{ Subject: host.destination, Cause: `it cannot connect to ${address}`, Remedy }];
 }
 

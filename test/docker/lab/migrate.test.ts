@@ -87,16 +87,17 @@ describe("docs/migrating.md, on three managers of which one has the package", fu
     assert.notEqual((await swarm.last.try("command -v swarm")).code, 0);
   });
 
-  it("is blocked by a firewall that knows only Docker's ports", async () => {
-    const rule = "INPUT -p tcp --dport 2378 -j DROP";
-    await swarm.last.run(`iptables -I ${rule}`);
-    const { code, out } = await swarm.first.try("swarm migrate plan");
-    await swarm.last.run(`iptables -D ${rule}`);
-    assert.equal(code, 1);
-    assert.deepEqual(out.match(/machine\d(?=: machine\d cannot reach its port 2378)/g), [
-      "machine3",
-    ]);
-  });
+  for (const action of ["DROP", "REJECT"])
+    it(`is blocked by a firewall that knows only Docker's ports, and has a ${action} rule for others`, async () => {
+      const rule = `INPUT -p tcp --dport 2378 -j ${action}`;
+      await swarm.last.run(`iptables -I ${rule}`);
+      const { code, out } = await swarm.first.try("swarm migrate plan");
+      await swarm.last.run(`iptables -D ${rule}`);
+      assert.equal(code, 1);
+      assert.deepEqual(out.match(/machine\d(?=: machine\d cannot reach its port 2378)/g), [
+        "machine3",
+      ]);
+    });
 
   it("migrates everything to Skep, and leaves no secret in a file or a log", async () => {
     await page.next();
