@@ -4,8 +4,6 @@ import { originText } from "./change-rows.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 import { serviceChanges } from "../../client/views/service-changes.ts";
 import { changeText } from "../../client/views/spec-changes.ts";
-import type { FieldChange } from "../../contract/api/stack-types.ts";
-import { formatDuration } from "../../lib/units.ts";
 
 export const REVISION_LISTING: Listing<Revision> = {
   table: "{{.Revision}}{{if .Current}} *{{end}}\t{{.When}}\t{{.Who}}\t{{.Changes}}",
@@ -23,20 +21,6 @@ export const REVISION_LISTING: Listing<Revision> = {
   wide: { NODE: ({ NodeID }) => NodeID, REQUEST: ({ Verb }) => Verb, TIME: ({ Time }) => Time },
 };
 
-/** The fields of a service, an init step or a sidecar that hold nanoseconds. */
-const DURATION =
-  /^(?:(?:Sidecars|PreStart)\.[^.]+\.)?(?:StopGracePeriod|(?:UpdateConfig|RollbackConfig|RestartPolicy|Healthcheck)\.(?:Delay|Monitor|Window|Timeout|StartPeriod|(?:Start)?Interval))$/;
-
-function withUnits(change: FieldChange): FieldChange {
-  const { Field, Before, After } = change;
-  if (!DURATION.test(Field)) return change;
-  return {
-    Field,
-    Before: Before && formatDuration(Number(Before)),
-    After: After && formatDuration(Number(After)),
-  };
-}
-
 /**
  * One row for each revision, with its changes from the previous one. `networkNames` holds the names of their
  * networks by id; `now` is milliseconds since the epoch.
@@ -50,7 +34,7 @@ export function revisionRows(
     const before = revisions[at - 1];
     const isFirst = revision.Revision === 1;
     const changes = before
-      ? serviceChanges(before.Spec, revision.Spec, networkNames).map(withUnits).map(changeText)
+      ? serviceChanges(before.Spec, revision.Spec, networkNames).map(changeText)
       : isFirst
         ? ["created"]
         : [];

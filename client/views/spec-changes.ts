@@ -1,11 +1,16 @@
 import type { FieldChange } from "../../contract/api/stack-types.ts";
 import { isTree, type Tree } from "../../lib/json-tree.ts";
+import { formatDuration } from "../../lib/units.ts";
 
 /** Values longer than this are truncated. */
 const VALUE_CHARS_MAX = 60;
 
 /** Levels of Docker's JSON that are left out because they tell a reader nothing. */
 const PLAIN_LEVELS = /^(TaskTemplate\.|Mode\.|ContainerSpec\.|EndpointSpec\.)+/;
+
+/** The fields of a service, an init step or a sidecar that hold nanoseconds. */
+const DURATION =
+  /^(?:(?:Sidecars|PreStart)\.[^.]+\.)?(?:StopGracePeriod|(?:UpdateConfig|RollbackConfig|RestartPolicy|Healthcheck)\.(?:Delay|Monitor|Window|Timeout|StartPeriod|(?:Start)?Interval))$/;
 
 function textOf(value: unknown): string {
   const text = typeof value === "string" ? value : JSON.stringify(value);
@@ -62,8 +67,18 @@ export function specChanges(before: object, after: object): readonly FieldChange
   return [...differences(before, after, "")];
 }
 
+/** A change as it is shown. The API's plans keep durations as nanoseconds. */
+export function withUnits(change: FieldChange): FieldChange {
+  const { Field, Before, After } = change;
+  if (!DURATION.test(Field)) return change;
+  const shown = (value: string | undefined): string | undefined =>
+    value?.replace(/^\d+$/, (digits) => formatDuration(Number(digits)));
+  return { Field, Before: shown(Before), After: shown(After) };
+}
+
 /** A change in words: `Image nginx:1.26 → nginx:1.27`. */
-export function changeText({ Field, Before, After, Entries }: FieldChange): string {
+export function changeText(change: FieldChange): string {
+  const { Field, Before, After, Entries } = withUnits(change);
   if (Before === undefined) return `${Field} ${Entries ?? After}`;
   return After === undefined ? `${Field} no longer ${Before}` : `${Field} ${Before} → ${After}`;
 }

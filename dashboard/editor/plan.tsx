@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { hostAccessLines } from "../../client/stack/host-access.ts";
 import { extraChanges, shortImage } from "../../client/views/service-changes.ts";
+import { withUnits } from "../../client/views/spec-changes.ts";
 import { counted } from "../../lib/counted.ts";
 import { quotaLines } from "../../contract/api/quotas.ts";
 import type { ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
@@ -25,11 +26,13 @@ function serviceLines(change: ServiceChange): readonly Line[] {
   const { Action, Name, Spec, Fields, Tasks } = change;
   const image = shortImage(Spec.TaskTemplate.ContainerSpec?.Image ?? "");
   const changes = Action === "create" ? extraChanges(undefined, Spec) : Fields;
-  const fields = changes.flatMap(({ Field, Before, After, Entries }): Line[] => [
-    ...(Before === undefined ? [] : [["-", `  ${Field}: ${Before}`] as const]),
-    ...(After === undefined ? [] : [["+", `  ${Field}: ${After}`] as const]),
-    ...(Entries === undefined ? [] : [["~", `  ${Field}: ${Entries}`] as const]),
-  ]);
+  const fields = changes
+    .map(withUnits)
+    .flatMap(({ Field, Before, After, Entries }): Line[] => [
+      ...(Before === undefined ? [] : [["-", `  ${Field}: ${Before}`] as const]),
+      ...(After === undefined ? [] : [["+", `  ${Field}: ${After}`] as const]),
+      ...(Entries === undefined ? [] : [["~", `  ${Field}: ${Entries}`] as const]),
+    ]);
   const waiting: Line = [
     "~",
     `  ${counted(Tasks.Waiting, "task")} would wait: ${Tasks.Explanation}`,

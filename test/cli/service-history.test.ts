@@ -107,6 +107,19 @@ describe("service history", () => {
     ]);
   });
 
+  it("has the same units in the changes of a plan, whose fields keep nanoseconds", () => {
+    const changes = specChanges(
+      { UpdateConfig: { Delay: 5e9, Monitor: null }, RollbackConfig: { Delay: 60e9 } },
+      { UpdateConfig: { Delay: 0, Monitor: 1e9 } },
+    );
+    assert.equal(changes[0]?.Before, "5000000000");
+    assert.deepEqual(changes.map(changeText), [
+      "UpdateConfig.Delay 5s → 0s",
+      "UpdateConfig.Monitor null → 1s",
+      "RollbackConfig.Delay no longer 1m0s",
+    ]);
+  });
+
   it("summarises differences without the values of variables", () => {
     const before = {
       Labels: { a: "1" },
