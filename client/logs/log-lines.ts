@@ -10,6 +10,11 @@ const FRAME_BYTES_MAX = 4 * 1024 * 1024;
 /** Type of the frame with the server's reason for ending the log. */
 const ERROR_FRAME = 3;
 
+const NEWLINE = "\n".charCodeAt(0);
+
+/** The log of tasks with a terminal has no frames. Its lines begin with text, and a frame with a number up to 3. */
+const isText = (byte = 0): boolean => /[ -~]/.test(String.fromCharCode(byte));
+
 export interface Line {
   readonly key: number;
   /** RFC 3339 with nanoseconds, so that text order is time order. */
@@ -19,6 +24,23 @@ export interface Line {
   /** The sidecar or init step that wrote it. */
   readonly container?: string;
   readonly text: string;
+}
+
+/** Undefined if the frame at `at` is incomplete. */
+function endOfFrame(bytes: Uint8Array, at: number): number | undefined {
+  if (bytes.length - at < HEADER_BYTES) return undefined;
+  const length = new DataView(bytes.buffer).getUint32(at + 4);
+  if (length > FRAME_BYTES_MAX) throw new Error("the log stream is corrupt");
+  const end = at + HEADER_BYTES + length;
+  return end > bytes.length ? undefined : end;
+}
+
+/** Undefined if the line at `at` is incomplete. */
+function endOfLine(bytes: Uint8Array, at: number): number | undefined {
+  const newline = bytes.indexOf(NEWLINE, at);
+  if (newline >= 0) return newline + 1;
+  if (bytes.length - at > FRAME_BYTES_MAX) throw new Error("the log stream is corrupt");
+  return undefined;
 }
 
 /** Splits the stream of a service's log (`details=1&timestamps=1`) into lines. */
@@ -32,16 +54,16 @@ export class LogReader {
     const bytes = new Uint8Array(this.#rest.length + chunk.length);
     bytes.set(this.#rest);
     bytes.set(chunk, this.#rest.length);
-    const view = new DataView(bytes.buffer);
     const lines: Line[] = [];
     let at = 0;
-    while (bytes.length - at >= HEADER_BYTES) {
-      const length = view.getUint32(at + 4);
-      if (length > FRAME_BYTES_MAX) throw new Error("the log stream is corrupt");
-      const end = at + HEADER_BYTES + length;
-      if (end > bytes.length) break;
-      const text = this.#decoder.decode(bytes.subarray(at + HEADER_BYTES, end));
-      lines.push(this.#line(text.replace(/\r?\n$/, ""), bytes[at] === ERROR_FRAME));
+    while (at < bytes.length) {
+      const isRaw = isText(bytes[at]);
+      const end = isRaw ? endOfLine(bytes, at) : endOfFrame(bytes, at);
+      if (end === undefined) break;
+      const text = this.#decoder.decode(bytes.subarray(isRaw ? at : at + HEADER_BYTES, end));
+      // Without frames, a message of the server is the only line that lacks a time.
+      const isError = isRaw ? !/^\d{4}-\d\d-\d\dT/.test(text) : bytes[at] === ERROR_FRAME;
+      lines.push(this.#line(text.replace(/\r*\n$/, ""), isError));
       at = end;
     }
     this.#rest = bytes.slice(at);
