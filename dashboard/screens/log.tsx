@@ -58,6 +58,8 @@ export function ServiceLog(props: {
   const [count, setCount] = useState(LINES_STEP);
   const [attempt, setAttempt] = useState(0);
   const [download, setDownload] = useState("");
+  const [leaving] = useState(() => new AbortController());
+  useEffect(() => () => leaving.abort(), [leaving]);
   const source: LogSource = { kind: task ? "task" : "service", id: task || row.service.ID };
   const replicas = task ? 1 : Math.max(row.goal, slots.length);
   const follows = search === "" && count === LINES_STEP;
@@ -78,7 +80,7 @@ export function ServiceLog(props: {
   };
   const saveLog = async (): Promise<void> => {
     setDownload(DOWNLOADING);
-    const kept = await readKeptLog(pageApi(new AbortController().signal), source, replicas);
+    const kept = await readKeptLog(pageApi(leaving.signal), source, replicas);
     const texts = kept.lines.map((one) => `${one.time} ${placeOf(one.taskId)} | ${textOf(one)}\n`);
     save(new Blob(texts), `${row.name}.log`);
     setDownload([`Saved ${kept.scope}.`, ...kept.warnings].join(" "));

@@ -163,6 +163,23 @@ describe("the dashboard in a browser", function () {
     assert.equal(saved.replace(/^\S+Z 2 \| /gm, ""), `${all.join("\n")}\n`);
   });
 
+  it("ends the download of a log when the user leaves the service", async () => {
+    const isDownload = ({ pathname, searchParams }: URL): boolean =>
+      pathname.endsWith("/logs") && !searchParams.has("follow");
+    // The request is never answered.
+    await page.route(isDownload, () => {});
+    await page.goto(`${address}#/services/web`);
+    const [request] = await Promise.all([
+      page.waitForRequest((one) => isDownload(new URL(one.url()))),
+      page.getByRole("button", { name: "Download" }).click(),
+    ]);
+    await Promise.all([
+      page.waitForEvent("requestfailed", (one) => one === request),
+      page.getByRole("link", { name: "Stacks" }).click(),
+    ]);
+    assert.equal(request.failure()?.errorText, "net::ERR_ABORTED");
+  });
+
   it("rolls a service back with the command that it shows", async () => {
     await cluster.update("web", { script: "echo changed; exec sleep 1000", replicas: 3 });
     await page.goto(`${address}#/services/web`);
