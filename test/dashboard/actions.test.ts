@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { send } from "../../client/api.ts";
+import { send, type Call, type Requests } from "../../client/api.ts";
 import {
   bindingActions,
   createToken,
@@ -9,6 +9,7 @@ import {
 import type { Action, ActionWork } from "../../dashboard/actions/action.ts";
 import { findingActions } from "../../dashboard/actions/finding.ts";
 import { createObject } from "../../dashboard/actions/objects.ts";
+import { rollBackStack } from "../../dashboard/actions/service.ts";
 import { adviceParts } from "../../dashboard/core/advice.ts";
 import { base64Of, plainText } from "../../dashboard/core/text.ts";
 import { lastMinutes } from "../../dashboard/core/time-range.ts";
@@ -55,6 +56,34 @@ describe("the dashboard's actions for teams", () => {
     await run(createObject("secret"), { name: "key", content: "eA==" }, "team=a=b");
     const [secret] = await send(rig.admin, "GET /secrets");
     assert.deepEqual(secret?.Spec.Labels, { team: "a=b" });
+  });
+});
+
+describe("the rollback of a stack in the dashboard", () => {
+  it("sends nothing if no service has to change, even if an earlier plan had changes", async () => {
+    const plan = { ID: "p1", Deployments: 1, Services: [], Warnings: [] };
+    const replies = [
+      { ...plan, Removed: ["blog_cache"], Missing: [] },
+      { ...plan, Removed: [], Missing: ["blog_db: it has been removed since"] },
+    ];
+    const bodies: unknown[] = [];
+    const api: Requests = {
+      request: <T>({ body }: Call) => Promise.resolve(replies[bodies.push(body) - 1] as T),
+    };
+    const action = rollBackStack("blog");
+    assert.deepEqual(await action.forecast?.(api), [
+      "This undoes 1 deployment.",
+      "blog_cache is removed.",
+    ]);
+    assert.deepEqual(await action.forecast?.(api), [
+      "No service of stack blog has to change.",
+      "It cannot bring back blog_db: it has been removed since.",
+    ]);
+    await assert.rejects(
+      action.run(() => "", { api } as ActionWork),
+      /Nothing was changed/,
+    );
+    assert.deepEqual(bodies, [{}, {}]);
   });
 });
 
