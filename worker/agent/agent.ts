@@ -62,7 +62,8 @@ class Agent {
   /** The term of the last leader that has registered this node or announced itself. */
   #term = 0;
   #lastSessionId = "";
-  #lastFailure = "";
+  /** Why the last attempt at each manager has ended, since the node was last registered. */
+  readonly #lastCauses = new Map<string, string>();
   /** The time that all nodes need to connect to one manager, as the last leader has stated it. */
   #connectAllMs = 0;
   /** Monotonic time of the current session's registration. */
@@ -132,10 +133,11 @@ class Agent {
     }
     const leader = (this.#named = leaderOf(error));
     if (leader === "") managers.observe(addr, false);
-    // While no manager answers, each attempt ends alike.
-    const isRepeated = servedMs === 0 && error.code === this.#lastFailure;
+    // While no manager answers, each attempt ends alike, apart from numbers such as times and local ports.
+    const cause = `${error.code} ${error.message}`.replaceAll(/\d+/g, "");
+    const isRepeated = cause === this.#lastCauses.get(addr);
     log[isRepeated ? "debug" : "info"]({ addr, leader, err: error }, "session ended");
-    this.#lastFailure = error.code;
+    this.#lastCauses.set(addr, cause);
     const waitMs = this.#reconnection.next(servedMs, error, random, this.#connectAllMs);
     if (this.#announced !== "") return;
     this.#addr = leader || managers.pick(random, addr);
@@ -180,6 +182,7 @@ class Agent {
       log.info({ addr }, "registered with the leader");
       managers.observe(addr, true);
       this.#registeredAt = clock.monotonic();
+      this.#lastCauses.clear();
       this.#term = message.term;
       if (this.#announced === addr) this.#announced = "";
       this.#spare.close();

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { cancelled } from "../../../lib/abort.ts";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { SwarmError } from "../../../lib/errors.ts";
-import { silentLog } from "../../../lib/log.ts";
+import { openLog, silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { Scope } from "../../../lib/scope.ts";
 import { DispatcherService, StandbyService } from "../../../proto/generated.ts";
@@ -69,6 +69,43 @@ describe("an agent", () => {
     leader.refuse = () => null;
     for (const listener of listeners) listener();
     await eventually("it is registered", () => leader.sessions === 1);
+  });
+
+  it("logs why a session has ended once for each cause, and again after it was registered", async () => {
+    const leader = new FakeDispatcher();
+    const causes = ["refused at 10:01", "refused at 10:02", "no route", "no route", "", "no route"];
+    let attempt = 0;
+    leader.refuse = () =>
+      causes[attempt] ? new SwarmError("unavailable", causes[attempt]!) : null;
+    const levels: number[] = [];
+    const write = (line: string): void => {
+      const { msg, level } = JSON.parse(line) as { msg: string; level: number };
+      if (msg === "session ended") levels.push(level);
+    };
+    const log = openLog({ level: "debug", destination: { write } });
+    const listeners = new Set<() => void>();
+    let isRegistered = false;
+    await using _ = await startAgent({
+      log,
+      connect: (addr) => leader.connect(addr),
+      onSession: () => void (isRegistered = true),
+      onTlsUpdate: (listener) => {
+        listeners.add(listener);
+        return () => listeners.delete(listener);
+      },
+    });
+    for (const cause of causes) {
+      if (cause === "") {
+        await eventually("it is registered", () => isRegistered);
+        leader.breakSession(new SwarmError("unavailable", "no route"));
+      }
+      await eventually("the attempt has ended", () => levels.length > attempt);
+      if (++attempt < causes.length) for (const endWait of listeners) endWait();
+    }
+    assert.equal(
+      levels.map((level) => log.levels.labels[level]).join(),
+      "info,debug,info,debug,info,debug",
+    );
   });
 
   it("leaves a silent leader for one of a later term, on the connection that it already has", async () => {
