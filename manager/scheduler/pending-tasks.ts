@@ -128,7 +128,7 @@ export class PendingTasks {
   }
 
   /** The blocked groups whose reason was found before the last change of the nodes. */
-  *stale({ generation }: NodeSet): Iterable<Group> {
+  *needingRecheck({ generation }: NodeSet): Iterable<Group> {
     for (const group of this.#blocked) if (group.blocked?.generation !== generation) yield group;
   }
 

@@ -35,8 +35,8 @@ export class Placer {
   readonly #deciding = new Map<string, Placement>();
   /** Tasks of external schedulers whose status does not name the scheduler yet. */
   readonly #unlabelled = new Map<string, Task>();
-  /** Blocked groups whose tasks do not have the latest reason. */
-  readonly #outdated = new Set<Group>();
+  /** Blocked groups whose latest reason is not yet written to all their tasks. */
+  readonly #awaitingReason = new Set<Group>();
   #recheckAtMs = -Infinity;
 
   constructor(facts: ClusterFacts = NO_FACTS) {
@@ -95,14 +95,14 @@ export class Placer {
   /** Decides on all tasks that are ready. Null is a step without a decision. */
   *decide(options: PlaceOptions): Iterable<Decision | null> {
     this.#preemptor.release();
-    for (const group of this.#outdated) {
+    for (const group of this.#awaitingReason) {
       // The tasks that waited are gone.
-      if (group.tasks.size === 0) this.#outdated.delete(group);
+      if (group.tasks.size === 0) this.#awaitingReason.delete(group);
       else this.#pending.wake(group);
     }
     if (options.nowMs >= this.#recheckAtMs) {
       this.#recheckAtMs = options.nowMs + RECHECK_PERIOD_MS;
-      for (const group of this.#pending.stale(this.nodes)) this.#pending.wake(group);
+      for (const group of this.#pending.needingRecheck(this.nodes)) this.#pending.wake(group);
     }
     yield* this.#pending.open(this.nodes.takeOpenings(), this.nodes);
     const pipelines = new Map<string, Pipeline>();
@@ -132,9 +132,9 @@ export class Placer {
 
   /** When the wait reason of blocked tasks is due for an update; undefined if all are current. */
   get explainAtMs(): number | undefined {
-    const [stale] = this.#pending.stale(this.nodes);
-    let earliest = stale ? this.#recheckAtMs : undefined;
-    for (const { explainedAtMs } of this.#outdated)
+    const [unchecked] = this.#pending.needingRecheck(this.nodes);
+    let earliest = unchecked ? this.#recheckAtMs : undefined;
+    for (const { explainedAtMs } of this.#awaitingReason)
       earliest = Math.min(earliest ?? Infinity, explainedAtMs + EXPLAIN_PERIOD_MS);
     return earliest;
   }
@@ -180,7 +180,7 @@ export class Placer {
       group.tasks.delete(task.id);
       yield this.#decided(placement);
     }
-    this.#outdated.delete(group);
+    this.#awaitingReason.delete(group);
     this.#pending.dropIfEmpty(group);
   }
 
@@ -191,7 +191,7 @@ export class Placer {
     const isDue = nowMs - group.explainedAtMs >= EXPLAIN_PERIOD_MS;
     if (isDue) {
       group.explainedAtMs = nowMs;
-      this.#outdated.delete(group);
+      this.#awaitingReason.delete(group);
     }
     let claimsLeft = this.nodes.priorityOf(group) > 0 ? CLAIMS_PER_GROUP_MAX : 0;
     let waits: boolean | undefined;
@@ -225,12 +225,12 @@ export class Placer {
       if (blockedByPredecessor && (waits ??= yield* opensSoon(task, pipeline, this.nodes))) {
         // A node will have room soon. The group is checked again then.
         blockedByPredecessor = false;
-        this.#outdated.add(group);
+        this.#awaitingReason.add(group);
       }
       const reason = { err: explanation.text, filter: explanation.filter, blockedByPredecessor };
       if (!isNews(task, reason)) yield null;
       else if (task.status?.err === "" || isDue) yield { task, ...reason };
-      else this.#outdated.add(group);
+      else this.#awaitingReason.add(group);
     }
     // The next round gives back the room that the group holds.
     if (!group.holdsRoom) this.#pending.dropIfEmpty(group);

@@ -45,6 +45,18 @@ describe("the placer", () => {
     assert.equal(placer.explainAtMs, undefined);
   });
 
+  it("places a waiting task as soon as a node fits, without the periodic recheck", () => {
+    const [task] = tasksOf(sizedService("web", { cpus: 8 }), 1) as [Task];
+    placer.nodes.putNode(sizedNode("small", 2, 8), []);
+    placer.note(task);
+    decide();
+    placer.nodes.putNode(sizedNode("large", 8, 8), []);
+    assert.deepEqual(
+      decide().map((decision) => "nodeId" in decision && decision.nodeId),
+      ["large"],
+    );
+  });
+
   describe("when nodes change and still refuse a task", () => {
     const ENGINE = make("NodeCondition", { type: "Runtime", reason: "engine-failing" });
     const DISK = make("NodeCondition", { type: "Disk", reason: "disk-full" });

@@ -113,8 +113,8 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
       ["gone-are-told", "the scheduler wants to tell tasks that are gone why they wait"],
       [
         "scheduler/placer.ts",
-        "if (group.tasks.size === 0) this.#outdated.delete(group);",
-        "if (group.tasks.size < 0) this.#outdated.delete(group);",
+        "if (group.tasks.size === 0) this.#awaitingReason.delete(group);",
+        "if (group.tasks.size < 0) this.#awaitingReason.delete(group);",
       ],
     ),
     // Detecting it needs two changes to pending tasks within a second.
