@@ -1,4 +1,4 @@
-import { messageOf } from "../../lib/errors.ts";
+import { firstResult } from "../../tools/demo/wait.ts";
 import { attempts } from "../fakes/attempts.ts";
 
 /** Minimum interval between checks of a condition. */
@@ -10,19 +10,14 @@ const WAIT_LIMIT_MS = 60_000;
  * Waits until `look` returns something other than undefined or false. If it never does, the error includes the last
  * error of `look`.
  */
-export async function until<T>(
+export function until<T>(
   what: string,
   look: () => Promise<T | undefined>,
   limitMs = WAIT_LIMIT_MS,
 ): Promise<T> {
-  let last = "the condition was not met";
-  for await (const _ of attempts(limitMs, POLL_MS)) {
-    try {
-      const value = await look();
-      if (value !== undefined && value !== false) return value;
-    } catch (error) {
-      last = messageOf(error);
-    }
-  }
-  throw new Error(`gave up after ${limitMs / 1000} s waiting until ${what}: ${last}`);
+  const lookForValue = async (): Promise<T | undefined> => {
+    const value = await look();
+    return value === false ? undefined : value;
+  };
+  return firstResult(what, lookForValue, limitMs, attempts(limitMs, POLL_MS));
 }

@@ -4,34 +4,48 @@ import { messageOf } from "../../lib/errors.ts";
 /** Pause between two checks of a condition, milliseconds. */
 const POLL_MS = 50;
 
-/** Progress of a wait. */
-export interface Progress {
-  /** The current state; printed when it changes. */
-  (text: string): void;
+interface Waiting {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
 }
 
 /**
- * Calls `look` until it returns something other than undefined.
+ * Calls `look` once for each of the `attempts`, which last `limitMs`, until it returns something other than undefined.
  * @param look may throw while the cluster is changing; the timeout error includes its last error
- * @returns the result of `look`
  */
-export async function waitFor<T>(
+export async function firstResult<T>(
   what: string,
   look: () => Promise<T | undefined>,
   limitMs: number,
-  { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+  attempts: AsyncIterable<void>,
 ): Promise<T> {
-  const deadline = clock.monotonic() + limitMs;
   let last = "the condition was not met";
-  for (;;) {
+  for await (const _ of attempts) {
     try {
       const value = await look();
       if (value !== undefined) return value;
     } catch (error) {
       last = messageOf(error);
     }
-    if (clock.monotonic() > deadline)
-      throw new Error(`gave up after ${limitMs / 1000} s waiting until ${what}: ${last}`);
+  }
+  throw new Error(`gave up after ${limitMs / 1000} s waiting until ${what}: ${last}`);
+}
+
+async function* polls(limitMs: number, { clock, signal }: Waiting): AsyncGenerator<void> {
+  const deadline = clock.monotonic() + limitMs;
+  for (;;) {
+    yield;
+    if (clock.monotonic() > deadline) return;
     await sleep(clock, POLL_MS, signal);
   }
+}
+
+/** Polls at a steady pace, because the demo reports how long its waits took. */
+export function waitFor<T>(
+  what: string,
+  look: () => Promise<T | undefined>,
+  limitMs: number,
+  waiting: Waiting,
+): Promise<T> {
+  return firstResult(what, look, limitMs, polls(limitMs, waiting));
 }
