@@ -11,8 +11,9 @@ describe("docs/volume-backups.md, with a PostgreSQL on three machines", function
   const lab = useLab(DATA_LAB);
   const db = new Postgres(lab);
   const m1 = () => lab.member("m1").host;
+  // The page's names have a prefix, so that a pasted example does not stop a reader's own database.
   const blocks = blocksOf("docs/volume-backups.md")
-    .map(({ text }) => text)
+    .map(({ text }) => text.replaceAll("demo-", ""))
     .filter((text) => text.startsWith("m1# "));
   const unused = new Set(blocks);
   const report = (text: string): void => void process.stdout.write(`        ${text}\n`);

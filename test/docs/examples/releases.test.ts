@@ -45,13 +45,17 @@ describe("the examples of releases, scaling and stacks", function () {
   it("releases.md: steps and a gate", async () => {
     const prometheus = terminal(m, "node prometheus.js");
     await prometheus.shows(/listening/);
-    await addService(m, "web", 3, "--update-monitor 100ms web:1");
+    await addService(m, "demo-web", 3, "--update-monitor 100ms web:1");
     const images =
-      "swarm service ps --filter desired-state=running --format '{{.Image}}' web | sort | xargs";
+      "swarm service ps --filter desired-state=running --format '{{.Image}}' demo-web | sort | xargs";
     const release = example("docs/releases.md", "--update-steps");
     const update = terminal(m, release.next());
     const proceed = example("docs/releases.md", "--continue").next();
-    await untilPrints(m, "swarm service inspect --format '{{.UpdateStatus.Message}}' web", /pause/);
+    await untilPrints(
+      m,
+      "swarm service inspect --format '{{.UpdateStatus.Message}}' demo-web",
+      /pause/,
+    );
     assert.equal(await m.run(images), "web:1 web:1 web:2");
     // Ends the pause of five minutes, and follows the release to the wait.
     await m.run(proceed);
@@ -61,7 +65,7 @@ describe("the examples of releases, scaling and stacks", function () {
     await m.run(proceed);
     assert.equal(await m.run(images), "web:2 web:2 web:2");
     assert.equal(
-      await m.run("swarm service inspect --format '{{.UpdateStatus.State}}' web"),
+      await m.run("swarm service inspect --format '{{.UpdateStatus.State}}' demo-web"),
       "completed",
     );
   });
