@@ -1,8 +1,11 @@
-import { send } from "../../client/api.ts";
+import { send, type Api } from "../../client/api.ts";
 import { imageOf, pinImages } from "../../client/calls/pin-image.ts";
 import { readService } from "../../client/calls/services.ts";
+import { tasksOf } from "../../client/calls/tasks.ts";
+import { isRunningAsWanted } from "../../client/progress/tally.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import type { ProxySettings, Site } from "../../contract/api/site-types.ts";
-import { invalid, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -70,23 +73,44 @@ async function settingsOf(
   };
 }
 
+/** A new digest replaces the proxies, so it is looked up only on request, or if none runs with the default image. */
+async function keptImage(api: Api, { ID, Spec }: Service): Promise<string | undefined> {
+  const image = imageOf(Spec);
+  const isDefault = image.split("@")[0] === IMAGE;
+  return isDefault && !(await tasksOf(api, ID)).some(isRunningAsWanted) ? undefined : image;
+}
+
+async function watchProxy(api: Api, id: string, image: string, context: Context): Promise<void> {
+  try {
+    await watchService(api, id, context, { isQuiet: false, failsOnCrashLoop: true });
+  } catch (cause) {
+    if (!isSwarmError(cause, "failed-precondition")) throw cause;
+    const [name] = image.split("@");
+    throw failedPrecondition(
+      `${cause.message}\nIf the image ${name} is the cause: swarm proxy enable --image ${name === IMAGE ? "IMAGE" : IMAGE}\n` +
+        "After fixing another cause: swarm service restart skep-proxy",
+      { cause },
+    );
+  }
+}
+
 async function enable(command: SwarmCommand, flags: EnableFlags, context: Context): Promise<void> {
   const api = await apiOf(command, context);
   const before = await send(api, "GET /skep/v1/proxy");
-  const live = before.ServiceID ? (await readService(api, before.ServiceID)).Spec : undefined;
+  const live = before.ServiceID ? await readService(api, before.ServiceID) : undefined;
   const settings = await settingsOf(
     flags,
     live ? before : { ACMEDirectory: LETS_ENCRYPT },
     context,
   );
   const named = { TaskTemplate: { ContainerSpec: { Image: flags.image || IMAGE } } };
-  // A new digest replaces the proxies, so it is looked up only on request.
-  const pinned = live && !flags.image ? live : await pinImages(workOf(api, context), named, {});
+  const kept = live && !flags.image ? await keptImage(api, live) : undefined;
+  const Image = kept ?? imageOf(await pinImages(workOf(api, context), named, {}));
   const Constraints =
-    flags.constraint?.filter(Boolean) ?? live?.TaskTemplate.Placement?.Constraints;
-  const body = { ...settings, Image: imageOf(pinned), Constraints };
+    flags.constraint?.filter(Boolean) ?? live?.Spec.TaskTemplate.Placement?.Constraints;
+  const body = { ...settings, Image, Constraints };
   const { ServiceID } = await send(api, "POST /skep/v1/proxy", { body });
-  if (!flags.detach) await watchService(api, ServiceID, context, { isQuiet: false });
+  if (!flags.detach) await watchProxy(api, ServiceID, Image, context);
   // After Ctrl-C, the proxy may not run.
   if (context.signal.aborted) return;
   const source = settings.ACMEDirectory

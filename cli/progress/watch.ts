@@ -14,6 +14,7 @@ import { PROGRESS_START, stepProgress, type ProgressState } from "../../client/p
 import { isUnplaced, type Trouble } from "../../client/progress/trouble.ts";
 import { nodeName, serviceName } from "../../client/views/swarm.ts";
 import { sidecarFailure } from "../../client/views/task-containers.ts";
+import { placeOf } from "../../client/views/task-place.ts";
 import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 
 export interface WatchOptions {
@@ -24,6 +25,8 @@ export interface WatchOptions {
   readonly label?: string;
   /** Gives up when a task has been unschedulable for this long. @default never */
   readonly placementPatienceMs?: number;
+  /** Fails when tasks keep failing, although the swarm goes on restarting them. @default false */
+  readonly failsOnCrashLoop?: boolean;
 }
 
 export const EXIT_UNPLACEABLE = 2;
@@ -59,18 +62,24 @@ export async function awaitService(
   api: Api,
   id: string,
   context: Context,
-  { isQuiet, isRollback = false, label, placementPatienceMs }: WatchOptions,
+  { isQuiet, isRollback = false, label, placementPatienceMs, failsOnCrashLoop }: WatchOptions,
 ): Promise<void> {
   const display = isQuiet ? undefined : openDisplay(context, label);
   const explained = new Set<Trouble["kind"]>();
   let state: ProgressState = { ...PROGRESS_START, isRollbackWanted: isRollback };
+  // Earlier failures count too, because the back-off can delay the next one by minutes.
+  if (failsOnCrashLoop) state = { ...state, failures: new Map() };
   let unplacedSince: number | undefined;
   for await (const snapshot of polls(() => readSnapshot(api, id), workOf(api, context))) {
     const now = context.clock.monotonic();
     const { trouble, outcome, view, state: next } = stepProgress(state, snapshot, now);
     state = next;
     display?.show(view);
-    if (display && trouble && !explained.has(trouble.kind)) {
+    if (failsOnCrashLoop && trouble?.kind === "fails") {
+      // Failures in a place that has recovered are history.
+      const isRestarting = snapshot.newest.get(placeOf(trouble.task))?.DesiredState === "ready";
+      if (isRestarting) await fail(api, snapshot, trouble.text, context);
+    } else if (display && trouble && !explained.has(trouble.kind)) {
       explained.add(trouble.kind);
       display.print(await adviceOn(trouble, snapshot.service, api));
     }
@@ -83,15 +92,17 @@ export async function awaitService(
       if (sidecar) context.err.write(`Warning: ${printable(sidecar)}\n`);
       return;
     }
-    if (outcome.kind === "failed") {
-      for (const line of await failureAdvice(api, snapshot.service.ID, outcome.message, true))
-        context.err.write(`${printable(line)}\n`);
-      throw failedPrecondition(outcome.message);
-    }
+    if (outcome.kind === "failed") await fail(api, snapshot, outcome.message, context);
     unplacedSince = trouble && isUnplaced(trouble) ? (unplacedSince ?? now) : undefined;
     if (unplacedSince !== undefined && now - unplacedSince >= (placementPatienceMs ?? Infinity))
       throw new Unplaceable(trouble?.text ?? "");
   }
+}
+
+async function fail(api: Api, now: Snapshot, reason: string, { err }: Context): Promise<never> {
+  for (const line of await failureAdvice(api, now.service.ID, reason, true))
+    err.write(`${printable(line)}\n`);
+  throw failedPrecondition(reason);
 }
 
 async function readSnapshot(api: Api, id: string): Promise<Snapshot> {
