@@ -4,11 +4,12 @@ import { deployStack } from "../../client/stack/deploy.ts";
 import { changesMode } from "../../client/stack/mode.ts";
 import { planStack } from "../../client/stack/plan.ts";
 import type { DeployOptions, ResolveImage } from "../../client/stack/prepare.ts";
-import { recordsIn } from "../../client/stack/previous.ts";
+import { prepareRollback } from "../../client/stack/rollback.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { STICKY, unpinnedVolumes, waitsForVolumes } from "../../client/views/volumes.ts";
 import type { Stack } from "../../client/compose/load.ts";
 import type { Deployed, StackPlan } from "../../contract/api/stack-types.ts";
+import { onCode } from "../../lib/errors.ts";
 import { confirm as askToConfirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
@@ -139,13 +140,16 @@ async function watch(
   deployed: readonly Deployed[],
   context: Context,
 ): Promise<void> {
-  const configs = await send(api, "GET /configs", { query: { filters: stackFilters(name) } });
-  const hint = `Return the whole stack to its previous deployment: swarm stack rollback ${name}`;
-  await watchStack(api, deployed, context, {
-    wayBack: recordsIn(name, configs).length > 0 ? hint : undefined,
-  });
+  await watchStack(api, deployed, context, { wayBack: () => wayBack(api, name) });
   if (compose) await noteImageVolumes(api, name, context);
   await watchSites(api, name, context);
+}
+
+/** Advises a rollback only if it is possible and changes a service. The swarm may have rolled back all of them by itself. */
+async function wayBack(api: Api, stack: string): Promise<string | undefined> {
+  const rollback = await prepareRollback(api, stack, false).catch(onCode(undefined));
+  if (!rollback || rollback.returns.length + rollback.removed.length === 0) return undefined;
+  return `Return the whole stack to its previous deployment: swarm stack rollback ${stack}`;
 }
 
 /** The services of the files, which an earlier deployment has written. */

@@ -22,8 +22,8 @@ const EXIT_FAILED = 1;
 interface StackWatch {
   /** Whether the user asked for a rollback. @default false */
   readonly isRollback?: boolean;
-  /** A line that is printed unless all services run. */
-  readonly wayBack?: string | undefined;
+  /** Gives a line that is printed unless all services run. */
+  readonly wayBack?: () => Promise<string | undefined>;
 }
 
 /**
@@ -52,7 +52,8 @@ export async function watchStack(
     for (const { state, service, reason } of services)
       if (state === "failed" && service)
         display.print(await failureAdvice(api, service.ID, reason, false));
-    if (wayBack && services.some(({ state }) => state !== "running")) display.print([wayBack]);
+    const hint = services.some(({ state }) => state !== "running") && (await wayBack?.());
+    if (hint) display.print([hint]);
     end(services, context);
   } catch (error) {
     if (!context.signal.aborted) throw error;

@@ -48,6 +48,18 @@ describe("a failed release", function () {
       text,
       /2 of 2 replicas serve, with the previous release\.\napp_web was rolled back/,
     );
+    assert.doesNotMatch(text, /stack rollback/);
+  });
+
+  it("advises the stack's rollback if the automatic one has left another service changed", async () => {
+    const db = (tag: number) => `  db: { image: "db:${tag}", deploy: { ${QUICK} } }\n`;
+    const back = `${BACK}, rollback_config: { monitor: 50ms }`;
+    await rig.deploy(web("1", back) + db(1));
+    rig.failing.set("web:2", TaskState.REJECTED);
+    assert.match(await rig.deploy(web("2", back) + db(2), 1), /swarm stack rollback app$/m);
+    const plan = await rig.swarm("stack rollback --plan app");
+    assert.match(plan, /db:2 → db:1/);
+    assert.doesNotMatch(plan, /web:2/);
   });
 
   /** Lets a task of `image` crash as soon as `count` of them run. */
