@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import type { Api } from "../../client/api.ts";
 import type { Prepared } from "../../client/stack/prepared.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
-import { failedPrecondition } from "../../lib/errors.ts";
+import { failedPrecondition, onCode } from "../../lib/errors.ts";
 import { runProgram, startProgram, tryProgram } from "../../lib/run-program.ts";
 import type { Context } from "../context.ts";
 import { fillVolume, knownVolumes } from "./data-directories.ts";
@@ -66,10 +66,17 @@ export async function volumesToCopy(
   // A machine without Docker has no volumes.
   const listed = await tryProgram(command, { env, signal }).catch(onErrno(undefined, "ENOENT"));
   const say = (text: string): void => err.write(`${printable(text)}\n`);
-  if (listed && listed.code !== 0)
-    say(
-      `Warning: no volume is copied from this machine, whose engine lists none: ${listed.messages}`,
-    );
+  if (listed && listed.code !== 0) {
+    // A volume that the swarm has would not be copied anyway.
+    const existing = new Set((await knownVolumes(api).catch(onCode([]))).map(({ Name }) => Name));
+    const empty = [...new Set(wanted)].filter((volume) => !existing.has(volume));
+    if (empty.length > 0)
+      say(
+        `Note: new volumes start empty: ${empty.join(", ")}. If Compose has left data in them on this machine, it stays here. ` +
+          'It is copied only if "docker volume ls" works here before their first deployment.',
+      );
+    return [];
+  }
   const found = listed?.out.split("\n").filter((volume) => wanted.includes(volume)) ?? [];
   const known = found.length > 0 ? await knownVolumes(api) : [];
   return found.filter((volume) => {

@@ -34,10 +34,10 @@ describe("swarm up", function () {
     fs.writeFileSync(path, content, { mode });
     files[path] = content;
   }
-  const run = (line: string) =>
+  const run = (line: string, env = {}) =>
     runSwarm([...line.split(" "), join(folder, "compose.yaml")], undefined, {
       files,
-      env: { SWARM_HOST: swarm.cluster.server.addresses[0]! },
+      env: { SWARM_HOST: swarm.cluster.server.addresses[0]!, ...env },
     });
   async function succeeds(line: string): Promise<string> {
     const { status, out, err } = await run(line);
@@ -140,6 +140,25 @@ describe("swarm up", function () {
     assert.deepEqual([refused.status, (await containerOf("own-volume_db")).Image], [1, "db:1"]);
     await mount(true);
     await succeeds(`${up} -f`);
+  });
+
+  it("mentions an engine that does not answer only for volumes that the swarm lacks", async () => {
+    write("bin/docker", "#!/bin/sh\necho 'Cannot connect' >&2; exit 1", 0o755);
+    write(
+      "compose.yaml",
+      'services: { db: { image: "db:1", volumes: ["rows:/r"] } }\nvolumes: { rows: }',
+    );
+    const said = async (flags: string) => {
+      const { status, err } = await run(`${UP} ${flags} -f`, { PATH: join(folder, "bin") });
+      assert.equal(status, 0, err);
+      return err;
+    };
+    assert.match(await said("-p calm"), /^Note: new volumes start empty: calm_rows\. If Compose/m);
+    assert.doesNotMatch(await said("-p calm"), /start empty/);
+    swarm.cluster.volumes = [
+      make("NodeVolume", { volume: make("VolumeName", { name: "back_rows" }) }),
+    ];
+    assert.doesNotMatch(await said("-p back"), /start empty/);
   });
 
   it("says that a read-only path does not exist", async () => {
