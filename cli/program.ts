@@ -10,6 +10,7 @@ import { prepareOutput } from "./flags/output.ts";
 import { TeamOption } from "./flags/team-option.ts";
 import { tlsOptions } from "./flags/tls-options.ts";
 import { usageLine } from "./help.ts";
+import { notingMissing, suggestServices, type MissingServices } from "./missing-services.ts";
 
 /**
  * Builds the command tree of `swarm`. Most commands have only a name and a description; the rest is loaded when
@@ -203,7 +204,8 @@ function addVerbs(root: SwarmCommand, context: Context): void {
 
 /** Runs one command line and returns its exit status. Errors are printed to `err`. */
 export async function runProgram(argv: readonly string[], context: Context): Promise<number> {
-  const program = buildProgram(context);
+  const missing: MissingServices = new Map();
+  const program = buildProgram(notingMissing(context, missing));
   try {
     if (argv.length === 0) {
       program.outputHelp();
@@ -214,7 +216,9 @@ export async function runProgram(argv: readonly string[], context: Context): Pro
     await program.parseAsync([...argv], { from: "user" });
     return 0;
   } catch (error) {
-    return reportError(error, context);
+    const status = await reportError(error, context);
+    if (!context.signal.aborted) await suggestServices(missing, context);
+    return status;
   }
 }
 

@@ -96,6 +96,11 @@ function filtersQuery(filters: Filters): string | undefined {
   );
 }
 
+/** A client whose failed requests end in `onError`. Streams and upgrades are not affected. */
+export function catching(api: Api, onError: (error: unknown) => never): Api {
+  return { ...api, request: <T>(call: Call) => api.request<T>(call).catch(onError) };
+}
+
 /** The result of `request`; undefined if the object or the route does not exist. */
 export async function ifFound<T>(request: Promise<T>): Promise<T | undefined> {
   return request.catch(onCode(undefined, "not-found"));
