@@ -8,6 +8,8 @@ import { send, type Requests } from "../api.ts";
 import type { Work } from "../work.ts";
 import { withContainer } from "./edit-service.ts";
 import { listImages } from "./inventory.ts";
+import { readNode } from "./nodes.ts";
+import { nodeName } from "../views/swarm.ts";
 import type { Distribution } from "../../contract/api/engine-types.ts";
 
 /** Finds the login for a registry: a host, or `https://index.docker.io/v1/`. Undefined if there is none. */
@@ -159,7 +161,8 @@ async function findPin(
   const built = await findBuilt(api, image, isKept ? before.image : undefined);
   if (built) {
     const { ID, OS, Architecture, NodeID } = built;
-    onWarning(`No registry has answered for ${image}: using the image of node ${NodeID}.`);
+    const node = await readNode(api, NodeID).then(nodeName, onCode(NodeID));
+    onWarning(`No registry has answered for ${image}: using the image of node ${node}.`);
     return { image: `${withDefaultTag(image)}@${ID}`, platforms: [{ OS, Architecture }] };
   }
   onWarning(

@@ -316,6 +316,19 @@ networks: { host: { external: true } }
     );
   });
 
+  it("says on standard error that the volumes of a removed stack stay", async () => {
+    const removed = async (volumes: string): Promise<Run> => {
+      files["compose.yaml"] =
+        `services: { db: { image: x, volumes: [${volumes}] } }\nvolumes: { v: }`;
+      await succeeds("stack", "deploy", "--resolve-image", "never", "-d", "app");
+      return swarm("stack", "rm", "app");
+    };
+    const { out, err } = await removed('"v:/v"');
+    assert.match(out, /^(?:Removing .*\n)+$/);
+    assert.match(err, /^The volumes of stack app stay\. "swarm volume ls"/);
+    assert.equal((await removed("")).err, "");
+  });
+
   it("sends nothing when a file is invalid, and locates each error", async () => {
     files["compose.yaml"] = "services:\n  web:\n    imge: nginx\n";
     const run = await swarm("stack", "deploy", "app");

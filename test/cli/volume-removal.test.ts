@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
+import { PassThrough } from "node:stream";
+import type { Context } from "../../cli/context.ts";
+import { runProgram } from "../../cli/program.ts";
+import { openApi } from "../../client/transport/open-api.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
+import { encodeFrame, EXEC_FRAMES } from "../../lib/frames.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
-import { runSwarm, type World } from "./harness.ts";
+import { contextOf, runSwarm, type World } from "./harness.ts";
 
 function copy(Name: string, fields: Partial<NodeVolume>): NodeVolume {
   const place = { Name, NodeID: "n1", Runtime: "docker" as const, Labels: {}, IsLocal: true };
@@ -66,6 +71,32 @@ describe("commands that remove data", () => {
     assert.deepEqual(removed, []);
     await swarm("volume rm --node a x --node a y");
     assert.deepEqual(removed, ["x", "y"]);
+  });
+
+  it("volume recover names the node of a volume that it is given instead", async () => {
+    const copies = [
+      copy("db", { Node: "gamma" }),
+      copy("db", { Node: "beta", State: "superseded" }),
+    ];
+    api.script(({ query }) => ({
+      json: { Volumes: copies.filter(({ Name }) => Name === query["name"]) },
+    }));
+    const refusal = encodeFrame(EXEC_FRAMES.error, Buffer.from("there is no node"));
+    const connect: Context["connect"] = async (...args) => ({
+      ...(await openApi(...args)),
+      upgrade: async () => new PassThrough().end(refusal),
+    });
+    async function recover(name: string): Promise<string> {
+      let text = "";
+      const context = contextOf(api, {}, (_, more) => (text += more));
+      assert.equal(await runProgram(["volume", "recover", name], { ...context, connect }), 1);
+      return text;
+    }
+    assert.match(
+      await recover("db"),
+      /\ndb is a volume on gamma\. .*: swarm volume recover gamma\n$/,
+    );
+    assert.equal(await recover("nope"), "swarm: there is no node\n");
   });
 
   it("node rm names the data on the node", async () => {

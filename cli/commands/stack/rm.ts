@@ -2,6 +2,9 @@ import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { removeStack } from "../../../client/stack/remove.ts";
+import { listServices } from "../../../client/calls/services.ts";
+import { stackFilters } from "../../../client/stack/stack-objects.ts";
+import { localVolumes } from "../../../client/views/volumes.ts";
 import { stackWorkOf } from "../../stack/stack-work.ts";
 import { actionOnEach } from "../../verbs/each.ts";
 import { rmCommand } from "../../verbs/rm.ts";
@@ -11,7 +14,10 @@ export function addStackRm(parent: SwarmCommand, context: Context): void {
   command.addOption(
     boolFlag("d,detach", "Do not wait for services to stop before removing their dependencies"),
   );
-  actionOnEach(command, "STACK", context, (api, name, { detach }: { detach?: boolean }) =>
-    removeStack(stackWorkOf(api, context), name, detach === true),
-  );
+  actionOnEach(command, "STACK", context, async (api, name, { detach }: { detach?: boolean }) => {
+    const services = await listServices(api, stackFilters(name), false);
+    await removeStack(stackWorkOf(api, context), name, detach === true);
+    if (services.some(({ Spec }) => localVolumes(Spec).length > 0))
+      context.err.write(`The volumes of stack ${name} stay. "swarm volume ls" lists them\n`);
+  });
 }

@@ -4,10 +4,25 @@ import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import { operate } from "../../../client/calls/operation.ts";
+import type { Api } from "../../../client/api.ts";
+import { listVolumes } from "../../../client/calls/inventory.ts";
+import { isSwarmError, onCode, SwarmError } from "../../../lib/errors.ts";
+import { shellWord } from "../../../lib/words.ts";
 
 interface RecoverFlags extends PassphraseFlags {
   readonly partial?: boolean;
   readonly to?: string;
+}
+
+/** A line for a user who has named a volume instead of its node; empty if no volume has that name. */
+async function nodeHint(api: Api, name: string): Promise<string> {
+  const listed = await listVolumes(api, { name, recorded: true }).catch(onCode(undefined));
+  const nodes = (listed?.Volumes ?? [])
+    .filter(({ State }) => State === "current")
+    .map(({ Node, NodeID }) => Node || NodeID);
+  if (nodes.length === 0 || nodes.includes(name)) return "";
+  const operand = nodes.length === 1 ? shellWord(nodes[0] ?? "") : "NODE";
+  return `\n${name} is a volume on ${nodes.join(", ")}. To recover all volumes of a lost node: swarm volume recover ${operand}`;
 }
 
 export function addVolumeRecover(command: SwarmCommand, context: Context): void {
@@ -28,6 +43,12 @@ export function addVolumeRecover(command: SwarmCommand, context: Context): void 
         flags.passphraseFile === undefined ? undefined : await knownPassphrase("", flags, context);
       using work = dataWorkOf(api, context, {});
       const body = { To: flags.to, Partial: flags.partial, Passphrase: passphrase };
-      await operate(work, "POST /skep/v1/nodes/:id/recover-volumes", { id: node, body });
+      try {
+        await operate(work, "POST /skep/v1/nodes/:id/recover-volumes", { id: node, body });
+      } catch (cause) {
+        // The errors that an operation reports all have this code.
+        if (!isSwarmError(cause, "aborted")) throw cause;
+        throw new SwarmError(cause.code, cause.message + (await nodeHint(api, node)), { cause });
+      }
     });
 }
