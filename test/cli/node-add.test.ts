@@ -9,6 +9,8 @@ import { useContext, writeContext } from "../../cli/contexts/write-context.ts";
 import { runProgram } from "../../cli/program.ts";
 import type { Api } from "../../client/api.ts";
 import type { Host } from "../../client/hosts/host.ts";
+import { dialing } from "../../client/transport/dial.ts";
+import { apiOver } from "../../client/transport/open-api.ts";
 import { SYSTEM_SOCKET } from "../../contract/default-paths.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
@@ -117,7 +119,40 @@ describe("swarm node add, on hosts that lack packages", () => {
   });
 });
 
+describe("swarm node add, when SSH fails", () => {
+  const REFUSAL = "Permission denied (publickey)";
+
+  async function failure(line: string, more: Partial<Context>): Promise<string> {
+    let text = "";
+    const context = contextOf(undefined, {}, (_, written) => (text += written));
+    assert.equal(await runProgram(words(line), { ...context, ...more }), 1);
+    return text;
+  }
+
+  it("says how to log in to a new host", async () => {
+    const run: Host["run"] = () => Promise.reject(failedPrecondition(REFUSAL));
+    const openHost = (destination: string) => ({ destination, run }) as Host;
+    assert.match(
+      await failure("node add --init a", { openHost }),
+      /a: cannot run commands as root: Permission denied.*\n +Next: log in with ssh as root.*without sudo/,
+    );
+  });
+
+  it("says how to try the manager by hand, and that another one would do", async () => {
+    const ssh = dialing(() => ["sh", "-c", `echo '${REFUSAL}' >&2; exit 255`]);
+    const connect: Context["connect"] = async (endpoint, signal) =>
+      apiOver({ endpoint, certificates: undefined, ...ssh }, signal);
+    const openHost = (destination: string) => ({ destination }) as Host;
+    assert.match(
+      await failure("-H ssh://root@m node add a", { connect, openHost }),
+      /Permission denied.*\nTo try it by hand: ssh ssh:\/\/root@m swarm version\n.*another manager with -H\n$/,
+    );
+  });
+});
+
 describe("the context of a new swarm", () => {
+  const swarmdOf = (NodeID: string) =>
+    ({ request: async () => ({ Swarm: { NodeID } }) }) as unknown as Api;
   let configDir: string;
   beforeEach(() => {
     configDir = fs.mkdtempSync(path.join(os.tmpdir(), "skep-adopt-"));
@@ -129,13 +164,14 @@ describe("the context of a new swarm", () => {
   async function adopt(
     destination: string,
     world: World = {},
-    ping = async () => {},
+    reached = swarmdOf("founder"),
     maySwitch = true,
   ) {
     let text = "";
     const context = contextOf(undefined, { configDir, ...world }, (_, more) => (text += more));
-    const connect: Context["connect"] = async () => ({ ping }) as Api;
-    await adoptSwarm(destination, maySwitch, { ...context, connect });
+    const connect: Context["connect"] = async () => reached;
+    const host = { destination, swarmd: swarmdOf("founder") } as Host;
+    await adoptSwarm(host, maySwitch, { ...context, connect });
     return { text, current: currentContext(configDir) };
   }
 
@@ -176,11 +212,22 @@ describe("the context of a new swarm", () => {
   });
 
   it("does not become current if the user cannot use the socket", async () => {
-    const refuse = () => Promise.reject(failedPrecondition("permission denied"));
-    const { text, current } = await adopt("ann@a", {}, refuse);
+    const request: Api["request"] = () => Promise.reject(failedPrecondition("permission denied"));
+    const { text, current } = await adopt("ann@a", {}, { request } as Api);
     assert.match(text, /WARNING: .*permission denied\n.*--group.*swarm context use swarm-a/);
     assert.doesNotMatch(text, /proxy enable/);
     assert.equal(current, "prod");
+  });
+
+  it("does not become current if it reaches the user's own swarmd on that host", async () => {
+    for (const nodeId of ["", "of-another-swarm"]) {
+      const { text, current } = await adopt("ann@a", {}, swarmdOf(nodeId));
+      assert.match(
+        text,
+        /^WARNING: .*another swarmd.* -H ssh:\/\/ann@a\/run\/swarm\/swarm.sock\n$/,
+      );
+      assert.equal(current, "prod");
+    }
   });
 
   it("is the default one for root on localhost, and none for other users there", async () => {

@@ -1,4 +1,5 @@
-import { THIS_HOST } from "../../../client/hosts/host.ts";
+import { THIS_HOST, type Host } from "../../../client/hosts/host.ts";
+import { swarmInfo } from "../../../client/hosts/membership.ts";
 import { about } from "../../../client/hosts/until.ts";
 import { parseEndpoint, parseSshHost } from "../../../client/transport/endpoint.ts";
 import { SYSTEM_SOCKET } from "../../../contract/default-paths.ts";
@@ -39,7 +40,7 @@ function contextFor(destination: string, configDir: string): string {
 }
 
 /** The context through which the user reaches the swarmd of a host. Throws if that takes sudo, as the set-up may have. */
-async function workingContext(destination: string, context: Context): Promise<string> {
+async function workingContext({ destination, swarmd }: Host, context: Context): Promise<string> {
   if (destination === THIS_HOST) {
     if (context.paths.socket === SYSTEM_SOCKET) return DEFAULT_CONTEXT;
     throw failedPrecondition("this machine's swarmd belongs to root: run swarm with sudo");
@@ -47,20 +48,21 @@ async function workingContext(destination: string, context: Context): Promise<st
   const name = contextFor(destination, context.configDir);
   const api = await context.connect(parseEndpoint(`ssh://${destination}`), context.signal);
   const advice = `\nThe user must be in the group of "swarm install --group" there. Then: swarm context use ${name}`;
-  await about(name, api.ping(), advice);
-  return name;
+  const reached = await about(name, swarmInfo(api), advice);
+  if (reached.NodeID === (await swarmInfo(swarmd)).NodeID) return name;
+  // `swarm dial-stdio` prefers the user's own swarmd to root's.
+  throw failedPrecondition(
+    `${name} reaches another swarmd on that host, probably the user's own. ` +
+      `For a context of the new swarm: swarm context create NAME -H ssh://${destination}${SYSTEM_SOCKET}`,
+  );
 }
 
 /** Points the user's next commands at the swarm on a host. The swarm works either way, so a failure is only a warning. */
-export async function adoptSwarm(
-  destination: string,
-  maySwitch: boolean,
-  context: Context,
-): Promise<void> {
+export async function adoptSwarm(host: Host, maySwitch: boolean, context: Context): Promise<void> {
   const { configDir, out, err, signal } = context;
   try {
     const before = currentContext(configDir);
-    const name = await workingContext(destination, context);
+    const name = await workingContext(host, context);
     if (name !== before && !maySwitch) {
       out.write(`Your commands still go to ${before}. Next: swarm context use ${name}\n`);
       return;

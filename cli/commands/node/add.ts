@@ -55,6 +55,6 @@ export function addNodeAdd(command: SwarmCommand, context: Context): void {
       await addNodes(hostWorkOf(context), hosts, manager, options);
       // Scripts written for 0.4.0 have no --yes, and their later commands must keep their swarm.
       const maySwitch = flags.yes === true || context.terminal.isInputTTY;
-      if (flags.init) await adoptSwarm(destinations[0] ?? "", maySwitch, context);
+      if (flags.init && hosts[0]) await adoptSwarm(hosts[0], maySwitch, context);
     });
 }
