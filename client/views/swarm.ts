@@ -107,7 +107,8 @@ export function countOf(
     return { running: ServiceStatus.RunningTasks, goal: ServiceStatus.DesiredTasks };
   const wanted = tasks.filter(isWanted);
   const running = wanted.filter(({ Status }) => Status.State === "running").length;
-  return { running, goal: Spec.Mode?.Replicated?.Replicas ?? wanted.length };
+  // During an update, a node has a task and its successor.
+  return { running, goal: Spec.Mode?.Replicated?.Replicas ?? new Set(wanted.map(placeOf)).size };
 }
 
 export function isJob({ Spec: { Mode } }: Service): boolean {

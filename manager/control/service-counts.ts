@@ -14,11 +14,10 @@ import { ruleContextOf } from "../store/rule-context.ts";
 import { importedCompletions } from "../../model/imported.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import { isJob } from "../../model/workload.ts";
-import { isOverdue, stateOf, type NodeLookup } from "../../model/task-state.ts";
+import { isOverdue, isWanted, stateOf, type NodeLookup } from "../../model/task-state.ts";
 
-/** Whether the task counts as desired, for a service without a fixed number of tasks. */
-function isDue({ mode }: ServiceSpec, task: Task): boolean {
-  if (mode === "global") return task.desiredState === TaskState.RUNNING;
+/** Whether the task is one of a job, and has yet to complete. */
+function isDue(task: Task): boolean {
   return task.desiredState === TaskState.COMPLETE && stateOf(task) < TaskState.COMPLETE;
 }
 
@@ -26,6 +25,8 @@ function isDue({ mode }: ServiceSpec, task: Task): boolean {
 export class TaskTally {
   readonly #service: Service;
   readonly #isJob: boolean;
+  /** For a global service. A node counts once: also while its task waits for a restart, or has a successor. */
+  readonly #nodes = new Set<string>();
   #due = 0;
   #running = 0;
   #completed: number;
@@ -42,20 +43,21 @@ export class TaskTally {
     const iteration = jobStatus?.jobIteration?.index ?? 0;
     if (this.#isJob && (task.jobIteration?.index ?? 0) !== iteration) return;
     const state = stateOf(task);
-    if (spec && isDue(spec, task)) this.#due++;
+    if (spec?.mode === "global" && isWanted(task)) this.#nodes.add(task.nodeId);
+    if (isDue(task)) this.#due++;
     if (state === TaskState.RUNNING && !isOverdue(node(task.nodeId))) this.#running++;
     if (this.#isJob && state === TaskState.COMPLETE) this.#completed++;
   }
 
   /** Number of a job's tasks in progress, or of a global service's tasks that should run. */
   get due(): number {
-    return this.#due;
+    return this.#isJob ? this.#due : this.#nodes.size;
   }
 
   /** How many tasks the service should have, as Docker counts them: for a replicated job always its parallelism. */
   get desired(): number {
     const spec = scaledSpec(this.#service);
-    return spec ? (fixedCount(spec) ?? this.#due) : 0;
+    return spec ? (fixedCount(spec) ?? this.due) : 0;
   }
 
   get running(): number {

@@ -44,6 +44,24 @@ describe("the count of running tasks", () => {
       );
     });
 
+  it("wants one task of a global service on each node, also during a restart or an update", async () => {
+    const store = new Store({ clock: new SimClock(), random: new SeededRandom("counts") });
+    store.attach(new LocalRaft(store));
+    const agent = aService("agent", { spec: { mode: "global", global: {} } });
+    const desired = [
+      ["restarting", TaskState.READY],
+      ["updating", TaskState.RUNNING],
+      ["updating", TaskState.READY],
+      ["drained", TaskState.SHUTDOWN],
+    ] as const;
+    await store.update((tx) => {
+      tx.create("service", agent);
+      for (const [n, [nodeId, desiredState]] of desired.entries())
+        tx.create("task", aTask(`t${n}`, agent, { nodeId, desiredState }));
+    });
+    assert.equal(countTasks(store.view, ["agent"])[0]?.desired, 2);
+  });
+
   it("leaves out unknown nodes in the dashboard and in swarm top too", () => {
     const running = ["ready", "disconnected", "unknown", "down"].map((state) => {
       const tasks = withLostTasks([lists.task("running", 0)], [lists.node("n1", state)]);
