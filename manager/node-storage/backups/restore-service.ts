@@ -223,10 +223,10 @@ export async function restoreService(
       for (const to of volumes) mustOwnAlone(modules, to);
       // 3. Stop and exchange. Idle replicas are held too, or one could start between two volumes.
       const running = users();
-      await stopped.stop(running);
       const idle = idleOn(volumes, [...pinned, ...running], modules);
       // Another command that holds one of them would start it when it ends.
       for (const task of idle) leases.add(leaseReplica(modules, task));
+      await stopped.stop(running);
       held = [...pinned, ...running, ...idle];
       // If this leader is lost between two volumes, the replicas stay stopped until the next one has restored all.
       client.mustFinish();
