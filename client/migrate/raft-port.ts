@@ -30,7 +30,7 @@ export async function isBlocked(
   const pid = await to.run(`
     timeout ${LISTEN_SECONDS_MAX} systemd-socket-activate --accept --listen ${at} true </dev/null >/dev/null 2>&1 &
     for _ in $(seq 20); do if ${listens} || ! kill -0 $! 2>/dev/null; then break; fi; sleep 0.1; done
-    printf $!`);
+    if ${listens}; then printf $!; fi`);
   const failure = await connectFailure(from, address);
   // Only a listener that is still there has been there for the whole attempt.
   const ended = await to.run(
