@@ -9,12 +9,11 @@ import { openDisplay } from "./display.ts";
 import { failureAdvice } from "./failure.ts";
 import { polls } from "../../client/progress/poll.ts";
 import { workOf } from "../work.ts";
-import { needsOtherSpecs, newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
+import { needsOtherSpecs, ofAllSpecs, type Snapshot } from "../../client/progress/snapshot.ts";
 import { PROGRESS_START, stepProgress, type ProgressState } from "../../client/progress/step.ts";
-import { isUnplaced, type Trouble } from "../../client/progress/trouble.ts";
+import { findTrouble, isUnplaced, type Trouble } from "../../client/progress/trouble.ts";
 import { nodeName, serviceName } from "../../client/views/swarm.ts";
 import { sidecarFailure } from "../../client/views/task-containers.ts";
-import { placeOf } from "../../client/views/task-place.ts";
 import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 
 export interface WatchOptions {
@@ -76,9 +75,8 @@ export async function awaitService(
     state = next;
     display?.show(view);
     if (failsOnCrashLoop && trouble?.kind === "fails") {
-      // Failures in a place that has recovered are history.
-      const isRestarting = snapshot.newest.get(placeOf(trouble.task))?.DesiredState === "ready";
-      if (isRestarting) await fail(api, snapshot, trouble.text, context);
+      const loop = crashLoopIn(snapshot, state);
+      if (loop) await fail(api, snapshot, loop.text, context);
     } else if (display && trouble && !explained.has(trouble.kind)) {
       explained.add(trouble.kind);
       display.print(await adviceOn(trouble, snapshot.service, api));
@@ -99,6 +97,15 @@ export async function awaitService(
   }
 }
 
+/** Repeated failures of a task that is waiting for its restart. Those in a place that has recovered are history. */
+function crashLoopIn(snapshot: Snapshot, { failures }: ProgressState): Trouble | undefined {
+  const current = [...(failures ?? [])].filter(
+    ([place]) => snapshot.newest.get(place)?.DesiredState === "ready",
+  );
+  const trouble = findTrouble(snapshot, new Map(current));
+  return trouble?.kind === "fails" ? trouble : undefined;
+}
+
 async function fail(api: Api, now: Snapshot, reason: string, { err }: Context): Promise<never> {
   for (const line of await failureAdvice(api, now.service.ID, reason, true))
     err.write(`${printable(line)}\n`);
@@ -116,7 +123,7 @@ async function readSnapshot(api: Api, id: string): Promise<Snapshot> {
   return {
     service,
     tasks,
-    newest: newestTasks(all),
+    ...ofAllSpecs(all),
     activeNodes: new Map(active.map((node) => [node.ID, nodeName(node)])),
   };
 }

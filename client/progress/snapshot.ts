@@ -13,6 +13,8 @@ export interface Snapshot {
    * again; they count only if there is no newer task.
    */
   readonly newest: ReadonlyMap<string, Task>;
+  /** The tasks of any spec that have not been told to stop. Complete only while {@link needsOtherSpecs}. */
+  readonly wanted: readonly Task[];
   /** Host names by ID of the nodes that are not down. */
   readonly activeNodes: ReadonlyMap<string, string>;
 }
@@ -94,6 +96,25 @@ export function hasEnded({ Status: { State: state } }: Task): boolean {
   return stateRank(state) > stateRank("running");
 }
 
+/** Whether the task should run, now or after it is prepared. */
+export function isToRun(task: Task): boolean {
+  return stateRank(task.DesiredState) <= stateRank("running");
+}
+
+/** The parts of a snapshot that come from the tasks of all specs. */
+export function ofAllSpecs(tasks: readonly Task[]): Pick<Snapshot, "newest" | "wanted"> {
+  return { newest: newestTasks(tasks), wanted: tasks.filter(isToRun) };
+}
+
+export function isPaused({ UpdateStatus: update }: Service): boolean {
+  return update?.State === "paused" || update?.State === "rollback_paused";
+}
+
+/** Whether an update has begun and not ended, so that some tasks may be outdated. */
+export function isHalfUpdated(service: Service): boolean {
+  return isUpdating(service) || isPaused(service);
+}
+
 export function isUpdating({ UpdateStatus: update }: Service): boolean {
   return update?.State === "updating" || update?.State === "rollback_started";
 }
@@ -104,6 +125,6 @@ export function isUpdating({ UpdateStatus: update }: Service): boolean {
  */
 export function needsOtherSpecs(service: Service, tasks: readonly Task[]): boolean {
   const { Mode: mode } = service.Spec;
-  if (mode?.Global && isUpdating(service)) return true;
+  if (mode?.Global && isHalfUpdated(service)) return true;
   return mode?.Replicated?.Replicas === 0 || tasks.some(hasEnded);
 }

@@ -1,6 +1,6 @@
 import { NS_PER_MS } from "../../lib/units.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
-import type { Service, ServiceMode } from "../../contract/api/service-types.ts";
+import type { ServiceMode } from "../../contract/api/service-types.ts";
 import { isJobSpec } from "../calls/services.ts";
 import { releaseText, waitsForUser } from "../views/rollout.ts";
 import { placeOf } from "../views/task-place.ts";
@@ -170,10 +170,6 @@ function endedOutcome(snapshot: Snapshot): Outcome {
   const why = reason === "" ? "" : `: ${reason}`;
   const message = `${failed} of ${total} tasks failed and are not restarted${why}`;
   return { kind: "failed", message };
-}
-
-export function isPaused({ UpdateStatus: update }: Service): boolean {
-  return update?.State === "paused" || update?.State === "rollback_paused";
 }
 
 function monitorMs({ service: { Spec } }: Snapshot): number {

@@ -5,9 +5,10 @@ import { byName } from "../../lib/by-name.ts";
 import type { Failures } from "./failures.ts";
 import {
   hasEnded,
+  isHalfUpdated,
   isOfThisRun,
   isOnActiveNode,
-  isUpdating,
+  isToRun,
   stateRank,
   taskLine,
   type Snapshot,
@@ -62,23 +63,16 @@ function isBefore(task: Task, other: Task): boolean {
 
 /** Whether the task runs, is ready, and has not been told to stop. */
 export function isRunningAsWanted(task: Task): boolean {
-  return (
-    stateRank(task.DesiredState) <= stateRank("running") &&
-    task.Status.State === "running" &&
-    !task.NotReady
-  );
+  return isToRun(task) && task.Status.State === "running" && !task.NotReady;
 }
 
 /** Counts the nodes with a wanted task. That includes a prepared one, and an outdated one that an update has yet to reach. */
 function tallyGlobal(snapshot: Snapshot, failures: Failures): Tally {
   const counts = (task: Task): task is Task & { NodeID: string } =>
-    Boolean(task.NodeID) &&
-    stateRank(task.DesiredState) <= stateRank("running") &&
-    isOnActiveNode(task, snapshot);
+    Boolean(task.NodeID) && isToRun(task) && isOnActiveNode(task, snapshot);
   const byNode = new Map<string, Task | undefined>();
-  if (isUpdating(snapshot.service))
-    for (const task of snapshot.newest.values())
-      if (counts(task)) byNode.set(task.NodeID, undefined);
+  if (isHalfUpdated(snapshot.service))
+    for (const task of snapshot.wanted.filter(counts)) byNode.set(task.NodeID, undefined);
   for (const task of snapshot.tasks.filter(counts)) {
     const best = byNode.get(task.NodeID);
     if (!best || isBefore(task, best)) byNode.set(task.NodeID, task);

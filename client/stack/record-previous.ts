@@ -2,7 +2,7 @@
 import { send } from "../api.ts";
 import { differs, isSameRelease } from "../calls/rollback-target.ts";
 import { isJobSpec } from "../calls/services.ts";
-import { isPaused } from "../progress/step.ts";
+import { isPaused } from "../progress/snapshot.ts";
 import { tally } from "../progress/tally.ts";
 import { serviceName } from "../views/swarm.ts";
 import type { Work } from "../work.ts";

@@ -7,7 +7,7 @@ import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/err
 import { send, type Api } from "../api.ts";
 import { differs, isSameRelease } from "../calls/rollback-target.ts";
 import { createService, isJobSpec, planService } from "../calls/services.ts";
-import { isPaused } from "../progress/step.ts";
+import { isPaused } from "../progress/snapshot.ts";
 import { jobTotal } from "../progress/tally.ts";
 import { extrasIn } from "../views/containers.ts";
 import { serviceChanges } from "../views/service-changes.ts";

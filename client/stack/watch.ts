@@ -2,7 +2,7 @@ import type { Deployed } from "../../contract/api/stack-types.ts";
 import { send, type Api } from "../api.ts";
 import { tasksOf, listTasks } from "../calls/tasks.ts";
 import { polls } from "../progress/poll.ts";
-import { needsOtherSpecs, newestTasks, type Snapshot } from "../progress/snapshot.ts";
+import { needsOtherSpecs, ofAllSpecs, type Snapshot } from "../progress/snapshot.ts";
 import { nodeName, tasksByService } from "../views/swarm.ts";
 import type { Work } from "../work.ts";
 import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
@@ -44,7 +44,7 @@ export async function readSnapshots(
   const snapshots = services.map(async (service): Promise<readonly [string, Snapshot]> => {
     const own = byService.get(service.ID) ?? [];
     const all = needsOtherSpecs(service, own) ? await tasksOf(api, service.ID) : own;
-    return [service.ID, { service, tasks: own, newest: newestTasks(all), activeNodes }];
+    return [service.ID, { service, tasks: own, ...ofAllSpecs(all), activeNodes }];
   });
   return new Map(await Promise.all(snapshots));
 }

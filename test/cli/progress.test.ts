@@ -2,7 +2,12 @@ import assert from "node:assert/strict";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { changedLines, progressLines, redraw } from "../../cli/progress/render.ts";
-import { needsOtherSpecs, newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
+import {
+  needsOtherSpecs,
+  newestTasks,
+  ofAllSpecs,
+  type Snapshot,
+} from "../../client/progress/snapshot.ts";
 import {
   PROGRESS_START,
   stepProgress as stepWith,
@@ -11,7 +16,7 @@ import {
 } from "../../client/progress/step.ts";
 import { service, task } from "./objects.ts";
 
-type Seen = Omit<Snapshot, "newest">;
+type Seen = Omit<Snapshot, "newest" | "wanted">;
 
 /** By default, the newest tasks are those of the current spec. */
 function stepProgress(
@@ -19,7 +24,7 @@ function stepProgress(
   seen: Seen & Partial<Snapshot>,
   now: number,
 ): ProgressStep {
-  return stepWith(state, { newest: newestTasks(seen.tasks), ...seen }, now);
+  return stepWith(state, { ...ofAllSpecs(seen.tasks), ...seen }, now);
 }
 
 const NODES = new Map([["n1".padEnd(25, "0"), "one"]]);
@@ -297,8 +302,22 @@ describe("progress of a service", () => {
 
     it("waits for the update to reach the other", () => {
       assert.ok(needsOtherSpecs(first.service, first.tasks));
-      const newest = newestTasks([...first.tasks, onSecond("running")]);
-      assertWaits({ ...first, activeNodes, newest });
+      assertWaits({ ...first, activeNodes, ...ofAllSpecs([...first.tasks, onSecond("running")]) });
+    });
+
+    it("waits for the other, although an earlier successor has failed there", () => {
+      const CreatedAt = "2100-01-01T00:00:00Z";
+      const failed = { ...onSecond("rejected"), DesiredState: "shutdown", CreatedAt } as Task;
+      const all = [...first.tasks, onSecond("running"), failed];
+      assertWaits({ ...first, activeNodes, ...ofAllSpecs(all) });
+    });
+
+    it("counts the other while the update is paused", () => {
+      const service = { ...first.service, UpdateStatus: { State: "paused" } } as Service;
+      assert.ok(needsOtherSpecs(service, first.tasks));
+      const all = ofAllSpecs([...first.tasks, onSecond("running")]);
+      const { view } = stepProgress(PROGRESS_START, { ...first, service, activeNodes, ...all }, 0);
+      assert.equal(view.overall, "overall progress: 1 out of 2 tasks");
     });
   });
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
+import { ofAllSpecs, type Snapshot } from "../../client/progress/snapshot.ts";
 import { Verdicts } from "../../client/stack/verdicts.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
@@ -45,7 +45,7 @@ function watch(lives: Record<string, Life>, Changed = true): string {
         update ? { UpdateStatus: { State: update } } : {},
       ) as unknown as Service;
       const one = { ...plain, Spec: { ...plain.Spec, ...spec } };
-      return [name, { service: one, tasks, newest: newestTasks(tasks), activeNodes: NODES }];
+      return [name, { service: one, tasks, ...ofAllSpecs(tasks), activeNodes: NODES }];
     });
     const states = verdicts.see(new Map(snapshots), second * 1000).map(({ state }) => state);
     if (!states.includes("converging")) return `${states.join()} at ${second}`;
