@@ -72,7 +72,7 @@ for (const sandbox of [true, false])
         logLevel: "error",
         external: ["dockerode", "tsx"],
         banner: {
-          js: 'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);',
+          js: 'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url);',
         },
       });
     });
