@@ -48,6 +48,11 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   const old = copies.find((one) => one.state === 1 && copies.some((now) => now.state === 0 && now.dataId === one.dataId));
   if (old && !tasks.some(hasStarted)) return { ...UNBOUND, volumeNodeId: old.nodeId };`,
       ],
+      [
+        "orchestrator/plan/slot-data.ts",
+        "import { hasLocalVolume }",
+        'import { volumeSources } from "../../../model/volume-mounts.ts";\nimport { hasLocalVolume }',
+      ],
       ["scheduler/filters/index.ts", "  outdatedCopyFilter,\n  locked", "  locked"],
     ),
   },

@@ -4,7 +4,6 @@ import { onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { SwarmError } from "../../../lib/errors.ts";
-import { silentLog } from "../../../lib/log.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
 import type { Backup } from "../../../manager/backup/backup-file.ts";
 import { restoreTables } from "../../../manager/backup/restored-state.ts";
@@ -25,6 +24,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { RpcService } from "../../../proto/method.ts";
 import type { CommittedEntry, Proposed, RaftStatus } from "../../../raft/index.ts";
+import { failureLog } from "../../sim/failure-log.ts";
 import { Lane, SimClock, type Process } from "../../sim/raft/lane.ts";
 import type { Scheduler } from "../../sim/scheduler.ts";
 import type { Server } from "../../sim/swarm/wire.ts";
@@ -101,7 +101,11 @@ export class SimManager implements Process, Server {
       removeMember: () => Promise.resolve(),
     };
     store.attach(raft);
-    const modules = { clock, random, log: silentLog, store, raft };
+    // The leader restarts a loop that fails. That would hide a planted bug whose code uses a name that is gone.
+    const log = failureLog((error) => {
+      if (error instanceof ReferenceError) this.fail(error);
+    });
+    const modules = { clock, random, log, store, raft };
     this.control = openControl({
       ...modules,
       evict: (nodeIds, call) => this.leader.serving?.dispatcher.evict(nodeIds, call),
