@@ -66,7 +66,7 @@ function listsFor({ shape }: Setup, onlyGoingBack: boolean): fc.Arbitrary<Step[]
 }
 
 /** Runs one history. @throws Violation with its log */
-export async function play(setup: Setup, list: readonly Step[], tally: Tally): Promise<void> {
+export async function play(setup: Setup, list: readonly Step[], tally: Tally): Promise<History> {
   const history = new History(setup, tally);
   try {
     await history.run(list);
@@ -76,6 +76,7 @@ export async function play(setup: Setup, list: readonly Step[], tally: Tally): P
     throw error;
   }
   tally.add("history");
+  return history;
 }
 
 export interface Exploration {
@@ -102,7 +103,9 @@ export async function explore(
   const cases = fc
     .noShrink(setups)
     .chain((setup) => fc.tuple(fc.constant(setup), listsFor(setup, onlyGoingBack)));
-  const property = fc.asyncProperty(cases, ([setup, list]) => play(setup, list, tally));
+  const property = fc.asyncProperty(cases, async ([setup, list]) => {
+    await play(setup, list, tally);
+  });
   const result = await fc.check(property, {
     seed,
     numRuns: histories,

@@ -94,6 +94,8 @@ export class History {
   isElecting = false;
   /** How many steps make the commands of backups hang. */
   hangs = 0;
+  /** Whether the last interruption has come after a restore's point of no return. */
+  hadToFinishRestore = false;
   readonly #setup: Setup;
   readonly #tally: Tally;
   readonly #machines = new Machines(() => this.cluster.nodes);
@@ -224,6 +226,10 @@ export class History {
     const isDone = await work();
     this.#onMoment = undefined;
     await fault;
+    const { service, dataOperation } = this.cluster.view;
+    this.hadToFinishRestore =
+      [...service.all()].some(({ holds }) => holds.some(({ isPinned }) => isPinned)) ||
+      [...dataOperation.all()].some(({ restore }) => restore?.isDone);
     return isDone;
   }
 

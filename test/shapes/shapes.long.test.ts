@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { Tally } from "../histories/history.ts";
 import { SEED } from "../seed.ts";
 import { BACKUP_FAULTS, BACKUP_OPERATIONS } from "./backups.ts";
-import { explore, namesIn, play } from "./explore.ts";
+import { explore, namesIn } from "./explore.ts";
+import { interruptAt } from "./moments.ts";
 import { FAULTS, OPERATIONS } from "./operations.ts";
 import { hasBackups, SHAPES } from "./shapes.ts";
 
@@ -44,17 +45,7 @@ describe("shapes and operations, with faults", function () {
     for (const name of INTERRUPTIONS)
       it(`keep their promises if ${name} at any moment of a ${operation}`, async () => {
         let moment = Math.abs(SEED) % MOMENT_STRIDE;
-        for (; ; moment += MOMENT_STRIDE) {
-          const tally = new Tally();
-          // The fault outlasts the grace period of a node, and the pause the delay before a second attempt.
-          const step = { name: operation, pick: 0, lastsMs: 40_000, pauseMs: 60_000 };
-          const setup = { shape: "services with backups", policy: "start-empty", seed: 1 } as const;
-          await play(setup, [{ ...step, interruption: { name, moment } }], tally);
-          if (tally.rarerThan([["interruption", 1]]).length > 0) break;
-          // A full disk may fail a command, but a new leader has to finish it.
-          if (name in FAULTS)
-            assert.doesNotMatch(String(tally), /operation (?:failed|waiting)/, `moment ${moment}`);
-        }
+        while (await interruptAt(operation, { name, moment })) moment += MOMENT_STRIDE;
         assert.ok(moment > MOMENTS_MIN, `it has only ${moment} moments`);
       });
 

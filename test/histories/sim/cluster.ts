@@ -4,6 +4,7 @@ import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import type { BootstrapObject } from "../../../manager/control/bootstrap.ts";
+import type { StoreView } from "../../../manager/store/tables.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeAvailability, VolumePolicy, type Node } from "../../../proto/generated.ts";
 import { Network } from "../../sim/raft/network.ts";
@@ -84,6 +85,11 @@ export class SimCluster {
   /** The time on the machines' clocks. */
   get nowMs(): number {
     return this.#shared.epochMs + this.#scheduler.now / 1000;
+  }
+
+  /** What the manager has stored. */
+  get view(): StoreView {
+    return this.#manager.store.view;
   }
 
   /** Lets time pass until `use` has ended. */
