@@ -64,9 +64,10 @@ describe("two managers with different states", function () {
   it("are both named, and the one that is outvoted later gives up the lead", async () => {
     const [m1, m2, m3] = [cluster.node("m1"), cluster.node("m2"), cluster.node("m3")];
     await diverge(cluster, 1);
+    // m1 compares its state a second after its start. If m2 still answered then, m1 would be outvoted for good.
+    await kill(m2);
     m1.start();
     await until("m1 follows", async () => (await configs(m1)).includes("acked") || undefined);
-    await kill(m2);
     await doctorSays(m3, /m1 differs from that of another/);
     await doctorSays(m3, /m3 differs from that of another/);
     // Only m1 has this change when m2 is back, so m1 is elected.
