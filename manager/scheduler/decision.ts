@@ -93,6 +93,8 @@ export function writeDecisions(
     if (!("err" in decision)) {
       // The node may have been removed in the meantime.
       if (!tx.view.node.get(decision.nodeId)) continue;
+      // A trial that was told to start in the meantime needs room.
+      if (decision.lacksRoom && current.desiredState !== TaskState.READY) continue;
       tx.update("task", assigned(current, decision, nowMs));
       placed.add(decision);
     } else if (current.status && isNews(current, decision)) {

@@ -29,6 +29,8 @@ export interface PlaceOptions {
   /** On the monotonic clock. */
   readonly nowMs: number;
   readonly random: Random;
+  /** Whether all managers can store `Task.lacksRoom`. @default true */
+  readonly canStoreLackOfRoom?: boolean;
 }
 
 /** Adds `task`, which has no node yet, to `info` and returns the placement. */

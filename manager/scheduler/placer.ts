@@ -174,7 +174,7 @@ export class Placer {
       }
       const placement = pass.place(task);
       if (!placement) {
-        yield* this.#block(group, pass, options.nowMs);
+        yield* this.#block(group, pass, options);
         return;
       }
       group.tasks.delete(task.id);
@@ -185,7 +185,8 @@ export class Placer {
   }
 
   /** Sets the wait reason on the group's tasks: on new tasks at once, on the others periodically. */
-  *#block(group: Group, pass: GroupPass, nowMs: number): Iterable<Decision | null> {
+  *#block(group: Group, pass: GroupPass, options: PlaceOptions): Iterable<Decision | null> {
+    const { nowMs } = options;
     const explanation = pass.explain();
     this.#pending.block(group, pass.pipeline, explanation, this.nodes.generation);
     const isDue = nowMs - group.explainedAtMs >= EXPLAIN_PERIOD_MS;
@@ -204,14 +205,16 @@ export class Placer {
         continue;
       }
       let blockedByPredecessor = needsRoomOfPredecessor(task, pipeline, this.nodes);
-      if (claimsLeft > 0 && !blockedByPredecessor && !isHeld(task)) {
+      const isTrial = isPlacedAsTrial(task, options);
+      // A trial need not wait for its dependencies, because it takes no room.
+      if (claimsLeft > 0 && !blockedByPredecessor && (isTrial || !isHeld(task))) {
         const claim = yield* this.#preemptor.claim(task, pass);
         claimsLeft = claim ? claimsLeft - 1 : 0;
         if (claim) {
           group.holdsRoom = true;
           const { victims, info } = claim;
           // A trial displaces nothing. The orchestrator replaces it with a task that does, if the node can prepare it.
-          if (task.origin?.isTrial && victims.length > 0) {
+          if (isTrial && victims.length > 0) {
             group.tasks.delete(task.id);
             yield this.#decided({ ...assign(task, info), lacksRoom: true });
             continue;
@@ -237,9 +240,15 @@ export class Placer {
   }
 }
 
-/** Whether the task waits for a dependency. A trial may, because it takes no room. */
+/** A trial that was created before an older manager joined preempts like any other task. */
+function isPlacedAsTrial(task: Task, { canStoreLackOfRoom = true }: PlaceOptions): boolean {
+  const isOnlyPrepared = task.desiredState === TaskState.READY;
+  return canStoreLackOfRoom && isOnlyPrepared && task.origin?.isTrial === true;
+}
+
+/** Whether the task waits for a dependency. */
 function isHeld({ desiredState, origin }: Task): boolean {
-  return desiredState === TaskState.READY && origin?.held === true && !origin.isTrial;
+  return desiredState === TaskState.READY && origin?.held === true;
 }
 
 function isWritten({ nodeId }: Placement, task: Task): boolean {

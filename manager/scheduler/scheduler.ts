@@ -3,6 +3,7 @@ import { isOutdated } from "../../model/volume-copies.ts";
 import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
+import { LACKS_ROOM_FIELD } from "../store/unstorable.ts";
 import { awaitedOn, factsOf } from "./cluster-facts.ts";
 import { DecisionBatch, writeDecisions, type Decision } from "./decision.ts";
 import type { PlacementQueue } from "./external/placement-queue.ts";
@@ -116,7 +117,12 @@ class Scheduler implements Controller {
 
   #options(): PlaceOptions {
     const { store, clock, random } = this.#modules;
-    return { defaultStrategy: defaultStrategyOf(store.view), nowMs: clock.monotonic(), random };
+    return {
+      defaultStrategy: defaultStrategyOf(store.view),
+      nowMs: clock.monotonic(),
+      random,
+      canStoreLackOfRoom: !store.heldBack.has(LACKS_ROOM_FIELD),
+    };
   }
 
   #tasksOf(nodeId: string): Iterable<Task> {

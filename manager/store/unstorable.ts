@@ -25,6 +25,9 @@ export type Unstorable = ReadonlyMap<FieldKey, readonly string[]>;
 /** `Task.stops_first`. While it is held back, no successor is prepared beside a task that has to stop first. */
 export const STOPS_FIRST_FIELD: FieldKey = "Task.650";
 
+/** `Task.lacks_room`. While it is held back, no trial is assigned to a full node, where it would then start. */
+export const LACKS_ROOM_FIELD: FieldKey = "Task.651";
+
 /**
  * Fields that managers write into users' objects: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,
  * `Task.traceparent`, `Service.load_scale`, `Service.volume_access`, `Node.is_drain_forced`. They are left out, never refused.

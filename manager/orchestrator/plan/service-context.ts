@@ -46,7 +46,7 @@ export interface ServiceContext extends TaskSource, VolumeContext, StoredRuleCon
   readonly isDirty: IsDirty;
   /** See {@link engineHolds}. */
   readonly engineHolds: () => ReadonlyMap<string, number>;
-  /** Whether all managers know `Task.stops_first`. */
+  /** Whether all managers know `Task.stops_first` and `Task.lacks_room`. */
   readonly canPrepareFirst: boolean;
   /** The dependencies that `held` is about. */
   readonly unmet: readonly Unmet[];

@@ -46,8 +46,9 @@ function planStart(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): v
 
 function start(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
   const origin = task.origin?.waitsFor ? { ...task.origin, waitsFor: "" } : task.origin;
+  const isTrial = origin?.isTrial && ctx.canPrepareFirst;
   // The scheduler may assign a stand-in to the original's node just as that node returns, and a trial to a full node.
-  const awaitsNode = (isStandIn(task) || origin?.isTrial) && task.nodeId === "";
+  const awaitsNode = (isStandIn(task) || isTrial) && task.nodeId === "";
   if (awaitsNode || (task.lacksRoom && stateOf(task) !== TaskState.READY)) {
     if (origin !== task.origin) draft.replace(slot, task, { ...task, origin });
     return draft.awaitRunning();

@@ -9,10 +9,27 @@ import {
 } from "../../../proto/generated.ts";
 import { STORABLE } from "../../../proto/storable.ts";
 import { aNode } from "../../fakes/objects.ts";
+import { sizedNode, sizedService } from "../scheduler/cases.ts";
 import { NFS, RuleCluster, taskWith } from "./cluster.ts";
 
 /** What the stop rule has added to the stored messages. */
 const SINCE_STOP_RULE = /\.65\d$/;
+
+async function addOlderManager(cluster: RuleCluster): Promise<void> {
+  const { store, raft } = cluster.harness;
+  const storable = STORABLE.split(" ")
+    .filter((key) => !SINCE_STOP_RULE.test(key))
+    .join(" ");
+  const older = aNode("older", {
+    role: NodeRole.MANAGER,
+    spec: make("NodeSpec", { availability: NodeAvailability.DRAIN }),
+    description: make("NodeDescription", { storable }),
+  });
+  raft.members = [
+    { id: 2, nodeId: "older", addr: "", controlAddr: "", learner: false, reachable: true },
+  ];
+  await store.update((tx) => tx.create("node", older));
+}
 
 describe("the stop rule, while a manager is older than it", () => {
   let cluster: RuleCluster;
@@ -21,21 +38,9 @@ describe("the stop rule, while a manager is older than it", () => {
 
   beforeEach(async () => {
     cluster = await RuleCluster.open(3);
-    const { store, raft } = cluster.harness;
-    const storable = STORABLE.split(" ")
-      .filter((key) => !SINCE_STOP_RULE.test(key))
-      .join(" ");
-    const older = aNode("older", {
-      role: NodeRole.MANAGER,
-      spec: make("NodeSpec", { availability: NodeAvailability.DRAIN }),
-      description: make("NodeDescription", { storable }),
-    });
-    raft.members = [
-      { id: 2, nodeId: "older", addr: "", controlAddr: "", learner: false, reachable: true },
-    ];
-    await store.update((tx) => tx.create("node", older));
+    await addOlderManager(cluster);
     wantedMax = 0;
-    store.onCommit(() => {
+    cluster.harness.store.onCommit(() => {
       const slots = cluster.harness
         .tasks("db")
         .filter(isWanted)
@@ -91,5 +96,37 @@ describe("the stop rule, while a manager is older than it", () => {
       cluster.nodes("db").map((node) => node === "node1"),
       [false, false, false],
     );
+  });
+});
+
+describe("a trial that was created before an older manager joined", () => {
+  let cluster: RuleCluster;
+  const task = sizedService("any", { cpus: 2 }).spec!.task;
+  const running = () => ["web", "batch"].map((id) => cluster.running(id).length);
+
+  /** The only node is full, and `web` finds its victim only after the manager has joined. */
+  async function waitForVictim(web: Fields<ServiceSpec>): Promise<void> {
+    cluster = await RuleCluster.open(0);
+    await cluster.harness.store.update((tx) => tx.create("node", sizedNode("n1", 2, 8)));
+    await cluster.add("batch", 1, { task });
+    await cluster.add("web", 1, { task, priority: 5, ...web });
+    assert.equal(cluster.waiting("web")?.origin?.isTrial, true);
+    await addOlderManager(cluster);
+    await cluster.harness.respec("batch", (spec) => ({ ...spec, preemptible: true }));
+    await cluster.pass(10);
+  }
+  afterEach(() => cluster.harness.stop());
+
+  it("preempts, instead of starting on the full node", async () => {
+    await waitForVictim({});
+    assert.deepEqual(running(), [1, 0]);
+  });
+
+  it("preempts only when its dependency runs", async () => {
+    await waitForVictim({ dependsOn: [{ serviceName: "db", condition: 0 }] });
+    assert.deepEqual([running(), cluster.waiting("web")?.nodeId], [[0, 1], ""]);
+    await cluster.add("db", 1);
+    await cluster.pass(10);
+    assert.deepEqual(running(), [1, 0]);
   });
 });

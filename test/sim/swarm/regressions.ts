@@ -104,4 +104,9 @@ export const SWARM_REGRESSIONS: readonly SwarmRegression[] = [
     about:
       "a node stayed disconnected, because its announced shutdown was committed after its return",
   },
+  {
+    seed: "refused-8",
+    about: "a trial took room on a full node, because a manager could not store that it takes none",
+    plan: { refusedOneIn: 8 },
+  },
 ];
