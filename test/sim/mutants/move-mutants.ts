@@ -10,7 +10,7 @@ const MOVE: readonly Mutant[] = [
     [
       "scheduler/rebalance/rebalancer.ts",
       "=> this.#warmUpLeft(node, warmUpMs) <= 0,",
-      "=> warmAt(node, 0) <= now,",
+      "=> this.#warmUpLeft(node, 0) <= 0,",
     ],
   ),
   managerMutant(
