@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { call } from "../../../tools/demo/api.ts";
+import { CREATE_PATHS_LABEL } from "../../../contract/api/labels.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import { PocketCluster } from "../../api/pocket-cluster.ts";
 import { missingForMachines } from "../../lab/image.ts";
@@ -46,7 +47,7 @@ describe("a stack from a Compose file", function () {
   async function specs(): Promise<unknown> {
     const services = await call<readonly Service[]>(socket, "GET", "/services");
     const plain = services.map(({ Spec: { Name = "", Labels, ...spec } }) => {
-      const { "skep.depends-on": _, ...labels } = Labels ?? {};
+      const { "skep.depends-on": _, [CREATE_PATHS_LABEL]: __, ...labels } = Labels ?? {};
       // Recreated objects have new ids.
       const text = JSON.stringify({ ...spec, Labels: labels }).replaceAll(
         /"(SecretID|ConfigID|Target)":"[a-z0-9]{25}"/g,

@@ -12,8 +12,9 @@ const IDLE_MS = 130_000;
 
 describe(`${VOLUMES} volumes of a real engine`, function () {
   this.timeout(900_000);
-  const engine = useEngine();
+  // The nodes must stop first: they write an ID into each volume, also while the engine's directory is being removed.
   const cluster = useCluster(0, 0);
+  const engine = useEngine();
 
   it("get records, and cause no Raft write while nothing changes", async () => {
     for (let done = 0; done < VOLUMES; done += CREATED_AT_ONCE)
