@@ -34,6 +34,8 @@ export class RollBack {
 
   begin(fault: Fault, target: SimMember): void {
     if (this.isBusy || !this.#group.canLoseOne()) return;
+    // The steps count majorities among all members, so a learner has to be promoted first.
+    if (this.#group.leader!.status()!.config.learners.length > 0) return;
     this.isBusy = true;
     const steps = this.#steps(target, MEANWHILE[fault.draws[2]! % MEANWHILE.length]!);
     const next = (): void => {
