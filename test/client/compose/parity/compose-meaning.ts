@@ -101,7 +101,7 @@ function devicesOf({ devices = [], gpus = [], deploy }: Json): Json {
   };
 }
 
-function deployOf(service: Json, isAwaited: boolean): Json {
+function deployOf(service: Json, isAwaited: boolean, platforms: readonly string[]): Json {
   const { resources = {}, restart_policy, placement = {}, ...deploy } = service.deploy ?? {};
   const { limits = {}, reservations = {} } = resources;
   const [word, attempts] = (service.restart ?? "").split(":");
@@ -116,7 +116,6 @@ function deployOf(service: Json, isAwaited: boolean): Json {
     !deploy.update_config &&
     !deploy.rollback_config;
   const mode = isJob ? "replicated-job" : (deploy.mode ?? "replicated");
-  const [os, arch] = service.platform?.split("/") ?? [];
   const quota = (limit(service.cpu_quota) ?? 0) / (service.cpu_period ?? 100_000);
   return {
     ...deploy,
@@ -130,9 +129,10 @@ function deployOf(service: Json, isAwaited: boolean): Json {
       preferences: asSet(placement.preferences?.map(({ spread }: Json) => spread)),
       constraints: asSet([
         ...(placement.constraints ?? []),
-        ...(os
-          ? [`node.platform.os==${os}`, `node.platform.arch==${ARCHITECTURES[arch] ?? arch}`]
-          : []),
+        ...platforms.flatMap((platform) => {
+          const [os, arch = ""] = platform.split("/");
+          return [`node.platform.os==${os}`, `node.platform.arch==${ARCHITECTURES[arch] ?? arch}`];
+        }),
       ]),
     },
     resources: {
@@ -201,7 +201,7 @@ class Translation {
         config: credentials?.config && `${this.#project.name}_${credentials.config}`,
       },
       depends_on: this.#dependencies(key),
-      deploy: deployOf(service, isAwaited),
+      deploy: deployOf(service, isAwaited, this.#platforms(key)),
       device_cgroup_rules: asSet(service.device_cgroup_rules),
       dns: distinct(service.dns),
       dns_opt: distinct(service.dns_opt),
@@ -237,6 +237,14 @@ class Translation {
   #ownerOf(key: string): string {
     const [, joined] = /^service:(.*)/.exec(this.#project.services[key]?.network_mode ?? "") ?? [];
     return joined ? this.#ownerOf(joined) : key;
+  }
+
+  /** A task needs a node that suits its sidecars too. */
+  #platforms(key: string): readonly string[] {
+    const own = Object.entries<Json>(this.#project.services).filter(
+      ([one]) => this.#ownerOf(one) === key,
+    );
+    return [...new Set(own.flatMap(([, { platform }]) => platform || []))];
   }
 
   /** A sidecar's dependencies are its owner's. */
