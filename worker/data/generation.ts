@@ -43,6 +43,16 @@ export function nextGeneration(notes: NodeVolume["generations"], version: number
 
 /** Notes the start of a replica, or {@link FILLED}, beside the data directory `path`. */
 export async function writeNote(path: string, key: string, version: number): Promise<void> {
+  const publish = await prepareNote(path, key, version);
+  await publish();
+}
+
+/** Takes the disk space for a note. The note counts only once the returned function has given it its name. */
+export async function prepareNote(
+  path: string,
+  key: string,
+  version: number,
+): Promise<() => Promise<void>> {
   const linkOf = (replica: string): string => join(dirname(path), `${PREFIX}${replica}`);
   const notes = await generationsOf(path);
   const newestFirst = Object.entries(notes).sort(([, a], [, b]) => b - a);
@@ -50,8 +60,10 @@ export async function writeNote(path: string, key: string, version: number): Pro
   const next = join(dirname(path), `skep-next.${key}`);
   await rm(next, { force: true });
   await symlink(String(nextGeneration(notes, version)), next);
-  await rename(next, linkOf(key));
-  await syncPath(dirname(path));
+  return async () => {
+    await rename(next, linkOf(key));
+    await syncPath(dirname(path));
+  };
 }
 
 /** Throws if the volume is older than the task expects. That is no failure of the task, and it is replaced. */

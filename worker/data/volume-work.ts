@@ -15,8 +15,7 @@ import {
 } from "../../proto/generated.ts";
 import type { VolumeStore } from "../runtime/node-data.ts";
 import { freezesOf } from "./freeze-work.ts";
-import { isErrnoException } from "../../lib/errno.ts";
-import { FILLED, writeNote } from "./generation.ts";
+import { FILLED, prepareNote } from "./generation.ts";
 import { DU_INCOMPLETE, measure } from "./volume-list.ts";
 import { hasEntries, settleSwap, swapData } from "../runtime/volume-swap.ts";
 import { copyLocally, receive, send } from "./rsync.ts";
@@ -202,16 +201,15 @@ export class VolumeStep {
     const name = this.#name;
     await store.create(name, this.#work.labels, signal);
     const volume = { name, path: await this.#pathOf(name) };
+    // A full disk must refuse the note while the old data is in place. With its old generation, the new data could not be
+    // told from a snapshot of the old, and another copy could pass for newer.
+    const publishNote = await prepareNote(volume.path, FILLED, this.#work.generation);
     // The swap is the commit: once `undoInterruptedSwap` has run after a crash, the volume has all of the old data or all of the new.
     // The old data is deleted only afterwards, and only on request.
     const replaced = await swapData(volume, incoming, this.#clock.now(), { store, signal });
-    // If the note came first, the old data could pass for the latest copy. A crash in between leaves the new data with the
+    // If the note counted first, the old data could pass for the latest copy. A crash in between leaves the new data with the
     // old generation. No record expects a higher one before this step has answered, and the source still exists.
-    const { generation } = this.#work;
-    await writeNote(volume.path, FILLED, generation).catch((error: unknown) => {
-      // Only a move asks for a generation. A restore has happened, also if the disk has no room for the note.
-      if (generation > 0 || !isErrnoException(error, "ENOSPC", "EDQUOT")) throw error;
-    });
+    await publishNote();
     const isKept = replaced !== "" && !this.#work.dropReplaced;
     if (replaced !== "" && !isKept) await store.remove(replaced, signal);
     const kept = make("NodeVolume", { volume: { runtime: store.runtime, name: replaced } });

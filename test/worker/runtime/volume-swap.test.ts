@@ -131,6 +131,19 @@ describe("the replacement of a volume's data", () => {
     assert.deepEqual(await generationsOf(pathOf("db")), { [FILLED]: 7 });
   });
 
+  it("keeps the old data if the disk refuses the note of the new generation", async () => {
+    // A directory in the note's way stands in for a full disk.
+    const obstacle = join(dir, "db", `skep-next.${FILLED}`);
+    fs.mkdirSync(obstacle);
+    const commit = { step: Step.COMMIT, overwrite: true, generation: 7 };
+    await assert.rejects(step(commit), /skep-next/);
+    assert.equal(await seenByTask(), OLD);
+    fs.rmdirSync(obstacle);
+    await step(commit);
+    assert.equal(await seenByTask(), NEW);
+    assert.deepEqual(await generationsOf(pathOf("db")), { [FILLED]: 7 });
+  });
+
   /** What all volumes contain in the end, for each change that can fail. */
   const OUTCOMES = [[OLD], [OLD], [OLD], [OLD], [NEW, OLD], [NEW, OLD]];
 
