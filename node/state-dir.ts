@@ -181,38 +181,58 @@ export class StateDir {
     if (this.#writeFailure === "") await fs.rm(this.join(LOCK_FILE), { force: true });
   }
 
+  /**
+   * Replaces the lock file, unless its holder still runs. No system call removes a file only if it is unchanged, so of two
+   * processes that have found it stale, one could remove the other's new file.
+   *
+   * Invariant: a process removes a file that is not its own only while it holds that file's guard, and only if it has
+   * found under that guard that the file's holder has ended.
+   */
   async #lock(): Promise<void> {
     const file = this.join(LOCK_FILE);
     const mine = `${process.pid} ${(await startTime(process.pid)) ?? ""}`;
     const holder = (): Promise<string> => fs.readFile(file, "utf8").catch(onErrno("", "ENOENT"));
     // A full or read-only disk may refuse the guard. A running swarmd must be noticed all the same.
     await this.#mustHaveEnded(await holder());
-    await this.#withGuard(file, mine, async () => {
+    const guard = await this.#takeGuardOf(file, mine);
+    try {
       await this.#mustHaveEnded(await holder());
       await fs.rm(file, { force: true });
       await fs.writeFile(file, `${mine}\n`, { flag: "wx", mode: 0o600 });
-    });
+    } finally {
+      await fs.unlink(guard);
+    }
   }
 
   /**
-   * Runs `work` as the only process that may replace `file`. Otherwise, of two that have found it stale, one could remove
-   * the other's new file. The guard is a symlink, because that appears together with its holder's name, and needs no block.
+   * Creates the guard of `file`, and returns its path for the caller to unlink. It never waits: a holder that runs is about
+   * to lock the directory. A guard is a symlink, because that appears together with its holder's name, and needs no block.
    */
-  async #withGuard(file: string, mine: string, work: () => Promise<void>): Promise<void> {
+  async #takeGuardOf(file: string, mine: string): Promise<string> {
     const guard = file + GUARD_SUFFIX;
+    for (;;) {
+      const isTaken = await fs.symlink(mine, guard).then(() => true, onErrno(false, "EEXIST"));
+      if (isTaken) return guard;
+      await this.#removeStaleGuard(guard, mine);
+    }
+  }
+
+  /**
+   * Removes a guard whose holder was killed. The invariant of the lock applies to it too, so this takes the guard's own
+   * guard, `swarmd.pid.guard.guard`. Each further level needs one more process that is at this step, or was killed there.
+   */
+  async #removeStaleGuard(guard: string, mine: string): Promise<void> {
     const holder = (): Promise<string> => fs.readlink(guard).catch(onErrno("", "ENOENT"));
-    while (!(await fs.symlink(mine, guard).then(() => true, onErrno(false, "EEXIST"))))
-      // The guard of a process that was killed is a stale file too.
-      await this.#withGuard(guard, mine, async () => {
-        const found = await holder();
-        await this.#mustHaveEnded(found);
-        // It may have released the guard before it ended, and another may have that now.
-        if (found !== "" && found === (await holder())) await fs.unlink(guard);
-      });
+    const outer = await this.#takeGuardOf(guard, mine);
     try {
-      await work();
+      const found = await holder();
+      if (found === "") return;
+      await this.#mustHaveEnded(found);
+      // The holder may have released the guard before it ended, and another process may have taken it since.
+      // If it still names the ended one, it cannot change any more: only the holder of `outer` may remove it.
+      if ((await holder()) === found) await fs.unlink(guard);
     } finally {
-      await fs.unlink(guard);
+      await fs.unlink(outer);
     }
   }
 
