@@ -27,10 +27,11 @@ export async function isBlocked(
 ): Promise<boolean> {
   const at = shellWord(hostPortText(address));
   const listens = `ss -Hltn src ${at} 2>/dev/null | grep -q .`;
+  // A listener that is not seen in time proves nothing, and must not keep the port from `swarmd`.
   const pid = await to.run(`
     timeout ${LISTEN_SECONDS_MAX} systemd-socket-activate --accept --listen ${at} true </dev/null >/dev/null 2>&1 &
     for _ in $(seq 20); do if ${listens} || ! kill -0 $! 2>/dev/null; then break; fi; sleep 0.1; done
-    if ${listens}; then printf $!; fi`);
+    if ${listens}; then printf $!; else kill $! 2>/dev/null || true; fi`);
   const failure = await connectFailure(from, address);
   // Only a listener that is still there has been there for the whole attempt.
   const ended = await to.run(

@@ -48,9 +48,11 @@ describe("the check of a port between two hosts", () => {
     scripts: Readonly<Record<string, string>> = {},
   ): Pick<Host, "run"> {
     const dir = fs.mkdtempSync(path.join(root, "host-"));
-    for (const name of [...TOOLS, ...programs]) fs.symlinkSync(pathOf(name), path.join(dir, name));
+    // A script must not be written through a link to the real program.
+    for (const name of [...TOOLS, ...programs].filter((one) => !(one in scripts)))
+      fs.symlinkSync(pathOf(name), path.join(dir, name));
     for (const [name, script] of Object.entries(scripts))
-      fs.writeFileSync(path.join(dir, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+      fs.writeFileSync(path.join(dir, name), `#!/bin/sh\n${script}\n`, { mode: 0o755, flag: "wx" });
     const env = { PATH: dir, HOME: dir, LC_ALL: "C" };
     return {
       run: async (script) =>
@@ -92,6 +94,29 @@ describe("the check of a port between two hosts", () => {
       isBlocked(hostWith(["bash"]), to(), address),
     ]);
     assert.deepEqual(verdicts, [true, false]);
+  });
+
+  it("does not blame a firewall if the listener has come up only after the attempt", async () => {
+    const attempted = path.join(root, "attempted");
+    const from = hostWith([], { bash: `: >'${attempted}'; ${REJECTS}` });
+    const to = hostWith([], {
+      [LISTENER]: "exec sleep 20",
+      ss: `[ -e '${attempted}' ] && echo LISTEN`,
+      seq: "echo 1",
+    });
+    assert.equal(await isBlocked(from, to, address), false);
+  });
+
+  it("ends a listener that it cannot see", async () => {
+    const started = path.join(root, "started");
+    const ended = path.join(root, "ended");
+    const to = hostWith([], {
+      // In place of the listener and its time limit, which would end it too.
+      timeout: `trap ": >'${ended}'; exit" TERM; : >'${started}'; for _ in $(seq 600); do sleep 0.1; done`,
+      ss: `until [ -e '${started}' ]; do sleep 0.01; done`,
+    });
+    assert.equal(await isBlocked(hostWith([], { bash: REJECTS }), to, address), false);
+    await eventually("the listener has ended", () => fs.existsSync(ended), 10_000);
   });
 
   it("finds nothing if the host has no program to connect with", async () => {
