@@ -300,6 +300,14 @@ describe("progress of a service", () => {
       assertWaits({ ...first, activeNodes, tasks: [...first.tasks, prepared] });
     });
 
+    it("waits for the restart of a task that has crashed on the other", () => {
+      const crashed = { ...onSecond("failed"), ID: "crashed", DesiredState: "shutdown" } as Task;
+      const CreatedAt = "2100-01-01T00:00:00Z";
+      const restart = { ...onSecond("ready"), DesiredState: "ready", CreatedAt } as Task;
+      const { UpdateStatus: _, ...service } = first.service;
+      assertWaits({ service, activeNodes, tasks: [...first.tasks, crashed, restart] });
+    });
+
     it("waits for the update to reach the other", () => {
       assert.ok(needsOtherSpecs(first.service, first.tasks));
       assertWaits({ ...first, activeNodes, ...ofAllSpecs([...first.tasks, onSecond("running")]) });

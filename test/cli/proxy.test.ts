@@ -42,19 +42,19 @@ describe("a repeated swarm proxy enable", () => {
     const Spec = {
       Name: "skep-proxy",
       TaskTemplate: { ContainerSpec: { Image } },
-      Mode: { Replicated: { Replicas: 1 } },
+      Mode: { Replicated: { Replicas: new Set(tasks.map((one) => one["Slot"])).size } },
       UpdateConfig: { Monitor: 1 },
     };
     api.objects.services = [service("p1", "skep-proxy", 1, { Spec })];
     api.objects.tasks = [...tasks];
   }
 
-  const crashes = ["07", "08"].map((hour) =>
-    task(`t${hour}`, PLACE, "failed", {
+  const crashAt = (hour: string, place = PLACE): Json =>
+    task(`t${hour}`, place, "failed", {
       CreatedAt: `2026-11-20T${hour}:00:00Z`,
       DesiredState: "shutdown",
-    }),
-  );
+    });
+  const crashes = [crashAt("07"), crashAt("08")];
 
   beforeEach(async () => {
     api = await FakeDockerApi.open();
@@ -83,6 +83,16 @@ describe("a repeated swarm proxy enable", () => {
     const { status, err } = await enable();
     assert.equal(status, 1);
     assert.match(err, /failed 2 times: .*\n.*--image IMAGE\n.*swarm service restart skep-proxy\n$/);
+  });
+
+  it("finds a crash loop beside a proxy that has recovered from more crashes", async () => {
+    const other = { ...PLACE, slot: 2, node: "bb" };
+    const earlier = ["04", "05", "06"].map((hour) => crashAt(hour, other));
+    const restart = task("t1", PLACE, "ready", { DesiredState: "ready" });
+    proxyHas(OLD, ...earlier, task("t2", other, "running"), ...crashes, restart);
+    const { status, err } = await enable();
+    assert.equal(status, 1);
+    assert.match(err, /skep-proxy\.1 failed 2 times/);
   });
 
   it("succeeds if the proxy has recovered from its crashes", async () => {

@@ -8,7 +8,10 @@ import { service, task } from "../cli/objects.ts";
 /** A service at each second. */
 type Life = (second: number) => { tasks: readonly Task[]; update?: string; spec?: object };
 
-const NODES = new Map([["n".padEnd(25, "0"), "one"]]);
+const NODES = new Map([
+  ["n".padEnd(25, "0"), "one"],
+  ["other", "two"],
+]);
 /** The seconds at which the default restart policy starts a crashing task. */
 const ATTEMPTS = [0, 6, 12, 18, 29, 50, 91, 172, 333, 634, 935];
 
@@ -77,6 +80,15 @@ describe("the verdicts of a deployment", () => {
       watch({ a: crashing(), b: after("completed", crashing()) }),
       "failed,failed at 173",
     );
+  });
+
+  it("end the crash loop of a global service on one node, although it runs on another", () => {
+    const steady = aTask("running", { ID: "steady", NodeID: "other" });
+    const agent: Life = (second) => ({
+      tasks: [steady, ...crashing()(second).tasks].map((one) => ({ ...one, Slot: 0 })),
+      spec: { Mode: { Global: {} } },
+    });
+    assert.equal(watch({ agent }), "failed at 173");
   });
 
   it("let tasks crash until their database is up", () => {

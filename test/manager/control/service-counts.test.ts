@@ -62,6 +62,15 @@ describe("the count of running tasks", () => {
     assert.equal(countTasks(store.view, ["agent"])[0]?.desired, 2);
   });
 
+  it("wants one task of a global service on each node in the dashboard too", () => {
+    const web = lists.service("web");
+    const agent = { ...web, Spec: { ...web.Spec, Mode: { Global: {} } } };
+    const on = (NodeID: string, state: string) =>
+      lists.task(state, 0, { Slot: 0, NodeID, DesiredState: state });
+    const tasks = [on("restarting", "ready"), on("updating", "running"), on("updating", "ready")];
+    assert.deepEqual(countOf(agent, tasks, {}), { running: 1, goal: 2 });
+  });
+
   it("leaves out unknown nodes in the dashboard and in swarm top too", () => {
     const running = ["ready", "disconnected", "unknown", "down"].map((state) => {
       const tasks = withLostTasks([lists.task("running", 0)], [lists.node("n1", state)]);

@@ -389,6 +389,14 @@ describe("operations on volumes", () => {
       assert.deepEqual(rows(), ["row 3", "row 3"]);
     });
 
+    it("or stop nothing, while another command has an idle replica that shares a volume", async () => {
+      await world.addService("report", ["data"], ["node.id==nowhere"]);
+      await world.claim("w1", "data", ["db", "report"], false);
+      using _ = world.modules.leases.take(slotLease("report", 1), "report.1");
+      await assert.rejects(restore(), /another command is moving, backing up or restoring report/);
+      assert.deepEqual([rows(), log], [["row 3", "row 3"], []]);
+    });
+
     it("into volumes that were deleted, and start the replica that waits for them", async () => {
       const spec = make("ClusterSpec", { volumePolicy: VolumePolicy.WAIT });
       await world.store.update((tx) => tx.create("cluster", make("Cluster", { id: "c1", spec })));
