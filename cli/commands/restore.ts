@@ -1,6 +1,7 @@
 import { sleep } from "../../lib/clock.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import type { BackupSummary } from "../../contract/prove-backup.ts";
+import { hasReason, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { formatDuration, NS_PER_MS } from "../../lib/units.ts";
 import { send, type Api } from "../../client/api.ts";
 import { listVolumes } from "../../client/calls/inventory.ts";
@@ -33,7 +34,17 @@ export function addRestore(command: SwarmCommand, context: Context): void {
         "How long nodes may take to come back before their tasks are replaced (default 5m)",
       ),
     )
-    .action((file: string, flags: RestoreFlags) => runRestore(file, flags, command, context));
+    .action((file: string, flags: RestoreFlags) =>
+      runRestore(file, flags, command, context).catch(nameServiceRestore),
+    );
+}
+
+/** These are the errors of a user who gives a service's name, and expects its data back. */
+function nameServiceRestore(cause: unknown): never {
+  if (!isSwarmError(cause)) throw cause;
+  if (cause.code !== "not-found" && !hasReason(cause, "already-member")) throw cause;
+  const text = `${cause.message}\nThis command restores a whole swarm, without the data of volumes. To restore a service's data: swarm service restore SERVICE`;
+  throw new SwarmError(cause.code, text, { cause, details: cause.details });
 }
 
 async function runRestore(

@@ -67,6 +67,11 @@ describe("swarm backup", () => {
     assert.equal((await backup(["-qf", file])).err, "");
   });
 
+  it("says last that volumes are left out, and which command saves them", async () => {
+    for (const target of [file, "-"])
+      assert.match((await backup([target])).err, /no data of volumes.*service backup SERVICE\n$/);
+  });
+
   it("leaves no file when verification fails", async () => {
     const refuse = (): Promise<never> => Promise.reject(new SwarmError("invalid", "it is damaged"));
     const { status, err } = await backup([file], { proveBackup: refuse });

@@ -44,6 +44,15 @@ describe("swarm restore", () => {
     assert.deepEqual(rig.node.restores, []);
   });
 
+  it("names the restore of a service if the file is missing, or the swarm exists", async () => {
+    rig.node.activate();
+    for (const file of ["notes_db", "b"]) {
+      const { status, err } = await swarm("restore", "--advertise-addr", "10.0.0.7", file);
+      assert.equal(status, 1);
+      assert.match(err, /a service's data: swarm service restore SERVICE\n$/);
+    }
+  });
+
   it("does not read the backup and its passphrase from the same source", async () => {
     const { status, err } = await swarm("restore", "--passphrase-file", "-", "-");
     assert.equal(status, 1);

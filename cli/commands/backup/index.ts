@@ -20,6 +20,8 @@ interface BackupFlags extends PassphraseFlags {
 
 const IN_CLEAR =
   "The backup contains the swarm's secrets and the key of its CA: protect it from other users, or use --encrypt.\n";
+const NO_VOLUMES =
+  "This backup has only the swarm's state, and no data of volumes, such as a database. To back up a service's data: swarm service backup SERVICE\n";
 
 export function addBackup(command: SwarmCommand, context: Context): void {
   command
@@ -72,6 +74,7 @@ async function runBackup(
     context.out.write(`Backed up to ${file} (${formatBytes(size)}).\n${backupText(proof)}`);
   }
   if (passphrase === undefined) report(IN_CLEAR);
+  report(NO_VOLUMES);
 }
 
 async function readState(api: Api, { signal }: Context): Promise<AsyncIterable<Uint8Array>> {
