@@ -224,6 +224,13 @@ export async function backUpVolume(
   client: Client,
 ): Promise<void> {
   const found = await existingCopy(request, modules, client.signal);
+  const stopper = tasksOn(modules, found).find(
+    ({ serviceId }) => modules.store.view.service.get(serviceId)?.spec?.volumeBackup?.stop,
+  );
+  if (stopper && !request.stop) {
+    const message = `${replicaName(stopper)} keeps running, because skep.backup.stop applies only to the service's own backups. The backup of a database may be unusable. Use --stop`;
+    client.report({ step: "warning", message });
+  }
   await new Backup([found], request, modules, client).make(async (source) => {
     for await (const stdout of archiveOf(source, modules, client))
       await client.send({ kind: "stdout", stdout });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import { Backup } from "../../../../manager/node-storage/backups/back-up.ts";
+import { Backup, backUpVolume } from "../../../../manager/node-storage/backups/back-up.ts";
 import { existingCopy } from "../../../../manager/node-storage/backups/find-copy.ts";
 import { NodeCalls } from "../../../../manager/node-storage/node-calls.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
@@ -71,6 +71,19 @@ describe("the consistency of a set", () => {
     writeBetweenVolumes();
     await backUp();
     assert.match(warnings().join("\n"), /^volume data: files have changed .* may not start.*$/);
+  });
+
+  it("has a warning if a download does not stop a service that asks for a stop", async () => {
+    const request = make("UserVolumeWork", { volume: { runtime: "", name: "data" }, node: "w1" });
+    await backUpVolume(request, world.modules, world.client());
+    assert.deepEqual(warnings(), []);
+    await world.store.update((tx) => {
+      const db = tx.view.service.resolve("db");
+      const volumeBackup = make("VolumeBackup", { cron: "0 3 1 1 *", stop: true });
+      tx.update("service", { ...db, spec: make("ServiceSpec", { ...db.spec, volumeBackup }) });
+    });
+    await backUpVolume(request, world.modules, world.client());
+    assert.match(warnings().join("\n"), /^db\.1 keeps running, .* Use --stop$/);
   });
 
   it("is left to the command, if one has run", async () => {
