@@ -56,19 +56,22 @@ function move(user: NodeVolume["Users"][number], others: readonly string[]): Act
   };
 }
 
-function backUp(volume: VolumeRef, node: string, isUsed: boolean): Action {
+function backUp(volume: VolumeRef, node: string, isUsed: boolean, wantsStop: boolean): Action {
   const file = `${volume.name}.tar`;
   const stop = {
     name: "stop",
     label: "Stop its replicas meanwhile, so that no file changes",
     kind: "check",
+    value: wantsStop ? "on" : "",
   } as const;
+  const risk = "Unless its replicas are stopped, the backup of a database may be unusable.";
   return {
     label: "Back up",
     title: `Back up volume ${volume.name} on ${node}`,
     needs: "POST /skep/v1/volumes/:name/backup",
     fields: isUsed ? [stop] : [],
     affects: [
+      ...(isUsed ? [risk] : []),
       `Your browser saves ${file} when it is complete. For many gigabytes, use the command.`,
     ],
     command: (values) =>
@@ -98,7 +101,10 @@ export function volumeActions(volume: NodeVolume, { nodes, services }: Swarm): r
   const [user, second] = Users.filter(({ HasLeft }) => !HasLeft);
   const service = services.find((one) => serviceName(one) === user?.Service);
   const isMovable = IsLocal && !second && service?.Spec.Mode?.Replicated && others.length > 0;
-  const isUsed = Users.some(({ TaskID }) => TaskID !== "");
+  const running = Users.filter(({ TaskID }) => TaskID !== "").map(({ Service }) => Service);
+  const wantsStop = services.some(
+    (one) => running.includes(serviceName(one)) && one.Spec.Labels?.["skep.backup.stop"] === "true",
+  );
   const remove: Action = {
     label: "Remove",
     title: `Remove volume ${name} on ${node}`,
@@ -113,7 +119,7 @@ export function volumeActions(volume: NodeVolume, { nodes, services }: Swarm): r
   };
   return [
     ...(user && isMovable ? [move(user, others)] : []),
-    ...(IsLocal ? [backUp(ref, node, isUsed)] : []),
+    ...(IsLocal ? [backUp(ref, node, running.length > 0, wantsStop)] : []),
     ...(isUnused(volume) ? [remove] : []),
   ];
 }

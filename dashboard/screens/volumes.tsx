@@ -63,7 +63,7 @@ const SET_COLUMNS: readonly Column<BackupSet>[] = [
 
 /** The volumes of all nodes, and their backups. Both are expensive to list, so they are read again only after an action. */
 export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
-  const { done } = usePage();
+  const { done, caller, may } = usePage();
   const answer = useAnswer("GET /skep/v1/volumes", { query: { size: true } }, done);
   const backups = useAnswer("GET /skep/v1/volume-backups", {}, done);
   const sets = setsOf(backups.value?.Backups ?? [], swarm.services);
@@ -119,6 +119,9 @@ export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
       )}
       <Card title="Backups">
         <SkippedNodes {...backups} />
+        {caller && sets.length > 0 && !may("POST /skep/v1/services/:id/restore") && (
+          <p class="quiet">A restore needs the role admin, or operator in the service's team.</p>
+        )}
         {backups.value && (
           <Table
             columns={SET_COLUMNS}

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
+import type { Caller } from "../../contract/api/skep-types.ts";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { skipWhere } from "../skip-where.ts";
 import { until, useCluster } from "../system/cluster.ts";
@@ -110,6 +111,59 @@ describe("the backups of a volume in the dashboard", function () {
       const [kept = ""] = /data\.skep-replaced-\d\w+/.exec(await dialog.innerText()) ?? [];
       assert.equal(fs.readFileSync(rows("data"), "utf8"), "saved");
       assert.equal(fs.readFileSync(rows(kept), "utf8"), "later");
+    } finally {
+      await command.stop();
+    }
+  });
+
+  it("stop a service that asks for it, and name the role that a restore needs", async function () {
+    skipWhere(this, chromiumPath() === "" ? "needs Chromium" : sandboxRefusal());
+    const Target = path.join(cluster.root, "mnt2");
+    fs.mkdirSync(Target);
+    const Labels = {
+      "skep.runtime": "process",
+      "skep.backup.schedule": "0 3 1 1 *",
+      "skep.backup.stop": "true",
+    };
+    await cluster.create("pg", {
+      script: "exec sleep 3600",
+      container: { Mounts: [{ Type: "volume", Source: "pgdata", Target }] },
+      spec: { Labels },
+    });
+    await cluster.running("pg", 1);
+    const manager = cluster.node("m1");
+    const backup = await manager.swarm("service", "backup", "pg");
+    assert.equal(backup.code, 0, backup.err);
+    await using browser = await openBrowser(chromiumPath());
+    const page = await browser.newPage();
+    page.setDefaultTimeout(WAIT_MS);
+    const command = manager.follow("dashboard", "--url");
+    try {
+      const link = await linkOf(command);
+      const whoami = page.waitForResponse("**/api/skep/v1/whoami*").then((one) => one.json());
+      await page.goto(link);
+      const caller = (await whoami) as Caller;
+      await page.locator("nav").getByRole("link", { name: "Volumes" }).click();
+      await page
+        .getByRole("row", { name: /^pgdata / })
+        .getByRole("button", { name: "Back up" })
+        .click();
+      const dialog = page.getByRole("dialog");
+      assert.equal(await dialog.getByRole("checkbox").isChecked(), true);
+      assert.match(await dialog.innerText(), /database may be unusable[^]*volume backup --stop/);
+      await dialog.getByRole("button", { name: "Cancel" }).click();
+
+      const restore = page.getByRole("button", { name: "Restore" });
+      const hint = page.getByText("A restore needs the role admin");
+      await restore.first().waitFor();
+      assert.equal(await hint.count(), 0);
+      const Allowed = caller.Allowed.filter((route) => !route.endsWith("/restore"));
+      await page.route("**/api/skep/v1/whoami*", (route) =>
+        route.fulfill({ json: { ...caller, Allowed } }),
+      );
+      await page.reload();
+      await hint.waitFor();
+      assert.equal(await restore.count(), 0);
     } finally {
       await command.stop();
     }
