@@ -39,6 +39,7 @@ export function serviceState(
   const rollout = ROLLOUTS[service.UpdateStatus?.State ?? ""];
   if (rollout) return rollout;
   if (level === "warning") return { tone: "warn", text: "warning" };
+  if (service.HeldSlots) return { tone: "busy", text: "stopped to copy data" };
   if (goal === 0) return { tone: "idle", text: isJob(service) ? "job" : "stopped" };
   return running < goal ? { tone: "busy", text: "starting" } : { tone: "good", text: "running" };
 }
