@@ -19,10 +19,11 @@ const REMEDIES: Readonly<Record<string, string>> = {
 
 function stateOf({ isServed, lacksOnlyTask, problem }: SiteState): Site["State"] {
   if (isServed) return problem ? "warning" : "ready";
-  return problem && !lacksOnlyTask ? "failing" : "pending";
+  if (lacksOnlyTask) return "down";
+  return problem ? "failing" : "pending";
 }
 
-function siteJson(site: SiteState): Site {
+export function siteJson(site: SiteState): Site {
   const { problem } = site;
   const State = stateOf(site);
   const awaited = site.lacksOnlyTask ? "a ready task" : "its certificate";
@@ -32,7 +33,7 @@ function siteJson(site: SiteState): Site {
     ServiceName: site.serviceName,
     Port: some(site.port),
     State,
-    WaitsFor: State === "pending" ? awaited : undefined,
+    WaitsFor: State === "pending" || State === "down" ? awaited : undefined,
     ExpiresAt: timeOf(site.expiresAtMs),
     Problem: problem
       ? { Code: problem.code, Text: problem.text, Next: REMEDIES[problem.code] ?? "" }

@@ -25,7 +25,7 @@ export async function watchSites(
   if (ids.length === 0) return;
   const read = async (): Promise<readonly Site[]> =>
     (await send(api, "GET /skep/v1/sites")).filter(({ ServiceID }) => ids.includes(ServiceID));
-  const isPending = ({ State }: Site): boolean => State === "pending";
+  const isPending = ({ WaitsFor }: Site): boolean => WaitsFor !== undefined;
   const endMs = clock.monotonic() + WAIT_MS;
   let sites = await read();
   if (sites.some(isPending)) err.write("Waiting for the sites\n");

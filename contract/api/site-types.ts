@@ -36,9 +36,9 @@ export interface Site {
   readonly ServiceName: string;
   /** Absent for a redirect from `www`. */
   readonly Port?: number;
-  /** `ready`: it is served. `warning`: it is, but has a problem. `failing`: it is not, because of one. `pending`: it waits for its certificate or its tasks. */
-  readonly State: "ready" | "warning" | "failing" | "pending";
-  /** While it is pending. */
+  /** `ready`: it is served. `warning`: it is, but has a problem. `failing`: it is not, because of one. `down`: its service has no ready task, so visitors get an error. `pending`: it waits for its certificate. */
+  readonly State: "ready" | "warning" | "failing" | "down" | "pending";
+  /** While it is pending or down. */
   readonly WaitsFor?: "a ready task" | "its certificate";
   readonly ExpiresAt?: string;
   readonly Problem?: SiteProblem;

@@ -15,6 +15,7 @@ const TONES: Readonly<Record<Site["State"], Tone>> = {
   ready: "good",
   warning: "warn",
   failing: "bad",
+  down: "bad",
   pending: "busy",
 };
 
@@ -42,7 +43,9 @@ const COLUMNS: readonly Column<Site>[] = [
   {
     title: "Problem",
     cell: ({ Problem, WaitsFor }) =>
-      Problem ? `${Problem.Text}. Next: ${Problem.Next}` : WaitsFor && `It waits for ${WaitsFor}`,
+      [WaitsFor && `It waits for ${WaitsFor}`, Problem && `${Problem.Text}. Next: ${Problem.Next}`]
+        .filter(Boolean)
+        .join("; "),
   },
 ];
 
