@@ -4813,6 +4813,11 @@ export const descriptor = JSON.parse(`{
         "failure": {
          "type": "DrillFailure",
          "id": 8
+        },
+        "failedSets": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 9
         }
        }
       },

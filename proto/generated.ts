@@ -2392,6 +2392,8 @@ export interface DrillStatus {
   readonly passedSets: readonly string[];
   /** Null unless the latest result is a failure. */
   readonly failure: DrillFailure | null;
+  /** The sets that have failed a drill, with any check, and have not passed one since. The latest is last. */
+  readonly failedSets: readonly string[];
 }
 
 /** A set that has failed its drill. */

@@ -77,13 +77,16 @@ function backupStatusJson({ spec, backupStatus: status }: Service): Docker.Servi
 }
 
 function drillStatusJson({ spec, drillStatus: status }: Service): Docker.Service["DrillStatus"] {
-  if (!status || status.check !== spec?.volumeBackup?.check) return undefined;
+  if (!status) return undefined;
+  const FailedSets = some(status.failedSets);
+  if (status.check !== spec?.volumeBackup?.check) return FailedSets && { FailedSets };
   const { dueSinceMs, passedAtMs, failure } = status;
   return {
     DueSince: dueSinceMs === 0 ? undefined : timeText(dueSinceMs),
     Error: some(status.error),
     PassedAt: passedAtMs === 0 ? undefined : timeText(passedAtMs),
     PassedSets: some(status.passedSets),
+    FailedSets,
     Failure: failure
       ? {
           Set: failure.set,

@@ -56,6 +56,8 @@ export interface Service extends Stored {
     /** The latest drill that all replicas have passed, and the IDs of their sets. */
     readonly PassedAt?: string;
     readonly PassedSets?: readonly string[];
+    /** The latest 100 sets that have failed a drill, also with an earlier check, and have not passed one since. */
+    readonly FailedSets?: readonly string[];
     /** The latest result, if it is a failure. `Output` is the end of what the check has printed. */
     readonly Failure?: {
       readonly Set: string;

@@ -35,11 +35,11 @@ export function setsOf(
   return sets.toSorted((a, b) => Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt));
 }
 
-/** The managers remember only the latest drills, so an older set has no result even if it was tested. */
+/** The managers remember only the latest pass, so an older set that has passed has no result. */
 export function drillState({ Set: set, ID, IsSetIncomplete, service }: BackupSet): State {
-  const { Failure, PassedSets = [] } = service?.DrillStatus ?? {};
+  const { FailedSets = [], PassedSets = [] } = service?.DrillStatus ?? {};
   if (IsSetIncomplete) return { tone: "bad", text: "incomplete" };
-  if (Failure?.Set === (set ?? ID)) return { tone: "bad", text: "failed" };
+  if (FailedSets.includes(set ?? ID)) return { tone: "bad", text: "failed" };
   if (PassedSets.includes(set ?? ID)) return { tone: "good", text: "passed" };
   return { tone: "idle", text: "no result" };
 }

@@ -80,8 +80,8 @@ describe("the backups of volumes", () => {
   });
 
   it("are shown as sets, the newest first, each with its own drill", () => {
-    const Failure = { Set: "db.1/3", At: "", Reason: "exit 1" };
-    const db = service("db", { DrillStatus: { PassedSets: ["db.1/2"], Failure } });
+    const DrillStatus = { PassedSets: ["db.1/2", "db.1/3"], FailedSets: ["db.1/3"] };
+    const db = service("db", { DrillStatus });
     const files = [
       file("data", 1, { Set: undefined }),
       file("wal", 1, { Set: undefined }),

@@ -8,10 +8,11 @@ const HOUR_MS = 3_600_000;
 /** The shortest time between two scheduled drills: after one that has passed, and after one that could not be made. */
 const PAUSE_MS = { passed: 24 * HOUR_MS, notMade: HOUR_MS };
 
-/** The results of the service's present check. */
+/** The results of the service's present check. Another check does not make a failed set sound, so those stay. */
 export function drillStatusOf({ spec, drillStatus }: Service): DrillStatus {
   const check = spec?.volumeBackup?.check ?? "";
-  return drillStatus?.check === check ? drillStatus : make("DrillStatus", { check });
+  if (drillStatus?.check === check) return drillStatus;
+  return make("DrillStatus", { check, failedSets: drillStatus?.failedSets ?? [] });
 }
 
 /** Whether the schedule wants a drill. A last time in the future is from a clock that was ahead, and does not delay it. */

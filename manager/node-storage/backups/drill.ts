@@ -20,10 +20,12 @@ import type { DataModules } from "../modules.ts";
 import { TEXT_CHARS_MAX, type Attempt } from "./attempt.ts";
 import { readCatalog, type Catalog } from "./catalog.ts";
 import { runCheck } from "./drill-check.ts";
-import { noteDrill } from "./drill-status.ts";
+import { drillStatusOf, noteDrill } from "./drill-status.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
 import { ScratchVolumes } from "./scratch-volumes.ts";
+
+const FAILED_SETS_MAX = 100;
 
 /** The sets that have passed, up to the first one that has failed. */
 interface Result {
@@ -182,7 +184,10 @@ export async function drillService(
       await note({ error: messageOf(error).slice(0, TEXT_CHARS_MAX) });
       throw error;
     });
-  const done = { dueSinceMs: 0, error: "" };
+  const failedSets = drillStatusOf(store.view.service.get(serviceId) ?? service)
+    .failedSets.filter((set) => set !== failure?.set && !passedSets.includes(set))
+    .concat(failure?.set ?? []);
+  const done = { dueSinceMs: 0, error: "", failedSets: failedSets.slice(-FAILED_SETS_MAX) };
   if (!failure) return note({ ...done, failure: null, passedAtMs: clock.now(), passedSets });
   await note({ ...done, failure });
   const printed = failure.output === "" ? "" : `:\n${failure.output}`;

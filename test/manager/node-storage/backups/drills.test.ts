@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { serviceJson } from "../../../../api/translate/service.ts";
 import { abortable } from "../../../../lib/abort.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
 import { runDrillSchedules } from "../../../../manager/node-storage/backups/drill-schedule.ts";
@@ -168,6 +169,23 @@ describe("restore drills", () => {
     await backUp("3");
     await look();
     assert.deepEqual([seen.length, db().drillStatus?.failure], [3, null]);
+  });
+
+  it("remember a failed set through later drills and another check, until it passes", async () => {
+    const failedSets = () => serviceJson(db()).DrillStatus?.FailedSets;
+    const fail = async (rows: string) => {
+      await backUp(rows);
+      await assert.rejects(drill(), /has failed its drill/);
+      return db().drillStatus?.failure?.set;
+    };
+    check = () => Promise.resolve(3);
+    const sets = [await fail("1"), await fail("2")];
+    assert.deepEqual(failedSets(), sets);
+    await setRule({ check: "another" });
+    assert.deepEqual(failedSets(), sets);
+    check = () => Promise.resolve(0);
+    await drill();
+    assert.deepEqual(failedSets(), sets.slice(0, 1));
   });
 
   it("have no result, and are tried again, if the check is killed", async () => {
