@@ -1,5 +1,5 @@
 import type { Names } from "../../client/calls/names.ts";
-import { isWanted } from "../../client/views/swarm.ts";
+import { isLive, isWanted } from "../../client/views/swarm.ts";
 import { containerRemarks } from "../../client/views/task-containers.ts";
 import { shortId } from "../../lib/ids.ts";
 import { byTime } from "../../client/views/by-time.ts";
@@ -47,13 +47,14 @@ export interface TaskView extends Names {
   readonly now: number;
 }
 
-/** Rows sorted by name, the newest task of a slot before its predecessors. */
+/** Rows sorted by name, a slot's current task before its history, and otherwise the newest first. */
 export function taskRows(tasks: readonly Task[], view: TaskView): readonly Row[] {
   const named = tasks
     .map((task) => ({ task, name: taskName(task, view) }))
     .toSorted(
       (a, b) =>
         byName(a.name, b.name) ||
+        Number(isLive(b.task)) - Number(isLive(a.task)) ||
         byTime(b.task.OrderedAt ?? b.task.CreatedAt, a.task.OrderedAt ?? a.task.CreatedAt),
     );
   return named.map(({ task, name }, index) => ({

@@ -2,6 +2,7 @@ import { isSwarmError } from "../../lib/errors.ts";
 import { byTime } from "../views/by-time.ts";
 import { notFound } from "../transport/errors.ts";
 import { send, ifFound, type Api, type Filters } from "../api.ts";
+import { currentTask } from "../views/swarm.ts";
 import { placeOf } from "../views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
 
@@ -16,25 +17,26 @@ export function tasksOf(api: Api, serviceId: string): Promise<readonly Task[]> {
 
 /**
  * Reads the task that `name` refers to: an ID, a full name, a prefix of an ID, or the name that `service ps` shows
- * (`service.slot` or `service.node`), which means the newest task there. Throws `not-found`.
+ * (`service.slot` or `service.node`), which means the current task there. Throws `not-found`.
  */
 export async function readTask(api: Api, name: string): Promise<Task> {
   try {
     return await send(api, "GET /tasks/:id", { id: name });
   } catch (error) {
     if (!isSwarmError(error, "not-found")) throw error;
-    const task = await ifFound(newestAt(api, name));
+    const task = await ifFound(currentAt(api, name));
     if (task) return task;
     throw notFound("task", name, error);
   }
 }
 
-async function newestAt(api: Api, name: string): Promise<Task | undefined> {
+async function currentAt(api: Api, name: string): Promise<Task | undefined> {
   const at = name.lastIndexOf(".");
   if (at <= 0) return undefined;
   const place = name.slice(at + 1);
   const { ID } = await send(api, "GET /services/:id", { id: name.slice(0, at) });
-  return (await tasksOf(api, ID))
+  const inOrder = (await tasksOf(api, ID))
     .filter((task) => placeOf(task) === place)
-    .toSorted((a, b) => byTime(b.OrderedAt ?? b.CreatedAt, a.OrderedAt ?? a.CreatedAt))[0];
+    .toSorted((a, b) => byTime(a.OrderedAt ?? a.CreatedAt, b.OrderedAt ?? b.CreatedAt));
+  return currentTask(inOrder);
 }

@@ -49,6 +49,19 @@ export function isWanted(task: Task): boolean {
   return DesiredState === "running" || DesiredState === "ready";
 }
 
+/** Whether the task is wanted, and has not ended. */
+export function isLive(task: Task): boolean {
+  return isWanted(task) && !hasEnded(task);
+}
+
+/**
+ * The task that represents a slot, among its `tasks` with the oldest first. It need not be the newest: after a
+ * start-first update was rolled back, the old task still runs and its successors have ended.
+ */
+export function currentTask(tasks: readonly Task[]): Task | undefined {
+  return tasks.findLast(isLive) ?? tasks.at(-1);
+}
+
 /** States of a task before it has a node. */
 const UNPLACED = new Set(["new", "allocated", "pending"]);
 

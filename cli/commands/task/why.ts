@@ -1,6 +1,7 @@
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { ifFound, send, type Api } from "../../../client/api.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
+import { currentTask, slotsOf } from "../../../client/views/swarm.ts";
 import { placeOf } from "../../../client/views/task-place.ts";
 import { readTask, tasksOf } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../contract/api/types.ts";
@@ -8,7 +9,7 @@ import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { lastOutput } from "../../progress/advice.ts";
 import { countFailures, failureText } from "../../../client/progress/failures.ts";
-import { hasEnded, newestTasks } from "../../../client/progress/snapshot.ts";
+import { hasEnded } from "../../../client/progress/snapshot.ts";
 import { whyNotText, whyText } from "../../render/forecast-text.ts";
 import { printable } from "../../render/printable.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answer.ts";
@@ -39,7 +40,7 @@ async function findTask(api: Api, name: string): Promise<Task> {
       { cause: error },
     );
   });
-  const tasks = [...newestTasks(await tasksOf(api, ID)).values()];
+  const tasks = slotsOf(await tasksOf(api, ID)).flatMap((slot) => currentTask(slot.tasks) ?? []);
   const isRunning = ({ Status }: Task): boolean => Status.State === "running";
   const task =
     tasks.find((one) => !isRunning(one) && Boolean(one.Status.Err)) ??

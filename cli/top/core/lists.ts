@@ -7,6 +7,7 @@ import { formatBytes } from "../../../lib/units.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { capacityOf, loadsOf, NO_LOAD } from "../../../client/views/room.ts";
 import {
+  currentTask,
   isUnplaced,
   nodeName,
   reasonOf,
@@ -199,8 +200,9 @@ function serviceEntries({ swarm }: Known, findings: BySubject): readonly Entry[]
     const service = row[OBJECT] as Service;
     const name = serviceName(service);
     const word = shellWord(name);
-    const newest = slotsOf(tasks.get(service.ID) ?? []).flatMap((slot) => slot.tasks.at(-1) ?? []);
-    const restarts = newest.reduce((total, task) => total + restartsOf(task), 0);
+    const slots = slotsOf(tasks.get(service.ID) ?? []);
+    const current = slots.flatMap((slot) => currentTask(slot.tasks) ?? []);
+    const restarts = current.reduce((total, task) => total + restartsOf(task), 0);
     const own = findings.get(service.ID) ?? [];
     const replicas = service.Spec.Mode?.Replicated?.Replicas;
     return entry(

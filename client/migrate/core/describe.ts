@@ -1,6 +1,7 @@
 /** Turns the answers of Docker's API into the parts of a snapshot. */
+import { groupBy } from "../../../lib/group-by.ts";
 import { byTime } from "../../views/by-time.ts";
-import { isWanted } from "../../views/swarm.ts";
+import { currentTask, isWanted } from "../../views/swarm.ts";
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Network, Port, Task } from "../../../contract/api/types.ts";
 import { isJobSpec } from "../../calls/services.ts";
@@ -93,15 +94,14 @@ export function slotsOf(
   const replicas = spec.Mode?.Replicated?.Replicas;
   if (replicas === undefined) return { slots: [], isRenumbered: false };
   const started = replicas === 0 ? [] : tasks.filter(hasStarted);
-  const last = new Map<number, Task>();
-  for (const task of started.toSorted((a, b) => byTime(a.CreatedAt, b.CreatedAt)))
-    last.set(task.Slot ?? 0, task);
+  const inOrder = started.toSorted((a, b) => byTime(a.CreatedAt, b.CreatedAt));
+  const bySlot = groupBy(inOrder, ({ Slot = 0 }) => Slot);
   const wanted = new Set(tasks.filter(isWanted).map(({ Slot = 0 }) => Slot));
   for (let slot = 1; wanted.size < Math.max(1, replicas); slot++) wanted.add(slot);
   const numbers = [...wanted].toSorted((a, b) => a - b).slice(0, Math.max(1, replicas));
   const hostOf = (slot: number): string => {
     const copies = copiesOfSlot(spec, slot, around.copies);
-    const task = last.get(slot);
+    const task = currentTask(bySlot.get(slot) ?? []);
     const ranOn = around.hostnames.get(task?.NodeID ?? "") ?? "";
     const recorded = recordedHost(copies, spec.Name ?? "", slot);
     if (recorded === undefined) return ranOn || onlyHost(copies);

@@ -78,6 +78,11 @@ describe("migrate: a service in a snapshot", () => {
     );
   });
 
+  it("records the host where a slot runs, not where a later task of it has failed", () => {
+    const tasks = [task(1, "a"), task(1, "b", "failed", "shutdown")];
+    assert.deepEqual(described(aSpec("db", 1, "data"), tasks).slots, ["m1"]);
+  });
+
   it("closes the gaps between slots, and says so", () => {
     const { slots, isRenumbered } = described(aSpec("db", 2), [task(4, "a"), task(2, "b")]);
     assert.deepEqual({ slots, isRenumbered }, { slots: ["w1", "m1"], isRenumbered: true });
