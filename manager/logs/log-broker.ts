@@ -194,7 +194,7 @@ export class LogBroker implements LogsApi, LogBrokerApi {
     const listener = this.#listeners.get(nodeId);
     if (listener) listener.publish(subscription.ask(nodeId));
     else if (!mayAnswer(this.#modules.store.view, nodeId)) {
-      const reason = `node ${nodeId} is not available`;
+      const reason = `node ${subscription.nameOf(nodeId)} is not available`;
       if (subscription.follow) subscription.reportMissing(reason, nodeId);
       else subscription.done(nodeId, reason);
     }

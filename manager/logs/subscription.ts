@@ -1,5 +1,6 @@
 import { BoundedQueue } from "../../lib/bounded-queue.ts";
-import type { Cancel, Clock } from "../../lib/clock.ts";
+import type { Cancel } from "../../lib/clock.ts";
+import { hostnameOf } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import type {
   LogMessage,
@@ -8,6 +9,7 @@ import type {
   SubscribeLogsMessage,
   SubscriptionMessage,
 } from "../../proto/generated.ts";
+import type { WithStore } from "../store/controller.ts";
 import { LogPositions } from "./positions.ts";
 
 /** How long a node may be silent before a reader that does not follow continues without it. */
@@ -45,7 +47,7 @@ export class Subscription {
   readonly id: string;
   readonly selector: LogSelector;
   readonly #options: LogOptions;
-  readonly #clock: Clock;
+  readonly #modules: WithStore<"clock">;
   readonly #sources = new Map<string, Source>();
   /** Reasons why lines are missing, each with the id of the affected node, or an empty string. */
   readonly #reasons = new Map<string, string>();
@@ -54,15 +56,19 @@ export class Subscription {
   readonly #queue = new BoundedQueue<SubscribeLogsMessage>(BUFFER_BYTES_MAX, sizeOf);
   #sealed = false;
 
-  constructor({ id, selector, options }: SubscriptionOptions, { clock }: { clock: Clock }) {
+  constructor({ id, selector, options }: SubscriptionOptions, modules: WithStore<"clock">) {
     this.id = id;
     this.selector = selector;
     this.#options = options;
-    this.#clock = clock;
+    this.#modules = modules;
   }
 
   get follow(): boolean {
     return this.#options.follow;
+  }
+
+  nameOf(nodeId: string): string {
+    return hostnameOf(nodeId, (id) => this.#modules.store.view.node.get(id));
   }
 
   async *read(signal: AbortSignal): AsyncIterable<SubscribeLogsMessage> {
@@ -145,13 +151,13 @@ export class Subscription {
 
   /** The connection to the node broke. A follower waits for it to come back. */
   disconnected(nodeId: string): void {
-    this.#interrupt(nodeId, `node ${nodeId} disconnected unexpectedly`);
+    this.#interrupt(nodeId, `node ${this.nameOf(nodeId)} disconnected unexpectedly`);
   }
 
   /** The stream of this `round` ended before the node said that it was done. */
   interrupted(nodeId: string, round: number): void {
     if (this.roundOf(nodeId) === round)
-      this.#interrupt(nodeId, `node ${nodeId} stopped sending before the end`);
+      this.#interrupt(nodeId, `node ${this.nameOf(nodeId)} stopped sending before the end`);
   }
 
   /**
@@ -211,8 +217,8 @@ export class Subscription {
   #resetTimer(nodeId: string, source: Source, failure: string): void {
     source.cancelTimer();
     if (this.follow) return;
-    source.cancelTimer = this.#clock.after(NODE_SILENCE_MS, () =>
-      this.done(nodeId, `node ${nodeId} ${failure}`),
+    source.cancelTimer = this.#modules.clock.after(NODE_SILENCE_MS, () =>
+      this.done(nodeId, `node ${this.nameOf(nodeId)} ${failure}`),
     );
   }
 

@@ -10,12 +10,13 @@ import {
 } from "../../proto/generated.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
-import { orderOf } from "../../model/newest-task.ts";
-import { stateOf } from "../../model/task-state.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { newestOf } from "../../model/newest-task.ts";
+import { hasEnded, indexOf, keepsRunning, stateOf } from "../../model/task-state.ts";
 
 export interface Targets {
   readonly nodeIds: ReadonlySet<string>;
-  /** Ids of tasks that are not placed on a node yet. */
+  /** Ids of tasks that are not placed on a node yet. One that has ended without a node has no log to miss. */
   readonly unplaced: readonly string[];
 }
 
@@ -52,8 +53,8 @@ export function targetsOf(view: StoreView, selector: LogSelector, follow: boolea
   const nodeIds = new Set(selector.nodeIds);
   const unplaced: string[] = [];
   const add = (task: Task): void => {
-    if (task.nodeId === "") unplaced.push(task.id);
-    else nodeIds.add(task.nodeId);
+    if (task.nodeId !== "") nodeIds.add(task.nodeId);
+    else if (!hasEnded(task)) unplaced.push(task.id);
   };
   for (const id of selector.taskIds) {
     const task = view.task.get(id);
@@ -72,25 +73,27 @@ function hasRun({ status, nodeId }: Task): boolean {
 }
 
 /**
- * Positions at the end of the logs of replaced tasks. The tail of a service's log comes only from the current or last
- * task of each slot.
+ * The tasks of a slot that neither run nor were the last to do so. A start-first update can fail beside a task that
+ * keeps running. Its last attempt then shows what is wrong, but only until the update is rolled back.
  */
+function replacedIn(slot: readonly Task[], view: StoreView): readonly Task[] {
+  const last = newestOf(slot, hasRun);
+  if (!last) return [];
+  const wanted = view.service.get(last.serviceId)?.specVersion ?? null;
+  const isAbandoned = slot.some(keepsRunning) && indexOf(last.specVersion) !== indexOf(wanted);
+  return slot.filter(
+    (task) => hasRun(task) && !keepsRunning(task) && (task !== last || isAbandoned),
+  );
+}
+
+/** Positions at the end of the logs of replaced tasks, which leave them out of the tail of a service's log. */
 export function endsOfReplaced(
   view: StoreView,
   selector: LogSelector,
   nowMs: number,
 ): readonly LogPosition[] {
-  const newest = new Map<string, Task>();
-  const replaced: Task[] = [];
-  for (const id of selector.serviceIds)
-    for (const task of view.task.by("service", id)) {
-      if (!hasRun(task)) continue;
-      const key = slotKey(task);
-      const other = newest.get(key);
-      const isNewer = !other || orderOf(task) > orderOf(other);
-      if (isNewer) newest.set(key, task);
-      if (other) replaced.push(isNewer ? other : task);
-    }
+  const tasks = selector.serviceIds.flatMap((id) => [...view.task.by("service", id)]);
+  const replaced = [...groupBy(tasks, slotKey).values()].flatMap((slot) => replacedIn(slot, view));
   return replaced.flatMap(({ id: taskId, spec }) =>
     containerNames(spec).map((container) =>
       make("LogPosition", { taskId, container, sinceMs: nowMs }),

@@ -46,12 +46,11 @@ describe("logs of a service on several nodes", function () {
   it("are partial, with a warning, while a node is down", async () => {
     const manager = await cluster.manager();
     const away = cluster.node("w1");
-    const { ID } = await cluster.object(away);
     away.freeze();
     try {
       const partial = await manager.swarm("service", "logs", "web");
       assert.equal(partial.code, 1);
-      assert.match(partial.err, new RegExp(`^swarm: warning: incomplete log stream.*node ${ID} `));
+      assert.match(partial.err, /^swarm: warning: incomplete log stream.*node w1 /);
       const hosts = hostsIn(partial.out);
       assert.ok(hosts.includes("m1") && hosts.includes("w2"), partial.out);
     } finally {
@@ -62,7 +61,6 @@ describe("logs of a service on several nodes", function () {
   it("warn a follower that a node is down, and resume without duplicates when it is back", async () => {
     const manager = await cluster.manager();
     const away = cluster.node("w1");
-    const { ID } = await cluster.object(away);
     const linesOfW1 = (text: string): number =>
       [...ticksOf(text).values()]
         .filter(({ host }) => host === "w1")
@@ -74,7 +72,7 @@ describe("logs of a service on several nodes", function () {
       );
       away.freeze();
       await until("the follower is warned", async () =>
-        command.text().includes(`for the following reasons: node ${ID} `) ? true : undefined,
+        command.text().includes("for the following reasons: node w1 ") ? true : undefined,
       );
       const before = linesOfW1(command.text());
       away.thaw();

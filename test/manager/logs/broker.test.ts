@@ -189,6 +189,36 @@ describe("log broker", () => {
     assert.deepEqual(warnings(task), [`${INCOMPLETE}task t2 has not been scheduled`]);
   });
 
+  it("misses no log of a task that has ended without a node", async () => {
+    const status = make("TaskStatus", { state: TaskState.SHUTDOWN });
+    await store.update((tx) => {
+      tx.update("task", { ...store.view.task.get("t1")!, status: null });
+      tx.create("task", aTask("t2", SERVICE, { status, desiredState: TaskState.SHUTDOWN }));
+    });
+    for (const selector of [{ serviceIds: ["s1"] }, { taskIds: ["t2"] }]) {
+      const reading = read(selector);
+      await reading.ended;
+      assert.deepEqual(reading.items, []);
+    }
+  });
+
+  it("names nodes by their host names in warnings", async () => {
+    await store.update((tx) => {
+      const status = make("NodeStatus", { state: NodeState.DOWN });
+      const named = (hostname: string) => make("NodeDescription", { hostname });
+      tx.update("node", { ...store.view.node.get("n1")!, description: named("alpha") });
+      tx.update("node", { ...store.view.node.get("n2")!, description: named("beta"), status });
+    });
+    listen("n1");
+    const reading = read({ nodeIds: ["n1", "n2"] });
+    await settle();
+    await clock.advance(NODE_SILENCE_MS);
+    await reading.ended;
+    assert.deepEqual(warnings(reading), [
+      `${INCOMPLETE}node beta is not available, node alpha did not answer in time`,
+    ]);
+  });
+
   it("reports for each node why its logs are missing", async () => {
     await store.update((tx) => {
       const status = make("NodeStatus", { state: NodeState.DOWN });
@@ -381,6 +411,25 @@ describe("log broker", () => {
       const ends = asked.items.map(({ options }) => options?.positions.map(({ taskId }) => taskId));
       assert.deepEqual(ends, [["t2"], []]);
     });
+
+    for (const [when, specVersion, leftOut] of [
+      ["and those of its failed successor", SERVICE.specVersion, []],
+      ["but not of a successor that was rolled back", make("Version", { index: 99 }), ["t2"]],
+    ] as const)
+      it(`shows the last lines of a task that keeps running, ${when}`, async () => {
+        const status = make("TaskStatus", { state: TaskState.FAILED });
+        await clock.advance(1);
+        await store.update((tx) => {
+          tx.create("task", aTask("t2", SERVICE, { nodeId: "n1", status, specVersion }));
+        });
+        const asked = listen("n1");
+        read({ serviceIds: ["s1"] }, { tail: { value: 1 } });
+        await settle();
+        assert.deepEqual(
+          asked.items[0]?.options?.positions.map(({ taskId }) => taskId),
+          leftOut,
+        );
+      });
 
     it("survives silence, and resumes a reconnected node where it left off", async () => {
       const connection = new AbortController();
