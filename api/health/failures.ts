@@ -1,7 +1,7 @@
 /** Which failures of tasks are worth reporting. */
 import { isDeepStrictEqual } from "node:util";
 import { hasEnded, isOfThisRun } from "../../client/progress/snapshot.ts";
-import { hasFailed, isWanted, restartsOf, type Slot } from "../../client/views/swarm.ts";
+import { hasFailed, isLive, isWanted, restartsOf, type Slot } from "../../client/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 
@@ -46,13 +46,16 @@ export interface Failures {
   readonly last: Task;
 }
 
-function failuresIn(tasks: readonly Task[], now: number): Failures | undefined {
+function failuresIn(service: Service, tasks: readonly Task[], now: number): Failures | undefined {
   const newest = tasks.at(-1);
   const failed = tasks.filter(hasFailed);
   const last = failed.at(-1);
   if (!newest || !last) return undefined;
   const found = { times: Math.max(failed.length, restartsOf(newest)), last };
   if (newest === last) {
+    // The task that a start-first update was to replace has kept running.
+    const isRolledBack = service.UpdateStatus?.State === "rollback_completed";
+    if (isRolledBack && tasks.some(isLive)) return undefined;
     const isOver = ageOf(changedAt(last), now) > GIVEN_UP_MS;
     return found.times > 1 || isOver ? found : undefined;
   }
@@ -73,7 +76,7 @@ export function failingSlots(
   return slots
     .filter(({ place }) => !(Number(place) > replicas))
     .map(({ tasks }) => tasks.filter((task) => isOfThisRun(task, { service })))
-    .flatMap((tasks) => failuresIn(tasks, now) ?? [])
+    .flatMap((tasks) => failuresIn(service, tasks, now) ?? [])
     .toSorted((a, b) => b.times - a.times);
 }
 

@@ -46,6 +46,17 @@ describe("the checks of services", () => {
     assert.deepEqual(told({ tasks: [task("failed", MINUTE, { Slot: 4 })] }), []);
   });
 
+  it("report a failure beside an older task that runs only until it is rolled back", () => {
+    const tasks = [task("running", 9 * MINUTE), task("failed", MINUTE, {}, "exit (3)")];
+    const codes = (State: string): readonly string[] => {
+      const UpdateStatus = { State, CompletedAt: at(MINUTE) };
+      const services = [service("web", { UpdateStatus })];
+      return findingsIn(swarm({ services, tasks })).map(({ Code }) => Code);
+    };
+    assert.deepEqual(codes("completed"), ["tasks-failing"]);
+    assert.deepEqual(codes("rollback_completed"), ["update-rolled-back"]);
+  });
+
   it("report a pending task with the scheduler's reason and a shell-quoted command", () => {
     const name = "it's";
     const tasks = [1, 2].map((Slot) =>
