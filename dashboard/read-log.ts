@@ -62,7 +62,7 @@ export async function readKeptLog(
     .filter(({ taskId }) => taskId !== "")
     .toSorted((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
   const count = counted(lines.length, "line");
-  const tasks = source.kind === "task" ? "the task" : "each replica's latest task";
+  const tasks = source.kind === "task" ? "the task" : "each replica";
   let scope = `all that the nodes ${warnings.length > 0 ? "sent" : "keep"} (${count})`;
   if (whole.isCut) scope = `only the last ${tail} lines of ${tasks}, as the log is too large`;
   if (isCut) scope = `only ${count}, and not the newest, as the log is too large`;

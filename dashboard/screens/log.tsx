@@ -4,7 +4,9 @@ import { merge, type Line } from "../../client/logs/log-lines.ts";
 import type { Slot } from "../../client/views/swarm.ts";
 import { counted } from "../../lib/counted.ts";
 import { messageOf } from "../../lib/errors.ts";
+import { shortId } from "../../lib/ids.ts";
 import { pageApi, save } from "../api.ts";
+import { browserClock } from "../browser-clock.ts";
 import type { ServiceRow } from "../core/service-rows.ts";
 import { readKeptLog, readLog, type KeptLog, type LogSource } from "../read-log.ts";
 import { Card, Filter } from "../ui/layout.tsx";
@@ -18,6 +20,8 @@ const LINES_STEP = 300;
 const DOWNLOADING = "Downloading …";
 
 const textOf = ({ container, text }: Line): string => (container ? `[${container}] ${text}` : text);
+
+const timeOfDay = (time: string | number): string => new Date(time).toTimeString().slice(0, 8);
 
 interface Log extends Partial<KeptLog> {
   /** Why no more lines come. */
@@ -64,6 +68,7 @@ export function ServiceLog(props: {
   const replicas = task ? 1 : Math.max(row.goal, slots.length);
   const follows = search === "" && count === LINES_STEP;
   const { lines = [], warnings = [], scope, end } = useLog(source, replicas, follows, attempt);
+  const readAt = useMemo(() => timeOfDay(browserClock.now()), [source.id, follows, attempt]);
   const found = useMemo(
     () =>
       lines.filter((one) => plainText(textOf(one)).toLowerCase().includes(search.toLowerCase())),
@@ -73,6 +78,10 @@ export function ServiceLog(props: {
     slots.flatMap(({ place, tasks }) => tasks.map(({ ID }) => [ID, names.get(place) ?? place])),
   );
   const placeOf = (taskId: string): string => places.get(taskId) ?? taskId.slice(0, 6);
+  const readAgain = (event: Event): void => {
+    event.preventDefault();
+    setAttempt(attempt + 1);
+  };
   const follow = (): void => {
     setSearch("");
     setCount(LINES_STEP);
@@ -81,12 +90,18 @@ export function ServiceLog(props: {
   const saveLog = async (): Promise<void> => {
     setDownload(DOWNLOADING);
     const kept = await readKeptLog(pageApi(leaving.signal), source, replicas);
-    const texts = kept.lines.map((one) => `${one.time} ${placeOf(one.taskId)} | ${textOf(one)}\n`);
+    const listed = slots.flatMap(({ tasks }) => tasks);
+    const nodes = new Map(listed.map(({ ID, NodeID = "" }) => [ID, names.get(NodeID) ?? NodeID]));
+    // The same form as in `swarm logs`. Of a task that the page does not list, only the ID is known.
+    const originOf = ({ taskId: id }: Line): string =>
+      places.has(id) ? `${row.name}.${placeOf(id)}.${shortId(id)}@${nodes.get(id)}` : shortId(id);
+    const texts = kept.lines.map((one) => `${one.time} ${originOf(one)} | ${textOf(one)}\n`);
     save(new Blob(texts), `${row.name}.log`);
     setDownload([`Saved ${kept.scope}.`, ...kept.warnings].join(" "));
   };
   const summary = search ? `${counted(found.length, "line")} found. Searched` : "Loaded";
-  const progress = scope ? `${summary} ${scope}. New lines are not added.` : "Reading …";
+  const age = `Read at ${readAt}; press Enter in the search field to include newer lines.`;
+  const progress = scope ? `${summary} ${scope}. ${age}` : "Reading …";
   const tools = (
     <>
       <select
@@ -104,7 +119,9 @@ export function ServiceLog(props: {
           )),
         )}
       </select>
-      <Filter label="Search the log" value={search} onChange={setSearch} />
+      <form onSubmit={readAgain}>
+        <Filter label="Search the log" value={search} onChange={setSearch} />
+      </form>
     </>
   );
   return (
@@ -113,9 +130,7 @@ export function ServiceLog(props: {
         <ol>
           {found.slice(-count).map((line) => (
             <li key={line.key}>
-              <time title={line.time}>
-                {line.time && new Date(line.time).toTimeString().slice(0, 8)}
-              </time>
+              <time title={line.time}>{line.time && timeOfDay(line.time)}</time>
               <b>{placeOf(line.taskId)}</b>
               <LogText text={textOf(line)} search={search} />
             </li>
@@ -142,7 +157,7 @@ export function ServiceLog(props: {
           disabled={download === DOWNLOADING}
           onClick={() => void saveLog().catch((error: unknown) => setDownload(messageOf(error)))}
         >
-          Download
+          {search ? "Download unfiltered" : "Download"}
         </button>
       </footer>
     </Card>

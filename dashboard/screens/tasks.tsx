@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { hasFailed, isWanted, reasonOf, type Slot } from "../../client/views/swarm.ts";
+import { currentTask, hasFailed, isWanted, reasonOf, type Slot } from "../../client/views/swarm.ts";
 import { containerRemarks } from "../../client/views/task-containers.ts";
 import { ago } from "../../lib/ago.ts";
 import type { Task } from "../../contract/api/types.ts";
@@ -35,19 +35,18 @@ export function taskColumns<T>(taskOf: (row: T) => Task, now: number): readonly 
   ];
 }
 
-/** Why the slot's task waits or has ended, and on request the tasks before it. */
-function Earlier({ tasks, now }: { tasks: readonly Task[]; now: number }): JSX.Element {
-  const [last, ...before] = tasks.toReversed();
-  const failed = [last, before[0]].find((task) => task && hasFailed(task));
-  const text = (last && whyOf(last)) || (failed && whyOf(failed));
-  const summary = (
-    <span class={failed ? "short" : "quiet"}>{text || `${before.length} earlier`}</span>
-  );
-  if (before.length === 0) return text ? summary : <></>;
+/** Why the slot's task waits or has ended, and on request its other tasks. */
+function Details({ tasks, now }: { tasks: readonly Task[]; now: number }): JSX.Element {
+  const current = currentTask(tasks);
+  const others = tasks.filter((task) => task !== current).toReversed();
+  const failed = [current, others[0]].find((task) => task && hasFailed(task));
+  const text = (current && whyOf(current)) || (failed && whyOf(failed));
+  const summary = <span class={failed ? "short" : "quiet"}>{text || `${others.length} more`}</span>;
+  if (others.length === 0) return text ? summary : <></>;
   return (
     <details>
       <summary>{summary}</summary>
-      {before.map((task) => (
+      {others.map((task) => (
         <p key={task.ID}>
           <StateLabel {...taskState(task)} /> {ago(task.Status.Timestamp, now)} {whyOf(task)}
         </p>
@@ -70,7 +69,7 @@ function Containers({ task }: { readonly task: Task }): JSX.Element {
   );
 }
 
-/** One row for each slot of a service, with its newest task. */
+/** One row for each slot of a service, with its current task. */
 export function SlotTable(props: {
   readonly outdated: ReadonlySet<string> | undefined;
   readonly slots: readonly Slot[];
@@ -78,7 +77,10 @@ export function SlotTable(props: {
   readonly now: number;
 }): JSX.Element {
   const { outdated, slots, names, now } = props;
-  const rows = slots.flatMap((slot) => slot.tasks.slice(-1).map((task) => ({ ...slot, task })));
+  const rows = slots.flatMap((slot) => {
+    const task = currentTask(slot.tasks);
+    return task ? [{ ...slot, task }] : [];
+  });
   type Row = (typeof rows)[number];
   const isMixed = slots.some(({ tasks }) =>
     tasks.some((one) => isWanted(one) && outdated?.has(one.ID)),
@@ -103,7 +105,7 @@ export function SlotTable(props: {
     ...(rows.some(({ task }) => task.Containers)
       ? [{ title: "Containers", cell: ({ task }: Row) => <Containers task={task} /> }]
       : []),
-    { title: "Details", class: "rest", cell: ({ tasks }) => <Earlier tasks={tasks} now={now} /> },
+    { title: "Details", class: "rest", cell: ({ tasks }) => <Details tasks={tasks} now={now} /> },
     { title: "Terminal", class: "tools", cell: ({ task }) => <TerminalLink task={task} /> },
   ];
   return (

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { readPage } from "../../dashboard/server/page-files.ts";
 import { skipWhere } from "../skip-where.ts";
-import { useCluster, type SystemService } from "../system/cluster.ts";
+import { until, useCluster, type SystemService } from "../system/cluster.ts";
 import type { RunningCommand } from "../system/swarm-process.ts";
 import { chromiumPath, isLive, linkOf, openBrowser } from "./open-browser.ts";
 import { assertReadable } from "./readable.ts";
@@ -160,7 +160,36 @@ describe("the dashboard in a browser", function () {
 
     const [download] = await Promise.all([page.waitForEvent("download"), click("Download")]);
     const saved = fs.readFileSync(await download.path(), "utf8");
-    assert.equal(saved.replace(/^\S+Z 2 \| /gm, ""), `${all.join("\n")}\n`);
+    assert.equal(saved.replace(/^\S+Z talks\.2\.\w{12}@m\d \| /gm, ""), `${all.join("\n")}\n`);
+  });
+
+  it("shows and searches the task that still runs after a rollback, and reads its log again", async () => {
+    const script = 'n=0; while :; do n=$((n+1)); echo "tick $n"; sleep 0.2; done';
+    await cluster.create("stays", { script });
+    await cluster.running("stays", 1);
+    await cluster
+      .node("m1")
+      .swarm(
+        ..."service update --update-order start-first --update-failure-action rollback".split(" "),
+        "--entrypoint",
+        "/nonexistent",
+        "stays",
+      );
+    await page.goto(`${address}#/services/stays`);
+    await page.getByText("The update of service stays was rolled back").waitFor();
+    const slots = page.getByRole("group", { name: "Slots" });
+    await slots.getByRole("cell", { name: "running", exact: true }).waitFor();
+    await slots.getByRole("link", { name: "Terminal" }).waitFor();
+
+    const search = page.getByLabel("Search the log");
+    const status = page.getByText(/lines? found. Searched all that the nodes keep/);
+    const found = async (): Promise<number> => Number.parseInt(await status.innerText(), 10);
+    await search.fill("tick");
+    const first = await found();
+    await until("a new search finds later lines", async () => {
+      await search.press("Enter");
+      return (await found()) > first ? true : undefined;
+    });
   });
 
   it("ends the download of a log when the user leaves the service", async () => {
