@@ -33,7 +33,7 @@ import { fillFromSets } from "./fill-set.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
 import { commitIncoming, noteRestore, refreshRecords } from "./restore.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
-import { chooseFiles, completeAmong, misfitOf } from "../../../model/backup-sets.ts";
+import { chooseFiles, completeAmong, misfitOf, setOf } from "../../../model/backup-sets.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 
 /** `SlotHold.is_pinned`; see `Store.heldBack`. */
@@ -197,6 +197,7 @@ export async function restoreService(
   for (const { reason } of unasked) warn(`There may be other backups, but ${reason}.`);
   const all = newestFirst(completeAmong(backups), clock.now());
   const sets = replicas.map((own) => ({ own, files: filesFor(own, service, which, all) }));
+  const failedSets = service.drillStatus?.failedSets ?? [];
   const volumes = sets.flatMap(({ files }) => [...files.keys()]);
   const users = (): readonly Task[] => [...new Set(volumes.flatMap((to) => tasksOn(modules, to)))];
   for (const to of volumes) mustOwnAlone(modules, to);
@@ -219,6 +220,8 @@ export async function restoreService(
         for (const [to, file] of filled) restored.set(to, file);
         const misfit = misfitOf(`${subject}.${own.slot}`, [...filled.values()]);
         if (misfit !== "") warn(misfit);
+        const failed = [...filled.values()].map(setOf).find((set) => failedSets.includes(set));
+        if (failed) warn(`${failed} has failed its drill. For other sets: swarm volume backups`);
       }
       for (const to of volumes) mustOwnAlone(modules, to);
       // 3. Stop and exchange. Idle replicas are held too, or one could start between two volumes.

@@ -119,6 +119,26 @@ describe("operations on volumes", () => {
     assert.equal(statusOf("db")?.error, "");
   });
 
+  it("warn when a set is restored that has failed its drill", async () => {
+    const warnings = () => world.told.filter(({ step }) => step === "warning");
+    await schedule("db", {});
+    await backUp();
+    await restore();
+    assert.deepEqual(warnings(), []);
+    const set = world.told
+      .find(({ step }) => step === "recovered")!
+      .backup!.replace(/(?:data|wal)\/(.*)\.tar/, "$1");
+    await world.store.update((tx) => {
+      const drillStatus = make("DrillStatus", { failedSets: [set] });
+      tx.update("service", { ...tx.view.service.resolve("db"), drillStatus });
+    });
+    await restore();
+    assert.deepEqual(
+      warnings().map(({ message }) => message),
+      [`${set} has failed its drill. For other sets: swarm volume backups`],
+    );
+  });
+
   it("do not wait for another service's command, name its step, and end it at its limit", async () => {
     await schedule("db", { command: "hang", timeoutNs: 60e9 });
     await schedule("wiki", {});
