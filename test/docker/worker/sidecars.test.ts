@@ -43,7 +43,13 @@ describe("a task with sidecars, init steps and hooks", function () {
   });
 
   const notes = () => readFileSync(join(dir, "all"), "utf8").split("\n").filter(Boolean);
-  const running = async () => (await engine().docker.listContainers()).length;
+  // The list lags behind: an engine reports the end of a container before it updates the list.
+  async function running() {
+    const { docker } = engine();
+    const listed = await docker.listContainers();
+    const found = await Promise.all(listed.map(({ Id }) => docker.getContainer(Id).inspect()));
+    return found.filter(({ State }) => State.Running).length;
+  }
   const container = (script: string, more = {}) =>
     make("ContainerSpec", {
       image: IMAGE,
