@@ -6,6 +6,7 @@ import { make } from "../../../proto/codec.ts";
 import { interfaceOn } from "../../../worker/network/fabric/task-interface.ts";
 import { engineNetwork } from "../../../worker/runtime/docker/engine-network.ts";
 import { Rig } from "../../api/rig.ts";
+import { ENGINE } from "../../lab/image.ts";
 import { runDocker } from "../docker-cli.ts";
 import { IMAGE, useEngine } from "../engine.ts";
 import { useFabric } from "../engine-fabric.ts";
@@ -118,22 +119,24 @@ describe("containers that docker run joins to an overlay", function () {
     await docker("exec", "db", "busybox", "ping", "-c1", "-W5", "10.0.1.2");
   });
 
-  it("have the requested interface name from the start", async () => {
-    const named = (name: string): string => `com.docker.network.endpoint.ifname=${name}`;
-    const script = "busybox ip -o addr show back0 && busybox ping -c1 -W5 10.0.1.2";
-    const network = (name: string) => ["--network", `name=open,driver-opt=${named(name)}`];
-    const output = await docker("run", "--rm", ...network("back0"), IMAGE, "sh", "-c", script);
-    assert.match(output, /back0 +inet 10\.0\.1\.9\/24/);
-    assert.match(await refused("run", ...network("a;b"), IMAGE, "true"), /at most 15 letters/);
-    const first = await docker("run", ...network("eth0"), IMAGE, "busybox", "ip", "-o", "addr");
-    assert.match(first, /eth0 +inet 10\.0\.1\./);
-    await docker("run", "-d", "--name", "late", IMAGE, "sleep", "1000");
-    for (let round = 0; round < 2; round++) {
-      await docker("network", "connect", "--driver-opt", named("back0"), "open", "late");
-      await docker("exec", "late", "sh", "-c", script);
-      await docker("network", "disconnect", "open", "late");
-    }
-  });
+  // Older engines do not know the option.
+  if (ENGINE === "28")
+    it("have the requested interface name from the start", async () => {
+      const named = (name: string): string => `com.docker.network.endpoint.ifname=${name}`;
+      const script = "busybox ip -o addr show back0 && busybox ping -c1 -W5 10.0.1.2";
+      const network = (name: string) => ["--network", `name=open,driver-opt=${named(name)}`];
+      const output = await docker("run", "--rm", ...network("back0"), IMAGE, "sh", "-c", script);
+      assert.match(output, /back0 +inet 10\.0\.1\.9\/24/);
+      assert.match(await refused("run", ...network("a;b"), IMAGE, "true"), /at most 15 letters/);
+      const first = await docker("run", ...network("eth0"), IMAGE, "busybox", "ip", "-o", "addr");
+      assert.match(first, /eth0 +inet 10\.0\.1\./);
+      await docker("run", "-d", "--name", "late", IMAGE, "sleep", "1000");
+      for (let round = 0; round < 2; round++) {
+        await docker("network", "connect", "--driver-opt", named("back0"), "open", "late");
+        await docker("exec", "late", "sh", "-c", script);
+        await docker("network", "disconnect", "open", "late");
+      }
+    });
 
   it("are rejected with Docker's messages, and release their allocations if creation fails", async () => {
     const text =

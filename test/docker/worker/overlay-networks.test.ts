@@ -25,6 +25,7 @@ import type {
 import { containerTask, noFiles } from "../../worker/runtime/tasks.ts";
 import { eventually, linesOf } from "../../worker/runtime/wait.ts";
 import { runDocker } from "../docker-cli.ts";
+import { ENGINE } from "../../lab/image.ts";
 import { IMAGE, useEngine } from "../engine.ts";
 import { useFabric } from "../engine-fabric.ts";
 import { openEngineRuntime } from "../engine-runtime.ts";
@@ -290,24 +291,33 @@ describe("containers on overlays", function () {
     assert.deepEqual(names.toSorted(), ["large", "large.2"]);
   });
 
-  it("have IPv4 and IPv6 on an interface whose name the service has chosen", async () => {
+  function taskWithNamedInterface(): TaskController {
     const joined = on(LARGE, "10.9.4.7", "fd09:4::7");
     const driverOpts = { "com.docker.network.endpoint.ifname": "data" };
     const networks = attachmentsOf([joined]).map((one) => ({ ...one, driverOpts }));
     const look = "busybox ip -6 route | busybox grep default";
     const script = `${ping("10.9.4.2")}; ${ping("fd09:4::2")}; ${soon(look)}; busybox ip route`;
     const spec = { image: IMAGE, ...AT_ONCE, command: ["sh", "-c", script] };
-    const task = runtime.controller(containerTask("named", spec, { networks }), noFiles, {
+    return runtime.controller(containerTask("named", spec, { networks }), noFiles, {
       join: () => Promise.resolve({ interfaces: [joined], nodePorts: [] }),
     });
-    await task.prepare(signal);
-    await task.start(signal);
-    await task.wait(signal);
-    const output = (await linesOf(task)).join("\n");
-    assert.deepEqual(output.match(/reached .*/g), ["reached 10.9.4.2", "reached fd09:4::2"]);
-    assert.match(output, /default via fd09:4::2 dev data/);
-    assert.match(output, /10\.9\.5\.0\/24 dev data/);
-  });
+  }
+
+  if (ENGINE === "28")
+    it("have IPv4 and IPv6 on an interface whose name the service has chosen", async () => {
+      const task = taskWithNamedInterface();
+      await task.prepare(signal);
+      await task.start(signal);
+      await task.wait(signal);
+      const output = (await linesOf(task)).join("\n");
+      assert.deepEqual(output.match(/reached .*/g), ["reached 10.9.4.2", "reached fd09:4::2"]);
+      assert.match(output, /default via fd09:4::2 dev data/);
+      assert.match(output, /10\.9\.5\.0\/24 dev data/);
+    });
+  else
+    it("are refused if the service names an interface, which this engine cannot do", async () => {
+      await assert.rejects(taskWithNamedInterface().prepare(signal), /needs Docker Engine 28/);
+    });
 
   it("join the ingress network without an engine network, unless they need one for external access", async () => {
     const script = (host: number): string =>

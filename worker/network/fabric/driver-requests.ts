@@ -4,7 +4,7 @@ import ipaddr from "ipaddr.js";
 import { invalid } from "../../../lib/errors.ts";
 import type { TaskInterface } from "../../runtime/runtime.ts";
 import type { Endpoint } from "./endpoints.ts";
-import { INGRESS_OPTION, type IngressOption } from "./protocol.ts";
+import { INGRESS_OPTION, NAME_OPTION, type IngressOption } from "./protocol.ts";
 
 /** The fields that are used from the engine's requests. */
 export interface DriverRequest {
@@ -27,8 +27,7 @@ export interface StaticRoute {
 const VIA_NEXT_HOP = 0;
 const ON_LINK = 1;
 
-/** Docker's options of an endpoint: the name of its interface, and the interface's kernel settings. */
-const NAME_OPTION = "com.docker.network.endpoint.ifname";
+/** Docker's option of an endpoint: the kernel settings of its interface. */
 const SYSCTLS_OPTION = "com.docker.network.endpoint.sysctls";
 
 /** The endpoint that `CreateEndpoint` describes. Its values become parts of commands, so all are checked. */

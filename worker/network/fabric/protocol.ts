@@ -10,6 +10,9 @@ export const CALL_PREFIX = "/Skep.";
 /** Option of an endpoint: the task is on the ingress network as well. The value is an {@link IngressOption} as JSON. */
 export const INGRESS_OPTION = "skep.ingress";
 
+/** Docker's option of an endpoint: the name of its interface. */
+export const NAME_OPTION = "com.docker.network.endpoint.ifname";
+
 export interface IngressOption {
   readonly address: string;
   /** Empty if it has none. */

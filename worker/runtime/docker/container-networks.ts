@@ -5,14 +5,17 @@ import type {
   HostConfig,
   NetworkInfo,
 } from "dockerode";
+import { failedPrecondition } from "../../../lib/errors.ts";
 import type { Task } from "../../../proto/generated.ts";
-import { INGRESS_OPTION, type IngressOption } from "../../network/fabric/protocol.ts";
+import { INGRESS_OPTION, NAME_OPTION, type IngressOption } from "../../network/fabric/protocol.ts";
 import { NO_NETWORK, type TaskInterface, type TaskNetwork } from "../runtime.ts";
 import { enginesIpv6 } from "./engine-network.ts";
 import { nativeEndpoints } from "./native-network.ts";
 
 /** The first minor version of the engine's API that can create a container on several networks. */
 const API_MINOR_WITH_SEVERAL = 44;
+/** The first one whose engine lets an interface have a chosen name. Older ones ignore the option. */
+const API_MINOR_WITH_NAMES = 48;
 
 export interface ContainerNetworks {
   readonly joined: TaskNetwork;
@@ -77,6 +80,11 @@ export function containerNetworks(
   });
   const own = nodeNetwork(task);
   const others = [...nativeEndpoints(task), ...endpoints];
+  const named = others.find(([, { DriverOpts }]) => DriverOpts?.[NAME_OPTION]);
+  if (named && apiMinor < API_MINOR_WITH_NAMES)
+    throw failedPrecondition(
+      `naming the interface on network ${named[0]} needs Docker Engine 28.0 or later. Upgrade this node's engine, or remove interface_name (${NAME_OPTION})`,
+    );
   const all = own === undefined ? others : [[own, {}] as const, ...others];
   const count = apiMinor >= API_MINOR_WITH_SEVERAL ? all.length : 1;
   return {

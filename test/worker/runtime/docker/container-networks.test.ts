@@ -48,6 +48,17 @@ describe("a container's networks", () => {
     assert.equal(Object.keys(found.connected).length, 3);
   });
 
+  it("are refused if the engine would ignore the name of an interface", () => {
+    const driverOpts = { "com.docker.network.endpoint.ifname": "data" };
+    const networks = [make("NetworkAttachment", { networkId: "front", driverOpts })];
+    const task = containerTask("t1", { image: "i" }, { networks });
+    assert.throws(() => containerNetworks(task, joined, 47), {
+      code: "failed-precondition",
+      message: /on network front needs Docker Engine 28/,
+    });
+    assert.deepEqual(containerNetworks(task, joined, 48).created["front"]?.DriverOpts, driverOpts);
+  });
+
   it("use the node's driver, and are replaced when unusable", () => {
     const wanted = engineNetwork(on("front"));
     const fits = (found: object): boolean =>
