@@ -4510,6 +4510,14 @@ export const descriptor = JSON.parse(`{
         "hasConverged": {
          "type": "bool",
          "id": 7
+        },
+        "failure": {
+         "type": "string",
+         "id": 8
+        },
+        "failedTaskId": {
+         "type": "string",
+         "id": 9
         }
        },
        "nested": {

@@ -2259,6 +2259,10 @@ export interface UpdateStatus {
   readonly obstacle: UpdateStatusObstacle;
   /** All tasks are replaced and have run for five seconds. Only the default period for their checks is still running. */
   readonly hasConverged: boolean;
+  /** For a rollback that began by itself: why the update failed. Empty if a user asked for it, or the leader was older. */
+  readonly failure: string;
+  /** The task that made the update fail, if it got far enough to have output. */
+  readonly failedTaskId: string;
 }
 
 export interface JobStatus {

@@ -1,4 +1,4 @@
-import { waitsForUser } from "../../client/views/rollout.ts";
+import { ROLLBACK_NEWS_MS, waitsForUser } from "../../client/views/rollout.ts";
 import { dependencyText } from "../../client/views/stacks.ts";
 import {
   isJob,
@@ -30,9 +30,6 @@ import {
   isFirstStart,
   OF_STARTS,
 } from "./failures.ts";
-
-/** How long a completed rollback is reported. */
-const ROLLBACK_NEWS_MS = 3_600_000;
 
 /** A service with the slots that need attention. */
 interface Examined {
@@ -224,9 +221,16 @@ function update({ service, name, word, now }: Examined): Found | undefined {
   }
   if (State !== "rollback_completed" || !(ageOf(Date.parse(CompletedAt), now) < ROLLBACK_NEWS_MS))
     return undefined;
-  const Cause = `the update of service ${name} was rolled back`;
-  const Next = `swarm service history ${word}`;
-  return { Code: "update-rolled-back", Level: "note", Cause, Evidence, Next };
+  const { Failure, FailedTaskID: TaskID } = service.UpdateStatus ?? {};
+  return {
+    Code: "update-rolled-back",
+    // The previous release serves, so nothing is broken now.
+    Level: "note",
+    Cause: `the update of service ${name} ${Failure ? "failed, and " : ""}was rolled back`,
+    Evidence: Failure ?? Evidence,
+    Next: TaskID ? `swarm task logs ${TaskID}` : `swarm service history ${word}`,
+    ...(TaskID && { TaskID }),
+  };
 }
 
 function findingsOf(examined: Examined): readonly KnownFinding[] {

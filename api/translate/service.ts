@@ -50,6 +50,8 @@ function updateStatusJson(service: Service): Docker.Service["UpdateStatus"] {
     Message: some(status.message),
     Release: releaseJson(service),
     HeldByDependency: status.obstacle === UpdateStatusObstacle.DEPENDENCY || undefined,
+    Failure: some(status.failure),
+    FailedTaskID: some(status.failedTaskId),
   };
 }
 

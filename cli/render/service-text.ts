@@ -87,6 +87,7 @@ function updateStatusLines({ UpdateStatus: status }: Service): readonly string[]
     field("Started", status.StartedAt),
     field("Completed", status.CompletedAt),
     field("Message", status.Message),
+    field("Failure", status.Failure),
   ]);
 }
 

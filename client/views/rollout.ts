@@ -1,5 +1,8 @@
 import type { Service } from "../../contract/api/service-types.ts";
 
+/** How long a completed rollback is reported. */
+export const ROLLBACK_NEWS_MS = 3_600_000;
+
 /** What a user can do about an update that is under way. */
 export type Steering = "continue" | "pause" | "abort";
 

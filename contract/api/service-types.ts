@@ -17,6 +17,9 @@ export interface Service extends Stored {
     readonly Release?: ReleaseStatus;
     /** The update waits for a service that this one depends on, or was paused because of it. */
     readonly HeldByDependency?: boolean;
+    /** Why the update failed, if its rollback began by itself, and the task whose output may say more. */
+    readonly Failure?: string;
+    readonly FailedTaskID?: string;
   };
   /** The replicas that are stopped while their volumes are copied, and start again afterwards. */
   readonly HeldSlots?: readonly number[];

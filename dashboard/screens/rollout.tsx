@@ -46,11 +46,13 @@ export function Rollout(props: {
     StartedAt,
     CompletedAt = "",
     Release,
+    Failure,
   } = service.UpdateStatus ?? {};
   if (State.endsWith("completed"))
     return now - Date.parse(CompletedAt) < SHOWN_MS ? (
-      <p class="quiet outcome">
-        {serviceName(service)}: {Message} {ago(CompletedAt, now).toLowerCase()}.
+      <p class={`${Failure ? "short" : "quiet"} outcome`}>
+        {serviceName(service)}: {Failure && "update failed, "}
+        {Message} {ago(CompletedAt, now).toLowerCase()}.
       </p>
     ) : (
       <></>

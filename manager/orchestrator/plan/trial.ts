@@ -81,7 +81,7 @@ function crashIn(
     tasks,
     (task) => endedByItself(task) && timeline.between(runningUpdate(service), stateSince(task)) > 0,
   );
-  return crashed && earlyEnd(crashed.id, timeline.at(stateSince(crashed))).failure;
+  return crashed && earlyEnd(crashed.id, timeline.at(stateSince(crashed)), tasks).failure;
 }
 
 function lateness(

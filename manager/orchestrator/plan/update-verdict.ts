@@ -22,6 +22,8 @@ import { failedEarly, runningUpdate } from "./update-origin.ts";
 
 /** A task of the update that failed or did not run in time. */
 export interface UpdateFailure {
+  /** Undefined if the history has dropped it. */
+  readonly task: Task | undefined;
   readonly at: number;
   /** The reason, phrased to follow "update paused …". */
   readonly text: string;
@@ -124,10 +126,11 @@ function judge(
   const { settledAtMs, updateFailedTask } = task.origin ?? { settledAtMs: 0, updateFailedTask: "" };
   if (updateFailedTask !== "") {
     const at = timeline.at(settledAtMs);
-    return updateFailedTask === task.id ? turnedUnready(task, at) : earlyEnd(updateFailedTask, at);
+    if (updateFailedTask === task.id) return turnedUnready(task, at);
+    return earlyEnd(updateFailedTask, at, slot.past);
   }
   if (failedEarly(task, options.failureWindowMs, timeline))
-    return earlyEnd(task.id, timeline.at(stateSince(task)));
+    return earlyEnd(task.id, timeline.at(stateSince(task)), [task]);
   if (settledAtMs !== 0 && isWanted(task) && isUnready(task))
     return judgeUnready(ctx, slot, task, plan);
   if (settledAtMs !== 0) return { doneAt: timeline.at(settledAtMs) };
@@ -162,7 +165,7 @@ function judgeUnready(
 function turnedUnready(task: Task, at: number): SlotVerdict {
   const why = notReadyReason(task);
   const text = `because task ${task.id} did not stay ready${why && `: ${why}`}`;
-  return { doneAt: at, failure: { at, overdue: false, text } };
+  return { doneAt: at, failure: { task, at, overdue: false, text } };
 }
 
 /** Waits for `task` to run, up to the deadline of the update. */
@@ -196,9 +199,10 @@ function noteRunning({ now }: ServiceContext, slot: Slot, task: Task, draft: Dra
 }
 
 /** The verdict on a task that has ended too soon. */
-export function earlyEnd(taskId: string, at: number): SlotVerdict {
+export function earlyEnd(taskId: string, at: number, among: readonly Task[]): SlotVerdict {
   const text = `due to failure or early termination of task ${taskId}`;
-  return { doneAt: at, failure: { at, overdue: false, text } };
+  const task = among.find(({ id }) => id === taskId);
+  return { doneAt: at, failure: { task, at, overdue: false, text } };
 }
 
 function overdue(task: Task, options: UpdateOptions, at: number): UpdateFailure {
@@ -215,5 +219,5 @@ function overdue(task: Task, options: UpdateOptions, at: number): UpdateFailure 
   const text = notReadyReason(task)
     ? `because task ${task.id} was not ready within ${limit}: ${notReadyReason(task)}`
     : `because task ${task.id} did not run within ${limit}: ${why}`;
-  return { at, overdue: true, text, isHeld: Boolean(task.origin?.waitsFor) };
+  return { task, at, overdue: true, text, isHeld: Boolean(task.origin?.waitsFor) };
 }

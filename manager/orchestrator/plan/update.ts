@@ -10,7 +10,8 @@ import {
   slotsOf,
 } from "../../../model/release.ts";
 import { startsFirst } from "../../../model/stop-rule.ts";
-import { isAvailable, isRunning } from "../../../model/task-state.ts";
+import { endedByItself, isAvailable, isRunning } from "../../../model/task-state.ts";
+import { hasStarted } from "../../../model/volume-use.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   UpdateConfigFailureAction,
@@ -18,6 +19,7 @@ import {
   UpdateStatusState,
   type ReleaseProgress,
   type Service,
+  type Task,
   type UpdateStatus,
 } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
@@ -68,8 +70,9 @@ export function planUpdate(ctx: ServiceContext, slots: SortedSlots, draft: Draft
   const reached = resting.filter((slot) => !isOutOfDate(begun, slot)).length;
   const missing = goal - reached - (progress.slots - progress.waiting.size);
   const due = Math.min(Math.max(0, missing), progress.waiting.size);
-  const text = decisiveFailure(progress, goal, options)?.text ?? missedDeadline(begun, draft);
-  if (text !== undefined) giveUp(begun, text, draft);
+  const failure = decisiveFailure(progress, goal, options);
+  const text = failure?.text ?? missedDeadline(begun, draft);
+  if (text !== undefined) giveUp(begun, text, draft, Obstacle.NONE, failure?.task);
   else if (due > 0 || progress.busy > 0) {
     if (progress.begun === 0) clearHold(begun, draft);
     stopPredecessors(begun, progress, draft);
@@ -180,6 +183,7 @@ function giveUp(
   text: string,
   draft: Draft,
   obstacle: Obstacle = Obstacle.NONE,
+  task?: Task,
 ): void {
   const { service } = ctx;
   const release = releaseOf(service)?.progress;
@@ -191,9 +195,14 @@ function giveUp(
   const { failureAction } = updateOptions(service);
   if (failureAction !== UpdateConfigFailureAction.ROLLBACK || !service.previousSpec)
     return pause(UpdateStatusState.PAUSED, `update paused ${text}`);
-  const message = `update rolled back ${text}`;
+  const started = withStatus(ctx, UpdateStatusState.ROLLBACK_STARTED, `update rolled back ${text}`);
+  // The rollback's later messages replace this one, and the history may drop the task, so the cause is stored.
+  const error = task && endedByItself(task) && task.status?.err;
+  const failure = error ? `task ${task.id} failed: ${error}` : text.replace(/^because /, "");
+  const failedTaskId = task && hasStarted(task) ? task.id : "";
   const before: Service = {
-    ...withStatus(ctx, UpdateStatusState.ROLLBACK_STARTED, message),
+    ...started,
+    updateStatus: make("UpdateStatus", { ...started.updateStatus, failure, failedTaskId }),
     spec: service.previousSpec,
     specVersion: service.previousSpecVersion,
     previousSpec: null,
@@ -344,6 +353,7 @@ function withStatus(
     state === UpdateStatusState.UPDATING || state === UpdateStatusState.ROLLBACK_STARTED;
   const ends =
     state === UpdateStatusState.COMPLETED || state === UpdateStatusState.ROLLBACK_COMPLETED;
+  const rollback = isRollback(service) ? service.updateStatus : null;
   const fields: UpdateStatus = {
     state,
     message,
@@ -353,6 +363,8 @@ function withStatus(
     release,
     obstacle,
     hasConverged: false,
+    failure: rollback?.failure ?? "",
+    failedTaskId: rollback?.failedTaskId ?? "",
   };
   return { ...service, updateStatus: make("UpdateStatus", fields) };
 }

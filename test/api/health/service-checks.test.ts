@@ -178,6 +178,27 @@ describe("the checks of services", () => {
     assert.deepEqual(update("completed"), []);
   });
 
+  it("tell an update that failed, with its cause and output, from a rollback that a user asked for", () => {
+    const found = (more: Service["UpdateStatus"]) => {
+      const done = { State: "rollback_completed", Message: "rollback completed" };
+      const UpdateStatus = { ...done, CompletedAt: at(MINUTE), ...more };
+      return findingsIn(swarm({ services: [service("web", { UpdateStatus })] })).map(
+        ({ Cause, Evidence, Next, TaskID }) => [Cause, Evidence, Next, TaskID],
+      );
+    };
+    const failed = "the update of service web failed, and was rolled back";
+    const history = "swarm service history web";
+    assert.deepEqual(found({ Failure: "task x failed: exit (4)", FailedTaskID: "x" }), [
+      [failed, "task x failed: exit (4)", "swarm task logs x", "x"],
+    ]);
+    assert.deepEqual(found({ Failure: "service migrate has failed" }), [
+      [failed, "service migrate has failed", history, undefined],
+    ]);
+    assert.deepEqual(found({}), [
+      ["the update of service web was rolled back", "rollback completed", history, undefined],
+    ]);
+  });
+
   it("report a node that only the managers can reach", () => {
     const Status = {
       State: "ready",

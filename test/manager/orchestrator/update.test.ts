@@ -246,7 +246,15 @@ describe("rolling update", () => {
     assert.equal(cluster.service("web").previousSpec, null);
     await until(UpdateStatusState.ROLLBACK_COMPLETED);
     assert.equal(status()?.message, "rollback completed");
+    const failed = cluster.store.view.task.get(status()?.failedTaskId ?? "");
+    assert.equal(failed?.status?.state, TaskState.FAILED);
+    assert.equal(status()?.failure, `task ${failed.id} failed: scripted`);
     assert.deepEqual(images(), Array(4).fill("busybox"));
+    await cluster.newImage("web", "v3");
+    await until(UpdateStatusState.COMPLETED);
+    await cluster.change("web", (service) => rolledBackService(service, cluster.clock.now()));
+    await until(UpdateStatusState.ROLLBACK_COMPLETED);
+    assert.equal(status()?.failure, "");
   });
 
   it("pauses when the previous specification's secret was removed, without blocking other services", async () => {
