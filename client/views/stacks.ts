@@ -1,6 +1,7 @@
 import { groupBy } from "../../lib/group-by.ts";
-import { newestTasks } from "../progress/snapshot.ts";
+import { isOfThisRun } from "../progress/snapshot.ts";
 import { byName } from "../../lib/by-name.ts";
+import { currentRun, type Run } from "./job-runs.ts";
 import { releaseText } from "./rollout.ts";
 import { inOrder } from "../stack/order.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
@@ -17,11 +18,17 @@ import {
   type Swarm,
 } from "./swarm.ts";
 
+/** `Met` only says that tasks may start, and the replacement of a task waits for no job. So it does not tell a job's result. */
+export interface Dependency extends DependencyStatus {
+  /** Set if the other service has to complete, and its current run has not. */
+  readonly unfinished?: Run["state"] | undefined;
+}
+
 export interface Member extends Count {
   /** The whole name, and the one within the stack. */
   readonly name: string;
   readonly shortName: string;
-  readonly dependencies: readonly DependencyStatus[];
+  readonly dependencies: readonly Dependency[];
   /** Why the service is not ready; empty when it runs, or has done its work. */
   readonly waits: string;
   /** Whether it is not ready because a dependency is not met. */
@@ -37,22 +44,6 @@ export interface Stack {
   readonly waitsFor: readonly string[];
 }
 
-type TasksOf = (service: Service) => readonly Task[];
-
-/** The tasks of a service; for a job, those of its current run. */
-function currentTasks(service: Service, tasks: readonly Task[]): readonly Task[] {
-  const run = service.JobStatus?.JobIteration.Index ?? 0;
-  return isJob(service)
-    ? tasks.filter(({ JobIteration }) => (JobIteration?.Index ?? 0) === run)
-    : tasks;
-}
-
-function hasCompleted({ Spec: { Mode } }: Service, tasks: readonly Task[]): boolean {
-  const newest = [...newestTasks(tasks).values()];
-  const total = Mode?.ReplicatedJob?.TotalCompletions ?? 1;
-  return newest.length >= total && newest.every(({ Status }) => Status.State === "complete");
-}
-
 const WORDS: Readonly<Record<string, string>> = {
   started: "has started",
   healthy: "is healthy",
@@ -60,31 +51,45 @@ const WORDS: Readonly<Record<string, string>> = {
 };
 
 /** A dependency of a service of `stack` in words: `waits until db is healthy`. */
-export function dependencyText({ Service, Condition, Met }: DependencyStatus, stack = ""): string {
-  const text = `${shortName(Service, stack)} ${WORDS[Condition] ?? Condition}`;
-  return Met ? text : `waits until ${text}`;
+export function dependencyText(
+  { Service, Condition, Met, unfinished }: Dependency,
+  stack = "",
+): string {
+  const name = shortName(Service, stack);
+  if (unfinished === "failed") return `${name} has failed`;
+  if (Met && unfinished) return `${name} has not completed`;
+  return `${Met ? "" : "waits until "}${name} ${WORDS[Condition] ?? Condition}`;
 }
 
 /** Why a service is not ready, dependencies aside; empty when it is. */
 function waitsFor(service: Service, all: readonly Task[], swarm: Swarm): string {
   const { State = "", Message = "" } = service.UpdateStatus ?? {};
   if (State.endsWith("paused")) return Message || "its update is paused";
-  const tasks = currentTasks(service, all);
+  const tasks = all.filter((task) => isOfThisRun(task, { service }));
   const { running, goal } = countOf(service, tasks, swarm);
-  if (isJob(service) && (goal === 0 || hasCompleted(service, tasks))) return "";
+  if (isJob(service) && currentRun(service, tasks)?.state !== "running") return "";
   const idle = tasks.filter((task) => isWanted(task) && task.Status.State !== "running");
   const reason = idle.map(reasonOf).find((text) => text !== "");
   if (running < goal) return reason ?? `${running} of ${goal} tasks run`;
   const unready = tasks.find((task) => isWanted(task) && task.NotReady);
   if (unready) return reasonOf(unready);
   if (isJob(service)) return "its run has not ended yet";
+  if (State === "rollback_started") return "its rollback is in progress";
   return releaseText(service) ?? (State === "updating" ? "its update is in progress" : "");
 }
+
+type TasksOf = (service: Service) => readonly Task[];
 
 function memberOf(service: Service, stack: string, tasksOf: TasksOf, swarm: Swarm): Member {
   const name = serviceName(service);
   const tasks = tasksOf(service);
-  const dependencies = service.ServiceStatus?.Dependencies ?? [];
+  const dependencies = (service.ServiceStatus?.Dependencies ?? []).map((one): Dependency => {
+    if (one.Condition !== "completed") return one;
+    const wanted = one.Service.toLowerCase();
+    const other = swarm.services.find((each) => serviceName(each).toLowerCase() === wanted);
+    const state = other && currentRun(other, tasksOf(other))?.state;
+    return state === "completed" ? one : { ...one, unfinished: state };
+  });
   const waits = waitsFor(service, tasks, swarm);
   return {
     name,
@@ -97,7 +102,7 @@ function memberOf(service: Service, stack: string, tasksOf: TasksOf, swarm: Swar
   };
 }
 
-function shortName(name: string, stack: string): string {
+export function shortName(name: string, stack: string): string {
   return name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
 }
 

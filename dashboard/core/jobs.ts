@@ -1,31 +1,9 @@
-import { newestTasks } from "../../client/progress/snapshot.ts";
-import {
-  hasFailed,
-  isJob,
-  isWanted,
-  reasonOf,
-  serviceName,
-  tasksByService,
-  type Swarm,
-} from "../../client/views/swarm.ts";
+import { runsOf, type Run } from "../../client/views/job-runs.ts";
+import { isJob, serviceName, tasksByService, type Swarm } from "../../client/views/swarm.ts";
 import { byName } from "../../lib/by-name.ts";
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import { nextRunAt, type Schedule } from "../../lib/cron.ts";
 import type { Service } from "../../contract/api/service-types.ts";
-import type { Task } from "../../contract/api/types.ts";
-import { groupBy } from "../../lib/group-by.ts";
-
-/** One run of a job, as far as its tasks are kept. */
-export interface Run {
-  /** Counts from 0. */
-  readonly number: number;
-  /** Milliseconds since the epoch. */
-  readonly startedAt: number;
-  /** `stopped` is a run that a user, another run or a lost node has ended. */
-  readonly state: "running" | "completed" | "failed" | "stopped";
-  /** Why it failed, or what it waits for. */
-  readonly reason: string;
-}
 
 /** A service that runs to completion. */
 export interface Job {
@@ -35,34 +13,6 @@ export interface Job {
   readonly schedule: Schedule | undefined;
   /** The newest first. */
   readonly runs: readonly Run[];
-}
-
-function runOf(number: number, tasks: readonly Task[]): Run {
-  const newest = [...newestTasks(tasks).values()];
-  const open = newest.filter(isWanted);
-  const failed = newest.filter(hasFailed);
-  const state =
-    open.length > 0
-      ? "running"
-      : failed.length > 0
-        ? "failed"
-        : newest.every(({ Status }) => Status.State === "complete")
-          ? "completed"
-          : "stopped";
-  const reasons = (open.length > 0 ? open : failed).map(reasonOf);
-  return {
-    number,
-    startedAt: Math.min(...tasks.map(({ CreatedAt }) => Date.parse(CreatedAt))),
-    state,
-    reason: reasons.find((text) => text !== "") ?? "",
-  };
-}
-
-function runsOf(tasks: readonly Task[]): readonly Run[] {
-  const byNumber = groupBy(tasks, ({ JobIteration }) => JobIteration?.Index ?? 0);
-  return [...byNumber]
-    .map(([number, own]) => runOf(number, own))
-    .toSorted((a, b) => b.number - a.number);
 }
 
 function scheduleOf({ Spec }: Service): Schedule | undefined {
@@ -80,7 +30,7 @@ export function jobsOf({ services, tasks }: Swarm): readonly Job[] {
       service,
       name: serviceName(service),
       schedule: scheduleOf(service),
-      runs: runsOf(byService.get(service.ID) ?? []),
+      runs: runsOf(service, byService.get(service.ID) ?? []),
     }))
     .toSorted((a, b) => byName(a.name, b.name));
 }

@@ -1,6 +1,10 @@
+import { currentRun, type Run } from "../../client/views/job-runs.ts";
+import { ROLLBACK_NEWS_MS } from "../../client/views/rollout.ts";
+import { shortName, type Stack } from "../../client/views/stacks.ts";
 import { shortImage } from "../../client/views/service-changes.ts";
 import {
   countOf,
+  isJob,
   serviceName,
   tasksByService,
   type Count,
@@ -14,6 +18,8 @@ export interface ServiceRow extends Count {
   readonly service: Service;
   readonly name: string;
   readonly state: State;
+  /** The current run, for a job. */
+  readonly run: Run | undefined;
 }
 
 export function serviceRows(
@@ -24,9 +30,29 @@ export function serviceRows(
   const tasks = tasksByService(swarm.tasks);
   const levels = levelsOf(findings);
   return services.map((service) => {
-    const count = countOf(service, tasks.get(service.ID) ?? [], swarm);
-    const state = serviceState(service, count, levels.get(service.ID));
-    return { service, name: serviceName(service), state, ...count };
+    const own = tasks.get(service.ID) ?? [];
+    const count = countOf(service, own, swarm);
+    const run = isJob(service) ? currentRun(service, own) : undefined;
+    const state = serviceState(service, count, levels.get(service.ID), run);
+    return { service, name: serviceName(service), state, run, ...count };
+  });
+}
+
+/** What is wrong with a stack, whose services are `rows`, apart from what its deployment waits for. */
+export function stackTroubles(
+  stack: Stack,
+  rows: readonly ServiceRow[],
+  now: number,
+): readonly string[] {
+  return rows.flatMap(({ service, name, state, run }) => {
+    const short = shortName(name, stack.name);
+    const { Failure, CompletedAt = "" } = service.UpdateStatus ?? {};
+    if (run?.state === "failed")
+      return `${short} has failed: ${run.reason || "no reason was reported"}`;
+    if (Failure && !(now - Date.parse(CompletedAt) > ROLLBACK_NEWS_MS))
+      return `The update of ${short} has failed: ${Failure}`;
+    const isUnwell = state.tone === "bad" || state.tone === "warn";
+    return isUnwell && stack.waitsFor.length === 0 ? `${short} needs attention.` : [];
   });
 }
 

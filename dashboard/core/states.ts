@@ -1,5 +1,6 @@
 /** The states that have a colour. Colour is used only for states. */
 import { troublesOf } from "../../client/views/conditions.ts";
+import type { Run } from "../../client/views/job-runs.ts";
 import { hasFailed, isJob, type Count } from "../../client/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
@@ -29,18 +30,20 @@ export function levelsOf(findings: readonly Finding[]): ReadonlyMap<string, Find
   return new Map(worstLast.map(({ Subject, Level }) => [Subject.ID, Level]));
 }
 
-/** The state of a service. A finding takes precedence over the task count. */
+/** The state of a service. A finding takes precedence over the task count, but a failed `run` does not wait for its finding. */
 export function serviceState(
   service: Service,
   { running, goal }: Count,
   level: Finding["Level"] | undefined,
+  run: Run | undefined,
 ): State {
   if (level === "broken") return { tone: "bad", text: "broken" };
   const rollout = ROLLOUTS[service.UpdateStatus?.State ?? ""];
   if (rollout) return rollout;
+  if (run?.state === "failed") return { tone: "warn", text: "failed" };
   if (level === "warning") return { tone: "warn", text: "warning" };
   if (service.HeldSlots) return { tone: "busy", text: "stopped to copy data" };
-  if (goal === 0) return { tone: "idle", text: isJob(service) ? "job" : "stopped" };
+  if (goal === 0) return { tone: "idle", text: isJob(service) ? (run?.state ?? "job") : "stopped" };
   return running < goal ? { tone: "busy", text: "starting" } : { tone: "good", text: "running" };
 }
 

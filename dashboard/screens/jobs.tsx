@@ -1,8 +1,9 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
+import type { Run } from "../../client/views/job-runs.ts";
 import { ago, capitalize } from "../../lib/ago.ts";
 import { browserClock } from "../browser-clock.ts";
-import { jobsOf, PLANNED_MAX, plannedRuns, type Job, type Run } from "../core/jobs.ts";
+import { jobsOf, PLANNED_MAX, plannedRuns, type Job } from "../core/jobs.ts";
 import { restart } from "../actions/service.ts";
 import { serviceLink } from "../route.ts";
 import { useLater } from "../use-later.ts";
@@ -126,8 +127,9 @@ function JobCard({ job, now }: { readonly job: Job; readonly now: number }): JSX
       {last ? (
         <p class={last.state === "failed" ? "short" : ""}>
           {capitalize(last.state)}
-          {last.reason !== "" && `: ${last.reason}`}, started{" "}
-          {ago(new Date(last.startedAt).toISOString(), now).toLowerCase()}
+          {last.reason !== "" && `: ${last.reason}`}
+          {service.JobStatus?.Completions === undefined &&
+            `, started ${ago(new Date(last.startedAt).toISOString(), now).toLowerCase()}`}
         </p>
       ) : (
         <p>It has not run yet.</p>

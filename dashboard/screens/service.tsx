@@ -39,7 +39,7 @@ export function ServiceScreen({ name, ...view }: View & { readonly name: string 
   const stack = stackOf(service);
   const about = (
     <>
-      {running} of {goal} tasks run
+      {goal + running === 0 ? "No task runs" : `${running} of ${goal} tasks run`}
       {stack !== "" && (
         <>
           {" "}

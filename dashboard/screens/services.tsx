@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { formatPorts } from "../../client/views/ports.ts";
 import { stackOf } from "../../client/views/stacks.ts";
-import { serviceName } from "../../client/views/swarm.ts";
+import { isJob, serviceName } from "../../client/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Usage } from "../../contract/api/skep-types.ts";
 import { serviceRows, whatRuns, type ServiceRow } from "../core/service-rows.ts";
@@ -59,7 +59,8 @@ function columnsOf(usage: Usage | undefined): readonly Column<ServiceRow>[] {
       title: "Replicas",
       class: "number",
       key: ({ goal }) => goal,
-      cell: ({ running, goal }) => `${running}/${goal}`,
+      cell: ({ service, running, goal }) =>
+        isJob(service) && goal === 0 ? "" : `${running}/${goal}`,
     },
     {
       title: "Image",

@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { capitalize } from "../../lib/ago.ts";
+import { groupBy } from "../../lib/group-by.ts";
 import {
   dependencyText,
   stackOf,
@@ -9,7 +10,7 @@ import {
 } from "../../client/views/stacks.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { removeStack, rollBackStack } from "../actions/service.ts";
-import { serviceRows, type ServiceRow } from "../core/service-rows.ts";
+import { serviceRows, stackTroubles, type ServiceRow } from "../core/service-rows.ts";
 import type { Tone } from "../core/states.ts";
 import { serviceLink, stackLink } from "../route.ts";
 import { Actions, Card, Missing, Title } from "../ui/layout.tsx";
@@ -22,9 +23,6 @@ import type { View } from "./view.ts";
 
 /** The states of services, by name. */
 type Tones = ReadonlyMap<string, Tone>;
-
-const tonesOf = (rows: readonly ServiceRow[]): Tones =>
-  new Map(rows.map(({ name, state }) => [name, state.tone]));
 
 /** Maximum number of stacks shown; each has its own page. */
 const STACKS_MAX = 100;
@@ -42,7 +40,10 @@ function MemberCard(props: { member: Member; stack: string; tones: Tones }): JSX
       {dependencies.length > 0 && (
         <ul>
           {dependencies.map((dependency) => (
-            <li key={dependency.Service} class={`dependency ${dependency.Met ? "met" : "unmet"}`}>
+            <li
+              key={dependency.Service}
+              class={`dependency ${dependency.Met && !dependency.unfinished ? "met" : "unmet"}`}
+            >
               {dependencyText(dependency, stack)}
             </li>
           ))}
@@ -53,15 +54,20 @@ function MemberCard(props: { member: Member; stack: string; tones: Tones }): JSX
 }
 
 /** The services of a stack from left to right, in the order in which their dependencies let them start. */
-function Steps({ stack, tones }: { readonly stack: Stack; readonly tones: Tones }): JSX.Element {
+function Steps(props: { stack: Stack; rows: readonly ServiceRow[]; now: number }): JSX.Element {
+  const { stack, rows, now } = props;
   const { name, steps, waitsFor } = stack;
+  const tones = new Map(rows.map((row) => [row.name, row.state.tone]));
+  const troubles = stackTroubles(stack, rows, now);
   return (
     <>
-      <p class={waitsFor.length === 0 ? "quiet" : ""}>
-        {waitsFor.length === 0
-          ? "Everything runs."
-          : `The deployment waits for ${waitsFor.join(", ")}.`}
-      </p>
+      {troubles.map((text) => (
+        <p key={text} class="short">
+          {text}
+        </p>
+      ))}
+      {waitsFor.length > 0 && <p>The deployment waits for {waitsFor.join(", ")}.</p>}
+      {waitsFor.length + troubles.length === 0 && <p class="quiet">Everything runs.</p>}
       <ol class="steps">
         {steps.map((members, at) => (
           <li key={at}>
@@ -77,9 +83,9 @@ function Steps({ stack, tones }: { readonly stack: Stack; readonly tones: Tones 
   );
 }
 
-export function StacksScreen({ swarm, findings }: View): JSX.Element {
+export function StacksScreen({ swarm, findings, now }: View): JSX.Element {
   const stacks = stacksOf(swarm);
-  const tones = tonesOf(serviceRows(swarm, findings));
+  const rows = groupBy(serviceRows(swarm, findings), ({ service }) => stackOf(service));
   return (
     <>
       <Title text="Stacks">
@@ -93,7 +99,7 @@ export function StacksScreen({ swarm, findings }: View): JSX.Element {
           <h2>
             <a href={stackLink(stack.name)}>{stack.name}</a>
           </h2>
-          <Steps stack={stack} tones={tones} />
+          <Steps stack={stack} rows={rows.get(stack.name) ?? []} now={now} />
         </section>
       ))}
       {stacks.length > STACKS_MAX && <p class="quiet">and {stacks.length - STACKS_MAX} more</p>}
@@ -119,17 +125,17 @@ export function StackScreen({ name, ...view }: View & { readonly name: string })
     findings,
     swarm.services.filter((one) => stackOf(one) === name),
   );
-  const tones = tonesOf(rows);
+  const names = rows.map((row) => row.name);
   return (
     <>
       <Title text={name}>
         <DeployLink stack={name} />
-        <Actions of={[rollBackStack(name), removeStack(name, [...tones.keys()])]} />
+        <Actions of={[rollBackStack(name), removeStack(name, names)]} />
       </Title>
       <Findings
         swarm={swarm}
         findings={findings.filter(
-          ({ Subject }) => Subject.Kind === "service" && tones.has(Subject.Name),
+          ({ Subject }) => Subject.Kind === "service" && names.includes(Subject.Name),
         )}
       />
       {rows.map(({ service, goal }) => (
@@ -137,7 +143,7 @@ export function StackScreen({ name, ...view }: View & { readonly name: string })
       ))}
       <ServiceTable rows={rows} now={now} />
       <Card title="Order of start">
-        <Steps stack={stack} tones={tones} />
+        <Steps stack={stack} rows={rows} now={now} />
       </Card>
     </>
   );
