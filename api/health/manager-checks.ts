@@ -9,6 +9,7 @@ import { NS_PER_MS } from "../../lib/units.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Facts } from "./facts.ts";
 import { aboutNode, CLUSTER, on, SET_CLOCK, SHOW_LOG, type Check, type Checked } from "./check.ts";
+import { isReplaying } from "./unchecked.ts";
 import type { FindingCode } from "../../contract/api/finding-codes.ts";
 
 /** Number of log entries that a manager may lag behind: about a second's worth under load. */
@@ -23,6 +24,13 @@ const NEVER_REACHED: KnownFinding = {
   Cause: "the leader has not reached this new manager",
   Evidence: "it knows no managers",
   Next: "open its Raft port (2378/tcp by default) for the other managers, and run swarm doctor on one of them",
+};
+
+const REPLAYING: KnownFinding = {
+  ...NEVER_REACHED,
+  Cause: "this manager is still catching up",
+  Evidence: "it has applied only a part of its log, so its state is an earlier one",
+  Next: "wait a moment, then: swarm doctor",
 };
 
 /** Whether a manager answers and can be reached over Raft. */
@@ -64,10 +72,11 @@ function ofAnswering(what: string, managers: readonly Manager[]): string {
 }
 
 /** Checks that a majority of the managers is up, and how many more may fail. */
-export const quorum: Check = ({ managers, swarm, nodes = [] }) => {
+export const quorum: Check = (facts) => {
+  const { managers, swarm, nodes = [] } = facts;
   if (!managers) return undefined;
   if (swarm.ControlAvailable && managers.length === 0)
-    return { well: "", findings: [NEVER_REACHED] };
+    return { well: "", findings: [isReplaying(facts) ? REPLAYING : NEVER_REACHED] };
   // A node that gets no report from itself cannot judge the others.
   const own = managers.find(({ NodeID }) => NodeID === swarm.NodeID)?.Report;
   if (!own) return undefined;

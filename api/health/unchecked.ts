@@ -9,6 +9,12 @@ function isUnled({ managers = [], swarm }: Facts): boolean {
   return own !== undefined && !own.LeaderID;
 }
 
+/** Whether this manager is applying its log after a start. Raft lists the members only after the store has nodes. */
+export function isReplaying({ managers, nodes = [] }: Facts): boolean {
+  const hasMembers = managers?.length !== 0 || nodes.some(({ ManagerStatus }) => ManagerStatus);
+  return nodes.length > 0 && !hasMembers;
+}
+
 function unless(isInDoubt: (facts: Facts) => boolean, check: Check): Check {
   return (facts) => {
     const result = check(facts);
@@ -35,7 +41,8 @@ export function unchecked(facts: Facts): readonly string[] {
   if (swarm.LocalNodeState === "inactive") return [];
   if (!swarm.ControlAvailable)
     return ["quorum, other nodes and services (run swarm doctor on a manager)"];
-  if (isUnled(facts)) return ["the present state of nodes and services (no leader)"];
+  if (isUnled(facts) || isReplaying(facts))
+    return ["the present state of nodes and services (no leader)"];
   if (facts.managers?.find(({ NodeID }) => NodeID === swarm.NodeID)?.Report?.State === "outvoted")
     return ["nodes and services (run swarm doctor on another manager)"];
   const parts = {

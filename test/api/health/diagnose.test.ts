@@ -171,7 +171,18 @@ describe("the checks of nodes and managers", () => {
   });
 
   it("name the Raft port of a new manager that the leader has never reached", () => {
-    assert.match(found({ managers: [] }).steps.join(), /^broken: open its Raft port/);
+    const { steps } = found({ managers: [], nodes: undefined });
+    assert.match(steps.join(), /^broken: open its Raft port/);
+  });
+
+  it("report no faults of the past while a restarted manager applies its log", () => {
+    const health = diagnose({ ...WELL, managers: [], nodes: [node("m1"), node("m2", "down")] });
+    assert.deepEqual(
+      health.Findings.map(({ Cause }) => Cause),
+      ["this manager is still catching up"],
+    );
+    assert.deepEqual(health.Passed, []);
+    assert.match(health.Unknown?.join() ?? "", /^the present state of nodes and services/);
   });
 
   it("count the managers that may still fail", () => {
