@@ -83,7 +83,13 @@ function largeSwarm(failed: number): Swarm {
     ID: `task${at}`,
   }));
   return swarm({
-    nodes: Array.from({ length: NODES }, (_, at) => node(`node${at}`)),
+    nodes: Array.from({ length: NODES }, (_, at) =>
+      node(
+        `node${at}`,
+        "ready",
+        at === 0 ? { Leader: true, Reachability: "reachable" } : undefined,
+      ),
+    ),
     services: Array.from({ length: SERVICES }, (_, at) => service(`service${at}`, {}, RESERVED)),
     tasks,
   });

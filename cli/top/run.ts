@@ -5,6 +5,7 @@ import { followSwarm, type Followed } from "../../client/follow/follow.ts";
 import { Mirror } from "../../client/follow/mirror.ts";
 import type { Api } from "../../client/api.ts";
 import type { Focus } from "../../client/follow/large-swarm.ts";
+import { leaderlessText } from "../../client/views/quorum.ts";
 import type { Swarm } from "../../client/views/swarm.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
@@ -50,6 +51,8 @@ export async function printPicture(api: Api, context: Context): Promise<void> {
   waiting.abort();
   const { usage } = meter;
   meter.close();
+  const warning = leaderlessText(found.swarm.nodes, found.findings);
+  if (warning) context.err.write(`WARNING: ${warning}\n`);
   out.write(picture(listsOf({ ...found, usage, now: clock.now() })));
 }
 

@@ -1,10 +1,11 @@
 import type { Finding } from "../../contract/api/skep-types.ts";
 import { isSwarmError, messageOf, unavailable } from "../../lib/errors.ts";
-import { callTo, type Api, type Call } from "../api.ts";
+import { callTo, send, type Api, type Call } from "../api.ts";
 import { readHealth } from "../calls/health.ts";
 import { linesOf } from "../transport/lines.ts";
+import { leaderlessText, managersKey } from "../views/quorum.ts";
 import type { Swarm } from "../views/swarm.ts";
-import type { Focus } from "./large-swarm.ts";
+import { LOCAL, type Focus } from "./large-swarm.ts";
 import { Mirror } from "./mirror.ts";
 import { Pacer, type PaceModules } from "./pacer.ts";
 import type { SwarmEvent } from "../../contract/api/types.ts";
@@ -23,11 +24,14 @@ export const WITHOUT_EVENTS_MS = 15_000;
 const UNWELL_MS = 15_000;
 const WELL_MS = 60_000;
 
+/** The loss of the leader or the quorum has no event, because nothing can be written then. The managers are polled. */
+const MANAGERS_MS = 10_000;
+
 export interface Followed {
   /** Undefined until the first refresh. */
   readonly swarm?: Swarm;
   readonly findings?: readonly Finding[];
-  /** Why the last refresh failed. */
+  /** Why the rest may be outdated: the last refresh failed, or the manager has no leader. */
   readonly error?: string | undefined;
   /** Incremented by every non-task event: a change by a user, or by a controller on a user's behalf. */
   readonly changes: number;
@@ -55,7 +59,8 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
   const isPartial = (): boolean => known.swarm?.loads !== undefined;
   const update = (news: Partial<Followed>): void => {
     known = { ...known, ...news };
-    if (!signal.aborted) show(known);
+    const error = known.error ?? leaderlessText(known.swarm?.nodes, known.findings);
+    if (!signal.aborted) show({ ...known, error });
   };
   const pace = (read: () => Promise<number | undefined>): Pacer => {
     const pacer: Pacer = new Pacer(
@@ -89,6 +94,13 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
     mirror.forget();
     changed();
   };
+  const managers = pace(async () => {
+    const query = { ...LOCAL, filters: { role: ["manager"] } };
+    const key = managersKey(await send(api, "GET /nodes", { query }));
+    const hasChanged = known.swarm && key !== managersKey(known.swarm.nodes);
+    if (hasChanged || known.error !== undefined) readAll();
+    return MANAGERS_MS;
+  });
   const listen = async (): Promise<void> => {
     let pauseMs = RETRY_MS;
     const wasPartial = isPartial();
@@ -119,5 +131,6 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
   };
   signal.addEventListener("abort", () => stop(), { once: true });
   void listen();
+  managers.request();
   return () => (hasEvents ? void (isPartial() && lists.request()) : readAll());
 }

@@ -2,6 +2,8 @@
 export const BURST_MS = 200;
 
 const GAP_MIN_MS = 1_000;
+/** A refresh also takes long when it waits for a manager that is off or starting. Its result is soon outdated then. */
+const GAP_MAX_MS = 15_000;
 
 /** Maximum share of time spent refreshing, so that a large or busy swarm is read less often. */
 const SHARE = 0.1;
@@ -15,7 +17,7 @@ export interface Reading {
 /** The delay before the next refresh, after an event at `now`. */
 export function waitMs(now: number, last: Reading | undefined): number {
   if (!last) return 0;
-  const gap = Math.max(GAP_MIN_MS, last.tookMs / SHARE);
+  const gap = Math.min(GAP_MAX_MS, Math.max(GAP_MIN_MS, last.tookMs / SHARE));
   return Math.max(BURST_MS, last.endedAt + gap - now);
 }
 

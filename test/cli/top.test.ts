@@ -200,6 +200,19 @@ describe("swarm top without a terminal", () => {
     );
   });
 
+  it("warns when the manager has no leader", async () => {
+    const engine = await FakeDockerApi.open();
+    try {
+      const json = [node("m1", "ready", { Reachability: "reachable", Addr: "m1:2377" })];
+      engine.script(({ path }) => (path === "/nodes" ? { json } : undefined));
+      const run = await runSwarm(["top"], engine);
+      assert.equal(run.status, 0);
+      assert.match(run.err, /^WARNING: This manager has no leader/);
+    } finally {
+      await engine.close();
+    }
+  });
+
   it("asks swarmd for lists, usage and advice", async () => {
     const engine = await FakeDockerApi.open();
     try {
