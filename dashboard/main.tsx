@@ -48,7 +48,7 @@ function App(): JSX.Element {
         onSearch={() => setSearching(true)}
       />
       <Menu screen={route.screen} />
-      <main>
+      <main class={known.error === undefined ? "" : "outdated"}>
         {known.error !== undefined && (
           <p class="banner" role="alert">
             {known.error}

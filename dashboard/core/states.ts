@@ -1,9 +1,10 @@
 /** The states that have a colour. Colour is used only for states. */
 import { troublesOf } from "../../client/views/conditions.ts";
 import type { Run } from "../../client/views/job-runs.ts";
+import type { Quorum } from "../../client/views/quorum.ts";
 import { hasFailed, isJob, type Count } from "../../client/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
-import type { Finding } from "../../contract/api/skep-types.ts";
+import type { Finding, NodeLoss } from "../../contract/api/skep-types.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { Receiver } from "../../contract/api/notify-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
@@ -51,9 +52,25 @@ export function nodeState(node: Node): State {
   const { Status, Spec } = node;
   if (Status.State !== "ready")
     return { tone: Status.State === "down" ? "bad" : "warn", text: Status.State };
+  // Without a leader, nobody marks a node as down.
+  if (node.ManagerStatus?.Reachability === "unreachable")
+    return { tone: "warn", text: "unreachable" };
   if (troublesOf(node).length > 0) return { tone: "warn", text: "unhealthy" };
   if (Spec.Availability === "active") return { tone: "good", text: "ready" };
   return { tone: "idle", text: Spec.Availability === "drain" ? "drained" : "paused" };
+}
+
+export function quorumState({ total, spare, isLed }: Quorum): State {
+  if (!isLed || spare < 0) return { tone: "bad", text: "no leader" };
+  if (spare > 0) return { tone: "good", text: `${spare} more may fail` };
+  return { tone: total === 1 ? "idle" : "warn", text: "none may fail" };
+}
+
+/** What would follow from the failure of a node. */
+export function lossText({ KeepsQuorum, Services }: NodeLoss): string {
+  if (!KeepsQuorum) return "the quorum is lost, and its tasks are not replaced";
+  const lost = Services.reduce((total, { Lost }) => total + Lost, 0);
+  return `${lost === 0 ? "its tasks can" : `${lost} of its tasks cannot`} run elsewhere`;
 }
 
 export function taskState(task: Task): State {

@@ -1,3 +1,4 @@
+import { capitalize } from "../../lib/ago.ts";
 import { invalid } from "../../lib/errors.ts";
 import { formatBytes } from "../../lib/units.ts";
 
@@ -14,6 +15,15 @@ export function withoutBidi(text: string): string {
 /** The same for all strings in a text of JSON. */
 export function jsonWithoutBidi(json: string): string {
   return json.replace(BIDI, (character) => `\\${escaped(character)}`);
+}
+
+/** The words that begin the causes of findings. Any other may be a name, such as a node's. */
+const OPENING =
+  /^(a|another|copying|heartbeats|it|manager|no|nobody|node|notifications|on|one|other|receiver|service|some|the|there|this|volume) /;
+
+/** A finding's cause as a heading. A name at its beginning keeps its case. */
+export function headingOf(cause: string): string {
+  return OPENING.test(cause) ? capitalize(cause) : cause;
 }
 
 /** A size with one decimal at most. */

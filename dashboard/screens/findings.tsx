@@ -12,6 +12,7 @@ import { Command } from "../ui/command.tsx";
 import type { Action } from "../actions/action.ts";
 import { findingActions } from "../actions/finding.ts";
 import { adviceParts } from "../core/advice.ts";
+import { headingOf } from "../core/text.ts";
 import { Actions } from "../ui/layout.tsx";
 import type { View } from "./view.ts";
 import { useAnswer } from "../use-answer.ts";
@@ -68,7 +69,7 @@ export function FindingCard({
   readonly finding: Problem & Partial<Finding>;
 }): JSX.Element {
   const { Code, Level, Subject, Cause, Evidence, Next, TaskID } = finding;
-  const title = capitalize(Cause);
+  const title = headingOf(Cause);
   const link =
     Subject?.Kind === "service"
       ? serviceLink(Subject.Name)

@@ -4,7 +4,7 @@ import type { Manager } from "../../contract/api/skep-types.ts";
 import { byName } from "../../lib/by-name.ts";
 import { formatBytes, NS_PER_MS } from "../../lib/units.ts";
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";
-import { quorumNow } from "../../client/views/quorum.ts";
+import { managersKey, quorumNow } from "../../client/views/quorum.ts";
 import { useAnswer } from "../use-answer.ts";
 
 function headline({ total, spare, isLed }: ReturnType<typeof quorumNow>): string {
@@ -40,15 +40,10 @@ export function ManagersScreen({ swarm }: { readonly swarm: Swarm }): JSX.Elemen
   const [round, setRound] = useState(0);
   const quorum = quorumNow(swarm.nodes);
   // Refetched when the managers or the leader change, and on request: each fetch calls every manager.
-  const members = swarm.nodes
-    .flatMap(({ ID, ManagerStatus: status }) =>
-      status ? `${ID} ${status.Reachability} ${status.Leader ?? false}` : [],
-    )
-    .join();
   const { value: managers = [], error } = useAnswer(
     "GET /skep/v1/managers",
     {},
-    `${round} ${members}`,
+    `${round} ${managersKey(swarm.nodes)}`,
   );
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
   const nameOf = ({ NodeID, Addr }: Manager): string => names.get(NodeID) ?? Addr;

@@ -1,11 +1,11 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { quorumNow } from "../../client/views/quorum.ts";
+import { managersKey, quorumNow } from "../../client/views/quorum.ts";
 import { fullestNode } from "../../client/views/room.ts";
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { serviceRows } from "../core/service-rows.ts";
-import type { Tone } from "../core/states.ts";
+import { lossText, nodeState, quorumState, type Tone } from "../core/states.ts";
 import { usePage } from "../page-context.ts";
 import { Title } from "../ui/layout.tsx";
 import { useAnswer } from "../use-answer.ts";
@@ -35,23 +35,24 @@ function Figure(props: {
 /** The scheduler's forecast for the loss of a node. It is asked again when nodes or tasks come or go. */
 function Loss({ node, swarm }: { readonly node: Node; readonly swarm: Swarm }): JSX.Element {
   const states = swarm.nodes.map(({ Version }) => Version.Index).join();
-  const key = `${node.ID} ${states} ${swarm.tasks.length}`;
+  const key = `${node.ID} ${states} ${swarm.tasks.length} ${managersKey(swarm.nodes)}`;
   const { value } = useAnswer("GET /skep/v1/nodes/what-if", { query: { down: [node.ID] } }, key);
-  // Not every role may ask.
-  if (!value) return <></>;
-  const lost = value.Services.reduce((total, { Lost }) => total + Lost, 0);
+  // Not every role may ask, and without a leader the last answer no longer holds.
+  if (!value || !quorumNow(swarm.nodes).isLed) return <></>;
   return (
     <p class="quiet">
-      If {nodeName(node)}, the fullest node, fails,{" "}
-      {lost === 0 ? "its tasks can" : `${lost} of its tasks cannot`} run elsewhere.
+      If {nodeName(node)}, the fullest node, fails, {lossText(value)}.
     </p>
   );
 }
 
 function Figures({ swarm, findings }: View): JSX.Element {
   const rows = useMemo(() => serviceRows(swarm, findings), [swarm, findings]);
-  const { total, spare } = quorumNow(swarm.nodes);
-  const ready = swarm.nodes.filter(({ Status }) => Status.State === "ready").length;
+  const quorum = quorumNow(swarm.nodes);
+  const managers = quorumState(quorum);
+  const ready = swarm.nodes.filter(
+    (node) => node.Status.State === "ready" && nodeState(node).text !== "unreachable",
+  ).length;
   const tones = rows.map(({ state }) => state.tone);
   const unwell = tones.filter((tone) => tone === "bad" || tone === "warn").length;
   const worst = (["bad", "warn", "busy"] as const).find((tone) => tones.includes(tone)) ?? "good";
@@ -78,13 +79,8 @@ function Figures({ swarm, findings }: View): JSX.Element {
       >
         of {swarm.nodes.length} ready
       </Figure>
-      <Figure
-        title="Managers"
-        link="#/managers"
-        tone={spare > 0 ? "good" : total === 1 ? "idle" : "warn"}
-        value={total}
-      >
-        in total, {spare > 0 ? `${spare} more` : "none"} may fail
+      <Figure title="Managers" link="#/managers" tone={managers.tone} value={quorum.total}>
+        in total, {managers.text}
       </Figure>
     </div>
   );
@@ -99,7 +95,7 @@ export function OverviewScreen(view: View & { readonly isChecked: boolean }): JS
   const isWell = findings.every(({ Level }) => Level === "note");
   return (
     <>
-      <Title text={isChecked ? (isWell ? "Nothing is wrong" : "What is wrong now") : "Checking …"}>
+      <Title text={isWell ? (isChecked ? "Nothing is wrong" : "Checking …") : "What is wrong now"}>
         <DeployLink />
       </Title>
       <Figures {...view} />

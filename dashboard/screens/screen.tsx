@@ -51,7 +51,7 @@ export function Screen({ known, route }: { known: Followed; route: Route }): JSX
   const view = { swarm, findings, changes, now };
   switch (route.screen) {
     case "overview":
-      return <OverviewScreen {...view} isChecked={known.findings !== undefined} />;
+      return <OverviewScreen {...view} isChecked={known.findings !== undefined && !known.error} />;
     case "services":
       return <ServicesScreen {...view} />;
     case "service":

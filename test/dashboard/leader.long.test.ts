@@ -15,13 +15,14 @@ describe("the dashboard of a swarm that loses its leader", function () {
   });
   const cluster = useCluster(path === "" ? 0 : 3, 0).withRealTimeouts();
 
-  it("survives the leader's loss with its charts, and warns that no further manager may fail", async () => {
+  it("survives the leader's loss with its charts, warns that no further manager may fail, and is not live without a quorum", async () => {
     await using browser = await openBrowser(path);
     const page = await browser.newPage();
     page.setDefaultTimeout(WAIT_MS);
     const leader = await cluster.leader();
     const manager = cluster.nodes.find((node) => node !== leader);
     assert.ok(manager);
+    await cluster.create("web", { script: "exec sleep 600" });
     const own = manager.follow("dashboard", "--url");
     try {
       await page.goto(await linkOf(own));
@@ -43,6 +44,14 @@ describe("the dashboard of a swarm that loses its leader", function () {
       await page.getByText(`Node ${leader.name} is down`).waitFor();
       await isLive(page);
       assert.deepEqual(await firstPoint(), before);
+      await page.getByText("fails, the quorum is lost").waitFor();
+
+      await cluster.nodes.find((node) => node !== leader && node !== manager)?.stop("SIGKILL");
+      await page.getByText("not live", { exact: true }).waitFor();
+      await page.getByText("in total, no leader").waitFor();
+      await page.getByText("1 of 3 ready").waitFor();
+      await page.getByRole("link", { name: "Services", exact: true }).click();
+      await page.getByRole("alert").getByText("This manager has no leader").waitFor();
     } finally {
       await own.stop();
     }

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { lossText, nodeState, quorumState } from "../../dashboard/core/states.ts";
+import { headingOf } from "../../dashboard/core/text.ts";
+import { node } from "../fakes/lists.ts";
+
+describe("the dashboard's overview", () => {
+  it("shows a lost quorum as broken, and the managers that are missing as not ready", () => {
+    const lost = quorumState({ total: 3, up: 1, spare: -1, isLed: false });
+    assert.deepEqual(lost, { tone: "bad", text: "no leader" });
+    const atRisk = quorumState({ total: 3, up: 2, spare: 0, isLed: true });
+    assert.deepEqual(atRisk, { tone: "warn", text: "none may fail" });
+    const missing = node("m3", "ready", { Reachability: "unreachable", Addr: "m3:2377" });
+    assert.deepEqual(nodeState(missing), { tone: "warn", text: "unreachable" });
+  });
+
+  it("does not promise to replace tasks after a failure that loses the quorum", () => {
+    assert.equal(lossText({ KeepsQuorum: true, Services: [] }), "its tasks can run elsewhere");
+    assert.match(lossText({ KeepsQuorum: false, Services: [] }), /^the quorum is lost/);
+  });
+
+  it("keeps the case of a name that begins a finding", () => {
+    for (const name of ["https://notes.test", "notes_web.1", "node-1", "alpha", "swarmd"])
+      assert.equal(headingOf(`${name} is away`), `${name} is away`);
+    assert.equal(headingOf("node m2 is down"), "Node m2 is down");
+  });
+});
