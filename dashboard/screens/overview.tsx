@@ -58,6 +58,7 @@ function Figures({ swarm, findings }: View): JSX.Element {
   const worst = (["bad", "warn", "busy"] as const).find((tone) => tones.includes(tone)) ?? "good";
   const shortage = unwell > 0 ? "warn" : "busy";
   const sum = (key: "running" | "goal"): number => rows.reduce((all, row) => all + row[key], 0);
+  const held = swarm.services.flatMap(({ HeldSlots = [] }) => HeldSlots).length;
   return (
     <div class="figures">
       <Figure title="Services" link="#/services" tone={worst} value={rows.length}>
@@ -69,7 +70,7 @@ function Figures({ swarm, findings }: View): JSX.Element {
         tone={sum("running") < sum("goal") ? shortage : "good"}
         value={sum("running")}
       >
-        of {sum("goal")} run
+        of {sum("goal")} run{held > 0 && `, ${held} stopped to copy data`}
       </Figure>
       <Figure
         title="Nodes"
