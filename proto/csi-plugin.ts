@@ -24,8 +24,6 @@ export interface CsiPluginOptions {
 }
 
 export interface CsiIdentity {
-  /** The plugin's own name and version, for messages. */
-  readonly title: string;
   readonly hasController: boolean;
   /** Whether some nodes cannot reach some volumes. */
   readonly hasTopology: boolean;
@@ -112,12 +110,11 @@ export class CsiPlugin {
   async #identify(api: CsiIdentityApi, call: Call): Promise<CsiIdentity> {
     const { ready } = await api.probe({}, call);
     if (ready && !ready.value) throw unavailable("the plugin is not ready yet");
-    const { name, vendorVersion } = await api.getPluginInfo({}, call);
+    await api.getPluginInfo({}, call); // every plugin has to answer it
     const { capabilities } = await api.getPluginCapabilities({}, call);
     const has = (type: Capability): boolean =>
       capabilities.some((one) => one.type === "service" && one.service.type === type);
     return {
-      title: `${name} ${vendorVersion}`.trim(),
       hasController: has(Capability.CONTROLLER_SERVICE),
       hasTopology: has(Capability.VOLUME_ACCESSIBILITY_CONSTRAINTS),
     };

@@ -32,10 +32,6 @@ export class NodeSet {
     this.facts = facts;
   }
 
-  get size(): number {
-    return this.#nodes.size;
-  }
-
   /** Changes whenever the nodes change for another reason than a placement in the current pass. */
   get generation(): number {
     return this.#generation;

@@ -64,10 +64,6 @@ export class RaftCore {
     return this.#s.log.committed;
   }
 
-  get applied(): number {
-    return this.#s.log.applied;
-  }
-
   /** One tick of the driver's clock. `now`: monotonic ms, used for leases only. */
   tick(now: number): void {
     this.#s.lease.observe(now);
