@@ -23,6 +23,7 @@ import {
   type RuntimeChoice,
   UNUSED_MIN_MS,
 } from "../worker/index.ts";
+import { splitPair } from "../lib/split-pair.ts";
 import { parseDuration, NS_PER_MS } from "../lib/units.ts";
 
 /** Paths of PEM files. */
@@ -105,10 +106,9 @@ function engineHost(value: string): string {
 }
 
 function label(value: string, before: Readonly<Record<string, string>>) {
-  const at = value.indexOf("=");
-  const key = at < 0 ? value : value.slice(0, at);
+  const [key, text] = splitPair(value);
   if (key === "") throw new InvalidArgumentError("use key=value.");
-  return { ...before, [key]: at < 0 ? "" : value.slice(at + 1) };
+  return { ...before, [key]: text };
 }
 
 /** Parsed like `node-generic-resources` of the Docker Engine: a number is a count, anything else a name. */

@@ -1,8 +1,8 @@
 import { BlockList, isIP } from "node:net";
 import type { AddressPool } from "../../contract/api/types.ts";
 import { invalid } from "../../lib/errors.ts";
+import { splitPair } from "../../lib/split-pair.ts";
 import { present } from "../spec/present.ts";
-import { splitPair } from "./fields.ts";
 
 export interface PoolFlags {
   readonly auxAddress?: readonly string[];

@@ -1,3 +1,5 @@
+import { splitPair } from "../../lib/split-pair.ts";
+
 /**
  * Splits a flag's value at commas into `key=value` pairs. As in a CSV record, `"quoted"` parts stay whole. A bare
  * word is a key without a value. Keys are converted to lower case.
@@ -37,11 +39,6 @@ export function fieldFlag(key: string, value: string | undefined): boolean {
 /** Converts `key=value` items to a map. An item without `=` has an empty value. */
 export function toMap(items: readonly string[]): Record<string, string> {
   return Object.fromEntries(items.map(splitPair));
-}
-
-export function splitPair(item: string): readonly [string, string] {
-  const at = item.indexOf("=");
-  return at < 0 ? [item, ""] : [item.slice(0, at), item.slice(at + 1)];
 }
 
 /** Keeps the last item of each `key`, in the order of those last items, as docker merges `--env`. */

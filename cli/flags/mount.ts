@@ -1,6 +1,7 @@
+import { splitPair } from "../../lib/split-pair.ts";
 import { parseBytes } from "../../lib/units.ts";
 import type { Mount } from "../../contract/api/service-types.ts";
-import { fieldFlag, needValue, parseFields, splitPair } from "./fields.ts";
+import { fieldFlag, needValue, parseFields } from "./fields.ts";
 
 type BindOptions = NonNullable<Mount["BindOptions"]>;
 

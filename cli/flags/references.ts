@@ -1,10 +1,11 @@
+import { splitPair } from "../../lib/split-pair.ts";
 import type {
   FileTarget,
   GenericResource,
   NetworkAttachment,
   Ulimit,
 } from "../../contract/api/service-types.ts";
-import { needValue, parseFields, splitPair } from "./fields.ts";
+import { needValue, parseFields } from "./fields.ts";
 import { parseOctal } from "./mount.ts";
 
 const DEFAULT_FILE_MODE = 0o444;

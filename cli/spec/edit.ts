@@ -1,5 +1,6 @@
 import { invalid } from "../../lib/errors.ts";
-import { splitPair, toMap } from "../flags/fields.ts";
+import { splitPair } from "../../lib/split-pair.ts";
+import { toMap } from "../flags/fields.ts";
 
 /** Removes the items that match `isRemoved` and appends `added`, keeping one item for each key. */
 export function editByKey<T>(

@@ -1,8 +1,8 @@
+import { splitPair } from "../../lib/split-pair.ts";
 import { containerSpecs, sidecarsIn } from "../../client/views/containers.ts";
 import { entriesOf } from "../../contract/api/host-access.ts";
 import { SECRET_ENV_LABEL } from "../../contract/api/labels.ts";
 import type { NetworkAttachment, ServiceSpec } from "../../contract/api/service-types.ts";
-import { splitPair } from "../flags/fields.ts";
 import type { UpdateFlags } from "./service-flags.ts";
 
 const NAMES_MAX = 10;

@@ -1,5 +1,6 @@
 import type { Labels } from "../../contract/api/base-types.ts";
 import { invalid } from "../../lib/errors.ts";
+import { splitPair } from "../../lib/split-pair.ts";
 import type { ListFilter, Node, Service, Task } from "../../proto/generated.ts";
 import { leftVolumesOf } from "../../model/task-storage.ts";
 import { taskName } from "../../model/task-name.ts";
@@ -64,9 +65,7 @@ function labelsOf<K extends Kind>(kind: K, object: Objects[K]): Labels {
 
 /** `key` and `key=` match when the label exists, `key=value` when it has that value. */
 function hasLabel(labels: Labels, wanted: string): boolean {
-  const at = wanted.indexOf("=");
-  const key = at < 0 ? wanted : wanted.slice(0, at);
-  const value = at < 0 ? "" : wanted.slice(at + 1);
+  const [key, value] = splitPair(wanted);
   const found = Object.hasOwn(labels, key) ? labels[key] : undefined;
   return found !== undefined && (value === "" || found === value);
 }

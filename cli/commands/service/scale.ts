@@ -1,8 +1,8 @@
 import { invalid } from "../../../lib/errors.ts";
+import { splitPair } from "../../../lib/split-pair.ts";
 import { editService, scaled } from "../../../client/calls/edit-service.ts";
 import { apiOf, UsageError, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { splitPair } from "../../flags/fields.ts";
 import { boolFlag, parseUint } from "../../flags/option.ts";
 import { watchService } from "../../progress/watch.ts";
 import { forEachName } from "../../verbs/each.ts";

@@ -1,5 +1,6 @@
 import type Docker from "dockerode";
 import { onCode } from "../../../lib/errors.ts";
+import { splitPair } from "../../../lib/split-pair.ts";
 import { make } from "../../../proto/codec.ts";
 import type { EngineDescriptionPlugin, GenericResource } from "../../../proto/generated.ts";
 import type { RuntimeDescription } from "../runtime.ts";
@@ -27,15 +28,6 @@ export interface ManagedPlugin {
   readonly Name: string;
   readonly Enabled: boolean;
   readonly Config: { readonly Interface: { readonly Types: readonly string[] | null } };
-}
-
-function labelsOf(labels: readonly string[]): Record<string, string> {
-  return Object.fromEntries(
-    labels.map((label) => {
-      const at = label.indexOf("=");
-      return at < 0 ? [label, ""] : [label.slice(0, at), label.slice(at + 1)];
-    }),
-  );
 }
 
 function pluginsOf(plugins: EngineInfo["Plugins"]): readonly EngineDescriptionPlugin[] {
@@ -83,7 +75,7 @@ export function toDescription(
   return {
     runtimes: ["docker"],
     engineVersion: info.ServerVersion,
-    labels: labelsOf(info.Labels ?? []),
+    labels: Object.fromEntries((info.Labels ?? []).map(splitPair)),
     // Sorted, because any change makes the node resend its description.
     plugins: [...unique].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, plugin]) => plugin),
     architecture: info.Architecture,
