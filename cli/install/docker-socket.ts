@@ -5,6 +5,7 @@
  */
 import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_CONFIG } from "../../contract/default-paths.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
+import { sha256Hex } from "../../lib/sha256.ts";
 import {
   DOCKER_SOCKET_FILES,
   RELAY_SERVICE,
@@ -13,7 +14,7 @@ import {
   type MachineFile,
 } from "./files.ts";
 import { isUnit, printSteps, runner, type MachineModules, type MachineOptions } from "./machine.ts";
-import { hashOf, MadeFiles } from "./made.ts";
+import { MadeFiles } from "./made.ts";
 import { planInstall, planUninstall } from "./plan.ts";
 
 const PATHS: readonly string[] = Object.values(DOCKER_SOCKET_FILES);
@@ -71,7 +72,7 @@ export async function takeDockerSocket(
   // With the drop-in, the engine's socket has its new path already, or gets it when it starts.
   if (made.hashAt(DOCKER_SOCKET_FILES.engine) === undefined)
     await run(["ln", "--force", DOCKER_SOCKET, ENGINE_SOCKET]);
-  const steps = planInstall(files, made.files, (path) => made.hashAt(path), hashOf);
+  const steps = planInstall(files, made.files, (path) => made.hashAt(path), sha256Hex);
   printSteps(steps, options, modules);
   const written = steps.filter(({ action }) => action === "write");
   if (written.length > 0 && !options.isDryRun) await made.write(written);

@@ -1,6 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { failedPrecondition } from "../../lib/errors.ts";
+import { sha256Hex } from "../../lib/sha256.ts";
 import type { Context } from "../context.ts";
 import { copyBundle, isBundle, libexecOf, LOCAL_BUNDLE, removeTree } from "./bundle.ts";
 import {
@@ -11,7 +12,7 @@ import {
   UNIT_FILE,
   type MachineFile,
 } from "./files.ts";
-import { hashOf, MadeFiles } from "./made.ts";
+import { MadeFiles } from "./made.ts";
 import { planInstall, planUninstall, type FileStep } from "./plan.ts";
 
 export interface MachineOptions {
@@ -87,7 +88,7 @@ export async function installOn(
     if (existsSync("/sys/fs/selinux/enforce"))
       await run(["restorecon", "-R", libexecOf(LOCAL_BUNDLE)]);
   }
-  const steps = planInstall(files, made.files, (path) => made.hashAt(path), hashOf);
+  const steps = planInstall(files, made.files, (path) => made.hashAt(path), sha256Hex);
   printSteps(steps, options, modules);
   const written = steps.filter(({ action }) => action === "write");
   if (written.length > 0 && !options.isDryRun) await made.write(written);

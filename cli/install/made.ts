@@ -1,9 +1,9 @@
 import { chmodSync, mkdirSync, rmdirSync, rmSync } from "node:fs";
-import { createHash } from "node:crypto";
 import path from "node:path";
 import { replaceFile } from "../../lib/durable-file.ts";
 import { invalid, messageOf, SwarmError } from "../../lib/errors.ts";
 import { readIfThere } from "../../lib/read-if-there.ts";
+import { sha256Hex } from "../../lib/sha256.ts";
 import type { FileStep, Made } from "./plan.ts";
 
 /** The record of what `install` made, by which `uninstall` finds it. */
@@ -23,10 +23,6 @@ interface Installed {
 }
 
 const NOTHING: Installed = { files: {}, directories: [] };
-
-export function hashOf(content: string | Uint8Array): string {
-  return createHash("sha256").update(content).digest("hex");
-}
 
 /** The files that `install` made below `root`, and the means to make and remove them. */
 export class MadeFiles {
@@ -60,7 +56,7 @@ export class MadeFiles {
   /** The hash of the file at `file`; undefined when there is none. */
   hashAt(file: string): string | undefined {
     const content = readIfThere(path.join(this.#root, file));
-    return content && hashOf(content);
+    return content && sha256Hex(content);
   }
 
   /**
@@ -68,7 +64,9 @@ export class MadeFiles {
    * is true whenever this is interrupted.
    */
   async write(steps: readonly FileStep[]): Promise<void> {
-    const hashes = steps.map(({ path: file, content = "" }) => [file, [hashOf(content)]] as const);
+    const hashes = steps.map(
+      ({ path: file, content = "" }) => [file, [sha256Hex(content)]] as const,
+    );
     const both = hashes.map(
       ([file, now]) => [file, [...(this.files[file] ?? []), ...now]] as const,
     );

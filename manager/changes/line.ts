@@ -1,10 +1,10 @@
-import { createHash } from "node:crypto";
 import {
   FIRST_FORMAT,
   TEXT_START_BYTES,
   textFormat,
   type FileFormat,
 } from "../../lib/file-format.ts";
+import { sha256Hex } from "../../lib/sha256.ts";
 import { make } from "../../proto/codec.ts";
 import type { Asker, RecordedChange } from "../../proto/generated.ts";
 
@@ -39,10 +39,6 @@ interface Written {
   readonly missing?: string;
 }
 
-function hashOf(text: string): string {
-  return createHash("sha256").update(text).digest("hex");
-}
-
 /** Creates the line for a transaction's changes; `before` is the hash of the previous line. */
 export function lineOf(
   changes: readonly [RecordedChange, ...RecordedChange[]],
@@ -64,7 +60,7 @@ export function lineOf(
     })),
   };
   const text = JSON.stringify(written);
-  return { text, version, changes, before, hash: hashOf(text) };
+  return { text, version, changes, before, hash: sha256Hex(text) };
 }
 
 /**
@@ -90,5 +86,5 @@ export function parseLine(text: string): Line | undefined {
   if (missing !== undefined) return { ...missingLine(version, before, missing), text };
   const common = { version, timeMs: Date.parse(time), askedBy };
   const read = changes.map((change) => make("RecordedChange", { ...common, ...change }));
-  return { text, version, changes: read, before, hash: hashOf(text) };
+  return { text, version, changes: read, before, hash: sha256Hex(text) };
 }

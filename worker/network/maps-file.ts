@@ -1,9 +1,9 @@
-import { createHash } from "node:crypto";
 import { readFile, rm } from "node:fs/promises";
 import { replaceFile } from "../../lib/durable-file.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
+import { sha256Hex } from "../../lib/sha256.ts";
 import { codec } from "../../proto/codec.ts";
 import type { NetworkMapMessage } from "../../proto/generated.ts";
 
@@ -12,8 +12,6 @@ const FORMAT = 1;
 /** First line of the file: its format and the SHA-256 hash of the rest. */
 const HEADER = /^skep network maps (\d+) ([0-9a-f]{64})\n/;
 const HEADER_BYTES_MAX = 128;
-
-const hashOf = (body: Uint8Array): string => createHash("sha256").update(body).digest("hex");
 
 /** The node's saved network maps, for a restart without a reachable manager. */
 export interface SavedMaps {
@@ -47,7 +45,7 @@ export class MapsFile implements SavedMaps {
 
   async save(maps: NetworkMapMessage): Promise<void> {
     const body = codec("NetworkMapMessage").encode(maps);
-    const header = `skep network maps ${FORMAT} ${hashOf(body)}\n`;
+    const header = `skep network maps ${FORMAT} ${sha256Hex(body)}\n`;
     await replaceFile(this.#path, Buffer.concat([Buffer.from(header), body]));
   }
 
@@ -63,6 +61,6 @@ function decode(content: Buffer): NetworkMapMessage {
   if (format !== FORMAT)
     throw new Error(`the file has format ${format}, this version reads ${FORMAT}`);
   const body = content.subarray(header[0].length);
-  if (hashOf(body) !== header[2]) throw new Error("the file is damaged");
+  if (sha256Hex(body) !== header[2]) throw new Error("the file is damaged");
   return codec("NetworkMapMessage").decode(body);
 }
