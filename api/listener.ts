@@ -2,11 +2,12 @@ import { once } from "node:events";
 import { chmod, lstat, mkdir, unlink } from "node:fs/promises";
 import http from "node:http";
 import https from "node:https";
-import { connect, isIP } from "node:net";
+import { isIP } from "node:net";
 import { dirname } from "node:path";
 import { onErrno } from "../lib/errno.ts";
 import { invalid, messageOf, SwarmError, unavailable } from "../lib/errors.ts";
 import { hostPortText } from "../lib/host-port.ts";
+import { isListening } from "../lib/is-listening.ts";
 
 /** PEM contents for a TCP port that other machines can reach. */
 export interface TlsOptions {
@@ -46,18 +47,6 @@ export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || (isIP(host) === 4 && host.startsWith("127."));
 }
 
-/** Whether a process accepts connections on the socket at `path`. */
-function answers(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(path);
-    socket.once("connect", () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.once("error", () => resolve(false));
-  });
-}
-
 /** Creates the socket's directory, but not its parents. Those in `/run` are gone after a reboot. */
 async function makeDirectoryOf(path: string): Promise<void> {
   await mkdir(dirname(path), { mode: 0o755 }).catch(onErrno(undefined, "EEXIST"));
@@ -71,7 +60,7 @@ async function listenUnix(server: http.Server, path: string): Promise<void> {
     if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
     if (!(await lstat(path)).isSocket())
       throw invalid(`cannot listen on unix://${path}: it is not a socket`);
-    if (await answers(path))
+    if (await isListening(path))
       throw new SwarmError("exists", `another swarmd already answers on ${path}`, { cause: error });
     // Left behind by a process that was killed.
     await unlink(path);

@@ -1,4 +1,5 @@
 import { createSocket, type Socket as Datagrams, type SocketType } from "node:dgram";
+import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { onAbort } from "../lib/abort.ts";
 import type { HostPort } from "../lib/host-port.ts";
@@ -29,3 +30,20 @@ export const localSockets: Sockets = {
 
   udp: (type) => Promise.resolve(createSocket(type)),
 };
+
+/** A UDP socket of this process's own namespace, bound to `port`. Throws the system error. */
+export async function bindUdp(
+  type: SocketType,
+  port: number,
+  address?: string,
+): Promise<Datagrams> {
+  const socket = createSocket(type);
+  socket.bind({ port, ...(address !== undefined && { address }), exclusive: true });
+  try {
+    await once(socket, "listening");
+    return socket;
+  } catch (error) {
+    socket.close();
+    throw error;
+  }
+}

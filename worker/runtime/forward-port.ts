@@ -1,4 +1,4 @@
-import { createSocket, type Socket as Datagrams } from "node:dgram";
+import type { Socket as Datagrams } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv6, type AddressInfo, type Socket } from "node:net";
 import { every, type Clock } from "../../lib/clock.ts";
@@ -6,7 +6,7 @@ import { isErrnoException } from "../../lib/errno.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import type { HostPort } from "../../lib/host-port.ts";
 import { PortProtocol } from "../../proto/generated.ts";
-import { localSockets, type Sockets } from "../sockets.ts";
+import { localSockets, bindUdp, type Sockets } from "../sockets.ts";
 
 const CONNECTIONS_MAX = 4_096;
 /** Maximum UDP clients tracked per port; a new one evicts the one that has been idle longest. */
@@ -110,7 +110,7 @@ async function forwardDatagrams(
 ): Promise<ForwardedPort> {
   const server = await (host === undefined
     ? bound(port)
-    : bind(isIPv6(host) ? "udp6" : "udp4", port, host));
+    : bindUdp(isIPv6(host) ? "udp6" : "udp4", port, host));
   /** By address and port, longest idle first. */
   const clients = new Map<string, Client>();
   const forget = (name: string): void => {
@@ -160,21 +160,9 @@ async function forwardDatagrams(
 /** A socket on all addresses, of IPv6 as well if the kernel supports it. */
 async function bound(port: number): Promise<Datagrams> {
   try {
-    return await bind("udp6", port);
+    return await bindUdp("udp6", port);
   } catch (error) {
     if (isErrnoException(error, "EADDRINUSE", "EACCES")) throw error;
-    return bind("udp4", port);
-  }
-}
-
-async function bind(type: "udp4" | "udp6", port: number, address?: string): Promise<Datagrams> {
-  const socket = createSocket(type);
-  socket.bind({ port, ...(address !== undefined && { address }), exclusive: true });
-  try {
-    await once(socket, "listening");
-    return socket;
-  } catch (error) {
-    socket.close();
-    throw error;
+    return bindUdp("udp4", port);
   }
 }

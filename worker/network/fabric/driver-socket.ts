@@ -1,9 +1,9 @@
 /** The path at which the Docker Engine looks for its network driver. */
 import { lstatSync, mkdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
-import { connect } from "node:net";
 import { dirname } from "node:path";
 import { tryOr } from "../../../lib/errno.ts";
 import { messageOf } from "../../../lib/errors.ts";
+import { isListening } from "../../../lib/is-listening.ts";
 import { DRIVER_SOCKET } from "./protocol.ts";
 
 export function unlinkDriver(socket: string): void {
@@ -26,13 +26,6 @@ export async function linkDriver(socket: string): Promise<string> {
   } catch (error) {
     return `the network driver cannot be offered to the Docker Engine: ${messageOf(error)}`;
   }
-}
-
-function isListening(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(path).once("error", () => resolve(false));
-    socket.once("connect", () => resolve(Boolean(socket.destroy())));
-  });
 }
 
 /** Whether systemd owns the socket: swarmd only ever creates a symbolic link there. */

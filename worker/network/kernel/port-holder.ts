@@ -1,4 +1,3 @@
-import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv4 } from "node:net";
 import { networkInterfaces } from "node:os";
@@ -15,6 +14,7 @@ import type { Difference } from "./difference.ts";
 import type { LocalOverlay } from "./local-overlay.ts";
 import type { ChangedOverlays, Reconciler, OverlaysInUse } from "./reconciler.ts";
 import type { Tools } from "./tools.ts";
+import { bindUdp } from "../../sockets.ts";
 
 /** Maximum ports held. Further published ports work too, but other programs can bind them. */
 const PORTS_MAX = 1_000;
@@ -166,14 +166,7 @@ function hasOwnTask({ tasks }: Overlay, ofService: string, onNode: string): bool
 }
 
 async function holdUdp(port: number, host = "0.0.0.0"): Promise<Release> {
-  const socket = createSocket("udp4");
-  socket.bind({ port, address: host, exclusive: true });
-  try {
-    await once(socket, "listening");
-  } catch (error) {
-    socket.close();
-    throw error;
-  }
+  const socket = await bindUdp("udp4", port, host);
   socket.on("error", () => {});
   return () => socket.close();
 }

@@ -1,4 +1,3 @@
-import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
@@ -7,6 +6,7 @@ import { SwarmError } from "../../../lib/errors.ts";
 import { PortProtocol } from "../../../proto/generated.ts";
 import { parseSockets } from "../listened-ports.ts";
 import { linkOf, processTree, textOf } from "../proc.ts";
+import { bindUdp } from "../../sockets.ts";
 
 /** Ports to try before concluding that none is free. */
 const ATTEMPTS_MAX = 100;
@@ -14,9 +14,8 @@ const ATTEMPTS_MAX = 100;
 /** Binds a port briefly, 0 = any free one, and returns its number. Throws the system's error. */
 async function tryPort(protocol: PortProtocol, port: number): Promise<number> {
   if (protocol === PortProtocol.UDP) {
-    const socket = createSocket("udp4").bind({ port, exclusive: true });
+    const socket = await bindUdp("udp4", port);
     try {
-      await once(socket, "listening");
       return socket.address().port;
     } finally {
       socket.close();
