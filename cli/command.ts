@@ -7,7 +7,7 @@ import { ContextOption } from "./flags/context-option.ts";
 import { HostOption } from "./flags/host-option.ts";
 import { TeamOption } from "./flags/team-option.ts";
 import { GUESSES } from "./help-index.ts";
-import { formatHelp } from "./help.ts";
+import { formatHelp, fullName } from "./help.ts";
 
 /** Exit status for invalid flags, the same as docker's. */
 const EXIT_BAD_FLAG = 125;
@@ -191,11 +191,6 @@ export class SwarmCommand extends Command {
       this.setOptionValueWithSource(option.attributeName(), false, "cli");
     return [];
   }
-}
-
-/** The words that run `command`, such as `swarm service create`. */
-export function fullName(command: Command): string {
-  return command.parent ? `${fullName(command.parent)} ${command.name()}` : command.name();
 }
 
 /** The long names of the flags that the command line gives to `command`, except `-H`, `--context` and `--team`. */

@@ -25,7 +25,7 @@ export function formatHelp(command: HelpedCommand): string {
     `Usage:  ${usageLine(command)}`,
     command.description(),
     ...(command.parent ? [] : firstPage(command)),
-    section("See also:", seeAlso(nameOf(command))),
+    section("See also:", seeAlso(fullName(command))),
     aliasLine(command),
     section("Options:", optionRows(command)),
     command.parent
@@ -34,9 +34,9 @@ export function formatHelp(command: HelpedCommand): string {
           visibleCommands(command).map((sub) => [sub.name(), sub.description()]),
         )
       : "",
-    isOnlyGroup(command) ? "" : section("Examples:", examplesOf(nameOf(command))),
+    isOnlyGroup(command) ? "" : section("Examples:", examplesOf(fullName(command))),
     isGroup(command)
-      ? `Run '${nameOf(command)} COMMAND --help' for more information on a command.`
+      ? `Run '${fullName(command)} COMMAND --help' for more information on a command.`
       : "",
   ];
   return `${parts.filter((part) => part !== "").join("\n\n")}\n`;
@@ -44,7 +44,7 @@ export function formatHelp(command: HelpedCommand): string {
 
 /** The usage line, such as `swarm service create [OPTIONS] IMAGE [COMMAND] [ARG...]`. */
 export function usageLine(command: Command): string {
-  const words = [nameOf(command)];
+  const words = [fullName(command)];
   if (isOnlyGroup(command)) return [...words, "COMMAND"].join(" ");
   if (visibleOptions(command).length > 0) words.push("[OPTIONS]");
   const usage = command.registeredArguments.map((argument) => {
@@ -63,13 +63,14 @@ function isOnlyGroup(command: Command): boolean {
   return isGroup(command) && command.registeredArguments.length === 0;
 }
 
-function nameOf(command: Command): string {
-  return command.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
+/** The words that run `command`, such as `swarm service create`. */
+export function fullName(command: Command): string {
+  return command.parent ? `${fullName(command.parent)} ${command.name()}` : command.name();
 }
 
 function aliasLine(command: Command): string {
   if (command.aliases().length === 0 || !command.parent) return "";
-  const parent = nameOf(command.parent);
+  const parent = fullName(command.parent);
   const names = [command.name(), ...command.aliases()].map((name) => `${parent} ${name}`);
   return `Aliases:\n  ${names.join(", ")}`;
 }

@@ -1,6 +1,6 @@
 import { exitStatus, SwarmError } from "../lib/errors.ts";
 import { buildVersion } from "../lib/version.ts";
-import { isHelpShown, SwarmCommand, UsageError, fullName } from "./command.ts";
+import { isHelpShown, SwarmCommand, UsageError } from "./command.ts";
 import { systemSwarmdAdvice } from "./system-swarmd.ts";
 import type { Context } from "./context.ts";
 import { errorText, QuietExit } from "./exit.ts";
@@ -9,7 +9,7 @@ import { HostOption } from "./flags/host-option.ts";
 import { prepareOutput } from "./flags/output.ts";
 import { TeamOption } from "./flags/team-option.ts";
 import { tlsOptions } from "./flags/tls-options.ts";
-import { usageLine } from "./help.ts";
+import { usageLine, fullName } from "./help.ts";
 import { notingMissing, suggestServices, type MissingServices } from "./missing-services.ts";
 
 /**

@@ -2,6 +2,7 @@ import { NS_PER_MS } from "../../lib/units.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import type { ServiceMode } from "../../contract/api/service-types.ts";
 import { isJobSpec } from "../calls/services.ts";
+import { isRunning } from "../views/choose-task.ts";
 import { releaseText, waitsForUser } from "../views/rollout.ts";
 import { placeOf } from "../views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
@@ -251,8 +252,4 @@ function wantedTasks(mode: ServiceMode | undefined): number | undefined {
 function isOver({ DesiredState: desired, Status: { State: state } }: Task): boolean {
   if (state === "complete") return stateRank(desired) >= stateRank("complete");
   return stateRank(state) > stateRank("complete") && stateRank(desired) > stateRank("complete");
-}
-
-function isRunning({ DesiredState: desired, Status: { State: state } }: Task): boolean {
-  return state === "running" && desired === "running";
 }

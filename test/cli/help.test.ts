@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { examplesOf, FIRST_STEPS } from "../../cli/examples.ts";
-import { fullName, type SwarmCommand } from "../../cli/command.ts";
+import type { SwarmCommand } from "../../cli/command.ts";
 import { seeAlso } from "../../cli/help-index.ts";
-import { visibleCommands } from "../../cli/help.ts";
+import { visibleCommands, fullName } from "../../cli/help.ts";
 import { buildProgram } from "../../cli/program.ts";
 import { contextOf, runSwarm, words } from "./harness.ts";
 

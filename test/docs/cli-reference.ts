@@ -1,10 +1,10 @@
 /** Generates docs/cli-reference.md from the commands: `npm run docs`. */
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { fullName, type SwarmCommand } from "../../cli/command.ts";
+import type { SwarmCommand } from "../../cli/command.ts";
 import { examplesOf } from "../../cli/examples.ts";
 import { seeAlso } from "../../cli/help-index.ts";
-import { optionRows, usageLine, visibleCommands } from "../../cli/help.ts";
+import { optionRows, usageLine, visibleCommands, fullName } from "../../cli/help.ts";
 import { buildProgram } from "../../cli/program.ts";
 import { contextOf } from "../cli/harness.ts";
 import { ROOT } from "./blocks.ts";
