@@ -1,4 +1,4 @@
-import type { Tree } from "../../lib/json-tree.ts";
+import { isTree, type Tree } from "../../lib/json-tree.ts";
 import { ChangeKind, type RecordedChange } from "../../proto/generated.ts";
 import { eachKind, SCHEMAS, type Kind, type Objects, type Schema } from "../store/schema.ts";
 import type { StoreEvent } from "../store/tables.ts";
@@ -7,11 +7,8 @@ import { ownerOf, type Annotated } from "../../model/owner.ts";
 
 const FIELDS_MAX = 16;
 
-const isTree = (value: unknown): value is Tree =>
-  typeof value === "object" &&
-  value !== null &&
-  !Array.isArray(value) &&
-  !(value instanceof Uint8Array);
+const isMessage = (value: unknown): value is Tree =>
+  isTree(value) && !(value instanceof Uint8Array);
 
 const keysOf = (a: Tree, b: Tree): readonly string[] =>
   [...new Set([...Object.keys(a), ...Object.keys(b)])].sort();
@@ -22,12 +19,12 @@ function isSame(a: unknown, b: unknown): boolean {
   if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b) === 0;
   if (Array.isArray(a) && Array.isArray(b))
     return a.length === b.length && a.every((item, at) => isSame(item, b[at]));
-  return isTree(a) && isTree(b) && keysOf(a, b).every((key) => isSame(a[key], b[key]));
+  return isMessage(a) && isMessage(b) && keysOf(a, b).every((key) => isSame(a[key], b[key]));
 }
 
 function* differences(before: unknown, after: unknown, path: string): Iterable<string> {
   if (isSame(before, after)) return;
-  if (!isTree(before) || !isTree(after)) {
+  if (!isMessage(before) || !isMessage(after)) {
     yield path;
     return;
   }
@@ -48,8 +45,6 @@ function changedFields(before: unknown, after: unknown): readonly string[] {
   }
   return fields;
 }
-
-type Fields = Readonly<Record<string, unknown>>;
 
 /** The fields that users change, by kind. The system writes all other fields and kinds. */
 const USERS_FIELDS: Readonly<Partial<Record<Kind, readonly string[]>>> = {
@@ -85,15 +80,15 @@ export function concernsUsers({ kind, change, object, old }: StoreEvent): boolea
   const fields = USERS_FIELDS[kind];
   if (!fields) return false;
   if (change !== ChangeKind.UPDATE) return true;
-  const after = object as unknown as Fields;
-  const before = old as unknown as Fields;
+  const after = object as unknown as Tree;
+  const before = old as unknown as Tree;
   return fields.some((field) => after[field] !== before[field]);
 }
 
-function partOf(object: unknown, fields: readonly string[]): Fields {
-  const all = object as Fields;
+function partOf(object: unknown, fields: readonly string[]): Tree {
+  const all = object as Tree;
   const { spec, ...others } = Object.fromEntries(fields.map((field) => [field, all[field]]));
-  return { ...others, ...(spec as Fields | null) };
+  return { ...others, ...(spec as Tree | null) };
 }
 
 function nameOf({ kind, object }: StoreEvent): string {

@@ -1,4 +1,5 @@
 import { SwarmError } from "../../lib/errors.ts";
+import { setOrDelete } from "../../lib/set-or-delete.ts";
 import { AssignmentDigest } from "../../proto/assignment-digest.ts";
 import { AssignmentChangeAction, AssignmentsMessageType } from "../../proto/generated.ts";
 import type {
@@ -99,10 +100,10 @@ export class Assignments {
         else updated.push(assignment.task);
         return;
       case "secret":
-        put(this.#secrets, assignment.secret.id, assignment.secret, remove);
+        setOrDelete(this.#secrets, assignment.secret.id, assignment.secret, remove);
         return;
       case "config":
-        put(this.#configs, assignment.config.id, assignment.config, remove);
+        setOrDelete(this.#configs, assignment.config.id, assignment.config, remove);
         return;
       case "volume":
       case undefined:
@@ -119,9 +120,4 @@ export class Assignments {
     this.#versions.set(id, version);
     this.#digest.add(id, version);
   }
-}
-
-function put<T>(map: Map<string, T>, id: string, value: T, remove: boolean): void {
-  if (remove) map.delete(id);
-  else map.set(id, value);
 }

@@ -1,4 +1,5 @@
 import { SwarmError } from "../../lib/errors.ts";
+import { setOrDelete } from "../../lib/set-or-delete.ts";
 import { AssignmentDigest } from "../../proto/assignment-digest.ts";
 import type {
   NetworkMapMessage,
@@ -59,10 +60,10 @@ class ReceivedOverlay implements Overlay {
       this.#versions.set(key, version);
       this.#digest.add(key, version);
     }
-    if (item === "node") put(this.nodes, change.node.nodeId, change.node, removed);
-    else if (item === "task") put(this.tasks, change.task.taskId, change.task, removed);
+    if (item === "node") setOrDelete(this.nodes, change.node.nodeId, change.node, removed);
+    else if (item === "task") setOrDelete(this.tasks, change.task.taskId, change.task, removed);
     else if (item === "service")
-      put(this.services, change.service.serviceId, change.service, removed);
+      setOrDelete(this.services, change.service.serviceId, change.service, removed);
   }
 
   get hash(): string {
@@ -91,11 +92,6 @@ class ReceivedOverlay implements Overlay {
     const service = kind === "service" && this.services.get(id);
     return service ? ({ item: "service", service } as const) : undefined;
   }
-}
-
-function put<T>(map: Map<string, T>, id: string, value: T, removed: boolean): void {
-  if (removed) map.delete(id);
-  else map.set(id, value);
 }
 
 /**

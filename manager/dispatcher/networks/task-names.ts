@@ -1,15 +1,13 @@
+import { shortId } from "../../../lib/ids.ts";
 import { taskName } from "../../../model/task-name.ts";
 import { taskScope } from "../../../model/task-scope.ts";
 import { expandName } from "../../../model/template.ts";
 import { workloadOf } from "../../../model/workload.ts";
 import type { Node, Task } from "../../../proto/generated.ts";
 
-/** Length of a container's short id, which is also its default host name. */
-const SHORT_ID_LENGTH = 12;
-
-/** The short id of the task's container; empty until its node has reported one. */
+/** The short id of the task's container, which is also its default host name; empty until its node has reported one. */
 export function shortIdOf({ status }: Task): string {
-  return status?.container?.containerId.slice(0, SHORT_ID_LENGTH) ?? "";
+  return shortId(status?.container?.containerId ?? "");
 }
 
 /** The host name in the task's spec, as `node` expands it; empty if there is none. */
