@@ -9,10 +9,8 @@ import { defaultPaths, SYSTEM_SOCKET } from "../contract/default-paths.ts";
 import { invalid, SwarmError } from "../lib/errors.ts";
 import { currentUser } from "../lib/current-user.ts";
 import type { Context, Output } from "./context.ts";
-import { isScreen, processTerminal } from "./process-terminal.ts";
+import { isScreen, processTerminal, COLUMNS_UNKNOWN } from "./process-terminal.ts";
 import { runProgram } from "./program.ts";
-
-const COLUMNS_UNKNOWN = 80;
 
 /** Standard output or error, opened on first use. When the reader goes away (`| head`), most commands end quietly. */
 function output(name: "stdout" | "stderr"): Output {

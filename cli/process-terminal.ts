@@ -2,7 +2,7 @@ import type { Terminal } from "./context.ts";
 
 const ROWS_UNKNOWN = 24;
 
-const COLUMNS_UNKNOWN = 80;
+export const COLUMNS_UNKNOWN = 80;
 
 /** Whether `stream` is a terminal that can redraw and colour text. */
 export function isScreen(

@@ -1,7 +1,7 @@
 import { NODE_NETWORKS } from "../../contract/api/host-access.ts";
 import { abortable } from "../../lib/abort.ts";
 import { assert } from "../../lib/assert.ts";
-import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { STACK_LABEL, PREDEFINED_LABEL } from "../../contract/api/labels.ts";
 import { isSwarmError, noSuchObject, SwarmError, onCode } from "../../lib/errors.ts";
 import {
   TaskState,
@@ -46,9 +46,6 @@ const FILTER_KEYS = ["id", "name", "driver", "type", "label", "scope", "dangling
 export const BRIDGE_WAIT_MS = 2_000;
 
 const SWARM_SCOPE = "swarm";
-
-/** Marks placeholders for the networks that exist on every node. They can be referred to, but are not listed. */
-const PREDEFINED_LABEL = "com.docker.swarm.predefined";
 
 /** All networks of the cluster; there are never many. */
 export async function listNetworks(request: ApiRequest): Promise<readonly Network[]> {

@@ -38,6 +38,9 @@ export const VOLUME_POLICY_LABEL = "skep.volume-policy";
 export const TASK_ID_LABEL = "com.docker.swarm.task.id";
 export const NODE_ID_LABEL = "com.docker.swarm.node.id";
 
+/** Marks placeholders for the networks that exist on every node, without the allocator. They can be referred to, but are not listed. */
+export const PREDEFINED_LABEL = "com.docker.swarm.predefined";
+
 /** On a service, and on its containers in the engine: `VARIABLE=TARGET,…`. */
 export const SECRET_ENV_LABEL = "skep.secret-env";
 

@@ -16,7 +16,7 @@ import {
 import type { Kind, Objects } from "../store/schema.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { withClusterDefaults } from "./defaults.ts";
-import { PREDEFINED_LABEL } from "./validate/network.ts";
+import { PREDEFINED_LABEL } from "../../contract/api/labels.ts";
 
 /** Networks that every node has without the allocator, named after their drivers. */
 const PREDEFINED_NETWORKS = ["host", "bridge"];

@@ -25,9 +25,9 @@ import {
   checkIpv6,
   checkNetwork,
   checkPoolCount,
-  PREDEFINED_LABEL,
 } from "./validate/network.ts";
 import { stateOf } from "../../model/task-state.ts";
+import { PREDEFINED_LABEL } from "../../contract/api/labels.ts";
 
 const getNetwork: Rpc<"getNetwork"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);

@@ -18,10 +18,10 @@ import { checkOwnPorts } from "./own-ports.ts";
 import { checkRestrictedPorts } from "./restricted-ports.ts";
 import { behindProxy, checkSites } from "./service-sites.ts";
 import { checkSize } from "./size-limits.ts";
-import { PREDEFINED_LABEL } from "./validate/network.ts";
 import { allOf } from "../../model/workload.ts";
 import { effectiveContainers } from "../../model/containers.ts";
 import { secretValue, targetOf } from "../../model/secret-env.ts";
+import { PREDEFINED_LABEL } from "../../contract/api/labels.ts";
 
 function resolveAttachment(
   view: StoreView,

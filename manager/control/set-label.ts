@@ -4,9 +4,8 @@ import type { ControlApi, SetLabelRequest } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ControlModules } from "./context.ts";
 import { withRevisionLabel } from "./revisions.ts";
-import { PREDEFINED_LABEL } from "./validate/network.ts";
 import { giveVolumes, withTeam } from "./data-access.ts";
-import { TEAM_LABEL } from "../../contract/api/labels.ts";
+import { TEAM_LABEL, PREDEFINED_LABEL } from "../../contract/api/labels.ts";
 
 function setLabel(tx: Transaction, { objects, key, value }: SetLabelRequest): void {
   const services = objects.flatMap(({ kind, ref }) =>

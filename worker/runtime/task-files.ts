@@ -82,6 +82,9 @@ export function renderTaskFiles(request: TaskFileRequest, files: TaskFiles): rea
 /** Mask for a file's mode: a task's files must never be setuid on the host. */
 const PERMISSION_BITS = 0o777;
 
+/** Directory for secrets with a relative target. */
+export const SECRETS_DIR = "/run/secrets";
+
 /** A memory-backed file system that every Linux has. */
 const MEMORY_DIR = "/dev/shm";
 

@@ -13,9 +13,7 @@ import { isOverlayDriver, MTU_OPTION } from "../../../model/overlay.ts";
 import { VXLAN_IDS } from "../../store/schema.ts";
 import { checkDnsName } from "./names.ts";
 import { checkNumbers } from "./numbers.ts";
-
-/** Label of networks that exist on every node without the allocator. */
-export const PREDEFINED_LABEL = "com.docker.swarm.predefined";
+import { PREDEFINED_LABEL } from "../../../contract/api/labels.ts";
 
 /** VXLAN ids have 24 bits (RFC 7348 §5). */
 const VXLAN_ID_MAX = 2 ** 24 - 1;

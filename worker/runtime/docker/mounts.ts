@@ -13,14 +13,11 @@ import { make } from "../../../proto/codec.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { MountType as Type, type Mount } from "../../../proto/generated.ts";
 import { checkMount } from "../mounts.ts";
-import type { PlacedFile } from "../task-files.ts";
+import { SECRETS_DIR, type PlacedFile } from "../task-files.ts";
 import { expandAll } from "../volume-options.ts";
 import { expand, type TemplateScope } from "../../../model/template.ts";
 import { isCustomTmpfs, tmpfsOptionsOf } from "../../../model/tmpfs.ts";
 import { askApi } from "./engine-client.ts";
-
-/** Directory for secrets and configs with a relative target. */
-const SECRETS_DIR = "/run/secrets";
 
 const TYPES = {
   [Type.BIND]: "bind",

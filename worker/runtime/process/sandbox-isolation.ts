@@ -6,7 +6,7 @@ import type { DeviceNode } from "../devices.ts";
 import { HOST_ACCOUNTS, type AccountFiles, type Identity } from "../identity.ts";
 import { networkFiles, overlayFiles, readNodeFile } from "../network-files.ts";
 import type { TaskFiles, TaskInterface } from "../runtime.ts";
-import { renderTaskFiles, type PlacedFile, type TaskFileDir } from "../task-files.ts";
+import { renderTaskFiles, SECRETS_DIR, type PlacedFile, type TaskFileDir } from "../task-files.ts";
 import { expand, type TemplateScope } from "../../../model/template.ts";
 import { make } from "../../../proto/codec.ts";
 import { placeClusterMounts } from "../mounts.ts";
@@ -39,8 +39,6 @@ import {
 import type { TaskRoot, TaskRootRequest, TaskRoots } from "./task-root.ts";
 import type { Toolbox } from "./toolbox.ts";
 import type { Volumes } from "./volumes.ts";
-
-const SECRETS_DIR = "/run/secrets";
 
 /** The key under which a task's files lie inside a directory of root's, where no other task of the same user finds them. */
 function hiddenKey(taskId: string): string {
