@@ -4,6 +4,7 @@
  * (docs/decisions/0014).
  */
 import protobuf from "protobufjs";
+import type { Tree } from "../lib/json-tree.ts";
 import { messageType } from "./codec.ts";
 import type { Messages } from "./generated.ts";
 import { typeName } from "./type-name.ts";
@@ -96,8 +97,6 @@ export interface FoundField {
   readonly name: string;
 }
 
-type Values = Readonly<Record<string, unknown>>;
-
 /** Whether the value of a field is the same as an absent one. */
 function isUnset(value: unknown): boolean {
   if (value === null || typeof value !== "object") return !value;
@@ -115,7 +114,7 @@ export function withoutFields<T extends object>(
   keys: ReadonlySet<FieldKey>,
   onFound: (field: FoundField) => void,
 ): T {
-  const messageWithout = (type: protobuf.Type, values: Values): Values => {
+  const messageWithout = (type: protobuf.Type, values: Tree): Tree => {
     let copy: Record<string, unknown> | undefined;
     for (const field of type.fieldsArray) {
       const before = values[field.name];
@@ -137,16 +136,16 @@ export function withoutFields<T extends object>(
     const { resolvedType: type } = field;
     if (!(type instanceof protobuf.Type)) return value;
     if (field.repeated) {
-      const items = value as readonly Values[];
+      const items = value as readonly Tree[];
       const after = items.map((item) => messageWithout(type, item));
       return after.some((item, at) => item !== items[at]) ? after : items;
     }
-    if (!field.map) return messageWithout(type, value as Values);
-    const items = Object.entries(value as Readonly<Record<string, Values>>);
+    if (!field.map) return messageWithout(type, value as Tree);
+    const items = Object.entries(value as Readonly<Record<string, Tree>>);
     const after = items.map(([key, item]) => [key, messageWithout(type, item)] as const);
     return after.some(([, item], at) => item !== items[at]?.[1])
       ? Object.fromEntries(after)
       : value;
   };
-  return messageWithout(messageType(name), message as Values) as T;
+  return messageWithout(messageType(name), message as Tree) as T;
 }

@@ -4,6 +4,7 @@
  */
 import { posix } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import type { Tree } from "../../lib/json-tree.ts";
 import { isDefaultCapability, isNamespacedSysctl } from "../../contract/api/host-access.ts";
 import { isHarmlessTmpfsOption } from "../../contract/api/tmpfs.ts";
 import { asksForRootOrGroups, isUnsafeTarget, needsGrant } from "../../model/confinement.ts";
@@ -226,11 +227,9 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
   VolumeBackup: { any: "cron timeZone keep command stop timeoutNs pause pauseLimitNs check" },
 };
 
-type Untyped = Readonly<Record<string, unknown>>;
-
-function walk(name: keyof Messages, message: Untyped, context: RuleContext): readonly string[] {
+function walk(name: keyof Messages, message: Tree, context: RuleContext): readonly string[] {
   // The loop follows the schema, not the row, so no field escapes. A message without a row has no free field.
-  const row: Untyped = OPERATOR_RULES[name] ?? { any: "" };
+  const row: Tree = OPERATOR_RULES[name] ?? { any: "" };
   const free = String(row["any"]).split(" ");
   return messageType(name).fieldsArray.flatMap((field) => {
     const value = message[field.name];
@@ -239,14 +238,14 @@ function walk(name: keyof Messages, message: Untyped, context: RuleContext): rea
     if (rule) return rule(value, message, context);
     // A field that the row does not name must have its default.
     if (!free.includes(field.name)) {
-      const unset = (make(name) as Untyped)[field.name];
+      const unset = (make(name) as Tree)[field.name];
       return when(!isDeepStrictEqual(value, unset), `the setting ${name}.${field.name}`);
     }
     // A free field may hold messages, which have their own rows. The value of an enumeration is a number.
     if (!field.resolvedType || !value || typeof value === "number") return [];
     const nested = typeName(field.resolvedType) as keyof Messages;
     const all = field.map ? Object.values(value) : [value].flat();
-    return all.flatMap((one) => walk(nested, one as Untyped, context));
+    return all.flatMap((one) => walk(nested, one as Tree, context));
   });
 }
 
@@ -256,5 +255,5 @@ export function privilegesIn<K extends keyof Messages>(
   message: Messages[K] | null,
   context: RuleContext = { accounts: [], nodeNames: [] },
 ): readonly string[] {
-  return message ? [...new Set(walk(name, message as Untyped, context))] : [];
+  return message ? [...new Set(walk(name, message as Tree, context))] : [];
 }

@@ -10,6 +10,7 @@ import {
   WAITS_FOR_LABEL,
 } from "../../contract/api/labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
+import type { Tree } from "../../lib/json-tree.ts";
 import { isSkepLabel, optionOf, unknownLabel } from "../../contract/options/labels.ts";
 import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../contract/options/table.ts";
 import { refuse } from "../../contract/options/values.ts";
@@ -26,7 +27,6 @@ const CHARS_MAX = 512 << 10;
 const TABLES = { ServiceSpec: SERVICE_OPTIONS, ClusterSpec: SWARM_OPTIONS };
 
 type SpecName = keyof typeof TABLES;
-type Message = Readonly<Record<string, unknown>>;
 
 /** Protobuf does not store default values. */
 const isSet = (value: unknown): boolean =>
@@ -38,15 +38,15 @@ export function optionValue(spec: object | null, { field }: SkepOption): unknown
   let value: unknown = field && spec;
   for (const key of field?.split(".") ?? []) {
     // A oneof holds the name of the member that is set.
-    parent = typeof value === "string" ? (parent as Message)[value] : value;
-    value = (parent as Message | null)?.[key];
+    parent = typeof value === "string" ? (parent as Tree)[value] : value;
+    value = (parent as Tree | null)?.[key];
   }
   return isSet(value) ? value : undefined;
 }
 
 /** A copy of `message` with `value` at `path`. Creates the messages on the way, and appends to a list. */
 function withField(type: Type, message: unknown, path: readonly string[], value: unknown): unknown {
-  const fields = (message ?? make(typeName(type) as keyof Messages)) as Message;
+  const fields = (message ?? make(typeName(type) as keyof Messages)) as Tree;
   const [name = "", ...rest] = path;
   const key = type.oneofs?.[name] ? String(fields[name]) : name;
   const { partOf, resolvedType } = type.fields[key] ?? refuse(`${type.name} has no such setting`);
@@ -80,9 +80,7 @@ export function withOptions<K extends SpecName>(name: K, spec: Messages[K]): Mes
       if (needs && !labels[needs] && value !== false)
         refuse(`it needs ${needs}. Set that, or remove this label`);
       if (!field || !isSet(value)) continue;
-      const parts = type.isPartial
-        ? Object.entries(value as Message)
-        : [[undefined, value] as const];
+      const parts = type.isPartial ? Object.entries(value as Tree) : [[undefined, value] as const];
       for (const [key, part] of parts)
         result = withField(messageType(name), result, field.split(".").concat(key ?? []), part);
     } catch (error) {

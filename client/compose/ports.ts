@@ -1,12 +1,9 @@
 import { refusalOfHostAddress } from "../../lib/host-address.ts";
 import { PORT_MAX } from "../../lib/host-port.ts";
+import type { Port } from "../../contract/api/base-types.ts";
 
-export interface PortJson {
-  readonly Protocol?: string;
+export interface PortJson extends Omit<Port, "Name"> {
   readonly TargetPort: number;
-  readonly PublishedPort?: number;
-  readonly PublishMode?: string;
-  readonly HostAddresses?: readonly string[];
 }
 
 const SHORT = /^(?:(\[[^\]]*\]|[^:[\]]*):)?(?:(\d*(?:-\d+)?):)?(\d+)(?:-(\d+))?(?:\/(\w+))?$/;

@@ -1,11 +1,11 @@
 import type Docker from "dockerode";
 import type { ContainerInspectInfo } from "dockerode";
-import type { Logger } from "../../../lib/log.ts";
 import type { Scope } from "../../../lib/scope.ts";
 import { OVERLAY_LABEL } from "../../../model/overlay.ts";
 import { addressesOf } from "./container-networks.ts";
+import type { DockerModules } from "./docker-modules.ts";
 import { engineCall, engineCallIfFound } from "./engine-client.ts";
-import { ALL_SUBJECTS, type EngineEvents } from "./engine-events.ts";
+import { ALL_SUBJECTS } from "./engine-events.ts";
 
 /** Events in which a container gets an address. */
 const ARRIVALS: ReadonlySet<string> = new Set(["create", "connect"]);
@@ -21,12 +21,7 @@ export interface AddressHolder {
   readonly isRunning: boolean;
 }
 
-export interface AddressHoldersModules {
-  readonly docker: Docker;
-  readonly log: Logger;
-  /** Events of containers that join or leave networks. */
-  readonly membership: Pick<EngineEvents, "subscribe">;
-}
+export type AddressHoldersModules = Pick<DockerModules, "docker" | "log" | "membership">;
 
 /**
  * Finds the containers that have an address. A container that joins a network is inspected once, however many addresses

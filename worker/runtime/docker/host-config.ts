@@ -101,10 +101,7 @@ export interface PublishedPorts {
   };
 }
 
-interface BoundPort {
-  readonly HostIp?: string;
-  readonly HostPort?: string;
-}
+type BoundPort = Partial<Binding>;
 
 /** The ports that the engine actually bound for a container of `task`. */
 export function boundPorts(task: Task, container: PublishedPorts): readonly PortConfig[] {
