@@ -113,7 +113,7 @@ export const SERVICE_MUTANTS: readonly Mutant[] = [
   mutant(
     ["older-snapshot-wins", "snapshots", "a snapshot of its own replaces a newer received one"],
     [
-      "shell/log/memory-log-store.ts",
+      "../test/fakes/memory-log-store.ts",
       "write.snapshot && write.snapshot.index > disk.snapshot.index",
       "write.snapshot",
     ],
@@ -125,7 +125,7 @@ export const SERVICE_MUTANTS: readonly Mutant[] = [
       "entries that a snapshot contradicts stay (openraft 753)",
     ],
     [
-      "shell/log/memory-log-store.ts",
+      "../test/fakes/memory-log-store.ts",
       "if (this.#window.term(index) !== term) {",
       "if (this.#window.term(index) === undefined) {",
     ],

@@ -3,7 +3,7 @@ import type { SeededRandom } from "../../../lib/random.ts";
 import type { Entry } from "../../../raft/core/types.ts";
 import type { SavedMarks } from "../../../raft/shell/driver/witness.ts";
 import type { LogStore, LogWrite, SnapshotPoint } from "../../../raft/shell/log/log-store.ts";
-import { MemoryDisk, MemoryLogStore } from "../../../raft/shell/log/memory-log-store.ts";
+import { MemoryDisk, MemoryLogStore } from "../../fakes/memory-log-store.ts";
 import { demand } from "../violation.ts";
 import type { LogNode, LogTree } from "./log-tree.ts";
 import type { Lane } from "./lane.ts";

@@ -1,7 +1,7 @@
 import { encodeConfChange, LEAVE_JOINT } from "../../../raft/core/conf-change-codec.ts";
 import type { ConfChange, Entry, Id } from "../../../raft/core/types.ts";
 import type { LogWrite } from "../../../raft/shell/log/log-store.ts";
-import { MemoryLogStore } from "../../../raft/shell/log/memory-log-store.ts";
+import { MemoryLogStore } from "../../fakes/memory-log-store.ts";
 import { encodeMember, type MemberRecord } from "../../../raft/shell/membership.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { SimDisk, type DiskWeather } from "./disk.ts";

@@ -4,7 +4,7 @@ import type { Message } from "../../../../raft/core/message.ts";
 import { AppendWorker } from "../../../../raft/shell/driver/append-worker.ts";
 import type { AppendHooks } from "../../../../raft/shell/driver/append-worker.ts";
 import { deferToNextTurn } from "../../../../raft/shell/raft-options.ts";
-import { MemoryDisk, MemoryLogStore } from "../../../../raft/shell/log/memory-log-store.ts";
+import { MemoryDisk, MemoryLogStore } from "../../../fakes/memory-log-store.ts";
 
 const CONF = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 

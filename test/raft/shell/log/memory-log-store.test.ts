@@ -1,4 +1,4 @@
-import { MemoryDisk, MemoryLogStore } from "../../../../raft/shell/log/memory-log-store.ts";
+import { MemoryDisk, MemoryLogStore } from "../../../fakes/memory-log-store.ts";
 import { complyAsLogStore } from "../log-store-compliance.ts";
 
 complyAsLogStore("MemoryLogStore", () => {

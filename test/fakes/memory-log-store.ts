@@ -1,9 +1,13 @@
-import { assert } from "../../../lib/assert.ts";
-import { SerialQueue } from "../../../lib/serial-queue.ts";
-import type { Entry, HardState } from "../../core/types.ts";
-import { EMPTY_HARD_STATE, NO_SNAPSHOT, WAITING_WRITES_MAX } from "./log-store.ts";
-import type { LogStore, LogWrite, SnapshotPoint } from "./log-store.ts";
-import { LogWindow, takeBytes } from "./log-window.ts";
+import { assert } from "../../lib/assert.ts";
+import { SerialQueue } from "../../lib/serial-queue.ts";
+import type { Entry, HardState } from "../../raft/core/types.ts";
+import {
+  EMPTY_HARD_STATE,
+  NO_SNAPSHOT,
+  WAITING_WRITES_MAX,
+} from "../../raft/shell/log/log-store.ts";
+import type { LogStore, LogWrite, SnapshotPoint } from "../../raft/shell/log/log-store.ts";
+import { LogWindow, takeBytes } from "../../raft/shell/log/log-window.ts";
 
 /** The simulated disk: the state that outlives a {@link MemoryLogStore}. */
 export class MemoryDisk {
