@@ -4,6 +4,7 @@ import type { ServiceMode } from "../../contract/api/service-types.ts";
 import { isJobSpec } from "../calls/services.ts";
 import { isRunning } from "../views/choose-task.ts";
 import { releaseText, waitsForUser } from "../views/rollout.ts";
+import { currentTask, slotsOf } from "../views/swarm.ts";
 import { placeOf } from "../views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { countFailures, type Failures } from "./failures.ts";
@@ -13,7 +14,6 @@ import {
   isOfThisRun,
   isOnActiveNode,
   isUpdating,
-  newestTasks,
   stateRank,
 } from "./snapshot.ts";
 import { tally, jobTotal } from "./tally.ts";
@@ -228,11 +228,11 @@ export function endedTasks(snapshot: Snapshot): Ended | undefined {
   const ofThisSpec = snapshot.tasks.filter(
     (task) => isOnActiveNode(task, snapshot) && isOfThisRun(task, snapshot),
   );
-  const tasks = [...newestTasks(ofThisSpec).values()];
-  // If the newest task has another spec, or was not listed with the others, its successor is still to come.
-  if (tasks.some((task) => snapshot.newest.get(placeOf(task))?.ID !== task.ID)) return undefined;
-  const total = wantedTasks(snapshot.service.Spec.Mode) ?? tasks.length;
+  const tasks = slotsOf(ofThisSpec).flatMap((slot) => currentTask(slot.tasks) ?? []);
   const ended = tasks.filter(isOver);
+  // If an ended task has a newer one, of another spec or not listed with the others, its successor is still to come.
+  if (ended.some((task) => snapshot.newest.get(placeOf(task))?.ID !== task.ID)) return undefined;
+  const total = wantedTasks(snapshot.service.Spec.Mode) ?? tasks.length;
   const isAll = tasks.length === total && tasks.every((task) => isOver(task) || isRunning(task));
   if (!isAll || ended.length === 0) return undefined;
   const failed = ended.filter(({ Status }) => Status.State !== "complete");

@@ -216,6 +216,23 @@ describe("progress of a service", () => {
     });
   });
 
+  it("judges a slot by its task that still runs, not by a successor that has failed", () => {
+    const base = snapshot(2, ["running", "failed"]);
+    const [runs, other] = base.tasks as [Task, Task];
+    const givenUp: Task = { ...other, DesiredState: "shutdown" };
+    const successor: Task = { ...givenUp, ID: "next", Slot: 1, CreatedAt: "2999-01-01T00:00:00Z" };
+    const all = [runs, successor, givenUp];
+    // The successor has another spec after a rollback, and the same one after a failed move.
+    for (const tasks of [[runs, givenUp], all])
+      assert.deepEqual(
+        stepProgress(PROGRESS_START, { ...base, tasks, ...ofAllSpecs(all) }, 0).outcome,
+        {
+          kind: "failed",
+          message: "1 of 2 tasks failed and are not restarted",
+        },
+      );
+  });
+
   it("reports repeated failures with their count", () => {
     const at = (second: number, state: string, Err = ""): Task => ({
       ...(snapshot(1, [state]).tasks[0] as Task),
