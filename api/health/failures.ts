@@ -53,9 +53,10 @@ function failuresIn(service: Service, tasks: readonly Task[], now: number): Fail
   if (!newest || !last) return undefined;
   const found = { times: Math.max(failed.length, restartsOf(newest)), last };
   if (newest === last) {
-    // The task that a start-first update was to replace has kept running.
-    const isRolledBack = service.UpdateStatus?.State === "rollback_completed";
-    if (isRolledBack && tasks.some(isLive)) return undefined;
+    // The task that a start-first update was to replace has kept running. A later change, such as scaling, clears the status.
+    const isNoUpdateLeft =
+      !service.UpdateStatus || service.UpdateStatus.State === "rollback_completed";
+    if (isNoUpdateLeft && tasks.some(isLive)) return undefined;
     const isOver = ageOf(changedAt(last), now) > GIVEN_UP_MS;
     return found.times > 1 || isOver ? found : undefined;
   }

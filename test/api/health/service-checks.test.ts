@@ -55,6 +55,7 @@ describe("the checks of services", () => {
     };
     assert.deepEqual(codes("completed"), ["tasks-failing"]);
     assert.deepEqual(codes("rollback_completed"), ["update-rolled-back"]);
+    assert.deepEqual(told({ tasks }), [], "after a change that has cleared the status");
   });
 
   it("report a pending task with the scheduler's reason and a shell-quoted command", () => {
