@@ -176,7 +176,7 @@ describe("the dashboard in a browser", function () {
         "stays",
       );
     await page.goto(`${address}#/services/stays`);
-    await page.getByText("The update of service stays was rolled back").waitFor();
+    await page.getByText("The update of service stays failed, and was rolled back").waitFor();
     const slots = page.getByRole("group", { name: "Slots" });
     await slots.getByRole("cell", { name: "running", exact: true }).waitFor();
     await slots.getByRole("link", { name: "Terminal" }).waitFor();
