@@ -22,5 +22,6 @@ describe("the dashboard's overview", () => {
     for (const name of ["https://notes.test", "notes_web.1", "node-1", "alpha", "swarmd"])
       assert.equal(headingOf(`${name} is away`), `${name} is away`);
     assert.equal(headingOf("node m2 is down"), "Node m2 is down");
+    assert.equal(headingOf("replica db.1 stays stopped"), "Replica db.1 stays stopped");
   });
 });
