@@ -219,11 +219,17 @@ function restore(isDamaged: boolean): Step {
   };
 }
 
+/** Without its user, a recovery makes its last attempt after a minute and a half at most. */
+const RECOVERY_CONTINUES_MS = 100_000;
+
 /** A recovery gives up what replicas have written since they left the lost node, which it keeps as superseded copies. */
 const recover: Step = async (history, choices) => {
   const node = preferHome(history, history.workers("silent", "off", "lost", "removed"), choices);
   if (!node) return;
   const { text, wasHit } = await history.run({ kind: "recover", node: node.id }, choices.fault);
+  // The next leader continues it, so the replicas may still write rows that are given up.
+  if (wasHit && choices.fault?.victim === "leader")
+    await history.whileWriting(() => history.world.sleep(RECOVERY_CONTINUES_MS));
   const recovered = VOLUMES.filter((volume) => text.includes(`Volume ${volume} is recovered`));
   const begun = VOLUMES.filter((volume) => wasHit && history.rowsOn(node.id, volume).length > 0);
   for (const volume of new Set([...recovered, ...begun])) {

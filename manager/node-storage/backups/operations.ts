@@ -26,6 +26,8 @@ const MINUTE_MS = 60_000;
 const ATTEMPT_HOURS_MAX = 12;
 /** With the delays below, an operation is given up after about three hours. */
 const ATTEMPTS_MAX = 10;
+/** A recovery replaces data. Hours later, its node may have come back, and be away for a mere reboot. */
+const RECOVERY_ATTEMPTS_MAX = 3;
 /** The delay after a failure doubles from the first of these to the second. */
 const RETRY_MS = { first: 30_000, max: 60 * MINUTE_MS };
 /** The delay after an attempt that could not be recorded, or that found its volumes in use by another operation. */
@@ -324,7 +326,7 @@ function afterAttempt(
     !mayRetry ||
     isDone ||
     isStream(operation) ||
-    attempts >= ATTEMPTS_MAX ||
+    attempts >= (operation.recovery ? RECOVERY_ATTEMPTS_MAX : ATTEMPTS_MAX) ||
     hasReason(failure.error, "drill-failed") ||
     isSwarmError(failure.error, "denied", "cancelled")
   )

@@ -300,6 +300,20 @@ describe("operations on volumes", () => {
     assert.deepEqual([log.at(-1), statusOf("db")?.error], ["start", ""]);
   });
 
+  it("give up a recovery soon after it has lost its user", async () => {
+    const operations = await world.lead(true);
+    const recovery = make("RecoveryOperation", { nodeId: "w1" });
+    await operations.begin({ kind: "recovery", subject: "w1", recovery }, world.client().signal);
+    // Each attempt fails, because the node is back.
+    for (const attempts of [1, 2]) {
+      await ended("w1", attempts);
+      assert.equal(operationOf("w1")?.phase, Phase.WAITING);
+      await world.clock.advance(attempts * 30_000);
+    }
+    await ended("w1", 3);
+    assert.equal(operationOf("w1")?.phase, Phase.FAILED);
+  });
+
   describe("restore a set", () => {
     let firstAtMs: number;
     beforeEach(async () => {
