@@ -11,7 +11,7 @@ import { openLog } from "../../lib/log.ts";
 import { parseUnlockKey, unlockKeyText } from "../../contract/unlock-key.ts";
 import type { SavedMembership } from "../../node/state-dir.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
-import { isLocked } from "../../raft/shell/keys/keyring.ts";
+import { isLocked } from "../raft/shell/keys/is-locked.ts";
 import { ageCertificate, storedCluster } from "../fakes/aged-certificate.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openLocalSwarmd } from "../fakes/local-swarmd.ts";

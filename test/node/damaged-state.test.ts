@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { call } from "../../tools/demo/api.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
-import { isLocked } from "../../raft/shell/keys/keyring.ts";
+import { isLocked } from "../raft/shell/keys/is-locked.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openLocalSwarmd } from "../fakes/local-swarmd.ts";
 import { AT_OWN_ADDRESS } from "../fakes/loopback.ts";

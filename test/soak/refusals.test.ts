@@ -10,7 +10,7 @@ import { systemClock, type Clock } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { SwarmdOptions } from "../../node/options.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
-import { isLocked } from "../../raft/shell/keys/keyring.ts";
+import { isLocked } from "../raft/shell/keys/is-locked.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openLocalSwarmd } from "../fakes/local-swarmd.ts";
 import { SWARM } from "../system/swarm-process.ts";

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { systemRandom } from "../../lib/random.ts";
 import { parseUnlockKey } from "../../contract/unlock-key.ts";
-import { isLocked, openKeyring } from "../../raft/shell/keys/keyring.ts";
+import { openKeyring } from "../../raft/shell/keys/keyring.ts";
+import { isLocked } from "../raft/shell/keys/is-locked.ts";
 import { until, useCluster } from "../system/cluster.ts";
 import type { SwarmProcess } from "../system/swarm-process.ts";
 

@@ -62,10 +62,6 @@ export function nextKey(keys: readonly DataKey[], random: Random): DataKey {
   return { id, key: Uint8Array.from(random.bytes(KEY_BYTES)) };
 }
 
-export function isLocked(directory: string): boolean {
-  return readFile(directory)?.lock != null;
-}
-
 /**
  * Opens the keyring of a state directory, or creates one with a first key.
  * @throws SwarmError `failed-precondition` with `details.locked` when a key-encryption key is

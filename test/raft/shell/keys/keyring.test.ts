@@ -5,12 +5,8 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { SeededRandom } from "../../../../lib/random.ts";
 import { DataCipher } from "../../../../raft/shell/keys/data-cipher.ts";
-import {
-  isLocked,
-  nextKey,
-  openKeyring,
-  saveKeyring,
-} from "../../../../raft/shell/keys/keyring.ts";
+import { nextKey, openKeyring, saveKeyring } from "../../../../raft/shell/keys/keyring.ts";
+import { isLocked } from "./is-locked.ts";
 
 const random = new SeededRandom("keys");
 const context = Buffer.from("here");
