@@ -197,7 +197,9 @@ export async function restoreService(
   for (const { reason } of unasked) warn(`There may be other backups, but ${reason}.`);
   const all = newestFirst(completeAmong(backups), clock.now());
   const sets = replicas.map((own) => ({ own, files: filesFor(own, service, which, all) }));
-  const failedSets = service.drillStatus?.failedSets ?? [];
+  const chosen = new Set(sets.flatMap(({ files }) => [...files.values()].flat().map(setOf)));
+  for (const set of service.drillStatus?.failedSets.filter((one) => chosen.has(one)) ?? [])
+    warn(`${set} has failed its drill. For other sets: swarm volume backups`);
   const volumes = sets.flatMap(({ files }) => [...files.keys()]);
   const users = (): readonly Task[] => [...new Set(volumes.flatMap((to) => tasksOn(modules, to)))];
   for (const to of volumes) mustOwnAlone(modules, to);
@@ -220,8 +222,6 @@ export async function restoreService(
         for (const [to, file] of filled) restored.set(to, file);
         const misfit = misfitOf(`${subject}.${own.slot}`, [...filled.values()]);
         if (misfit !== "") warn(misfit);
-        const failed = [...filled.values()].map(setOf).find((set) => failedSets.includes(set));
-        if (failed) warn(`${failed} has failed its drill. For other sets: swarm volume backups`);
       }
       for (const to of volumes) mustOwnAlone(modules, to);
       // 3. Stop and exchange. Idle replicas are held too, or one could start between two volumes.
