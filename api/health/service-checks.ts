@@ -160,13 +160,15 @@ function stranded({ service, name, slots, down }: Examined): Found | undefined {
 }
 
 function unready({ name, slots, down }: Examined): Found | undefined {
-  const task = slots
+  const [task, ...others] = slots
     .flatMap(({ tasks }) => tasks)
-    .find((one) => one.NotReady && isWanted(one) && !down.has(one.NodeID ?? ""));
+    .filter((one) => one.NotReady && isWanted(one) && !down.has(one.NodeID ?? ""));
   if (!task?.NotReady) return undefined;
+  const many = `${counted(others.length + 1)} tasks of service ${name} are not ready, and get`;
+  const subject = others.length > 0 ? many : `${name}.${placeOf(task)} is not ready, and gets`;
   return {
     Code: "task-not-ready",
-    Cause: `${name}.${placeOf(task)} is not ready, and gets no new connections`,
+    Cause: `${subject} no new connections`,
     Evidence: task.NotReady,
     Next: `swarm task logs ${task.ID}`,
     TaskID: task.ID,

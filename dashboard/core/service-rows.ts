@@ -50,7 +50,7 @@ export function stackTroubles(
     if (run?.state === "failed")
       return `${short} has failed: ${run.reason || "no reason was reported"}`;
     if (Failure && !(now - Date.parse(CompletedAt) > ROLLBACK_NEWS_MS))
-      return `The update of ${short} has failed: ${Failure}`;
+      return `The last update of ${short} failed: ${Failure}`;
     const isUnwell = state.tone === "bad" || state.tone === "warn";
     return isUnwell && stack.waitsFor.length === 0 ? `${short} needs attention.` : [];
   });

@@ -66,7 +66,7 @@ function Steps(props: { stack: Stack; rows: readonly ServiceRow[]; now: number }
           {text}
         </p>
       ))}
-      {waitsFor.length > 0 && <p>The deployment waits for {waitsFor.join(", ")}.</p>}
+      {waitsFor.length > 0 && <p>Not ready: {waitsFor.join(", ")}.</p>}
       {waitsFor.length + troubles.length === 0 && <p class="quiet">Everything runs.</p>}
       <ol class="steps">
         {steps.map((members, at) => (

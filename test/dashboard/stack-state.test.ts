@@ -90,7 +90,7 @@ describe("the screens of a stack with a migration", () => {
       return shown(migrate(0), [first], web(UpdateStatus), true).troubles;
     };
     assert.deepEqual(troubles("task x failed", MINUTE), [
-      "The update of web has failed: task x failed",
+      "The last update of web failed: task x failed",
     ]);
     assert.deepEqual(troubles("", MINUTE), []);
     assert.deepEqual(troubles("task x failed", 61 * MINUTE), []);

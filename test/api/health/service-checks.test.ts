@@ -72,6 +72,17 @@ describe("the checks of services", () => {
     ]);
   });
 
+  it("say how many tasks are not ready", () => {
+    const tasks = [1, 2].map((Slot) => task("running", 9 * MINUTE, { Slot, NotReady: "503" }));
+    assert.deepEqual(
+      [tasks.slice(0, 1), tasks].map((some) => told({ tasks: some })[0]?.[0]),
+      [
+        "web.1 is not ready, and gets no new connections",
+        "2 tasks of service web are not ready, and get no new connections",
+      ],
+    );
+  });
+
   describe("while a new service starts", () => {
     const levels = (
       tasks: Swarm["tasks"],
