@@ -92,6 +92,10 @@ describe("containers that docker run joins to an overlay", function () {
     assert.match(await docker(...address), /no value/);
   });
 
+  /** Without the container's short id, which Engine 20.10 adds to the aliases. */
+  const inspect = async (format: string, name: string): Promise<string> =>
+    (await docker("inspect", "-f", format, name)).replace(/ [\da-f]{12}]/, "]");
+
   it("can connect after the engine has failed to connect them", async () => {
     await docker("run", "-d", "--name", "late", IMAGE, "sleep", "1000");
     const badName = ["--driver-opt", "com.docker.network.endpoint.ifname=a;b"];
@@ -99,24 +103,39 @@ describe("containers that docker run joins to an overlay", function () {
     await docker("network", "connect", "--alias", "x", "open", "late");
     const format =
       "{{with .NetworkSettings.Networks.open}}{{.Aliases}} {{.IPAddress}} {{.IPAMConfig.IPv4Address}}{{end}}";
-    assert.equal(await docker("inspect", "-f", format, "late"), "[x] 10.0.1.10 10.0.1.10");
+    assert.equal(await inspect(format, "late"), "[x] 10.0.1.10 10.0.1.10");
     await docker("exec", "late", "busybox", "ping", "-c1", "-W5", "10.0.1.2");
     assert.deepEqual(rig.node.detached, ["task1"]);
   });
 
-  it("accept new network settings while stopped, and keep the old ones if those are rejected", async () => {
-    await docker("create", "--name", "db", "--network", "open", IMAGE, "sleep", "1000");
+  describe("while stopped", () => {
     const format =
       "{{with .NetworkSettings.Networks.open}}{{.Aliases}} {{.IPAMConfig.IPv4Address}}{{end}}";
-    const settings = (): Promise<string> => docker("inspect", "-f", format, "db");
-    await docker("network", "connect", "--alias", "a", "open", "db");
-    assert.equal(await settings(), "[a] 10.0.1.10");
-    await docker("network", "connect", "--alias", "b", "--ip", "10.0.1.10", "open", "db");
-    assert.equal(await settings(), "[b] 10.0.1.10");
-    await refused("network", "connect", "--alias", "c", "--ip", "10.7.7.7", "open", "db");
-    assert.equal(await settings(), "[b] 10.0.1.10");
-    await docker("start", "db");
-    await docker("exec", "db", "busybox", "ping", "-c1", "-W5", "10.0.1.2");
+    const settings = (): Promise<string> => inspect(format, "db");
+    const start = async (): Promise<void> => {
+      await docker("start", "db");
+      await docker("exec", "db", "busybox", "ping", "-c1", "-W5", "10.0.1.2");
+    };
+
+    beforeEach(async () => {
+      await docker("create", "--name", "db", "--network", "open", IMAGE, "sleep", "1000");
+      await docker("network", "connect", "--alias", "a", "open", "db");
+    });
+
+    it("accept new network settings", async () => {
+      assert.equal(await settings(), "[a] 10.0.1.10");
+      await docker("network", "connect", "--alias", "b", "--ip", "10.0.1.10", "open", "db");
+      assert.equal(await settings(), "[b] 10.0.1.10");
+      await start();
+    });
+
+    // Engine 20.10 checks an address only when the container starts.
+    if (ENGINE !== "20.10")
+      it("keep the old settings if the engine rejects the new ones", async () => {
+        await refused("network", "connect", "--alias", "c", "--ip", "10.7.7.7", "open", "db");
+        assert.equal(await settings(), "[a] 10.0.1.10");
+        await start();
+      });
   });
 
   // Older engines do not know the option.
