@@ -1,3 +1,4 @@
+import { Agent } from "node:http";
 import type Docker from "dockerode";
 import { abortable } from "../../../lib/abort.ts";
 import {
@@ -20,11 +21,13 @@ export async function openEngineClient(dockerHost: string): Promise<Docker> {
   // Loaded on demand, as it is by far the largest dependency.
   const { Client } = await import("./dockerode.ts");
   const url = new URL(dockerHost);
+  // Engine 20.10 answers on kept connections while it shuts down, so the containers that it stops would seem to fail.
+  const http = { agent: new Agent({ keepAlive: false }) };
   const previous = process.env[CLIENT_VARIABLE];
   delete process.env[CLIENT_VARIABLE];
   try {
-    if (url.protocol === "unix:") return new Client({ socketPath: url.pathname });
-    return new Client({ protocol: "http", host: url.hostname, port: url.port || "2375" });
+    if (url.protocol === "unix:") return new Client({ socketPath: url.pathname, ...http });
+    return new Client({ protocol: "http", host: url.hostname, port: url.port || "2375", ...http });
   } finally {
     if (previous !== undefined) process.env[CLIENT_VARIABLE] = previous;
   }
