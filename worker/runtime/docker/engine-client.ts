@@ -22,7 +22,9 @@ export async function openEngineClient(dockerHost: string): Promise<Docker> {
   const { Client } = await import("./dockerode.ts");
   const url = new URL(dockerHost);
   // Engine 20.10 answers on kept connections while it shuts down, so the containers that it stops would seem to fail.
-  const http = { agent: new Agent({ keepAlive: false }) };
+  // The requests still ask for keep-alive: after `Connection: close`, an engine does not notice that a pull is cancelled.
+  const http = { agent: new Agent({ keepAlive: true }) };
+  http.agent.keepSocketAlive = (): boolean => false;
   const previous = process.env[CLIENT_VARIABLE];
   delete process.env[CLIENT_VARIABLE];
   try {
