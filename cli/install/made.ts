@@ -64,9 +64,7 @@ export class MadeFiles {
    * is true whenever this is interrupted.
    */
   async write(steps: readonly FileStep[]): Promise<void> {
-    const hashes = steps.map(
-      ({ path: file, content = "" }) => [file, [sha256Hex(content)]] as const,
-    );
+    const hashes = steps.map((step) => [step.path, [sha256Hex(step.content ?? "")]] as const);
     const both = hashes.map(
       ([file, now]) => [file, [...(this.files[file] ?? []), ...now]] as const,
     );
