@@ -84,4 +84,17 @@ export const FOUND: Record<string, Found> = {
       ["volume prune", 59, 2000, 1500],
     ],
   },
+  "a drain is taken back while an update holds its slot back": {
+    setup: { shape: "application behind a proxy sidecar", policy: "start-empty", seed: 807791741 },
+    steps: [
+      ["a node loses power", 0, 70000, 3000],
+      ["update", 0, 40000, 12000],
+      ["drain", 0, 40000, 1500],
+      ["update", 0, 40000, 30000],
+      ["update", 0, 40000, 1500],
+      ["the leader steps down", 0, 40000, 12000],
+      ["scale", 0, 40000, 1500],
+      ["update", 0, 40000, 500],
+    ],
+  },
 };

@@ -1,4 +1,5 @@
 import { newestOf } from "../../../model/newest-task.ts";
+import { startsFirst } from "../../../model/stop-rule.ts";
 import { hasEnded, stateOf } from "../../../model/task-state.ts";
 import { isHalted } from "../../../model/update-options.ts";
 import { hasStarted } from "../../../model/volume-use.ts";
@@ -31,8 +32,17 @@ export function reconcileSlots(ctx: ServiceContext, slots: SortedSlots, draft: D
   const heldBack: Slot[] = [];
   for (const slot of unsettled) (contextAt(ctx, slot) === ctx ? reached : heldBack).push(slot);
   if (reached.length > 0) settle(ctx, reached, slots, draft);
-  if (ctx.heldBack && heldBack.length > 0) settle(ctx.heldBack, heldBack, slots, draft);
+  if (ctx.heldBack && heldBack.length > 0) {
+    for (const slot of heldBack) withdrawDrain(ctx.heldBack, slot, draft);
+    settle(ctx.heldBack, heldBack, slots, draft);
+  }
   planUpdate(ctx, slots, draft);
+}
+
+/** Only a drain stops the task of a slot that is held back. When it is over, the successor would just take up room. */
+function withdrawDrain(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+  const task = predecessorIn(slot);
+  if (task?.stopsFirst && !draft.full && !isLeaving(ctx, task)) withdraw(slot, task, draft);
 }
 
 /** A paused update stops no more tasks. A task that has to leave its node gets a successor of its own spec instead. */
@@ -40,7 +50,9 @@ function withdrawUpdate(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   if (draft.full || slot.wanted.every((one) => ctx.isDirty(one))) return;
   const task = predecessorIn(slot);
   if (!task) return restoreRelease(ctx, slot, draft);
-  if (ctx.isDirty(task) && (ctx.heldBack || !isLeaving(ctx, task))) withdraw(slot, draft);
+  // A paused rollback has the order of updates, so a successor that was made to start first may now wait for a stop.
+  if (!ctx.isDirty(task) || startsFirst(ctx.service, "update", task)) return;
+  if (ctx.heldBack || !isLeaving(ctx, task)) withdraw(slot, task, draft);
 }
 
 /** Brings the old release back if its task has ended during the update, and the new one could not even be prepared. */

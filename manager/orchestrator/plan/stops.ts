@@ -98,12 +98,10 @@ function isPrepared(task: Task): boolean {
   return task.desiredState === TaskState.READY || task.blockedByPredecessor;
 }
 
-/** Withdraws a stop-first replacement that has not stopped its task yet. A successor that has failed stays as history. */
-export function withdraw(slot: Slot, draft: Draft): void {
-  const task = predecessorIn(slot);
-  if (!task?.stopsFirst) return;
+/** Withdraws the successor that waits for `task` to stop. A successor that has failed stays as history. */
+export function withdraw(slot: Slot, task: Task, draft: Draft): void {
   for (const other of slot.wanted)
     if (other !== task)
       draft.end(slot, other, hasEnded(other) ? TaskState.SHUTDOWN : TaskState.REMOVE);
-  draft.replace(slot, task, { ...task, stopsFirst: false });
+  if (task.stopsFirst) draft.replace(slot, task, { ...task, stopsFirst: false });
 }

@@ -37,7 +37,7 @@ function keep(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
   if (slot.wanted.length === 1) draft.replace(slot, task, { ...task, stopsFirst: false });
   else if (predecessorIn(slot) !== task) endOthers(ctx, slot, task, draft);
   // If both are outdated, the running update takes the slot over.
-  else if (!isLeaving(ctx, task) || ctx.isDirty(task)) withdraw(slot, draft);
+  else if (!isLeaving(ctx, task) || ctx.isDirty(task)) withdraw(slot, task, draft);
 }
 
 function endOthers(ctx: ServiceContext, slot: Slot, successor: Task, draft: Draft): void {

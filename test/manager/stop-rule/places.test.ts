@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { make } from "../../../proto/codec.ts";
-import { RestartPolicyCondition } from "../../../proto/generated.ts";
-import { RuleCluster, taskWith, volume } from "./cluster.ts";
+import {
+  NodeAvailability,
+  RestartPolicyCondition,
+  UpdateConfigOrder,
+  UpdateStatusState,
+} from "../../../proto/generated.ts";
+import { sizedNode, sizedService } from "../scheduler/cases.ts";
+import { RuleCluster, S, taskWith, volume } from "./cluster.ts";
 
 const ONE_PER_NODE = taskWith([volume("etcd-{{.Task.Slot}}")], {
   placement: make("Placement", { stickyVolumes: true, maxReplicas: 1 }),
@@ -41,5 +47,30 @@ describe("a replica that waits for a place, with one replica per node", () => {
     await cluster.pass(20);
     assert.deepEqual(cluster.nodes("db").toSorted(), ["node1", "node2", "node3"]);
     assert.notEqual(cluster.running("db")[0]?.slot, first?.slot);
+  });
+});
+
+describe("a successor that nothing will start", () => {
+  let cluster: RuleCluster;
+  afterEach(() => cluster.harness.stop());
+
+  it("gives up its place when its start-first rollback is paused", async () => {
+    cluster = await RuleCluster.open(0);
+    await cluster.harness.store.update((tx) => tx.create("node", sizedNode("n1", 4, 8)));
+    const { task } = sizedService("any", { cpus: 1 }).spec!;
+    const rollback = make("UpdateConfig", {
+      order: UpdateConfigOrder.START_FIRST,
+      progressDeadlineNs: { value: 10 * S },
+    });
+    await cluster.add("web", 1, { task, priority: 5, rollback });
+    await cluster.deploy("web", "v2");
+    await cluster.pass(20);
+    await cluster.harness.setAvailability("n1", NodeAvailability.PAUSE);
+    await cluster.rollBack("web");
+    await cluster.pass(20);
+    assert.equal(cluster.status("web")?.state, UpdateStatusState.ROLLBACK_PAUSED);
+    await cluster.harness.setAvailability("n1", NodeAvailability.ACTIVE);
+    await cluster.pass(20);
+    assert.deepEqual([cluster.images("web"), cluster.waiting("web")], [["v2"], undefined]);
   });
 });

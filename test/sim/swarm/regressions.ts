@@ -109,4 +109,9 @@ export const SWARM_REGRESSIONS: readonly SwarmRegression[] = [
     about: "a trial took room on a full node, because a manager could not store that it takes none",
     plan: { refusedOneIn: 8 },
   },
+  {
+    seed: "release-19",
+    about: "a paused start-first rollback kept a prepared successor that could never start",
+    plan: { managers: 1, recruits: 0, older: false, gapMs: 20_000 },
+  },
 ];
