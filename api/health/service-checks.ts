@@ -152,13 +152,13 @@ function stranded({ service, name, word, slots, down }: Examined): Found | undef
     return { ...found, Evidence, Next: `to replace it now: swarm node evict ${shellWord(node)}` };
   }
   const ifPinned = service.Spec.TaskTemplate.Placement?.Constraints?.length
-    ? ` and the constraints allow no other, see: swarm task why ${word}; if they do`
+    ? `check that the constraints allow another node (swarm task why ${word}). Then `
     : "";
   return {
     ...found,
     Evidence:
       "its volumes are there. Unless it is set to wait for them, it starts elsewhere with empty ones when its grace period is over",
-    Next: `start that node. If it is lost${ifPinned}, restore its volumes from their backups: swarm volume recover ${shellWord(node)}`,
+    Next: `start that node. If it is lost, ${ifPinned}restore its volumes from their backups: swarm volume recover ${shellWord(node)}`,
   };
 }
 
