@@ -32,14 +32,23 @@ export function difference(view: StoreView, workers: readonly SimWorker[]): stri
       return `node ${node.id} is in state ${node.status?.state}: ${node.status?.message}`;
   }
   for (const task of view.task.all()) {
+    if (isLostStep(task.serviceId, view)) continue;
     const problem = taskProblem(task, view) ?? placeProblem(task, view);
     if (problem) return `${problem}: ${show(task)}`;
   }
   for (const service of view.service.all()) {
-    const problem = serviceProblem(service, view);
+    const problem = isLostStep(service.id, view) ? null : serviceProblem(service, view);
     if (problem) return `service ${service.spec?.annotations?.name}: ${problem}`;
   }
   return addressProblem(view) ?? programProblem(view, workers);
+}
+
+/** Whether the job runs an init step on a lost node. It is reported as failed, but not stopped: it may be half done. */
+function isLostStep(jobId: string, view: StoreView): boolean {
+  const { preStart } = view.service.get(view.service.get(jobId)?.stepOf ?? "") ?? {};
+  if (preStart?.jobId !== jobId || preStart.error === "") return false;
+  const tasks = [...view.task.by("service", jobId)];
+  return tasks.some(({ nodeId }) => view.node.get(nodeId)?.status?.state === NodeState.DOWN);
 }
 
 /** Checks that nothing is in progress. */
@@ -236,7 +245,8 @@ function isExcused(task: Task, service: Service): boolean {
   const isHalted = preStart?.error || updateStatus?.state === UpdateStatusState.PAUSED;
   if (isHalted && !hasPassed(service, task.spec)) return task.desiredState === TaskState.READY;
   // A stand-in, and the trial of a task with a priority, may start only when they have a node.
-  const awaitsNode = (task.origin?.standsInFor || spec?.priority) && task.nodeId === "";
+  const awaitsNode =
+    (task.origin?.standsInFor || task.origin?.isTrial || spec?.priority) && task.nodeId === "";
   if (task.desiredState <= TaskState.READY && !awaitsNode)
     return (spec?.dependsOn.length ?? 0) > 0 && (task.origin?.reason ?? "") !== "";
   const { err = "" } = task.status ?? {};

@@ -5,6 +5,7 @@ import {
 import { slotKey } from "../../../manager/store/schema.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
 import { stateOf } from "../../../model/task-state.ts";
+import { storageOf } from "../../../model/task-storage.ts";
 import {
   ChangeKind,
   NodeAvailability,
@@ -33,7 +34,7 @@ export function checkDrain(events: readonly StoreEvent[], view: StoreView): void
       old.desiredState === TaskState.RUNNING && task.desiredState === TaskState.SHUTDOWN;
     const service = view.service.get(task.serviceId);
     if (!ended || !service || stateOf(task) !== TaskState.RUNNING) continue;
-    if (isPlain(service, task) && isDraining(task, view))
+    if (isPlain(service, task) && (isDraining(task, view) || makesWay(task, view)))
       demand(
         isFollowed(task, view),
         "drain",
@@ -62,6 +63,17 @@ function isDraining(task: Task, view: StoreView): boolean {
   const settled = (task.meta?.updatedAtMs ?? 0) - (node?.meta?.updatedAtMs ?? 0) > DECISION_AGE_MS;
   const drained = node?.spec?.availability === NodeAvailability.DRAIN;
   return settled && drained && node.status?.state !== NodeState.DOWN;
+}
+
+/** Whether the task is stopped for a successor that a drain has prepared, although the two could overlap. */
+function makesWay(task: Task, view: StoreView): boolean {
+  if (task.preemption || storageOf(task.spec).isWritable || !task.stopsFirst) return false;
+  return [...view.task.by("slot", slotKey(task))].some(
+    (other) =>
+      other.desiredState === TaskState.READY &&
+      stateOf(other) === TaskState.READY &&
+      /^moved: node \S+ is drained$/.test(other.origin?.reason ?? ""),
+  );
 }
 
 function isFollowed(task: Task, view: StoreView): boolean {

@@ -33,7 +33,12 @@ function neighboursOf(task: Task, view: StoreView): readonly Task[] {
   const isReplaced = (old: Task): boolean =>
     old.stopsFirst &&
     all.some((one) => one.desiredState === TaskState.READY && slotKey(one) === slotKey(old));
-  return all.filter((one) => !isReplaced(one));
+  // The slot's room passes on from a successor that was withdrawn, and so will never start.
+  const isWithdrawn = (one: Task): boolean =>
+    one.desiredState === TaskState.REMOVE &&
+    stateOf(one) <= TaskState.READY &&
+    slotKey(one) === slotKey(task);
+  return all.filter((one) => !isReplaced(one) && !isWithdrawn(one));
 }
 
 /** A task that was prepared in the room of another one does not start beside it. */
