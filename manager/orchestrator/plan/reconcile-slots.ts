@@ -33,16 +33,20 @@ export function reconcileSlots(ctx: ServiceContext, slots: SortedSlots, draft: D
   for (const slot of unsettled) (contextAt(ctx, slot) === ctx ? reached : heldBack).push(slot);
   if (reached.length > 0) settle(ctx, reached, slots, draft);
   if (ctx.heldBack && heldBack.length > 0) {
-    for (const slot of heldBack) withdrawDrain(ctx.heldBack, slot, draft);
     settle(ctx.heldBack, heldBack, slots, draft);
+    for (const slot of heldBack) withdrawUnneeded(ctx.heldBack, slot, draft);
   }
   planUpdate(ctx, slots, draft);
 }
 
-/** Only a drain stops the task of a slot that is held back. When it is over, the successor would just take up room. */
-function withdrawDrain(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+/**
+ * In a held-back slot, a task of a release between the last good one and the current one counts as outdated, but only a
+ * drain would stop it. Without a drain, a successor that waits for that stop just takes up room.
+ */
+function withdrawUnneeded(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const task = predecessorIn(slot);
-  if (task?.stopsFirst && !draft.full && !isLeaving(ctx, task)) withdraw(slot, task, draft);
+  if (!task || draft.full || !ctx.isDirty(task) || isLeaving(ctx, task)) return;
+  if (!startsFirst(ctx.service, "update", task)) withdraw(slot, task, draft);
 }
 
 /** A paused update stops no more tasks. A task that has to leave its node gets a successor of its own spec instead. */
@@ -50,7 +54,7 @@ function withdrawUpdate(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   if (draft.full || slot.wanted.every((one) => ctx.isDirty(one))) return;
   const task = predecessorIn(slot);
   if (!task) return restoreRelease(ctx, slot, draft);
-  // A paused rollback has the order of updates, so a successor that was made to start first may now wait for a stop.
+  // Once paused, a rollback follows `--update-order`, so a successor that was made to start first may wait for a stop.
   if (!ctx.isDirty(task) || startsFirst(ctx.service, "update", task)) return;
   if (ctx.heldBack || !isLeaving(ctx, task)) withdraw(slot, task, draft);
 }

@@ -1,5 +1,6 @@
 import { decide } from "../../../model/stop-rule.ts";
 import { createdAt, hasEnded, isStandIn, stateOf } from "../../../model/task-state.ts";
+import { storageOf } from "../../../model/task-storage.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
@@ -57,10 +58,9 @@ function start(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void 
     return draft.replace(slot, task, { ...task, origin, desiredState: goalOf(ctx) });
   // The trial has its image and may start. Its double displaces other tasks, and gets their room when they have stopped.
   const { volumeNodeId, volumeWait, traceparent } = task;
-  // A stand-in's double waits for a node too. It is no longer held, or it would displace nothing.
-  const state = isStandIn(task) ? TaskState.READY : goalOf(ctx);
-  const held = origin?.held === true && !isStandIn(task);
-  const double = newTask(ctx, slot, state, origin && { ...origin, isTrial: false, held });
+  // The double of a stand-in or a writer waits for a node too. It is no longer held, or it would displace nothing.
+  const state = isStandIn(task) || storageOf(task.spec).isWritable ? TaskState.READY : goalOf(ctx);
+  const double = newTask(ctx, slot, state, origin && { ...origin, isTrial: false, held: false });
   draft.end(slot, task, TaskState.REMOVE);
   draft.create(slot, { ...double, volumeNodeId, volumeWait, traceparent });
 }

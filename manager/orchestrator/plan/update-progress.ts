@@ -1,3 +1,4 @@
+import { startsFirst } from "../../../model/stop-rule.ts";
 import {
   createdAt,
   hostnameOf,
@@ -127,7 +128,8 @@ function outdatedPredecessorIn(ctx: ServiceContext, slot: Slot): Task | undefine
 /** Whether the slot's successor only waits for the outdated task to stop. */
 export function isPreparedIn(ctx: ServiceContext, slot: Slot): boolean {
   const isPrepared = slot.wanted.some((task) => stateOf(task) === TaskState.READY);
-  return isPrepared && outdatedPredecessorIn(ctx, slot)?.stopsFirst === true;
+  const task = isPrepared ? outdatedPredecessorIn(ctx, slot) : undefined;
+  return task !== undefined && !startsFirst(ctx.service, "update", task);
 }
 
 /** Whether the slot's task is starting after its predecessor has stopped for it, even if the update has given up on it. */

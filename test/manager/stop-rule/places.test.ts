@@ -3,11 +3,14 @@ import { make } from "../../../proto/codec.ts";
 import {
   NodeAvailability,
   RestartPolicyCondition,
+  TaskState,
+  UpdateConfigFailureAction,
   UpdateConfigOrder,
   UpdateStatusState,
+  type Task,
 } from "../../../proto/generated.ts";
 import { sizedNode, sizedService } from "../scheduler/cases.ts";
-import { RuleCluster, S, taskWith, volume } from "./cluster.ts";
+import { NFS, RuleCluster, S, taskWith, volume } from "./cluster.ts";
 
 const ONE_PER_NODE = taskWith([volume("etcd-{{.Task.Slot}}")], {
   placement: make("Placement", { stickyVolumes: true, maxReplicas: 1 }),
@@ -50,27 +53,57 @@ describe("a replica that waits for a place, with one replica per node", () => {
   });
 });
 
-describe("a successor that nothing will start", () => {
+describe("a successor that is placed after its start-first rollback", () => {
   let cluster: RuleCluster;
   afterEach(() => cluster.harness.stop());
 
-  it("gives up its place when its start-first rollback is paused", async () => {
+  /** A start-first rollback misses its deadline, and only then does its task get a node. */
+  async function rollBackLate(failureAction: UpdateConfigFailureAction): Promise<void> {
     cluster = await RuleCluster.open(0);
     await cluster.harness.store.update((tx) => tx.create("node", sizedNode("n1", 4, 8)));
-    const { task } = sizedService("any", { cpus: 1 }).spec!;
+    const { resources } = sizedService("any", { cpus: 1 }).spec!.task!;
     const rollback = make("UpdateConfig", {
       order: UpdateConfigOrder.START_FIRST,
       progressDeadlineNs: { value: 10 * S },
+      failureAction,
     });
-    await cluster.add("web", 1, { task, priority: 5, rollback });
+    await cluster.add("web", 1, { task: taskWith([], { resources }), priority: 5, rollback });
     await cluster.deploy("web", "v2");
     await cluster.pass(20);
     await cluster.harness.setAvailability("n1", NodeAvailability.PAUSE);
     await cluster.rollBack("web");
     await cluster.pass(20);
-    assert.equal(cluster.status("web")?.state, UpdateStatusState.ROLLBACK_PAUSED);
     await cluster.harness.setAvailability("n1", NodeAvailability.ACTIVE);
     await cluster.pass(20);
+  }
+
+  it("gives up its place if the rollback is paused", async () => {
+    await rollBackLate(UpdateConfigFailureAction.PAUSE);
+    assert.equal(cluster.status("web")?.state, UpdateStatusState.ROLLBACK_PAUSED);
     assert.deepEqual([cluster.images("web"), cluster.waiting("web")], [["v2"], undefined]);
+  });
+
+  it("takes over if the rollback has gone on", async () => {
+    await rollBackLate(UpdateConfigFailureAction.CONTINUE);
+    assert.deepEqual([cluster.images("web"), cluster.waiting("web")], [["v1"], undefined]);
+  });
+});
+
+describe("a writer that has to preempt", () => {
+  let cluster: RuleCluster;
+  afterEach(() => cluster.harness.stop());
+
+  it("is told to run only when it has a node", async () => {
+    cluster = await RuleCluster.open(0);
+    const { store } = cluster.harness;
+    await store.update((tx) => tx.create("node", sizedNode("n1", 2, 8)));
+    const { resources } = sizedService("any", { cpus: 2 }).spec!.task!;
+    await cluster.add("batch", 1, { task: taskWith([], { resources }), preemptible: true });
+    const unplaced: Task[] = [];
+    const isUnplaced = (one: Task) => one.desiredState === TaskState.RUNNING && one.nodeId === "";
+    store.onCommit(() => unplaced.push(...cluster.harness.tasks("db").filter(isUnplaced)));
+    await cluster.add("db", 1, { task: taskWith([NFS], { resources }), priority: 5 });
+    await cluster.pass(20);
+    assert.deepEqual([unplaced, cluster.nodes("db"), cluster.nodes("batch")], [[], ["n1"], []]);
   });
 });
