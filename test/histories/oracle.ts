@@ -190,6 +190,7 @@ export class Oracle {
     const mayLack = rowsOf(mayBeLeft.flatMap(volumesOn));
     const left = this.#left.get(nameOf(sight)) ?? new Set();
     this.#left.set(nameOf(sight), left);
+    for (const row of sight.seen) left.delete(row);
     for (const row of sight.missing) if (mayLack.has(row)) left.add(row);
     const missing = this.#stillMissing(sight).filter(
       (row) => !left.has(row) && !this.#rows.get(row)?.isUnawaited,

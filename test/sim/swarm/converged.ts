@@ -1,7 +1,7 @@
 import type { StoreView } from "../../../manager/store/tables.ts";
 import { slotKey } from "../../../manager/store/schema.ts";
 import { hasPassed } from "../../../model/pre-start.ts";
-import { isUnready, stateOf } from "../../../model/task-state.ts";
+import { hasEnded, isUnready, stateOf } from "../../../model/task-state.ts";
 import {
   NodeAvailability,
   NodeState,
@@ -48,7 +48,9 @@ function isLostStep(jobId: string, view: StoreView): boolean {
   const { preStart } = view.service.get(view.service.get(jobId)?.stepOf ?? "") ?? {};
   if (preStart?.jobId !== jobId || preStart.error === "") return false;
   const tasks = [...view.task.by("service", jobId)];
-  return tasks.some(({ nodeId }) => view.node.get(nodeId)?.status?.state === NodeState.DOWN);
+  return tasks.every(
+    (task) => !hasEnded(task) && view.node.get(task.nodeId)?.status?.state === NodeState.DOWN,
+  );
 }
 
 /** Checks that nothing is in progress. */

@@ -211,7 +211,8 @@ function checkParallelism(
       !isGone(task, view) &&
       task.desiredState <= TaskState.COMPLETE &&
       stateOf(task) < TaskState.RUNNING &&
-      (task.meta?.createdAtMs ?? 0) > atMs - updateOptions(service).deadlineMs,
+      (task.id === made.id ||
+        (task.meta?.createdAtMs ?? 0) > atMs - updateOptions(service).deadlineMs),
   );
   // As many again may be prepared, while their old tasks keep running.
   const isAhead = (task: Task): boolean =>
