@@ -30,6 +30,9 @@ export async function churn({
   for (let part = 1; part <= PARTS; part++) {
     const untilMs = clock.monotonic() + (options.minutes * 60_000) / PARTS;
     await Promise.all(Array.from({ length: AT_ONCE }, () => cycle(untilMs)));
+    // A follower's heap is some megabytes larger, which would look like a leak.
+    if ((await managers.leader()) !== leader)
+      throw new Error("another manager has become the leader: repeat this on a less busy machine");
     const resident = residentMb(leader.process.pid ?? 0);
     const heap = await inspector.liveHeapMb();
     say(`churn: ${services} services, ${resident.toFixed()} MB, ${heap.toFixed(1)} MB of heap`);
