@@ -41,17 +41,17 @@ const CALM = { ...ALONE, gapMs: 20_000 } as const;
 
 /** Additions to the plans of the manager's mutants that one usual run in a hundred detects. */
 const RARE: Readonly<Record<string, Partial<SwarmPlan>>> = {
-  "crash-loop-without-backoff": { ...CALM, thinkMs: 1_500, faultMs: 120_000 },
+  "crash-loop-without-backoff": { ...CALM, thinkMs: 4_000, faultMs: 120_000, image: "crashes" },
   "update-forgets-failures": {
     ...CALM,
     thinkMs: 1_500,
     faultMs: 90_000,
-    flaky: true,
+    image: "flaky",
     releases: false,
   },
   "grace-ignored": { ...ALONE, gapMs: 3_000 },
   "drain-stops-first": CALM,
-  "global-job-gives-up": { ...CALM, flaky: true },
+  "global-job-gives-up": { ...CALM, image: "flaky" },
   "budget-unlimited": ALONE,
   "move-stops-first": ALONE,
   "address-not-awaited": ALONE,

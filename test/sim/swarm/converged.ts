@@ -136,6 +136,7 @@ function serviceProblem(service: Service, view: StoreView): string | null {
     (t) => t.desiredState <= TaskState.COMPLETE && stateOf(t) <= TaskState.RUNNING,
   );
   const waiting = open.find((task) => stateOf(task) < TaskState.RUNNING);
+  if (waiting && awaitsStep(waiting, service, view)) return null;
   if (waiting) return isExcused(waiting, service) ? null : `waits: ${show(waiting)}`;
   const history = historyProblem(tasks, view);
   if (history) return history;
@@ -239,6 +240,13 @@ function mayGiveUp({ spec, updateStatus }: Service): boolean {
     (restart.condition !== RestartPolicyCondition.ANY || restart.maxAttempts > 0);
   const paused: readonly number[] = [UpdateStatusState.PAUSED, UpdateStatusState.ROLLBACK_PAUSED];
   return limited || paused.includes(updateStatus?.state ?? UpdateStatusState.UNKNOWN);
+}
+
+/** Whether the task is held for an init step that has no node yet. The step's deadline is later than the simulation's. */
+function awaitsStep(task: Task, service: Service, view: StoreView): boolean {
+  if (task.desiredState !== TaskState.READY || hasPassed(service, task.spec)) return false;
+  const steps = [...view.task.by("service", service.preStart?.jobId ?? "")];
+  return steps.some((step) => stateOf(step) <= TaskState.PENDING);
 }
 
 /** Whether a task may wait for ever, and gives the reason. */

@@ -31,8 +31,8 @@ export interface SwarmPlan {
   readonly older: boolean;
   /** One in this many writes of the leader is refused during the faults, as by a full disk; 0 = none. */
   readonly refusedOneIn: number;
-  /** Whether half of all programs fail, in every service and job. No seed draws this. @default false */
-  readonly flaky?: boolean;
+  /** The image of every service. Half of all jobs' programs then fail too. No seed draws this. @default any */
+  readonly image?: "flaky" | "crashes";
 }
 
 /** Wall clock at the start of every run: 2026-01-01T00:00:00Z. */

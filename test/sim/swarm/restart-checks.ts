@@ -34,8 +34,8 @@ function mayStart({ desiredState }: Task): boolean {
 
 /** An independent implementation of the restart policy: back-off, attempts and their window. */
 export class RestartChecks {
-  /** Tasks that filled an empty slot; earlier failures of the slot do not count for them. */
-  readonly #firsts = new Set<string>();
+  /** How many crashes in a row have preceded each restart. The store's history is too short to show a long back-off. */
+  readonly #crashesBefore = new Map<string, number>();
 
   check(events: readonly StoreEvent[], view: StoreView): void {
     const ended = endedBy(events);
@@ -46,10 +46,12 @@ export class RestartChecks {
       if (!service) continue;
       if (mayStart(task) && !(old && mayStart(old))) checkStart(task);
       if (old || version(task) !== service.specVersion?.index) continue;
-      const before = tasksBefore(task, view);
+      const [last] = tasksBefore(task, view);
       // A slot that was given up before, for example with its node, is filled like a new one.
-      if (!before[0] || !ended.has(before[0].id)) this.#firsts.add(task.id);
-      else checkRestart(task, service, before, this.#firsts);
+      if (!last || !ended.has(last.id) || !isRestart(task, last, service)) continue;
+      const crashes = hasCrashed(last) ? (this.#crashesBefore.get(last.id) ?? 0) + 1 : 0;
+      this.#crashesBefore.set(task.id, crashes);
+      checkRestart(task, last, service, crashes);
     }
   }
 }
@@ -80,25 +82,27 @@ function checkStart(task: Task): void {
   demand(at >= notBefore, "back-off", () => `${show(task)} starts ${notBefore - at} ms too soon`);
 }
 
-/** Checks a task that replaces a failed one. */
-function checkRestart(
-  task: Task,
-  service: Service,
-  before: readonly Task[],
-  firsts: ReadonlySet<string>,
-): void {
-  const [last] = before;
-  if (!last || !failed(last) || version(last) !== version(task)) return;
+/** Whether the restart policy decides about `task`, which replaces `last`. */
+function isRestart(task: Task, last: Task, service: Service): boolean {
+  if (!failed(last) || version(last) !== version(task)) return false;
   // A rollback fills empty slots whatever the policy.
-  if (service.updateStatus?.state === UpdateStatusState.ROLLBACK_STARTED) return;
-  if (task.origin?.reason.startsWith("update")) return;
-  if (task.origin?.reason.startsWith("moved")) return;
+  if (service.updateStatus?.state === UpdateStatusState.ROLLBACK_STARTED) return false;
+  return !/^(?:update|moved)/.test(task.origin?.reason ?? "");
+}
+
+function hasCrashed(task: Task): boolean {
+  const start = Math.max(task.meta?.createdAtMs ?? 0, task.origin?.notBeforeMs ?? 0);
+  const end = task.status?.appliedAtMs || task.status?.timestampMs || 0;
+  return end - start < CRASH_MS;
+}
+
+function checkRestart(task: Task, last: Task, service: Service, crashes: number): void {
   const policy = service.spec?.task?.restart;
   const none = policy?.condition === RestartPolicyCondition.NONE;
   demand(!none, "restart-policy", () => `${show(task)} follows ${show(last)} without a policy`);
   const delayMs = policy?.delayNs ? policy.delayNs.value / 1e6 : DELAY_MS;
   const wait = (task.origin?.notBeforeMs ?? 0) - (task.meta?.createdAtMs ?? 0);
-  const least = leastWait(before, delayMs, firsts);
+  const least = leastWait(crashes, delayMs);
   // The start time is computed when the task is planned, and written slightly later.
   const patient = wait >= least - COMMIT_MS;
   demand(patient, "back-off", () => `${show(task)} waits ${wait} of ${least} ms`);
@@ -111,17 +115,8 @@ function checkRestart(
 /** Normal maximum time from the planning of a transaction to its commit, ms. */
 const COMMIT_MS = 4_000;
 
-/** Minimum delay of the next task after the tasks `before` (newest first), ms. */
-function leastWait(before: readonly Task[], delayMs: number, firsts: ReadonlySet<string>): number {
-  let crashes = 0;
-  for (const task of before) {
-    const start = Math.max(task.meta?.createdAtMs ?? 0, task.origin?.notBeforeMs ?? 0);
-    const end = task.status?.appliedAtMs || task.status?.timestampMs || 0;
-    if (!failed(task) || version(task) !== version(before[0]!)) break;
-    if (end - start >= CRASH_MS) break;
-    crashes++;
-    if (firsts.has(task.id)) break;
-  }
+/** Minimum delay of a task after that many crashes in a row, ms. */
+function leastWait(crashes: number, delayMs: number): number {
   if (crashes <= CRASHES_FREE) return delayMs;
   return Math.max(delayMs, Math.min(1_000 * 2 ** (crashes - CRASHES_FREE), BACKOFF_MAX_MS));
 }

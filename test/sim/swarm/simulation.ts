@@ -199,8 +199,8 @@ class SwarmSimulation {
       onViolation: fail,
     };
     const schedulers = this.#plan.outside ? [OUTSIDE] : [];
-    const { flaky = false } = this.#plan;
-    this.#user = new User(random.split("user"), { ...requests, thinkMs, schedulers, flaky });
+    const { image } = this.#plan;
+    this.#user = new User(random.split("user"), { ...requests, thinkMs, schedulers, image });
     this.#operator = new Operator(random.split("operator"), requests);
     this.#remover = new Remover(random.split("remover"), requests);
     this.#networker = new Networker(random.split("networker"), requests);

@@ -23,7 +23,7 @@ export interface Known {
   readonly networks: readonly string[];
   readonly services: readonly string[];
   readonly schedulers: readonly string[];
-  readonly flaky: boolean;
+  readonly image: string | undefined;
 }
 
 function any<T>(random: SeededRandom, items: readonly T[]): T {
@@ -82,8 +82,8 @@ function withExtras(task: TaskSpec, stepHasVolumes: boolean): TaskSpec {
 }
 
 function drawTask(random: SeededRandom, known: Known, job: boolean): TaskSpec {
-  const bad = oneIn(random, 3) || known.flaky;
-  const badImages = known.flaky ? ["flaky"] : IMAGES.slice(2, 8);
+  const bad = oneIn(random, 3) || known.image !== undefined;
+  const badImages = known.image ? [known.image] : IMAGES.slice(2, 8);
   const image = job
     ? bad
       ? "bad-work"

@@ -20,8 +20,8 @@ export interface UserModules extends RequestModules {
   readonly thinkMs: number;
   /** Names of schedulers that services may select. */
   readonly schedulers: readonly string[];
-  /** See `SwarmPlan.flaky`. */
-  readonly flaky: boolean;
+  /** See `SwarmPlan.image`. */
+  readonly image: string | undefined;
 }
 
 /** A user of the API: requests all kinds of changes, one after the other, from any manager. */
@@ -79,7 +79,7 @@ export class User extends Person<UserModules> {
       networks: networks.filter(({ spec }) => spec?.attachable).map(({ id }) => id),
       services: services.map(named).map(({ name }) => name),
       schedulers: this.modules.schedulers,
-      flaky: this.modules.flaky,
+      image: this.modules.image,
     };
   }
 
