@@ -87,6 +87,8 @@ export class History {
   readonly #abandoned = new Set<string>();
   /** `NODE/VOLUME` of copies that the user has stopped waiting for. */
   readonly #unawaited = new Set<string>();
+  /** The volumes that the user has restored from an archive, each with its node. */
+  readonly #restored: { readonly nodeId: string; readonly volume: string }[] = [];
   readonly #lostDisks = new Map<string, NodeDisk>();
   /** `REPLICA/NODE` of the previous writers. Only new writers are logged. */
   #writers: ReadonlySet<string> = new Set();
@@ -143,6 +145,18 @@ export class History {
   stopWaitingFor(nodeId: string, volume: string): void {
     this.oracle.stopWaitingFor(this.rowsOn(nodeId, volume));
     this.#unawaited.add(`${nodeId}/${volume}`);
+  }
+
+  noteRestore(nodeId: string, volume: string): void {
+    this.#restored.push({ nodeId, volume });
+    this.preferRestored();
+  }
+
+  /** A volume that the user has restored on another node takes the place of the copy on a removed one. */
+  preferRestored(): void {
+    for (const { id } of this.workers("removed"))
+      for (const { nodeId, volume } of this.#restored)
+        if (nodeId !== id) this.stopWaitingFor(id, volume);
   }
 
   /** Runs a command, and kills the fault's target midway if the command lasts that long. */

@@ -213,6 +213,7 @@ function restore(isDamaged: boolean): Step {
       return;
     }
     giveUpReplaced();
+    if (isDone || wasHit) history.noteRestore(node.id, volume);
     if (!isDone) return;
     demandRows(history, rowsIn(archive), history.rowsOn(node.id, volume), "the restored volume");
     history.tally.add("restore");
@@ -323,6 +324,7 @@ const replaceNode: Step = async (history, { pick }) => {
   // Only the cluster's policy makes replicas wait for a node that was removed.
   if (history.model.setup.policy === "sticky")
     for (const volume of VOLUMES) history.stopWaitingFor(node.id, volume);
+  history.preferRestored();
   history.audit();
   history.model.nodes.push({
     ...(await history.world.replace(node.id)),
