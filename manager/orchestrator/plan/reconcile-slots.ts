@@ -41,12 +41,13 @@ export function reconcileSlots(ctx: ServiceContext, slots: SortedSlots, draft: D
 
 /**
  * In a held-back slot, a task of a release between the last good one and the current one counts as outdated, but only a
- * drain would stop it. Without a drain, a successor that waits for that stop just takes up room.
+ * drain would stop it. Without a drain, a successor that waits for that stop just takes up room. This comes after the
+ * restarts, which need the successor if the task's node is lost.
  */
-function withdrawUnneeded(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+function withdrawUnneeded(heldBack: ServiceContext, slot: Slot, draft: Draft): void {
   const task = predecessorIn(slot);
-  if (!task || draft.full || !ctx.isDirty(task) || isLeaving(ctx, task)) return;
-  if (!startsFirst(ctx.service, "update", task)) withdraw(slot, task, draft);
+  if (!task || draft.full || !heldBack.isDirty(task) || isLeaving(heldBack, task)) return;
+  if (!startsFirst(heldBack.service, "update", task)) withdraw(slot, task, draft);
 }
 
 /** A paused update stops no more tasks. A task that has to leave its node gets a successor of its own spec instead. */

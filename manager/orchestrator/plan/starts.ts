@@ -19,7 +19,9 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
     for (const task of slot.wanted) {
       if (task.desiredState !== TaskState.READY || hasEnded(task)) continue;
       if (draft.full) return;
-      if (ctx.held !== "" && !task.origin?.reason.includes(ctx.held))
+      // A task that may be preempting is not marked as held: it would give up its claim, and never make it again.
+      const mayPreempt = task.nodeId === "" && !task.origin?.isTrial && ctx.service.spec?.priority;
+      if (ctx.held !== "" && !mayPreempt && !task.origin?.reason.includes(ctx.held))
         draft.replace(slot, task, { ...task, origin: heldOrigin(ctx, task.origin) });
       else planStart(ctx, slot, task, draft);
     }

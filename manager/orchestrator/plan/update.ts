@@ -28,7 +28,7 @@ import { STEP_MS_MAX } from "./pre-start.ts";
 import { nextTurn, overdueText, releaseDeadline } from "./release.ts";
 import type { Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
-import { beginStopFirst, predecessorIn, stop } from "./stops.ts";
+import { beginStopFirst, markStopsFirst, predecessorIn, stop } from "./stops.ts";
 import {
   isHalted,
   isRollback,
@@ -285,6 +285,9 @@ function isAnyPrepared(ctx: ServiceContext, { others }: SortedSlots): boolean {
 function stopPredecessors(ctx: ServiceContext, progress: UpdateProgress, draft: Draft): void {
   const down = new Map(progress.down);
   for (const slot of [...progress.preparing.keys()].sort((a, b) => a.slot - b.slot)) {
+    const old = draft.full || !ctx.canPrepareFirst ? undefined : predecessorIn(slot);
+    // The order may have changed since the slot began. Unmarked, the task would stop for a successor without a node.
+    if (old && !startsFirst(ctx.service, "update", old)) markStopsFirst(slot, old, draft);
     const task = predecessorIn(slot);
     if (!task || draft.full) continue;
     const successor = slot.wanted.find((other) => other !== task);

@@ -87,6 +87,32 @@ describe("a successor that is placed after its start-first rollback", () => {
     await rollBackLate(UpdateConfigFailureAction.CONTINUE);
     assert.deepEqual([cluster.images("web"), cluster.waiting("web")], [["v1"], undefined]);
   });
+
+  it("does not stop another replica whose successor still has no node", async () => {
+    cluster = await RuleCluster.open(0);
+    const { harness } = cluster;
+    for (const id of ["n1", "n2"])
+      await harness.store.update((tx) => tx.create("node", sizedNode(id, 2, 8)));
+    const { resources } = sizedService("any", { cpus: 1 }).spec!.task!;
+    const rollback = make("UpdateConfig", {
+      order: UpdateConfigOrder.START_FIRST,
+      progressDeadlineNs: { value: 10 * S },
+      failureAction: UpdateConfigFailureAction.CONTINUE,
+    });
+    const task = taskWith([], { resources });
+    await cluster.add("web", 2, { task, priority: 5, rollback });
+    await cluster.deploy("web", "v2");
+    await cluster.pass(20);
+    for (const id of ["n1", "n2"]) await harness.setAvailability(id, NodeAvailability.PAUSE);
+    await cluster.rollBack("web");
+    await cluster.pass(20);
+    // Only the second replica's successor gets a node.
+    const second = harness.tasks("web").find((one) => one.slot === 2 && one.nodeId === "")!;
+    const status = make("TaskStatus", { state: TaskState.ASSIGNED });
+    await harness.store.update((tx) => tx.update("task", { ...second, nodeId: "n2", status }));
+    await cluster.pass(20);
+    assert.deepEqual(cluster.images("web"), ["v2", "v1"]);
+  });
 });
 
 describe("a writer that has to preempt", () => {
