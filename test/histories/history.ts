@@ -154,9 +154,11 @@ export class History {
 
   /** A volume that the user has restored on another node takes the place of the copy on a removed one. */
   preferRestored(): void {
-    for (const { id } of this.workers("removed"))
-      for (const { nodeId, volume } of this.#restored)
-        if (nodeId !== id) this.stopWaitingFor(id, volume);
+    const left = this.disks().filter(({ isLost }) => !isLost);
+    for (const { nodeId, volume } of this.#restored) {
+      if (!left.some(({ id, volumes }) => id === nodeId && volumes.has(volume))) continue;
+      for (const { id } of this.workers("removed")) this.stopWaitingFor(id, volume);
+    }
   }
 
   /** Runs a command, and kills the fault's target midway if the command lasts that long. */

@@ -48,8 +48,11 @@ function isLostStep(jobId: string, view: StoreView): boolean {
   const { preStart } = view.service.get(view.service.get(jobId)?.stepOf ?? "") ?? {};
   if (preStart?.jobId !== jobId || preStart.error === "") return false;
   const tasks = [...view.task.by("service", jobId)];
-  return tasks.every(
-    (task) => !hasEnded(task) && view.node.get(task.nodeId)?.status?.state === NodeState.DOWN,
+  return (
+    tasks.length > 0 &&
+    tasks.every(
+      (task) => !hasEnded(task) && view.node.get(task.nodeId)?.status?.state === NodeState.DOWN,
+    )
   );
 }
 
@@ -246,7 +249,9 @@ function mayGiveUp({ spec, updateStatus }: Service): boolean {
 function awaitsStep(task: Task, service: Service, view: StoreView): boolean {
   if (task.desiredState !== TaskState.READY || hasPassed(service, task.spec)) return false;
   const steps = [...view.task.by("service", service.preStart?.jobId ?? "")];
-  return steps.some((step) => stateOf(step) <= TaskState.PENDING);
+  return steps.some(
+    (step) => step.desiredState <= TaskState.COMPLETE && stateOf(step) <= TaskState.PENDING,
+  );
 }
 
 /** Whether a task may wait for ever, and gives the reason. */
