@@ -292,7 +292,7 @@ describe("the checks of services", () => {
     const services = [service("web", { Spec: { ...service("web").Spec, TaskTemplate } })];
     const found = told({ services, nodes: [node("n1", "down")], tasks: [task("running", MINUTE)] });
     const [, , next] = found.find(([cause]) => cause?.startsWith("web.1 is on")) ?? [];
-    assert.match(next ?? "", /allow no other, see: swarm task why web; if they do, .* recover n1$/);
+    assert.match(next ?? "", /allow another node \(swarm task why web\)\. Then .* recover n1$/);
   });
 
   it("report a sidecar that fails beside a ready task", () => {
