@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
+import { steered } from "../../../manager/control/steer-update.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   NodeAvailability,
   RestartPolicyCondition,
+  ServiceDependencyCondition,
+  SteerUpdateRequestAction,
   TaskState,
   UpdateConfigFailureAction,
   UpdateConfigOrder,
@@ -115,6 +118,35 @@ describe("a successor that is placed after its start-first rollback", () => {
   });
 });
 
+describe("a successor in a slot that a release holds back", () => {
+  let cluster: RuleCluster;
+  afterEach(() => cluster.harness.stop());
+
+  it("gives up its place when its start-first drain is taken back", async () => {
+    cluster = await RuleCluster.open(0);
+    const { harness } = cluster;
+    await harness.store.update((tx) => tx.create("node", sizedNode("n1", 4, 8)));
+    const { resources } = sizedService("any", { cpus: 1 }).spec!.task!;
+    const wait = make("ReleaseStep", { action: "wait", wait: {} });
+    const all = make("ReleaseStep", { action: "perCent", perCent: 100 });
+    const release = make("Release", { steps: [wait, all, wait] });
+    await cluster.add("web", 1, { task: taskWith([], { resources }), priority: 5, release });
+    // The task is of neither the last good release nor the current one.
+    await cluster.deploy("web", "v2");
+    await cluster.pass(10);
+    const { CONTINUE } = SteerUpdateRequestAction;
+    await harness.change("web", (one) => steered(one, CONTINUE, harness.clock.now()));
+    await cluster.pass(10);
+    await cluster.deploy("web", "v3");
+    await harness.setAvailability("n1", NodeAvailability.DRAIN);
+    await cluster.pass(10);
+    assert.equal(cluster.waiting("web")?.desiredState, TaskState.READY);
+    await harness.setAvailability("n1", NodeAvailability.ACTIVE);
+    await cluster.pass(10);
+    assert.deepEqual([cluster.images("web"), cluster.waiting("web")], [["v2"], undefined]);
+  });
+});
+
 describe("a writer that has to preempt", () => {
   let cluster: RuleCluster;
   afterEach(() => cluster.harness.stop());
@@ -131,5 +163,29 @@ describe("a writer that has to preempt", () => {
     await cluster.add("db", 1, { task: taskWith([NFS], { resources }), priority: 5 });
     await cluster.pass(20);
     assert.deepEqual([unplaced, cluster.nodes("db"), cluster.nodes("batch")], [[], ["n1"], []]);
+  });
+
+  it("keeps its claim while a dependency is unmet for a moment", async () => {
+    cluster = await RuleCluster.open(0);
+    const { store } = cluster.harness;
+    const sized = (cpus: number) => ({
+      resources: sizedService("any", { cpus }).spec!.task!.resources,
+    });
+    await store.update((tx) => tx.create("node", sizedNode("n1", 2, 8)));
+    await cluster.add("cache", 1);
+    // Without a claim, the room of the first to stop would go to its own replacement.
+    cluster.fates["quick:v1"] = { stopMs: 10_000 };
+    cluster.fates["slow:v1"] = { stopMs: 20_000 };
+    for (const id of ["quick", "slow"])
+      await cluster.add(id, 1, { task: taskWith([], sized(1)), preemptible: true });
+    await store.update((tx) => tx.create("node", sizedNode("n2", 2, 8)));
+    const dependsOn = [{ serviceName: "cache", condition: ServiceDependencyCondition.HEALTHY }];
+    await cluster.add("db", 1, { task: taskWith([NFS], sized(2)), priority: 5, dependsOn });
+    await cluster.down("n2", "evicted");
+    await cluster.pass(3);
+    assert.match(cluster.waiting("db")?.status?.err ?? "", /^preempting/);
+    await cluster.crash(cluster.running("cache")[0]!);
+    await cluster.pass(40);
+    assert.deepEqual(cluster.nodes("db"), ["n1"]);
   });
 });
