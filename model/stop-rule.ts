@@ -119,7 +119,7 @@ export function permits(permit: Permit | undefined, task: Task): boolean {
   return permit?.[GRANTED] === task;
 }
 
-/** Whether the successor of `task` starts while `task` still runs. */
+/** Whether the successor of `task` starts while `task` still runs. `stopsFirst` records that the other order has begun. */
 export function startsFirst(service: Service, cause: StopCause, task: Task): boolean {
   if (task.stopsFirst) return false;
   if (cause === "update") return updateOptions(service).startFirst;
@@ -241,11 +241,16 @@ function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
   return unprepared || availabilityObstacle(ctx, stop);
 }
 
+/** Whether a successor may run beside `task`. A drain that needs the other order has marked the task. */
+function mayRunBeside(ctx: RuleContext, task: Task): boolean {
+  if (startsFirst(ctx.service, "update", task)) return true;
+  return mustLeaveNode(ctx, task) && startsFirst(ctx.service, "drain", task);
+}
+
 /** Prepare first: the task stays while its successor could not start at once. */
 function successorObstacle(ctx: RuleContext, stop: Stop, successor: Task): Wait | undefined {
   if (hasNoNodeToGoTo(stop, successor)) return undefined;
-  const isStarted = successor.desiredState > TaskState.READY;
-  const overlaps = isStarted || startsFirst(ctx.service, stop.cause, stop.task);
+  const overlaps = successor.desiredState > TaskState.READY || mayRunBeside(ctx, stop.task);
   // A successor that may run beside the task has to serve first, unless the task itself is in its way.
   if (overlaps && !successor.blockedByPredecessor)
     return wait("prepare-first", "the successor is not ready");
@@ -327,9 +332,7 @@ function startObstacle(ctx: RuleContext, start: Start): Wait | undefined {
   // is still wanted stays until this task runs, if the two may overlap.
   const goesOn = isOutOfTime === true && updateOptions(ctx.service).startFirst;
   const mayOverlap = (other: Task): boolean =>
-    isWanted(other)
-      ? startsFirst(ctx.service, mustLeaveNode(ctx, other) ? "drain" : "update", other)
-      : goesOn && !other.stopsFirst;
+    isWanted(other) ? mayRunBeside(ctx, other) : goesOn && !other.stopsFirst;
   const isInTheWay = (other: Task): boolean => mayStillRun(ctx, other) && !mayOverlap(other);
   // The order of a slot's tasks differs between plans, and the message must not.
   const [first] = others

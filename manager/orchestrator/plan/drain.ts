@@ -50,21 +50,16 @@ export function planDrain(
   if (leaving.length === 0) return;
   // Unready tasks go first, so that the last ready one can wait for their successors.
   const rank = ({ wanted }: Slot): number => Number(wanted.some(isAvailable));
-  const slots = sorted.all;
   for (const slot of leaving.sort((a, b) => rank(a) - rank(b))) {
     if (draft.full) return;
-    const minimumOf = (task: Task): number => minimumFor(ctx, task, slots, slot, draft);
+    const minimumOf = (task: Task): number => minimumFor(ctx, task, sorted.all, slot, draft);
     beginMove(ctx, slot, minimumOf, draft);
     const task = slot.wanted.find((other) => isLeaving(ctx, other));
     if (!task) continue;
     const successor = slot.wanted.find((other) => other !== task && !isLeaving(ctx, other));
     const isOutOfTime = successor !== undefined && hasHadItsTime(ctx, task, successor, draft);
-    stop(
-      ctx,
-      slot,
-      { cause: "drain", task, successor, isOutOfTime, minimum: minimumOf(task) },
-      draft,
-    );
+    const minimum = minimumOf(task);
+    stop(ctx, slot, { cause: "drain", task, successor, isOutOfTime, minimum }, draft);
   }
 }
 

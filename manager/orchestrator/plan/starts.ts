@@ -19,7 +19,8 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
     for (const task of slot.wanted) {
       if (task.desiredState !== TaskState.READY || hasEnded(task)) continue;
       if (draft.full) return;
-      // A task that may be preempting is not marked as held: it would give up its claim, and never make it again.
+      // A task that may be preempting is not marked as held. The scheduler would drop its claim, and the
+      // mark would stay, because the task cannot start without a node.
       const mayPreempt = task.nodeId === "" && !task.origin?.isTrial && ctx.service.spec?.priority;
       if (ctx.held !== "" && !mayPreempt && !task.origin?.reason.includes(ctx.held))
         draft.replace(slot, task, { ...task, origin: heldOrigin(ctx, task.origin) });
