@@ -51,7 +51,7 @@ export function skepDaemons(
       `--host=unix://${socketPath}`,
       `--hostname=node${index}`,
       ...runtime,
-      "--log-level=error",
+      "--log-level=warn",
     ];
     const process_ = start({
       command: engine?.node ?? process.execPath,
