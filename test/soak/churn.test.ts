@@ -10,7 +10,11 @@ describe(`a leader that creates and removes services for ${MINUTES} minutes`, fu
 
   it("retains no state of removed services, and its memory reaches a plateau", async () => {
     const words = `cluster --nodes 10 --only churn --minutes ${MINUTES} --json`.split(" ");
-    const { stdout } = await promisify(execFile)("npm", ["run", "-s", "bench", "--", ...words]);
+    // The leader must stay the same, but hands over if a write to its disk stalls. So the state is kept in memory.
+    const options = { env: { ...process.env, TMPDIR: "/dev/shm" }, maxBuffer: 2 ** 26 };
+    const run = promisify(execFile)("npm", ["run", "-s", "bench", "--", ...words], options);
+    run.child.stderr!.pipe(process.stderr);
+    const { stdout } = await run;
     const { results } = JSON.parse(stdout) as Report;
     const after = (quarter: number, what: string): number =>
       results.find((result) => result.case === `churn/${quarter}/${what}`)!.ours!;
