@@ -104,7 +104,6 @@ export interface Permit {
 export interface Wait {
   readonly isAllowed: false;
   readonly rule: "one-writer" | "silent-writer" | "prepare-first" | "stay-available" | "turn";
-  /** Human-readable. */
   readonly reason: string;
 }
 

@@ -19,8 +19,7 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
     for (const task of slot.wanted) {
       if (task.desiredState !== TaskState.READY || hasEnded(task)) continue;
       if (draft.full) return;
-      // A task that may be preempting is not marked as held. The scheduler would drop its claim, and the
-      // mark would stay, because the task cannot start without a node.
+      // A task that may be preempting is not marked as held: it would lose its claim, and stay held for lack of a node.
       const mayPreempt = task.nodeId === "" && !task.origin?.isTrial && ctx.service.spec?.priority;
       if (ctx.held !== "" && !mayPreempt && !task.origin?.reason.includes(ctx.held))
         draft.replace(slot, task, { ...task, origin: heldOrigin(ctx, task.origin) });

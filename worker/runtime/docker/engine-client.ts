@@ -1,4 +1,5 @@
 import { Agent } from "node:http";
+import { inspect } from "node:util";
 import type Docker from "dockerode";
 import { abortable } from "../../../lib/abort.ts";
 import {
@@ -25,6 +26,8 @@ export async function openEngineClient(dockerHost: string): Promise<Docker> {
   // The requests still ask for keep-alive: after `Connection: close`, an engine does not notice that a pull is cancelled.
   const http = { agent: new Agent({ keepAlive: true }) };
   http.agent.keepSocketAlive = (): boolean => false;
+  // The client formats every request for its debug log, even if that is off. That must not include all open sockets.
+  Object.assign(http.agent, { [inspect.custom]: (): string => "Agent" });
   const previous = process.env[CLIENT_VARIABLE];
   delete process.env[CLIENT_VARIABLE];
   try {

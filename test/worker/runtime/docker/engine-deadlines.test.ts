@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer, type ServerResponse } from "node:http";
+import { createServer, type Agent, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { inspect } from "node:util";
 import type Docker from "dockerode";
 import { Interruption } from "../../../../proto/generated.ts";
 import { openEngineClient } from "../../../../worker/runtime/docker/engine-client.ts";
@@ -30,6 +31,20 @@ describe("engine requests that never finish", () => {
   afterEach(async () => {
     server.closeAllConnections();
     await once(server.close(), "close");
+  });
+
+  it("do not make other requests more expensive", async () => {
+    const waiting = docker.getContainer("c").wait();
+    const open = await nextRequest();
+    const { agent } = docker.modem as unknown as { agent: Agent };
+    const [socket] = Object.values(agent.sockets).flat();
+    let formatted = 0;
+    Object.assign(socket!, { [inspect.custom]: () => ++formatted });
+    const pinged = docker.ping();
+    (await nextRequest()).end();
+    open.end();
+    await Promise.all([waiting, pinged]);
+    assert.equal(formatted, 0);
   });
 
   for (const [what, seconds, call] of [
