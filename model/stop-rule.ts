@@ -240,7 +240,7 @@ function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
   return unprepared || availabilityObstacle(ctx, stop);
 }
 
-/** Whether a successor may run beside `task`. A drain that needs the other order has marked the task. */
+/** Whether a successor may run beside `task`, by the order of the update, the running rollback or the drain. */
 function mayRunBeside(ctx: RuleContext, task: Task): boolean {
   if (startsFirst(ctx.service, "update", task)) return true;
   return mustLeaveNode(ctx, task) && startsFirst(ctx.service, "drain", task);
@@ -330,8 +330,11 @@ function startObstacle(ctx: RuleContext, start: Start): Wait | undefined {
   // A predecessor that was told to stop may hang, and only a service that says start-first goes on without it. One that
   // is still wanted stays until this task runs, if the two may overlap.
   const goesOn = isOutOfTime === true && updateOptions(ctx.service).startFirst;
+  // An older manager cannot store `stopsFirst`, so the order of a drain is looked up too.
+  const stopsFirst = (other: Task): boolean =>
+    other.stopsFirst || (mustLeaveNode(ctx, other) && !startsFirst(ctx.service, "drain", other));
   const mayOverlap = (other: Task): boolean =>
-    isWanted(other) ? mayRunBeside(ctx, other) : goesOn && !other.stopsFirst;
+    isWanted(other) ? mayRunBeside(ctx, other) : goesOn && !stopsFirst(other);
   const isInTheWay = (other: Task): boolean => mayStillRun(ctx, other) && !mayOverlap(other);
   // The order of a slot's tasks differs between plans, and the message must not.
   const [first] = others

@@ -247,7 +247,7 @@ function isPlacedAsTrial(task: Task, { canStoreLackOfRoom = true }: PlaceOptions
 }
 
 /** Whether the task waits for a dependency. */
-function isHeld({ desiredState, origin }: Task): boolean {
+export function isHeld({ desiredState, origin }: Task): boolean {
   return desiredState === TaskState.READY && origin?.held === true;
 }
 

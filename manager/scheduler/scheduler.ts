@@ -9,7 +9,7 @@ import { DecisionBatch, writeDecisions, type Decision } from "./decision.ts";
 import type { PlacementQueue } from "./external/placement-queue.ts";
 import type { PlaceOptions } from "./group-pass.ts";
 import { Pace } from "./pace.ts";
-import { Placer } from "./placer.ts";
+import { isHeld, Placer } from "./placer.ts";
 import { defaultStrategyOf } from "./strategies/index.ts";
 
 const TRANSACTIONS_IN_FLIGHT_MAX = 8;
@@ -139,8 +139,8 @@ class Scheduler implements Controller {
     this.#placer.change(task, old);
     const state = stateOf(task);
     // It may preempt other tasks now.
-    const isReleased = state === TaskState.PENDING && task.desiredState !== old?.desiredState;
-    if (isReleased && task.origin?.held) this.#placer.nodes.openAll();
+    const isReleased = old !== undefined && isHeld(old) && !isHeld(task);
+    if (isReleased && state === TaskState.PENDING) this.#placer.nodes.openAll();
     const hadEnded = (old?.status?.state ?? TaskState.NEW) > TaskState.RUNNING;
     if (!hadEnded && (state === TaskState.FAILED || state === TaskState.REJECTED))
       this.#placer.nodes.noteFailure(task, this.#modules.clock.monotonic());

@@ -23,9 +23,18 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
       const mayPreempt = task.nodeId === "" && !task.origin?.isTrial && ctx.service.spec?.priority;
       if (ctx.held !== "" && !mayPreempt && !task.origin?.reason.includes(ctx.held))
         draft.replace(slot, task, { ...task, origin: heldOrigin(ctx, task.origin) });
-      else planStart(ctx, slot, task, draft);
+      else planStart(ctx, slot, releaseToPreempt(ctx, slot, task, draft), draft);
     }
   }
+}
+
+/** A held task preempts nothing, and some tasks start only when they have a node. So the mark ends with its cause. */
+function releaseToPreempt(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): Task {
+  const mayNeedRoom = task.nodeId === "" && ctx.service.spec?.priority;
+  if (ctx.held !== "" || !task.origin?.held || !mayNeedRoom) return task;
+  const released = { ...task, origin: { ...task.origin, held: false } };
+  draft.replace(slot, task, released);
+  return released;
 }
 
 function planStart(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {

@@ -4,6 +4,8 @@ import { make, type Fields } from "../../../proto/codec.ts";
 import {
   NodeAvailability,
   NodeRole,
+  ServiceDependencyCondition,
+  UpdateConfigOrder,
   UpdateStatusState,
   type ServiceSpec,
 } from "../../../proto/generated.ts";
@@ -79,6 +81,26 @@ describe("the stop rule, while a manager is older than it", () => {
     assert.deepEqual({ ...seen, wantedMax }, { doubled: 1, fewest: 1, wantedMax: 1 });
   });
 
+  it("waits for a drained writer that is slow to stop, also during a start-first rollback", async () => {
+    cluster.fates["v1"] = { stopMs: 90_000 };
+    const order = UpdateConfigOrder.START_FIRST;
+    const rollback = make("UpdateConfig", { parallelism: 1, order, delayNs: 600e9 });
+    await cluster.add("db", 2, { task: taskWith([NFS]), rollback });
+    await cluster.deploy("db", "v2");
+    await cluster.pass(250);
+    await cluster.rollBack("db");
+    await cluster.pass(20);
+    const drained = cluster.nodes("db")[0]!;
+    const seen = cluster.watch("db");
+    await cluster.drain(drained);
+    await cluster.pass(120);
+    assert.equal(seen.doubled, 1);
+    assert.deepEqual(
+      cluster.nodes("db").map((node) => node === drained),
+      [false, false],
+    );
+  });
+
   it("says so in a plan", async () => {
     await cluster.add("db", 3);
     const spec = { ...cluster.harness.service("db").spec!, task: taskWith([], { forceUpdate: 1 }) };
@@ -128,5 +150,54 @@ describe("a trial that was created before an older manager joined", () => {
     await cluster.add("db", 1);
     await cluster.pass(10);
     assert.deepEqual(running(), [1, 0]);
+  });
+});
+
+describe("a replacement that is no trial, and was held until its dependency ran", () => {
+  let cluster: RuleCluster;
+  const { resources } = sizedService("any", { cpus: 2 }).spec!.task!;
+  const dependsOn = [{ serviceName: "cache", condition: ServiceDependencyCondition.HEALTHY }];
+  const places = () => ["db", "batch"].map((id) => cluster.nodes(id).includes("n1"));
+
+  /** `batch` fills n1. `db` and its dependency run on n2. */
+  async function fillNodes(db: Fields<ServiceSpec>): Promise<void> {
+    const { store } = cluster.harness;
+    const task = taskWith([], { resources });
+    await store.update((tx) => tx.create("node", sizedNode("n1", 2, 8)));
+    await cluster.add("batch", 1, { task, preemptible: true });
+    await store.update((tx) => tx.create("node", sizedNode("n2", 2, 8)));
+    await cluster.add("cache", 1);
+    await cluster.add("db", 1, { task, dependsOn, ...db });
+    assert.deepEqual([cluster.nodes("db"), cluster.nodes("cache")], [["n2"], ["n2"]]);
+  }
+  beforeEach(async () => {
+    cluster = await RuleCluster.open(0);
+  });
+  afterEach(() => cluster.harness.stop());
+
+  it("preempts as a stand-in under an older manager", async () => {
+    await addOlderManager(cluster);
+    await fillNodes({ priority: 5 });
+    await cluster.down("n2", "silent");
+    await cluster.pass(60);
+    assert.deepEqual(places(), [true, false]);
+  });
+
+  it("preempts for an evicted writer under an older manager", async () => {
+    await addOlderManager(cluster);
+    await fillNodes({ priority: 5, task: taskWith([NFS], { resources }) });
+    await cluster.down("n2", "evicted");
+    await cluster.pass(60);
+    assert.deepEqual(places(), [true, false]);
+  });
+
+  it("preempts when its service gets a priority later", async () => {
+    await fillNodes({});
+    await cluster.down("n2", "silent");
+    await cluster.pass(60);
+    assert.deepEqual(places(), [false, true]);
+    await cluster.harness.respec("db", (spec) => ({ ...spec, priority: 5 }));
+    await cluster.pass(60);
+    assert.deepEqual(places(), [true, false]);
   });
 });
