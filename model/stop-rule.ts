@@ -330,11 +330,8 @@ function startObstacle(ctx: RuleContext, start: Start): Wait | undefined {
   // A predecessor that was told to stop may hang, and only a service that says start-first goes on without it. One that
   // is still wanted stays until this task runs, if the two may overlap.
   const goesOn = isOutOfTime === true && updateOptions(ctx.service).startFirst;
-  // An older manager cannot store `stopsFirst`, so the order of a drain is looked up too.
-  const stopsFirst = (other: Task): boolean =>
-    other.stopsFirst || (mustLeaveNode(ctx, other) && !startsFirst(ctx.service, "drain", other));
   const mayOverlap = (other: Task): boolean =>
-    isWanted(other) ? mayRunBeside(ctx, other) : goesOn && !stopsFirst(other);
+    isWanted(other) ? mayRunBeside(ctx, other) : goesOn && !other.stopsFirst;
   const isInTheWay = (other: Task): boolean => mayStillRun(ctx, other) && !mayOverlap(other);
   // The order of a slot's tasks differs between plans, and the message must not.
   const [first] = others

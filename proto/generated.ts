@@ -2505,7 +2505,7 @@ export interface TaskOrigin {
   readonly standsInFor: string;
   /** The node with the slot's local volumes, if this task or one that it restarts was allowed to run elsewhere. */
   readonly leftVolumes: LeftVolumes | null;
-  /** Whether a dependency of the service has delayed its start. */
+  /** Whether a dependency of the service has delayed its start. Cleared when the task may preempt. */
   readonly held: boolean;
   /** Whether it replaces a preempted task. */
   readonly afterPreemption: boolean;

@@ -1,4 +1,4 @@
-import { decide } from "../../../model/stop-rule.ts";
+import { decide, startsFirst } from "../../../model/stop-rule.ts";
 import { createdAt, hasEnded, isStandIn, stateOf } from "../../../model/task-state.ts";
 import { storageOf } from "../../../model/task-storage.ts";
 import { make } from "../../../proto/codec.ts";
@@ -23,25 +23,29 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
       const mayPreempt = task.nodeId === "" && !task.origin?.isTrial && ctx.service.spec?.priority;
       if (ctx.held !== "" && !mayPreempt && !task.origin?.reason.includes(ctx.held))
         draft.replace(slot, task, { ...task, origin: heldOrigin(ctx, task.origin) });
-      else planStart(ctx, slot, releaseToPreempt(ctx, slot, task, draft), draft);
+      else planStart(ctx, slot, task, draft);
     }
   }
 }
 
-/** A held task preempts nothing, and some tasks start only when they have a node. So the mark ends with its cause. */
+/** Clears `held` once the dependencies are met. Otherwise a task that needs a node to start would never preempt for one. */
 function releaseToPreempt(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): Task {
-  const mayNeedRoom = task.nodeId === "" && ctx.service.spec?.priority;
+  const isTrial = task.origin?.isTrial && ctx.canPrepareFirst;
+  const mayNeedRoom = task.nodeId === "" && !isTrial && ctx.service.spec?.priority;
   if (ctx.held !== "" || !task.origin?.held || !mayNeedRoom) return task;
   const released = { ...task, origin: { ...task.origin, held: false } };
   draft.replace(slot, task, released);
   return released;
 }
 
-function planStart(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
+function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft): void {
+  const task = releaseToPreempt(ctx, slot, waiting, draft);
   const others = [...slot.past, ...slot.wanted].filter((other) => other !== task);
   const outOfTimeAt = ctx.timeline.at(createdAt(task, ctx.now)) + OLD_TASK_WAIT_MS;
   const isOutOfTime = ctx.now >= outOfTimeAt;
-  const verdict = decide(ctx, { kind: "start", task, others, isOutOfTime });
+  // An older manager cannot store `stopsFirst`, so any predecessor may be one that a drain stops first.
+  const mayGoOn = ctx.canPrepareFirst || startsFirst(ctx.service, "drain", task);
+  const verdict = decide(ctx, { kind: "start", task, others, isOutOfTime: isOutOfTime && mayGoOn });
   if (verdict.isAllowed) return start(ctx, slot, task, draft);
   if (ctx.isDelayed(task)) draft.wake(mayStartAt(task, ctx));
   if (ctx.formerWriters(task).length > 0) draft.wake(ctx.now + FORMER_WRITERS_CHECK_MS);

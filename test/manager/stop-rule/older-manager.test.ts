@@ -81,7 +81,8 @@ describe("the stop rule, while a manager is older than it", () => {
     assert.deepEqual({ ...seen, wantedMax }, { doubled: 1, fewest: 1, wantedMax: 1 });
   });
 
-  it("waits for a drained writer that is slow to stop, also during a start-first rollback", async () => {
+  /** Drains the node of a writer that needs 90 s to stop, while a start-first rollback pauses between its tasks. */
+  async function drainDuringRollback() {
     cluster.fates["v1"] = { stopMs: 90_000 };
     const order = UpdateConfigOrder.START_FIRST;
     const rollback = make("UpdateConfig", { parallelism: 1, order, delayNs: 600e9 });
@@ -93,6 +94,22 @@ describe("the stop rule, while a manager is older than it", () => {
     const drained = cluster.nodes("db")[0]!;
     const seen = cluster.watch("db");
     await cluster.drain(drained);
+    return { drained, seen };
+  }
+
+  it("waits for a slow writer during a start-first rollback, although its drain is taken back", async () => {
+    const { drained, seen } = await drainDuringRollback();
+    await cluster.pass(10);
+    await cluster.harness.changeNode(drained, (node) => ({
+      ...node,
+      spec: { ...node.spec!, availability: NodeAvailability.ACTIVE },
+    }));
+    await cluster.pass(120);
+    assert.deepEqual([seen.doubled, cluster.running("db").length], [1, 2]);
+  });
+
+  it("waits for a drained writer that is slow to stop, also during a start-first rollback", async () => {
+    const { drained, seen } = await drainDuringRollback();
     await cluster.pass(120);
     assert.equal(seen.doubled, 1);
     assert.deepEqual(
