@@ -1,15 +1,16 @@
 import { BlockList, isIP, isIPv4, isIPv6 } from "node:net";
 import { sleep, type Clock } from "../../../../lib/clock.ts";
+import { groupBy } from "../../../../lib/group-by.ts";
 import { PortProtocol } from "../../../../proto/generated.ts";
 import type { Difference } from "../difference.ts";
 import { familyOf, IPV4, type Family } from "../family.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
 import { FABRIC_END } from "../names.ts";
 import { PROTOCOLS } from "../nft/rules.ts";
-import { publishedPorts } from "../nft/spreads.ts";
+import { publishedPorts, type KernelPort } from "../nft/spreads.ts";
 import type { ChangedOverlays, Reconciler, OverlaysInUse } from "../reconciler.ts";
 import { Tools } from "../tools.ts";
-import { deleteEntries, deleteOpen, tallyEntries } from "./entries.ts";
+import { deleteEntries, deleteExcept, deleteOpen, tallyEntries } from "./entries.ts";
 
 /**
  * Time allowed for a task to answer a new connection, milliseconds. If it takes longer, the client retransmits after a
@@ -46,6 +47,8 @@ export class Conntrack implements Reconciler {
   readonly #families: readonly Family[];
   /** Endpoints whose connections have yet to be deleted. */
   readonly #outdated = new Set<string>();
+  /** For each published UDP port, the addresses of its service's tasks. */
+  readonly #portTasks = new Map<string, ReadonlySet<string>>();
   #deleting: Promise<void> | undefined;
   /** Ends the wait before a deletion. */
   readonly #closing = new AbortController();
@@ -68,6 +71,7 @@ export class Conntrack implements Reconciler {
       const held = after ? endsOf(after) : NO_ENDS;
       for (const end of outdatedEnds(before ? endsOf(before) : NO_ENDS, held))
         this.#outdated.add(end);
+      this.#notePortTasks(before, after);
       // The task serves again, and has new connections.
       for (const end of held.keys()) if (end.startsWith("new ")) this.#outdated.delete(end);
     }
@@ -156,10 +160,29 @@ export class Conntrack implements Reconciler {
       for (const [first, second = "", port = ""] of words) {
         if (first === "from" && familyOf(second) === family)
           await deleteEntries(this.#tools, family, ["--reply-dst", second]);
-        for (const tools of first === "*" ? [this.#tools, this.#host] : [])
-          await deleteEntries(tools, family, ["-p", "udp", "--orig-port-dst", port]);
+        if (first === "*") await this.#deleteMisdirected(family, port);
       }
     }
+  }
+
+  #notePortTasks(before: LocalOverlay | null, after: LocalOverlay | null): void {
+    for (const { port } of udpPorts(before)) this.#portTasks.delete(String(port.publishedPort));
+    const ports = groupBy(udpPorts(after), ({ service }) => service.serviceId);
+    if (!after || ports.size === 0) return;
+    for (const [id, tasks] of groupBy(after.map.tasks.values(), ({ serviceId }) => serviceId)) {
+      const addresses = new Set(tasks.flatMap(({ address, ipv6 }) => [address, ipv6]));
+      for (const { port } of ports.get(id) ?? [])
+        this.#portTasks.set(String(port.publishedPort), addresses);
+    }
+  }
+
+  /** Every UDP port is new to a swarmd that has restarted, so the clients that reach its tasks keep their entries. */
+  async #deleteMisdirected(family: Family, port: string): Promise<void> {
+    const fabric = FABRIC_END[family.name];
+    const toPort = ["-p", "udp", "--orig-port-dst", port];
+    const tasks = this.#portTasks.get(port) ?? new Set();
+    await deleteExcept(this.#tools, family, [...toPort, "--orig-dst", fabric], tasks);
+    await deleteExcept(this.#host, family, toPort, new Set([fabric]));
   }
 
   /** Every address that answers a connection in the fabric. */
@@ -187,11 +210,16 @@ function endsOf(overlay: LocalOverlay): Ends {
       if (isIP(underlay) !== 0)
         ends.set(`${underlay} ${PROTOCOLS.get(protocol)?.number} ${publishedPort}`, taskId);
   }
-  if (!map.network.ingress) return ends;
-  for (const { service, port, spread } of publishedPorts(overlay, IPV4))
-    if (port.protocol === PortProtocol.UDP && spread.backends.length > 0)
-      ends.set(`* 17 ${port.publishedPort}`, service.serviceId);
+  for (const { service, port } of udpPorts(overlay))
+    ends.set(`* 17 ${port.publishedPort}`, service.serviceId);
   return ends;
+}
+
+/** The published UDP ports that have a serving task. */
+function* udpPorts(overlay: LocalOverlay | null): Iterable<KernelPort> {
+  if (!overlay?.map.network.ingress) return;
+  for (const one of publishedPorts(overlay, IPV4))
+    if (one.port.protocol === PortProtocol.UDP && one.spread.backends.length > 0) yield one;
 }
 
 /**

@@ -4,6 +4,8 @@ import type { Tools } from "../tools.ts";
 
 /** Maximum attempts per deletion. Each attempt stops at the first entry that has expired in the meantime. */
 const ATTEMPTS_MAX = 1_000;
+/** Most addresses whose entries are deleted one after the other. Each takes a scan of the whole table. */
+const SCANS_MAX = 16;
 /** The message of `conntrack -D` when it stops at such an entry. With nothing to delete, the message differs. */
 const STOPPED = /Operation failed/;
 /** States of TCP connections that have ended: a client's next SYN replaces their entry. */
@@ -68,4 +70,18 @@ export async function deleteOpen(
   if (isClosed) return;
   const kind = state === "" ? ["-p", protocol] : ["-p", "tcp", "--state", state];
   await deleteEntries(tools, family, ["--reply-src", address, ...kind, ...filter]);
+}
+
+/** Deletes the entries of `filter` that no address of `kept` answers. If that takes too many scans, it deletes all. */
+export async function deleteExcept(
+  tools: Tools,
+  family: Family,
+  filter: readonly string[],
+  kept: ReadonlySet<string>,
+): Promise<void> {
+  const tallies = await tallyEntries(tools, family, filter);
+  const others = tallies.filter(({ address }) => !kept.has(address));
+  if (others.length > SCANS_MAX) return deleteEntries(tools, family, filter);
+  for (const { address } of others)
+    await deleteEntries(tools, family, [...filter, "--reply-src", address]);
 }
