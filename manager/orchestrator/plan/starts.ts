@@ -44,7 +44,9 @@ function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft)
   const outOfTimeAt = ctx.timeline.at(createdAt(task, ctx.now)) + OLD_TASK_WAIT_MS;
   const isOutOfTime = ctx.now >= outOfTimeAt;
   // An older manager cannot store `stopsFirst`, so any predecessor may be one that a drain stops first.
-  const mayGoOn = ctx.canPrepareFirst || startsFirst(ctx.service, "drain", task);
+  const mayOverlap = (one: Task): boolean =>
+    hasEnded(one) || startsFirst(ctx.service, "drain", one);
+  const mayGoOn = ctx.canPrepareFirst || others.every(mayOverlap);
   const verdict = decide(ctx, { kind: "start", task, others, isOutOfTime: isOutOfTime && mayGoOn });
   if (verdict.isAllowed) return start(ctx, slot, task, draft);
   if (ctx.isDelayed(task)) draft.wake(mayStartAt(task, ctx));
