@@ -36,6 +36,12 @@ describe("the clients of a published UDP port", () => {
     );
   }
 
+  async function addClients(): Promise<void> {
+    const target = { protocol: "udp", address: fixture.host(0).address, port: PORT } as const;
+    const answers = await fixture.outsider.call("ask", { ...target, times: CLIENTS });
+    assert.deepEqual(answers, { web: CLIENTS });
+  }
+
   before(async function () {
     await needOverlays(this);
     fixture = await NetworkFixture.open(1);
@@ -45,9 +51,7 @@ describe("the clients of a published UDP port", () => {
     await fixture.start("web", ingress);
     for (const run of [onHost, inFabric])
       await run("echo 600 >/proc/sys/net/netfilter/nf_conntrack_udp_timeout");
-    const target = { protocol: "udp", address: fixture.host(0).address, port: PORT } as const;
-    const answers = await fixture.outsider.call("ask", { ...target, times: CLIENTS });
-    assert.deepEqual(answers, { web: CLIENTS });
+    await addClients();
   });
   after(() => fixture?.close());
 
@@ -58,12 +62,24 @@ describe("the clients of a published UDP port", () => {
   });
 
   it("keep their task although the host itself sends to that port at many addresses", async () => {
+    // More addresses than SCANS_MAX. The host's entries are then lost, but those of the fabric choose the task.
     await onHost(`for last in $(seq 40); do ${untranslated("10.9.1.$last")}; done`);
     await restart();
     assert.equal(Number(await inFabric(count())), CLIENTS);
   });
 
+  it("start anew when the port is removed and published again", async () => {
+    await onHost(untranslated(fixture.host(0).address));
+    for (const published of [[], ports]) {
+      ingress.service("web", { ports: published });
+      await fixture.tell(ingress);
+    }
+    await eventually("the host has no entry", async () => Number(await onHost(count())) === 0);
+    assert.equal(Number(await inFabric(count())), 0);
+  });
+
   it("leave their task when another service has got the port meanwhile", async () => {
+    await addClients();
     ingress.service("web", { ports: [] }).service("next", { ports });
     ingress.task("next", { node: 0, address: 21, serviceId: "next" });
     await restart();

@@ -1,13 +1,12 @@
 import { BlockList, isIP, isIPv4, isIPv6 } from "node:net";
 import { sleep, type Clock } from "../../../../lib/clock.ts";
-import { groupBy } from "../../../../lib/group-by.ts";
 import { PortProtocol } from "../../../../proto/generated.ts";
 import type { Difference } from "../difference.ts";
 import { familyOf, IPV4, type Family } from "../family.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
 import { FABRIC_END } from "../names.ts";
 import { PROTOCOLS } from "../nft/rules.ts";
-import { publishedPorts, type KernelPort } from "../nft/spreads.ts";
+import { publishedPorts, servingTasks, type KernelPort } from "../nft/spreads.ts";
 import type { ChangedOverlays, Reconciler, OverlaysInUse } from "../reconciler.ts";
 import { Tools } from "../tools.ts";
 import { deleteEntries, deleteExcept, deleteOpen, tallyEntries } from "./entries.ts";
@@ -29,6 +28,7 @@ const ANSWER_MS = 100;
 type Ends = ReadonlyMap<string, string>;
 
 const NO_ENDS: Ends = new Map();
+const UDP_PORT = "* 17 ";
 
 /**
  * Deletes conntrack entries of connections to tasks that are gone. The node answers the next packet of such a
@@ -47,8 +47,8 @@ export class Conntrack implements Reconciler {
   readonly #families: readonly Family[];
   /** Endpoints whose connections have yet to be deleted. */
   readonly #outdated = new Set<string>();
-  /** For each published UDP port, the addresses of its service's tasks. */
-  readonly #portTasks = new Map<string, ReadonlySet<string>>();
+  /** The addresses of the serving tasks, for each UDP port of the first map that has not become new since. */
+  readonly #adopted = new Map<string, ReadonlySet<string>>();
   #deleting: Promise<void> | undefined;
   /** Ends the wait before a deletion. */
   readonly #closing = new AbortController();
@@ -69,9 +69,11 @@ export class Conntrack implements Reconciler {
   change(changed: ChangedOverlays): Promise<void> {
     for (const { before, after } of changed.values()) {
       const held = after ? endsOf(after) : NO_ENDS;
-      for (const end of outdatedEnds(before ? endsOf(before) : NO_ENDS, held))
+      for (const end of outdatedEnds(before ? endsOf(before) : NO_ENDS, held)) {
         this.#outdated.add(end);
-      this.#notePortTasks(before, after);
+        if (end.startsWith(UDP_PORT)) this.#adopted.delete(end.slice(UDP_PORT.length));
+      }
+      if (!before && after) this.#adoptPorts(after);
       // The task serves again, and has new connections.
       for (const end of held.keys()) if (end.startsWith("new ")) this.#outdated.delete(end);
     }
@@ -160,27 +162,30 @@ export class Conntrack implements Reconciler {
       for (const [first, second = "", port = ""] of words) {
         if (first === "from" && familyOf(second) === family)
           await deleteEntries(this.#tools, family, ["--reply-dst", second]);
-        if (first === "*") await this.#deleteMisdirected(family, port);
+        if (first === "*") await this.#deletePort(family, port);
       }
     }
   }
 
-  #notePortTasks(before: LocalOverlay | null, after: LocalOverlay | null): void {
-    for (const { port } of udpPorts(before)) this.#portTasks.delete(String(port.publishedPort));
-    const ports = groupBy(udpPorts(after), ({ service }) => service.serviceId);
-    if (!after || ports.size === 0) return;
-    for (const [id, tasks] of groupBy(after.map.tasks.values(), ({ serviceId }) => serviceId)) {
-      const addresses = new Set(tasks.flatMap(({ address, ipv6 }) => [address, ipv6]));
-      for (const { port } of ports.get(id) ?? [])
-        this.#portTasks.set(String(port.publishedPort), addresses);
+  /** Every UDP port is new to a swarmd that has restarted, although its clients may reach their tasks already. */
+  #adoptPorts(overlay: LocalOverlay): void {
+    const serving = servingTasks(overlay);
+    for (const { service, port } of udpPorts(overlay)) {
+      const tasks = serving.get(service.serviceId) ?? [];
+      const addresses = tasks.flatMap(({ address, ipv6 }) => [address, ipv6]);
+      this.#adopted.set(String(port.publishedPort), new Set(addresses));
     }
   }
 
-  /** Every UDP port is new to a swarmd that has restarted, so the clients that reach its tasks keep their entries. */
-  async #deleteMisdirected(family: Family, port: string): Promise<void> {
-    const fabric = FABRIC_END[family.name];
+  /** Deletes the entries of a new UDP port. An adopted one keeps those that lead to its serving tasks. */
+  async #deletePort(family: Family, port: string): Promise<void> {
     const toPort = ["-p", "udp", "--orig-port-dst", port];
-    const tasks = this.#portTasks.get(port) ?? new Set();
+    const tasks = this.#adopted.get(port);
+    if (!tasks) {
+      for (const tools of [this.#tools, this.#host]) await deleteEntries(tools, family, toPort);
+      return;
+    }
+    const fabric = FABRIC_END[family.name];
     await deleteExcept(this.#tools, family, [...toPort, "--orig-dst", fabric], tasks);
     await deleteExcept(this.#host, family, toPort, new Set([fabric]));
   }
@@ -211,13 +216,13 @@ function endsOf(overlay: LocalOverlay): Ends {
         ends.set(`${underlay} ${PROTOCOLS.get(protocol)?.number} ${publishedPort}`, taskId);
   }
   for (const { service, port } of udpPorts(overlay))
-    ends.set(`* 17 ${port.publishedPort}`, service.serviceId);
+    ends.set(`${UDP_PORT}${port.publishedPort}`, service.serviceId);
   return ends;
 }
 
 /** The published UDP ports that have a serving task. */
-function* udpPorts(overlay: LocalOverlay | null): Iterable<KernelPort> {
-  if (!overlay?.map.network.ingress) return;
+function* udpPorts(overlay: LocalOverlay): Iterable<KernelPort> {
+  if (!overlay.map.network.ingress) return;
   for (const one of publishedPorts(overlay, IPV4))
     if (one.port.protocol === PortProtocol.UDP && one.spread.backends.length > 0) yield one;
 }
