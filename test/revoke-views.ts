@@ -1,4 +1,4 @@
 // Loaded before all tests: a view of the store that is used after an `await` throws.
-import { revokeViews } from "../manager/store/revocable-view.ts";
+import { revokeViews } from "./fakes/revocable-view.ts";
 
 revokeViews();

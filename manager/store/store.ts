@@ -9,7 +9,6 @@ import type { CommittedEntry, RaftNode, RaftStatus, StateMachine } from "../../r
 import { askerOf, signalOf, teamOf, type Occasion } from "./asker.ts";
 import type { Refusal } from "./claims.ts";
 import { type Commit, CommitHistory } from "./history.ts";
-import { untilNextAwait } from "./revocable-view.ts";
 import type { Kind, Objects } from "./schema.ts";
 import { decodeSnapshot, diffEvents, encodeSnapshot } from "./snapshot.ts";
 import { checkStackClaim } from "./stack-claim.ts";
@@ -93,7 +92,7 @@ export class Store implements StateMachine {
 
   /** The committed state, as applied on this manager. Valid until the next `await`, see {@link StoreView}. */
   get view(): StoreView {
-    return untilNextAwait(this.#tables.view);
+    return this.#tables.view;
   }
 
   /**

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { systemClock } from "../../../lib/clock.ts";
 import { SeededRandom } from "../../../lib/random.ts";
-import { revokeViews } from "../../../manager/store/revocable-view.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode } from "../../fakes/objects.ts";
+import { revokeViews } from "../../fakes/revocable-view.ts";
 
 describe("a view of the store", () => {
   const REVOKED = /a view of the store was used after an await/;

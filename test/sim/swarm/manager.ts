@@ -21,7 +21,6 @@ import { forwardingControl } from "../../../manager/control/forward.ts";
 import { Leader } from "../../../manager/leader.ts";
 import { leaderOnly } from "../../../manager/leader-link.ts";
 import { Membership } from "../../../manager/membership.ts";
-import { revokeViews } from "../../../manager/store/revocable-view.ts";
 import { Store } from "../../../manager/store/store.ts";
 import type { Lane } from "../raft/lane.ts";
 import type { Application, Life } from "../raft/member.ts";
@@ -30,6 +29,7 @@ import { SessionChecks } from "./session-checks.ts";
 import type { StoreWatch } from "./store-watch.ts";
 import type { Connection, Server, Wire } from "./wire.ts";
 import { NO_OFFSITE } from "../../fakes/repository.ts";
+import { revokeViews } from "../../fakes/revocable-view.ts";
 
 revokeViews();
 

@@ -1,27 +1,28 @@
-import type { Found } from "./row-set.ts";
-import { eachKind } from "./schema.ts";
-import type { Identified, TableView } from "./table.ts";
-import type { StoreView } from "./tables.ts";
+import type { Found } from "../../manager/store/row-set.ts";
+import { eachKind } from "../../manager/store/schema.ts";
+import { Store } from "../../manager/store/store.ts";
+import type { Identified, TableView } from "../../manager/store/table.ts";
+import type { StoreView } from "../../manager/store/tables.ts";
 
 /** Throws once the view is revoked. */
 type Check = () => void;
 
-let isRevoking = false;
+const storeView = Object.getOwnPropertyDescriptor(Store.prototype, "view")!;
 
 /** The revocable copies that were handed out since the last `await`, by their originals. */
 const handedOut = new WeakMap<StoreView, StoreView>();
 
-/**
- * From now on, every store revokes its views at the next `await`, so that any later use throws. Tests and simulators
- * switch this on; in production it would only slow down the reads.
- */
+/** From now on, every store in this process revokes its views at the next `await`, so that any later use throws. */
 export function revokeViews(): void {
-  isRevoking = true;
+  Object.defineProperty(Store.prototype, "view", {
+    get(this: Store): StoreView {
+      return untilNextAwait(storeView.get!.call(this) as StoreView);
+    },
+  });
 }
 
-/** `view`, or after {@link revokeViews} a copy of it that is revoked at the next `await`. */
-export function untilNextAwait(view: StoreView): StoreView {
-  if (!isRevoking) return view;
+/** A copy of `view` that is revoked at the next `await`. */
+function untilNextAwait(view: StoreView): StoreView {
   let copy = handedOut.get(view);
   if (copy) return copy;
   let isRevoked = false;
