@@ -1,4 +1,4 @@
-import { decide, startsFirst } from "../../../model/stop-rule.ts";
+import { decide } from "../../../model/stop-rule.ts";
 import { createdAt, hasEnded, isStandIn, stateOf } from "../../../model/task-state.ts";
 import { storageOf } from "../../../model/task-storage.ts";
 import { make } from "../../../proto/codec.ts";
@@ -20,19 +20,26 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
       if (task.desiredState !== TaskState.READY || hasEnded(task)) continue;
       if (draft.full) return;
       // A task that may be preempting is not marked as held: it would lose its claim, and stay held for lack of a node.
-      const mayPreempt = task.nodeId === "" && !task.origin?.isTrial && ctx.service.spec?.priority;
-      if (ctx.held !== "" && !mayPreempt && !task.origin?.reason.includes(ctx.held))
+      if (ctx.held !== "" && !mayPreempt(ctx, task) && !task.origin?.reason.includes(ctx.held))
         draft.replace(slot, task, { ...task, origin: heldOrigin(ctx, task.origin) });
       else planStart(ctx, slot, task, draft);
     }
   }
 }
 
+/** Whether the scheduler treats the task as a trial. It cannot while a manager is too old to store `lacksRoom`. */
+function isTrial(ctx: ServiceContext, { origin }: Task): boolean {
+  return origin?.isTrial === true && ctx.canPrepareFirst;
+}
+
+/** Whether the scheduler would displace other tasks to give this one a node. */
+function mayPreempt(ctx: ServiceContext, task: Task): boolean {
+  return task.nodeId === "" && !isTrial(ctx, task) && Boolean(ctx.service.spec?.priority);
+}
+
 /** Clears `held` once the dependencies are met. Otherwise a task that needs a node to start would never preempt for one. */
 function releaseToPreempt(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): Task {
-  const isTrial = task.origin?.isTrial && ctx.canPrepareFirst;
-  const mayNeedRoom = task.nodeId === "" && !isTrial && ctx.service.spec?.priority;
-  if (ctx.held !== "" || !task.origin?.held || !mayNeedRoom) return task;
+  if (ctx.held !== "" || !task.origin?.held || !mayPreempt(ctx, task)) return task;
   const released = { ...task, origin: { ...task.origin, held: false } };
   draft.replace(slot, task, released);
   return released;
@@ -43,11 +50,8 @@ function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft)
   const others = [...slot.past, ...slot.wanted].filter((other) => other !== task);
   const outOfTimeAt = ctx.timeline.at(createdAt(task, ctx.now)) + OLD_TASK_WAIT_MS;
   const isOutOfTime = ctx.now >= outOfTimeAt;
-  // An older manager cannot store `stopsFirst`, so any predecessor may be one that a drain stops first.
-  const mayOverlap = (one: Task): boolean =>
-    hasEnded(one) || startsFirst(ctx.service, "drain", one);
-  const mayGoOn = ctx.canPrepareFirst || others.every(mayOverlap);
-  const verdict = decide(ctx, { kind: "start", task, others, isOutOfTime: isOutOfTime && mayGoOn });
+  const { canPrepareFirst } = ctx;
+  const verdict = decide(ctx, { kind: "start", task, others, isOutOfTime, canPrepareFirst });
   if (verdict.isAllowed) return start(ctx, slot, task, draft);
   if (ctx.isDelayed(task)) draft.wake(mayStartAt(task, ctx));
   if (ctx.formerWriters(task).length > 0) draft.wake(ctx.now + FORMER_WRITERS_CHECK_MS);
@@ -64,9 +68,8 @@ function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft)
 
 function start(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
   const origin = task.origin?.waitsFor ? { ...task.origin, waitsFor: "" } : task.origin;
-  const isTrial = origin?.isTrial && ctx.canPrepareFirst;
   // The scheduler may assign a stand-in to the original's node just as that node returns, and a trial to a full node.
-  const awaitsNode = (isStandIn(task) || isTrial) && task.nodeId === "";
+  const awaitsNode = (isStandIn(task) || isTrial(ctx, task)) && task.nodeId === "";
   if (awaitsNode || (task.lacksRoom && stateOf(task) !== TaskState.READY)) {
     if (origin !== task.origin) draft.replace(slot, task, { ...task, origin });
     return draft.awaitRunning();

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { isWanted } from "../../../model/task-state.ts";
+import { storageOf } from "../../../model/task-storage.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   NodeAvailability,
@@ -116,6 +117,25 @@ describe("the stop rule, while a manager is older than it", () => {
       cluster.nodes("db").map((node) => node === drained),
       [false, false],
     );
+  });
+
+  it("waits for a slow writer whose successor returns to a version without the volume", async () => {
+    cluster.fates["v2"] = { stopMs: 90_000 };
+    const order = UpdateConfigOrder.START_FIRST;
+    const rollback = make("UpdateConfig", { parallelism: 1, order, delayNs: 600e9 });
+    await cluster.add("db", 2, { rollback });
+    await cluster.harness.respec("db", (spec) => ({ ...spec, task: taskWith([NFS]) }));
+    await cluster.deploy("db", "v2");
+    await cluster.pass(250);
+    await cluster.rollBack("db");
+    await cluster.pass(120);
+    const writers = cluster.running("db").filter(({ spec }) => storageOf(spec).isWritable);
+    assert.equal(writers.length, 1);
+    const seen = cluster.watch("db");
+    await cluster.drain(writers[0]!.nodeId);
+    await cluster.pass(120);
+    assert.deepEqual([seen.doubled, cluster.running("db").length], [1, 2]);
+    assert.ok(cluster.running("db").every(({ spec }) => !storageOf(spec).isWritable));
   });
 
   it("says so in a plan", async () => {
