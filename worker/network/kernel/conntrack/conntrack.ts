@@ -30,6 +30,10 @@ type Ends = ReadonlyMap<string, string>;
 const NO_ENDS: Ends = new Map();
 const UDP_PORT = "* 17 ";
 
+function isUdpPort(end: string): boolean {
+  return end.startsWith(UDP_PORT);
+}
+
 /**
  * Deletes conntrack entries of connections to tasks that are gone. The node answers the next packet of such a
  * connection with a reset; a UDP client goes on with a task that exists. A draining task keeps its
@@ -71,7 +75,7 @@ export class Conntrack implements Reconciler {
       const held = after ? endsOf(after) : NO_ENDS;
       for (const end of outdatedEnds(before ? endsOf(before) : NO_ENDS, held)) {
         this.#outdated.add(end);
-        if (end.startsWith(UDP_PORT)) this.#adopted.delete(end.slice(UDP_PORT.length));
+        if (isUdpPort(end)) this.#adopted.delete(end.slice(UDP_PORT.length));
       }
       if (!before && after) this.#adoptPorts(after);
       // The task serves again, and has new connections.
@@ -159,10 +163,11 @@ export class Conntrack implements Reconciler {
           if (first === address && second === protocol && port !== undefined)
             await deleteOpen(this.#tools, family, tally, ["--reply-port-src", port]);
       }
-      for (const [first, second = "", port = ""] of words) {
+      for (const end of ends) {
+        const [first, second = "", port = ""] = end.split(" ");
         if (first === "from" && familyOf(second) === family)
           await deleteEntries(this.#tools, family, ["--reply-dst", second]);
-        if (first === "*") await this.#deletePort(family, port);
+        if (isUdpPort(end)) await this.#deletePort(family, port);
       }
     }
   }
@@ -233,6 +238,6 @@ function* udpPorts(overlay: LocalOverlay): Iterable<KernelPort> {
  */
 function outdatedEnds(before: Ends, after: Ends): readonly string[] {
   const gone = [...before.keys()].filter((end) => after.get(end) !== before.get(end));
-  const fresh = [...after.keys()].filter((end) => end.startsWith("*") && !before.has(end));
-  return [...gone.filter((end) => !end.startsWith("*")), ...fresh];
+  const fresh = [...after.keys()].filter((end) => isUdpPort(end) && !before.has(end));
+  return [...gone.filter((end) => !isUdpPort(end)), ...fresh];
 }
