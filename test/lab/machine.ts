@@ -66,7 +66,6 @@ export class Machine {
   readonly #lan: Lan;
   readonly #cgroup: Cgroup;
   #nspawn: ChildProcess | undefined;
-  #journalReader: ChildProcess | undefined;
   /** Process id of its systemd; undefined while it is off. */
   #init: number | undefined;
   #isFrozen = false;
@@ -169,7 +168,7 @@ export class Machine {
     fs.symlinkSync(`/proc/${this.#init}/root`, path.join(this.#dir, "live"));
     await this.run(`systemctl start multi-user.target ${needsEngine ? "docker" : ""}`);
     const follow = ["journalctl", "--follow", "--lines=all", "--output=with-unit"];
-    this.#journalReader = this.#spawn(this.command(...follow), "journal", process.env);
+    this.#spawn(this.command(...follow), "journal", process.env);
   }
 
   /** Cuts the power: it falls silent, all its processes end at once, and only its disk stays. */
@@ -183,13 +182,27 @@ export class Machine {
     const from = this.#read("console").length;
     await this.run("systemctl --no-block poweroff");
     const isOff = (): true | undefined => {
-      // systemd pauses the journal's reader, and its `nsenter` pauses too. The machine cannot end before it.
-      this.#journalReader?.kill("SIGCONT");
+      this.#resumeCommands();
       return this.#read("console").includes("Powering off.", from) || undefined;
     };
     await eventually(`${this.name} has shut down`, isOff, SHUTDOWN_MS);
-    this.#journalReader?.kill("SIGCONT");
+    this.#resumeCommands();
     await this.powerOff();
+  }
+
+  /**
+   * During a shutdown, systemd pauses all processes, and the `nsenter` of a command then pauses too. systemd cannot reach
+   * it to resume it, and the machine cannot end before `nsenter` has collected the command's exit status.
+   */
+  #resumeCommands(): void {
+    for (const pid of childrenOf(process.pid)) {
+      try {
+        const words = fs.readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0");
+        if (words.includes(`--target=${this.#init}`)) process.kill(pid, "SIGCONT");
+      } catch {
+        // It has ended meanwhile.
+      }
+    }
   }
 
   /**
@@ -201,8 +214,7 @@ export class Machine {
     const watch = async (): Promise<void> => {
       while (!end.signal.aborted) {
         await setTimeout(REBOOT_POLL_MS);
-        // See `shutDown`.
-        this.#journalReader?.kill("SIGCONT");
+        this.#resumeCommands();
         if (this.#nspawn?.exitCode !== REBOOT_EXIT_CODE) continue;
         await this.powerOff();
         await this.boot();
