@@ -186,13 +186,13 @@ export class Machine {
       return this.#read("console").includes("Powering off.", from) || undefined;
     };
     await eventually(`${this.name} has shut down`, isOff, SHUTDOWN_MS);
-    this.#resumeCommands();
     await this.powerOff();
   }
 
   /**
-   * During a shutdown, systemd pauses all processes, and the `nsenter` of a command then pauses too. systemd cannot reach
-   * it to resume it, and the machine cannot end before `nsenter` has collected the command's exit status.
+   * During a shutdown, systemd pauses all processes, and the `nsenter` of a command then pauses too. It runs outside the
+   * machine's PID namespace, so systemd cannot resume it, and the machine cannot end before `nsenter` has collected the
+   * command's exit status. This finds only an `nsenter` that the test has started directly.
    */
   #resumeCommands(): void {
     for (const pid of childrenOf(process.pid)) {
@@ -272,6 +272,7 @@ export class Machine {
     const nspawn = this.#nspawn;
     const isAlive = nspawn?.exitCode === null && nspawn.signalCode === null;
     const ended = isAlive ? once(nspawn, "exit") : undefined;
+    this.#resumeCommands();
     this.#init = undefined;
     this.#isFrozen = false;
     fs.rmSync(path.join(this.#dir, "live"), { force: true });
