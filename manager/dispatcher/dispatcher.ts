@@ -362,7 +362,7 @@ export class Dispatcher implements DispatcherApi {
 
   #ringFor(task: Task, isRemoved: boolean): void {
     const { service, node } = this.#modules.store.view;
-    const isUrgent = !isRemoved && isAwaitedByUpdate(task, service.get(task.serviceId), node.size);
+    const isUrgent = !isRemoved && isAwaitedByUpdate(service.get(task.serviceId), node.size);
     this.#lull.noteChange();
     this.#assignments.ring(task.nodeId, task.id, isUrgent);
   }

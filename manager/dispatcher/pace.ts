@@ -1,7 +1,7 @@
 /** How often the leader and its nodes talk. Small swarms and small changes are never slowed down. */
 import type { Cancel, Clock } from "../../lib/clock.ts";
 import { isUpdating, updateOptions } from "../../model/update-options.ts";
-import { TaskState, type Service, type Task } from "../../proto/generated.ts";
+import type { Service } from "../../proto/generated.ts";
 
 /** Heartbeats are spread to 50 a second, as far as the longest period allows. */
 const HEARTBEAT_MS_PER_NODE = 20;
@@ -34,16 +34,13 @@ export function heartbeatDelayMs(setMs: number, periodMs: number, nowMs: number)
 }
 
 /**
- * Whether a rolling update may be waiting for the node to start or stop this task. If the update changes no more tasks at once
- * than there are `nodes`, waiting for a turn would collect nothing, and delay each of its steps.
+ * Whether a rolling update may be waiting for the service's tasks: for a successor to be prepared, its predecessor to
+ * stop, and the successor to start. If the update changes no more tasks at once than there are `nodes`, waiting for a turn
+ * would collect nothing, and delay each of these steps.
  */
-export function isAwaitedByUpdate(
-  task: Task,
-  service: Service | undefined,
-  nodes: number,
-): boolean {
+export function isAwaitedByUpdate(service: Service | undefined, nodes: number): boolean {
   if (!service || !isUpdating(service)) return false;
-  return updateOptions(service).parallelism <= nodes && task.desiredState !== TaskState.READY;
+  return updateOptions(service).parallelism <= nodes;
 }
 
 /**

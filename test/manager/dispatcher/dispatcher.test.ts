@@ -120,14 +120,18 @@ describe("dispatcher", () => {
       [Symbol.asyncIterator]();
     await stream.next();
     /** Whether the node gets a new task without any time passing. */
-    const arrivesAtOnce = async (id: string, service = aService("web")): Promise<boolean> => {
+    const arrivesAtOnce = async (
+      id: string,
+      service = aService("web"),
+      desiredState: TaskState = TaskState.RUNNING,
+    ): Promise<boolean> => {
       let hasArrived = false;
       void stream.next().then(
         () => (hasArrived = true),
         () => {},
       );
       await store.update((tx) =>
-        tx.create("task", aTask(id, service, { nodeId: "n1", status: assigned })),
+        tx.create("task", aTask(id, service, { nodeId: "n1", status: assigned, desiredState })),
       );
       await setImmediate();
       return hasArrived;
@@ -137,6 +141,7 @@ describe("dispatcher", () => {
     await store.update((tx) => tx.create("service", updated));
     for (let n = 0; n < 250; n++) assert.ok(await arrivesAtOnce(`burst${n}`));
     assert.equal(await arrivesAtOnce("step", updated), true);
+    assert.equal(await arrivesAtOnce("successor", updated, TaskState.READY), true);
     assert.equal(await arrivesAtOnce("other"), false);
     await clock.advance(100);
     await stop();
