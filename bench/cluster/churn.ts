@@ -7,7 +7,7 @@ import { specOf, untilRunning } from "./services.ts";
 const AT_ONCE = 3;
 const CYCLES_PER_ROUND = 15;
 const REPLICAS = 3;
-/** The run is split into this many parts, and memory is read after each. */
+/** The run is split into this many parts, each with its own figures. */
 const PARTS = 4;
 
 /** Creates and removes services for `--minutes`, and reads the leader's memory along the way. */
@@ -35,13 +35,21 @@ export async function churn(cluster: Cluster): Promise<readonly CaseResult[]> {
   const results: CaseResult[] = [];
   for (let part = 1; part <= PARTS; part++) {
     const untilMs = clock.monotonic() + (options.minutes * 60_000) / PARTS;
-    while (clock.monotonic() < untilMs && !signal.aborted) await round();
-    const resident = residentMb(leader.process.pid ?? 0);
+    // Resident memory rises and falls all the time, so one reading says little. The figure is the part's highest.
+    let lowest = Infinity;
+    let highest = 0;
+    while (clock.monotonic() < untilMs && !signal.aborted) {
+      await round();
+      const resident = residentMb(leader.process.pid ?? 0);
+      lowest = Math.min(lowest, resident);
+      highest = Math.max(highest, resident);
+    }
     const heap = await inspector.liveHeapMb();
-    say(`churn: ${services} services, ${resident.toFixed()} MB, ${heap.toFixed(1)} MB of heap`);
+    const range = `${lowest.toFixed()} to ${highest.toFixed()} MB`;
+    say(`churn: ${services} services, ${range}, ${heap.toFixed(1)} MB of heap`);
     results.push(
       figure(`churn/${part}/services`, services, "services", "higher"),
-      figure(`churn/${part}/memory`, resident, "MB"),
+      figure(`churn/${part}/memory`, highest, "MB"),
       figure(`churn/${part}/heap`, heap, "MB"),
     );
   }
