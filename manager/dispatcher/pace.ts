@@ -36,7 +36,7 @@ export function heartbeatDelayMs(setMs: number, periodMs: number, nowMs: number)
 /**
  * Whether a rolling update may be waiting for the service's tasks: for a successor to be prepared, its predecessor to
  * stop, and the successor to start. If the update changes no more tasks at once than there are `nodes`, waiting for a turn
- * would collect nothing, and delay each of these steps.
+ * would collect nothing, and delay each of these steps. The service's other tasks, such as new replicas, are sent at once too.
  */
 export function isAwaitedByUpdate(service: Service | undefined, nodes: number): boolean {
   if (!service || !isUpdating(service)) return false;

@@ -272,6 +272,7 @@ export class Machine {
     const nspawn = this.#nspawn;
     const isAlive = nspawn?.exitCode === null && nspawn.signalCode === null;
     const ended = isAlive ? once(nspawn, "exit") : undefined;
+    // The machine may be shutting down. Its commands can be found only while `#init` is set.
     this.#resumeCommands();
     this.#init = undefined;
     this.#isFrozen = false;
