@@ -116,7 +116,7 @@ export class FabricParts {
     this.tools = new Tools(clock, enter);
     this.events = new KernelEvents({ fabric: enter, host: tools.enter }, clock, log);
     this.devices = new DeviceReconciler(tools, this.tools, file);
-    this.conntrack = new Conntrack({ fabric: enter, host: tools.enter }, families, clock);
+    this.conntrack = new Conntrack({ fabric: enter, host: tools.enter }, families, clock, log);
     this.drain = new ConnectionDrain({ clock, log, families, tools: new Tools(clock, enter) });
     const mtuOf = (overlay: LocalOverlay): number => this.devices.mtuOf(overlay);
     // The uplink turns forwarding on, so it comes after the rules that keep the overlays apart.

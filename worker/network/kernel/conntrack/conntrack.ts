@@ -1,5 +1,7 @@
 import { BlockList, isIP, isIPv4, isIPv6 } from "node:net";
 import { sleep, type Clock } from "../../../../lib/clock.ts";
+import { messageOf } from "../../../../lib/errors.ts";
+import type { Logger } from "../../../../lib/log.ts";
 import { PortProtocol } from "../../../../proto/generated.ts";
 import type { Difference } from "../difference.ts";
 import { familyOf, IPV4, type Family } from "../family.ts";
@@ -45,6 +47,7 @@ function isUdpPort(end: string): boolean {
  */
 export class Conntrack implements Reconciler {
   readonly #clock: Clock;
+  readonly #log: Logger;
   /** Tools that run in the fabric, and on the host. */
   readonly #tools: Tools;
   readonly #host: Tools;
@@ -63,8 +66,10 @@ export class Conntrack implements Reconciler {
     enter: { readonly fabric: readonly string[]; readonly host: readonly string[] },
     families: readonly Family[],
     clock: Clock,
+    log: Logger,
   ) {
     this.#clock = clock;
+    this.#log = log;
     this.#tools = new Tools(clock, enter.fabric);
     this.#host = new Tools(clock, enter.host);
     this.#families = families;
@@ -87,8 +92,13 @@ export class Conntrack implements Reconciler {
 
   /** Tasks may have ended while swarmd was not running. */
   async reconcile(all: OverlaysInUse): Promise<readonly Difference[]> {
-    if (!this.#isSwept) for (const end of await this.#strayEnds(all)) this.#outdated.add(end);
-    this.#isSwept = true;
+    try {
+      if (!this.#isSwept) for (const end of await this.#strayEnds(all)) this.#outdated.add(end);
+      this.#isSwept = true;
+    } catch (error) {
+      // New connections work all the same, so the overlays do not count as failed.
+      this.#warn(error);
+    }
     this.#startDeleting();
     return [];
   }
@@ -104,6 +114,11 @@ export class Conntrack implements Reconciler {
     this.#closing.abort();
     this.#tools.close();
     this.#host.close();
+  }
+
+  #warn(error: unknown): void {
+    if (this.#closing.signal.aborted) return;
+    this.#log.warn({ reason: messageOf(error) }, "cannot reset connections to tasks that are gone");
   }
 
   #startDeleting(): void {
@@ -122,7 +137,8 @@ export class Conntrack implements Reconciler {
         ends = [...this.#outdated];
         this.#outdated.clear();
         await this.#deleteEnds(ends);
-      } catch {
+      } catch (error) {
+        this.#warn(error);
         // They are retried with the next change.
         for (const end of ends) this.#outdated.add(end);
         return;

@@ -13,9 +13,9 @@ const CLOSED: ReadonlySet<string> = new Set(["TIME_WAIT", "CLOSE"]);
 
 /**
  * Shortens the lines of `conntrack -L` to the protocol's number, the TCP state and the address that answers, and counts
- * equal ones. A table can have hundreds of thousands of entries.
+ * equal ones. A table can have hundreds of thousands of entries. Not every `sh` has `pipefail`, so `awk` passes a failure on.
  */
-const TALLY = String.raw`conntrack -L "$@" 2>/dev/null | awk '{
+const TALLY = String.raw`{ conntrack -L "$@" || echo FAILED; } | awk '/FAILED$/ { exit 1 } {
   for (i = NF; i > 0 && substr($i, 1, 4) != "src="; i--);
   if (i > 0) count[$2 " " ($2 == 6 ? $4 : "-") " " substr($i, 5)]++
 } END { for (kind in count) print kind, count[kind] }'`;
@@ -30,13 +30,14 @@ export interface ConnectionTally {
   readonly count: number;
 }
 
-/** Counts the entries of the connection table, in one pass. `filter` are options of `conntrack -L`. */
+/** Counts the entries of the connection table, in one pass. `filter` are options of `conntrack -L`. Throws `unavailable`. */
 export async function tallyEntries(
   tools: Tools,
   { tracked }: Family,
   filter: readonly string[] = [],
 ): Promise<readonly ConnectionTally[]> {
-  const out = await tools.run("sh", ["-c", TALLY, "sh", "-f", tracked, ...filter]);
+  const { out, failure } = await tools.try("sh", ["-c", TALLY, "sh", "-f", tracked, ...filter]);
+  if (failure !== null) throw unavailable(`conntrack -L failed: ${failure}`);
   return [...out.matchAll(/^(\d+) (?:-|(\w+)) (\S+) (\d+)$/gm)].map(
     ([, protocol = "", state = "", address = "", count]) => {
       return { address, protocol, state, isClosed: CLOSED.has(state), count: Number(count) };
