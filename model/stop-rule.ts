@@ -71,8 +71,8 @@ export interface Start {
   readonly others: readonly Task[];
   /** It has waited long for a predecessor that was told to stop. @default false */
   readonly isOutOfTime?: boolean;
-  /** Whether all managers can store `Task.stops_first`. @default true */
-  readonly canPrepareFirst?: boolean;
+  /** Whether all managers can store `Task.stops_first`. */
+  readonly canPrepareFirst: boolean;
 }
 
 /** A slot's number, or its node in a global service. */
@@ -322,7 +322,7 @@ function silentWriterAmong(ctx: RuleContext, tasks: readonly Task[]): Wait | und
 }
 
 function startObstacle(ctx: RuleContext, start: Start): Wait | undefined {
-  const { task, isOutOfTime, canPrepareFirst = true } = start;
+  const { task, isOutOfTime, canPrepareFirst } = start;
   // A service that was renamed, or removed and deployed again, has its predecessors in another one.
   // Those may not have been told to stop yet.
   const former = ctx.formerWriters(task).map((one) => ({ ...one, desiredState: TaskState.REMOVE }));
@@ -333,10 +333,10 @@ function startObstacle(ctx: RuleContext, start: Start): Wait | undefined {
   // is still wanted stays until this task runs, if the two may overlap.
   const goesOn = isOutOfTime === true && updateOptions(ctx.service).startFirst;
   // Without the stored mark, nothing says why a predecessor was told to stop. So it may have been a drain.
-  const stopsFirst = (other: Task): boolean =>
+  const mustEndFirst = (other: Task): boolean =>
     canPrepareFirst ? other.stopsFirst : !startsFirst(ctx.service, "drain", other);
   const mayOverlap = (other: Task): boolean =>
-    isWanted(other) ? mayRunBeside(ctx, other) : goesOn && !stopsFirst(other);
+    isWanted(other) ? mayRunBeside(ctx, other) : goesOn && !mustEndFirst(other);
   const isInTheWay = (other: Task): boolean => mayStillRun(ctx, other) && !mayOverlap(other);
   // The order of a slot's tasks differs between plans, and the message must not.
   const [first] = others

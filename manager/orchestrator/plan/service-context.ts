@@ -232,7 +232,8 @@ export function placeTask(
 /** A new task for `slot`, with the desired state that starts it if the rule allows that already. */
 export function startedIfAllowed(ctx: ServiceContext, slot: Slot, task: Task): Task {
   const others = [...slot.past, ...slot.wanted];
-  const { isAllowed } = decide(ctx, { kind: "start", task, others });
+  const { canPrepareFirst } = ctx;
+  const { isAllowed } = decide(ctx, { kind: "start", task, others, canPrepareFirst });
   return isAllowed ? { ...task, desiredState: goalOf(ctx) } : task;
 }
 
@@ -249,7 +250,7 @@ function traceparentOf({ spec, traceparent }: Service): string {
 
 /** The origin of a task that waits for the dependencies of its service, with them as the reason. */
 export function heldOrigin({ held }: ServiceContext, origin: TaskOrigin | null): TaskOrigin {
-  if (origin?.reason.includes(held)) return origin;
+  if (origin?.reason.includes(held)) return { ...origin, held: true };
   const reason = origin?.reason ? `${origin.reason}; ${held}` : held;
   return make("TaskOrigin", { ...origin, reason, held: true });
 }

@@ -20,11 +20,16 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
       if (task.desiredState !== TaskState.READY || hasEnded(task)) continue;
       if (draft.full) return;
       // A task that may be preempting is not marked as held: it would lose its claim, and stay held for lack of a node.
-      if (ctx.held !== "" && !mayPreempt(ctx, task) && !task.origin?.reason.includes(ctx.held))
+      if (ctx.held !== "" && !mayPreempt(ctx, task) && !isMarkedHeld(ctx, task))
         draft.replace(slot, task, { ...task, origin: heldOrigin(ctx, task.origin) });
       else planStart(ctx, slot, task, draft);
     }
   }
+}
+
+/** A task that was released to preempt keeps its reason without `held`. So does any task under a manager that cannot store it. */
+function isMarkedHeld(ctx: ServiceContext, { origin }: Task): boolean {
+  return origin?.reason.includes(ctx.held) === true && (origin.held || !ctx.canPrepareFirst);
 }
 
 /** Whether the scheduler treats the task as a trial. It cannot while a manager is too old to store `lacksRoom`. */

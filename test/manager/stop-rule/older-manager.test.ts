@@ -228,6 +228,23 @@ describe("a replacement that is no trial, and was held until its dependency ran"
     assert.deepEqual(places(), [true, false]);
   });
 
+  it("is held again if the dependency fails between its preemption and its start", async () => {
+    cluster.fates["batch:v1"] = { stopMs: 20_000 };
+    await fillNodes({});
+    await cluster.down("n2", "silent");
+    await cluster.pass(60);
+    await cluster.harness.respec("db", (spec) => ({ ...spec, priority: 5 }));
+    await cluster.pass(3);
+    assert.equal(cluster.waiting("db")?.origin?.held, false);
+    cluster.fates["cache:v1"] = { prepareMs: 60_000 };
+    await cluster.crash(cluster.running("cache").find(({ nodeId }) => nodeId === "n1")!);
+    await cluster.pass(30);
+    const { nodeId, origin } = cluster.waiting("db")!;
+    assert.deepEqual([nodeId, origin?.held], ["n1", true]);
+    await cluster.pass(60);
+    assert.deepEqual(places(), [true, false]);
+  });
+
   it("preempts when its service gets a priority later", async () => {
     await fillNodes({});
     await cluster.down("n2", "silent");
