@@ -35,8 +35,8 @@ export function unchecked(facts: Facts): readonly string[] {
   if (swarm.LocalNodeState === "inactive") return [];
   if (!swarm.ControlAvailable)
     return ["quorum, other nodes and services (run swarm doctor on a manager)"];
-  if (isUnled(facts) || swarm.CatchingUp)
-    return ["the present state of nodes and services (no leader)"];
+  if (isUnled(facts)) return ["the present state of nodes and services (no leader)"];
+  if (swarm.CatchingUp) return ["the present state of nodes and services (catching up)"];
   if (facts.managers?.find(({ NodeID }) => NodeID === swarm.NodeID)?.Report?.State === "outvoted")
     return ["nodes and services (run swarm doctor on another manager)"];
   const parts = {

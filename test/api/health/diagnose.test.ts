@@ -190,7 +190,7 @@ describe("the checks of nodes and managers", () => {
         ["this manager is still catching up"],
       );
       assert.deepEqual(health.Passed, []);
-      assert.match(health.Unknown?.join() ?? "", /^the present state of nodes and services/);
+      assert.deepEqual(health.Unknown, ["the present state of nodes and services (catching up)"]);
     }
   });
 
