@@ -202,7 +202,8 @@ function sameFiles(
   next: Stack,
   around: Around,
 ): { readonly same: ReadonlySet<string>; readonly kept: FileVersions } {
-  const [same, kept] = [new Set<string>(), new Map<string, FileVersion>()];
+  const same = new Set<string>();
+  const kept = new Map<string, FileVersion>();
   for (const kind of KINDS) {
     const earlier = new Map(around.base[kind].map((file) => [file.name, file]));
     for (const file of next[kind]) {

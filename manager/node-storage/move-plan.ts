@@ -34,7 +34,8 @@ export interface MovePlan {
 /** The nodes of the service's replicas by slot, both for replicas with a task and for those with only data. */
 function placesOf(view: StoreView, service: Service): readonly Map<number, string>[] {
   const name = nameOf(service);
-  const [running, stopped] = [new Map<number, string>(), new Map<number, string>()];
+  const running = new Map<number, string>();
+  const stopped = new Map<number, string>();
   for (const task of view.task.by("service", service.id))
     if (isLive(task) && task.nodeId !== "") running.set(task.slot, task.nodeId);
   for (const copy of view.volumeCopy.by("service", name))

@@ -46,8 +46,10 @@ export class ConnectionDrain {
       await sleep(clock, PAUSE_MS, signal);
       const isLast = clock.monotonic() - fewerAt >= LASTING_MS;
       const { open } = await this.#pass(addresses);
-      if (open < fewest) [fewest, fewerAt] = [open, clock.monotonic()];
-      else if (isLast) return;
+      if (open < fewest) {
+        fewest = open;
+        fewerAt = clock.monotonic();
+      } else if (isLast) return;
     }
   }
 
