@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { isTree } from "../lib/json-tree.ts";
+import { isNamed } from "./json-object.ts";
 import { some, type Json } from "./translate/common.ts";
 
 /**
@@ -11,21 +12,19 @@ export type FieldPath = string;
 /** The field `name` of `value`; keys match in any case, as in Go's decoder. */
 function field(value: unknown, name: string): unknown {
   if (!isTree(value)) return undefined;
-  return Object.entries(value).findLast(([key]) => isNamed(key, name))?.[1] ?? undefined;
-}
-
-function isNamed(key: string, name: string): boolean {
-  return key.toLowerCase() === name.toLowerCase();
+  const found = Object.keys(value).findLast((key) => isNamed(key, name));
+  return found === undefined ? undefined : (value[found] ?? undefined);
 }
 
 type Lost = () => void;
 
 function replace(value: unknown, steps: readonly string[], source: unknown, lost: Lost): unknown {
+  if (!isTree(value)) return value;
   const [step = "", ...rest] = steps;
   const [, name = "", key] = /^(\w+)(?:\[(\w+)\])?$/.exec(step) ?? [];
   const own = field(value, name);
   const others = field(source, name);
-  if (!isTree(value)) return value;
+  if (own === undefined && rest.length > 0) return value;
   const kept = Object.entries(value).filter(([other]) => !isNamed(other, name));
   if (rest.length === 0) {
     // An empty object can be a choice, as in `Mode: {"GlobalJob": {}}`.
@@ -33,7 +32,6 @@ function replace(value: unknown, steps: readonly string[], source: unknown, lost
     if (isGiven && !isDeepStrictEqual(own, others)) lost();
     return Object.fromEntries(others === undefined ? kept : [...kept, [name, others]]);
   }
-  if (own === undefined) return value;
   const inner = key ? replaceEach(own, key, rest, others, lost) : replace(own, rest, others, lost);
   return Object.fromEntries([...kept, [name, inner]]);
 }

@@ -1,14 +1,19 @@
 import { messageOf } from "../lib/errors.ts";
 import { int64Of, uint64Of } from "../lib/int64.ts";
-import { isTree } from "../lib/json-tree.ts";
+import { isTree, type Tree } from "../lib/json-tree.ts";
 import { badRequest } from "./request-error.ts";
+
+/** Whether a key of a request means the field `name`. */
+export function isNamed(key: string, name: string): boolean {
+  return key.length === name.length && (key === name || key.toLowerCase() === name.toLowerCase());
+}
 
 /**
  * A JSON object of a request, with the rules of Go's decoder: keys are case-insensitive, `null` means absent,
  * unknown keys are ignored, and a wrong type is refused (400).
  */
 export class JsonObject {
-  readonly #fields = new Map<string, unknown>();
+  readonly #keys: readonly string[];
   readonly #path: string;
   /** The value as it was sent. */
   readonly raw: object;
@@ -19,9 +24,7 @@ export class JsonObject {
     this.#path = path;
     this.raw = value;
     this.source = source;
-    for (const [key, field] of Object.entries(value)) {
-      if (field !== null) this.#fields.set(key.toLowerCase(), field);
-    }
+    this.#keys = Object.keys(value);
   }
 
   /** Parses a request body; an empty one is an empty object. Throws 400. */
@@ -39,7 +42,7 @@ export class JsonObject {
   }
 
   has(key: string): boolean {
-    return this.#fields.has(key.toLowerCase());
+    return this.#get(key) !== undefined;
   }
 
   /** "" when absent. */
@@ -132,8 +135,15 @@ export class JsonObject {
     return Buffer.from(text, "base64");
   }
 
+  /**
+   * The last matching key that is not `null` wins. Readers ask for a fixed number of keys, and a list can have thousands
+   * of small objects, so searching costs less than an index for each.
+   */
   #get(key: string): unknown {
-    return this.#fields.get(key.toLowerCase());
+    let found: unknown;
+    for (const given of this.#keys)
+      if (isNamed(given, key)) found = (this.raw as Tree)[given] ?? found;
+    return found;
   }
 
   #list(key: string): readonly unknown[] {

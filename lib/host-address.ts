@@ -1,5 +1,4 @@
 /** The places at which a node may publish a port: an IP address, a subnet or the name of an interface. */
-import ipaddr from "ipaddr.js";
 import { blockOf, isAddressIn } from "./subnet.ts";
 
 /** The kernel allows 15 characters. Requiring a letter distinguishes a name from a mistyped address. */
@@ -16,7 +15,8 @@ export function isLinkLocal(address: string): boolean {
 
 /** Whether the text is `0.0.0.0` or `::`. Both stand for all addresses of a node. */
 export function isWildcard(text: string): boolean {
-  return text === "0.0.0.0" || (ipaddr.IPv6.isValid(text) && blockOf(text) === "::/128");
+  // Parsing is slow, so it is done only for an address that consists of zeros.
+  return text === "0.0.0.0" || (/^[0:.]+(%\w+)?$/.test(text) && blockOf(text) === "::/128");
 }
 
 /** The message that explains why a port cannot be published at `text`; empty if it can. */

@@ -72,8 +72,13 @@ const MAPPED = /^::ffff:/i;
 export function blockOf(text: string): string | undefined {
   const isV6 = text.includes(":");
   const cidr = text.includes("/") ? text : `${text}/${isV6 ? 128 : 32}`;
-  const isPlain = isV6 ? !MAPPED.test(text) : ipaddr.IPv4.isValidCIDRFourPartDecimal(cidr);
-  return isPlain ? blocksAround(cidr).at(-1) : undefined;
+  if (!isV6) {
+    const subnet = parseSubnet(cidr);
+    return subnet && subnetText(subnet);
+  }
+  if (MAPPED.test(text) || !ipaddr.IPv6.isValidCIDR(cidr)) return undefined;
+  const [, bits] = ipaddr.IPv6.parseCIDR(cidr);
+  return `${ipaddr.IPv6.networkAddressFromCIDR(cidr).toString()}/${bits}`;
 }
 
 export function isAddressIn(address: string, blocks: readonly string[]): boolean {

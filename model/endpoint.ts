@@ -1,13 +1,20 @@
+import { PORT_MAX } from "../lib/host-port.ts";
 import {
   EndpointSpecMode,
   type Endpoint,
   type EndpointSpec,
+  type PortConfig,
   type Service,
   type ServiceSpec,
 } from "../proto/generated.ts";
 import { hasNetworks, usesIngress } from "./overlay.ts";
 
 const EMPTY_SPEC: EndpointSpec = { mode: EndpointSpecMode.VIP, ports: [] };
+
+/** Identifies a published port. A service can have thousands, and numbers are much cheaper keys than strings. */
+export function portKey(port: Pick<PortConfig, "protocol" | "publishedPort">): number {
+  return port.protocol * (PORT_MAX + 1) + port.publishedPort;
+}
 
 export function wantedEndpoint(spec: Pick<ServiceSpec, "endpoint"> | null): EndpointSpec {
   return spec?.endpoint ?? EMPTY_SPEC;

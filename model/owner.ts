@@ -25,8 +25,8 @@ export function isShared(spec: Annotated | null): boolean {
 
 /** `spec` with a label, or without it if `value` is empty. */
 export function withLabel<S extends Annotated>(spec: S, key: string, value: string): S {
-  const { [key]: old, ...others } = spec.annotations?.labels ?? {};
-  if (old === (value || undefined)) return spec;
+  if (spec.annotations?.labels[key] === (value || undefined)) return spec;
+  const { [key]: _, ...others } = spec.annotations?.labels ?? {};
   const labels = value === "" ? others : { ...others, [key]: value };
   return { ...spec, annotations: { name: "", ...spec.annotations, labels } };
 }

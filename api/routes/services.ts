@@ -32,6 +32,7 @@ import { omittedLabels } from "../../contract/options/labels.ts";
 import { SERVICE_OPTIONS } from "../../contract/options/table.ts";
 
 const FILTER_KEYS = ["id", "name", "label", "mode", "runtime"];
+const LARGE_BODY_CHARS = 100_000;
 
 /** Runtimes listed by default; both are Docker's `container`. */
 export const SHOWN_RUNTIMES: readonly string[] = ["container", "process"];
@@ -106,9 +107,12 @@ export function readSpec(request: ApiRequest, stored: Service | null = null): Wa
 
 /** Throws 400 if an update would remove sidecars or the like only because the client does not know of them. */
 function checkRemovals({ body }: ApiRequest, spec: ServiceSpec, stored: ServiceSpec): void {
+  const had = serviceSpecJson(stored).Labels;
+  // Most services have no such label, and translating a large spec is slow.
+  if (omittedLabels(SERVICE_OPTIONS, had, {}).length === 0) return;
   // The spec has no empty labels, and a restart has no body.
   const wanted = { ...body.map("Labels"), ...serviceSpecJson(spec).Labels };
-  const omitted = omittedLabels(SERVICE_OPTIONS, serviceSpecJson(stored).Labels, wanted);
+  const omitted = omittedLabels(SERVICE_OPTIONS, had, wanted);
   if (omitted.length === 0) return;
   const name = stored.annotations?.name;
   const flags = omitted.map((label) => `--label-add ${label}=`).join(" ");
@@ -134,6 +138,12 @@ export async function admit(
   given: WarnedSpec,
   stored: ServiceSpec | null,
 ): Promise<WarnedSpec> {
+  // Reading a large spec is about half of its cost, so other requests are served in between. That takes two turns:
+  // the first ends before the event loop has looked for input again.
+  if (request.body.source.length > LARGE_BODY_CHARS) {
+    await request.modules.clock.turn();
+    await request.modules.clock.turn();
+  }
   if (stored) checkRemovals(request, given.spec, stored);
   const owned = await withOwner(request, await withSwarmNetworks(request, given.spec), stored);
   const { spec, warnings } = await withFreeNames(request, owned, stored);

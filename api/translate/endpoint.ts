@@ -61,12 +61,13 @@ export function withAddresses(
   spec: EndpointSpec | null,
   labels: Docker.Labels,
 ): EndpointSpec | null {
-  const known = spec?.ports.map(labelOf) ?? [];
-  const stray = Object.keys(labels).find(
-    (label) => label.startsWith(PORT_LABEL_PREFIX) && !known.includes(label),
-  );
+  const given = Object.keys(labels).filter((label) => label.startsWith(PORT_LABEL_PREFIX));
+  if (given.length === 0) return spec;
+  const known = new Set(spec?.ports.map(labelOf));
+  const stray = given.find((label) => !known.has(label));
   if (stray !== undefined) {
-    const others = known.length > 0 ? `, or use ${known.slice(0, LABELS_NAMED).join(" or ")}` : "";
+    const named = [...known].slice(0, LABELS_NAMED);
+    const others = named.length > 0 ? `, or use ${named.join(" or ")}` : "";
     throw badRequest(`label "${stray}" names no published port of the service: remove it${others}`);
   }
   const ports = spec?.ports.map((port) => {

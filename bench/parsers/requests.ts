@@ -15,6 +15,8 @@ const VALUES = 84_900;
 const TEXTS = VALUES / 3;
 const MAP_ENTRIES = VALUES / 8;
 const PORTS = 10_240;
+/** A port with two fields counts as 3 values, and its label as 8. */
+const LABELLED_PORTS = VALUES / 11;
 const LABEL_BYTES = 500_000;
 /** Length of the lists that the leader processes for each task. */
 const ENTRIES = 1_000;
@@ -167,6 +169,16 @@ export const REQUESTS: Readonly<Record<string, Requests>> = {
   "service/secrets": secrets,
   "service/ports": ports(PORTS, "ingress"),
   "service/host-ports": ports(PORTS, "host"),
+  "service/port-labels": service(() => ({
+    service: {
+      Labels: Object.fromEntries(
+        many(LABELLED_PORTS, (i) => [`skep.publish.${10_000 + i}/tcp`, "127.0.0.1,::1"]),
+      ),
+      EndpointSpec: {
+        Ports: many(LABELLED_PORTS, (i) => ({ TargetPort: 80, PublishedPort: 10_000 + i })),
+      },
+    },
+  })),
   "service/too-many-ports": ports(VALUES / 5, "ingress"),
   "service/chosen-ports": ports(2_700, "ingress", true),
   "service/constraints": service(() => ({

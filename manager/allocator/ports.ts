@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { DYNAMIC_PORT_MAX, DYNAMIC_PORT_MIN } from "../../lib/host-port.ts";
 import { addTo, deleteFrom } from "../../lib/multimap.ts";
 import {
@@ -6,27 +7,25 @@ import {
   type PortProtocol,
   type Service,
 } from "../../proto/generated.ts";
-import { wantedEndpoint } from "../../model/endpoint.ts";
+import { portKey, wantedEndpoint } from "../../model/endpoint.ts";
 import type { Refused } from "./network-addresses.ts";
-
-const key = (protocol: PortProtocol, port: number): string => `${protocol}/${port}`;
 
 /**
  * The published ports of a cluster. An ingress port is taken on every node, so no other service may have it.
  * Several services may share a host port.
  */
 export class PortSpace {
-  readonly #owners = new Map<string, Set<string>>();
-  readonly #held = new Map<string, readonly string[]>();
+  readonly #owners = new Map<number, Set<string>>();
+  readonly #held = new Map<string, readonly number[]>();
   #next = DYNAMIC_PORT_MIN;
 
   /** Records the ports that `service` has or requests (both are leases), replacing its earlier ones. */
   hold(service: Service): void {
-    this.release(service.id);
     const ports = [...(service.spec?.endpoint?.ports ?? []), ...(service.endpoint?.ports ?? [])];
-    const keys = ports
-      .filter(({ publishedPort }) => publishedPort !== 0)
-      .map(({ protocol, publishedPort }) => key(protocol, publishedPort));
+    const published = ports.filter(({ publishedPort }) => publishedPort !== 0);
+    const keys = [...new Set(published.map(portKey))];
+    if (isDeepStrictEqual(keys, this.#held.get(service.id))) return;
+    this.release(service.id);
     if (keys.length === 0) return;
     this.#held.set(service.id, keys);
     for (const port of keys) addTo(this.#owners, port, service.id);
@@ -39,7 +38,7 @@ export class PortSpace {
 
   /** Another service that has the port; undefined if there is none. */
   ownerBeside(serviceId: string, protocol: PortProtocol, port: number): string | undefined {
-    for (const owner of this.#owners.get(key(protocol, port)) ?? [])
+    for (const owner of this.#owners.get(portKey({ protocol, publishedPort: port })) ?? [])
       if (owner !== serviceId) return owner;
     return undefined;
   }
@@ -77,7 +76,8 @@ export function planPorts(
   const taken = new Set(wantedPorts.map((port) => port.publishedPort));
   // The current port numbers for each name, protocol and target port, in reverse order.
   const present = new Map<string, number[]>();
-  for (const old of (service.endpoint?.ports ?? []).toReversed()) {
+  const hasDynamic = taken.has(0);
+  for (const old of hasDynamic ? (service.endpoint?.ports ?? []).toReversed() : []) {
     const numbers = present.get(useOf(old)) ?? [];
     numbers.push(old.publishedPort);
     present.set(useOf(old), numbers);

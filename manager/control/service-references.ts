@@ -1,5 +1,6 @@
 import { depthFirst } from "../../lib/depth-first.ts";
 import { failedPrecondition, invalid, noSuchObject } from "../../lib/errors.ts";
+import { portKey } from "../../model/endpoint.ts";
 import { nameOf } from "../../model/owner.ts";
 import {
   PublishMode,
@@ -63,8 +64,6 @@ function checkNativeNetworks(view: StoreView, { task, endpoint }: ServiceSpec): 
 const publishedPorts = (ports: readonly PortConfig[] | undefined): readonly PortConfig[] =>
   (ports ?? []).filter((port) => port.publishedPort !== 0);
 
-const portKey = (port: PortConfig): string => `${port.protocol}/${port.publishedPort}`;
-
 /** All published ports that `service` requests or was given. */
 function portsOf(service: Service): readonly PortConfig[] {
   return [
@@ -78,7 +77,7 @@ function portsOf(service: Service): readonly PortConfig[] {
  * any other use; host ports conflict only with ingress ports.
  */
 export function checkPorts(view: StoreView, spec: ServiceSpec, selfId: string): void {
-  const wanted = new Map<string, PortConfig>();
+  const wanted = new Map<number, PortConfig>();
   for (const port of publishedPorts(spec.endpoint?.ports)) wanted.set(portKey(port), port);
   if (wanted.size === 0) return;
   for (const service of view.service.all()) {

@@ -1,4 +1,5 @@
 import { blocksAround } from "../../lib/subnet.ts";
+import { portKey } from "../../model/endpoint.ts";
 import { nameOf } from "../../model/owner.ts";
 import { replicaKey, volumeKey } from "../../model/volume-copies.ts";
 import { bindSourcesOf, parentsOf, presentPaths, writtenKeys } from "../../model/bind-sources.ts";
@@ -87,9 +88,12 @@ function portsOf(service: Service, mode: PublishMode): readonly string[] {
   const wanted = service.spec?.endpoint?.ports ?? [];
   const given = service.endpoint?.ports ?? [];
   if (wanted.length + given.length === 0) return NONE;
-  return [...wanted, ...given]
-    .filter((port) => port.publishMode === mode && port.publishedPort !== 0)
-    .map((port) => `port/${port.protocol}/${port.publishedPort}`);
+  // Most ports are in both lists.
+  const leases = new Map<number, string>();
+  for (const port of [...wanted, ...given])
+    if (port.publishMode === mode && port.publishedPort !== 0 && !leases.has(portKey(port)))
+      leases.set(portKey(port), `port/${port.protocol}/${port.publishedPort}`);
+  return [...leases.values()];
 }
 
 /** Host ports, which several services may use, each on its own nodes. */

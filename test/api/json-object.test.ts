@@ -17,6 +17,13 @@ describe("request JSON", () => {
     assert.equal(json.object("None"), undefined);
   });
 
+  it("takes the last spelling of a key that is not null, and no inherited key", () => {
+    const json = of({ User: "first", user: "second", USER: null, Init: true, init: false });
+    assert.equal(json.text("User"), "second");
+    assert.equal(json.flag("Init"), false);
+    assert.equal(json.has("constructor"), false);
+  });
+
   it("treats an empty body, or null, as an empty object", () => {
     for (const text of ["", "  \n", "null", "{}"])
       assert.equal(JsonObject.parse(text).has("a"), false);

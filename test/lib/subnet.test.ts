@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import ipaddr from "ipaddr.js";
-import { addressText, ipv6At, ipv6Number, parseAddress } from "../../lib/subnet.ts";
+import {
+  addressText,
+  blockOf,
+  blocksAround,
+  ipv6At,
+  ipv6Number,
+  parseAddress,
+} from "../../lib/subnet.ts";
 
 describe("an IPv4 address", () => {
   it("is parsed exactly when ipaddr.js accepts it as four decimal parts", () => {
@@ -42,5 +49,17 @@ describe("an address of an IPv6 block", () => {
   it("has no index if it is outside the block", () => {
     for (const address of ["fd00:6::1", "10.0.0.1", "", "fd00:5::1/64"])
       assert.equal(ipv6Number("fd00:5::/64", address), undefined, address);
+  });
+});
+
+describe("a block", () => {
+  it("is written like the smallest of the blocks around it", () => {
+    fc.assert(
+      fc.property(fc.oneof(fc.ipV4(), fc.ipV6()), fc.nat(130), (address, bits) => {
+        fc.pre(!/^::ffff:/i.test(address));
+        const cidr = `${address}/${bits}`;
+        assert.equal(blockOf(cidr), blocksAround(cidr).at(-1));
+      }),
+    );
   });
 });

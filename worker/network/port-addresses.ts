@@ -28,7 +28,19 @@ export function addressFinder(
   read: () => NodeInterfaces,
 ): (port: PortConfig) => readonly string[] | null {
   let interfaces: NodeInterfaces | undefined;
-  return (port) => (isRestricted(port) ? addressesOf(port, (interfaces ??= read())) : null);
+  return oncePerAddresses((port) =>
+    isRestricted(port) ? addressesOf(port, (interfaces ??= read())) : null,
+  );
+}
+
+/** Calls `find` once for ports with the same addresses. A range can have thousands of them, and parsing is slow. */
+export function oncePerAddresses<T>(find: (port: PortConfig) => T): typeof find {
+  const found = new Map<string, T>();
+  return (port) => {
+    const key = port.hostAddresses.join();
+    if (!found.has(key)) found.set(key, find(port));
+    return found.get(key)!;
+  };
 }
 
 /** The single addresses that a port names, normalized, whether the node has them or not. */

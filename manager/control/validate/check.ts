@@ -12,9 +12,9 @@ export function checkEnum(
 /** The first two items with the same key, if any. */
 export function duplicate<T>(
   items: readonly T[],
-  keyOf: (item: T) => string,
+  keyOf: (item: T) => string | number,
 ): readonly [T, T] | undefined {
-  const seen = new Map<string, T>();
+  const seen = new Map<string | number, T>();
   for (const item of items) {
     const key = keyOf(item);
     const other = seen.get(key);

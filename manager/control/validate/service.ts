@@ -2,6 +2,7 @@ import { refusalOfHostAddress } from "../../../lib/host-address.ts";
 import { PORT_MAX } from "../../../lib/host-port.ts";
 import { invalid, SwarmError } from "../../../lib/errors.ts";
 import { INT64_MAX } from "../../../lib/int64.ts";
+import { portKey } from "../../../model/endpoint.ts";
 import {
   type GenericRuntimeSpec,
   type ServiceSpec,
@@ -88,8 +89,6 @@ function checkPort(port: PortConfig): void {
     throw invalid(`EndpointSpec: invalid published port ${port.publishedPort}`);
   if (port.hostAddresses.length > HOST_ADDRESSES_MAX)
     throw invalid(`EndpointSpec: a port has at most ${HOST_ADDRESSES_MAX} addresses: use a subnet`);
-  const refusal = port.hostAddresses.map(refusalOfHostAddress).find((text) => text !== "");
-  if (refusal) throw invalid(`EndpointSpec: ${refusal}`);
 }
 
 /** Checks that ports are in range and unique, and that none is published in ingress mode without a virtual IP. */
@@ -97,12 +96,15 @@ function checkEndpoint(endpoint: EndpointSpec | null): void {
   if (!endpoint) return;
   checkEnum(endpoint.mode, EndpointSpecMode, "endpoint mode");
   for (const port of endpoint.ports) checkPort(port);
+  const addresses = new Set(endpoint.ports.flatMap((port) => port.hostAddresses));
+  const refusal = [...addresses].map(refusalOfHostAddress).find((text) => text !== "");
+  if (refusal) throw invalid(`EndpointSpec: ${refusal}`);
   const ingress = endpoint.ports.some((port) => port.publishMode === PublishMode.INGRESS);
   if (endpoint.mode === EndpointSpecMode.DNSRR && ingress)
     throw invalid("EndpointSpec: port published with ingress mode can't be used with dnsrr mode");
   const clash = duplicate(
     endpoint.ports.filter((port) => port.publishedPort !== 0),
-    (port) => `${port.protocol}/${port.publishedPort}`,
+    portKey,
   );
   if (clash) throw invalid("EndpointSpec: duplicate published ports provided");
 }

@@ -62,7 +62,7 @@ export function newTask(
 ): Task {
   const { spec } = service;
   assert(spec?.task, "a service has a task specification");
-  const isReady = isAllocated(service) && !hasAddresses(spec);
+  const isReady = !hasAddresses(spec) && isAllocated(service);
   return make("Task", {
     spec: spec.task,
     specVersion: service.specVersion,

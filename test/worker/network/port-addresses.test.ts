@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { NetworkInterfaceInfo } from "node:os";
 import { make } from "../../../proto/codec.ts";
-import { addressesOf } from "../../../worker/network/port-addresses.ts";
+import { addressesOf, addressFinder } from "../../../worker/network/port-addresses.ts";
 
 const having = (...addresses: readonly string[]): NetworkInterfaceInfo[] =>
   addresses.map((address) => ({ address }) as NetworkInterfaceInfo);
@@ -32,4 +32,13 @@ describe("the addresses at which a node publishes a port", () => {
     it(`are ${JSON.stringify(expected)} for ${JSON.stringify(hostAddresses)}`, () => {
       assert.deepEqual(addressesOf(make("PortConfig", { hostAddresses }), INTERFACES), expected);
     });
+
+  it("are looked up once for all ports of a range", () => {
+    const find = addressFinder(() => INTERFACES);
+    const at = (publishedPort: number, ...hostAddresses: string[]) =>
+      find(make("PortConfig", { publishedPort, hostAddresses }));
+    assert.equal(at(80, "lo"), at(81, "lo"));
+    assert.deepEqual(at(82, "lo", "eth01"), ["10.1.2.3", "127.0.0.1", "::1"]);
+    assert.equal(at(83), null);
+  });
 });

@@ -5,7 +5,7 @@ import { portName } from "../../../proto/port-name.ts";
 import { assignBuckets } from "../client-buckets.ts";
 import { headerOf, isRelayed, isSticky, leadsToOwnOnly } from "../client-policy.ts";
 import type { NetworkCounts } from "../data-plane.ts";
-import { addressesOf, isClosedToOthers, type NodeInterfaces } from "../port-addresses.ts";
+import { addressFinder, isClosedToOthers, type NodeInterfaces } from "../port-addresses.ts";
 import type { HeldClients } from "../proxy/held-clients.ts";
 import { ownSockets, type PortSockets } from "../proxy/port-sockets.ts";
 import type { PublishedPort, Target } from "../proxy/published-ports.ts";
@@ -114,13 +114,14 @@ function relayedPorts(
 ): readonly PublishedPort[] {
   if (services.length === 0) return [];
   const serving = servingTasks(overlay);
+  const addressesOf = addressFinder(() => interfaces);
   return services.flatMap((service) => {
     const tasks = turnsOf(service, serving.get(service.serviceId) ?? []).filter(
       ({ nodeId }) => !leadsToOwnOnly(service) || nodeId === overlay.nodeId,
     );
     return service.ports.flatMap((port): readonly PublishedPort[] => {
       const isWhole = isAll || isRelayed(service, port);
-      const addresses = addressesOf(port, interfaces);
+      const addresses = addressesOf(port);
       if (!isWhole && (addresses === null || port.protocol === PortProtocol.SCTP)) return [];
       const hosts = addresses?.filter((address) => isWhole || isIPv6(address)) ?? null;
       if (port.publishMode !== PublishMode.INGRESS || port.publishedPort === 0) return [];

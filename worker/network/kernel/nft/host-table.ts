@@ -4,7 +4,7 @@ import { GATEWAY_BRIDGE } from "../../../../model/overlay.ts";
 import { isRestricted } from "../../../../model/restricted-ports.ts";
 import { PortProtocol } from "../../../../proto/generated.ts";
 import { isRelayed } from "../../client-policy.ts";
-import { addressFinder, literalAddresses } from "../../port-addresses.ts";
+import { addressFinder, literalAddresses, oncePerAddresses } from "../../port-addresses.ts";
 import { fromRelay, LOCAL_PORT, toSink } from "../encryption/relay-path.ts";
 import { IPV4, IPV6, type Family } from "../family.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
@@ -123,12 +123,13 @@ function rulesOf(overlay: LocalOverlay, family: Family): Rules {
     return NO_RULES;
   const elements = new Elements();
   const addressesOf = addressFinder(networkInterfaces);
+  const literalsOf = oncePerAddresses(literalAddresses);
   for (const { service, port, protocol, spread } of publishedPorts(overlay, family)) {
     const element = `${protocol.number} . ${port.publishedPort}`;
     const addresses = addressesOf(port);
     if (addresses) {
       // A floating address must be in the set before it arrives: the node's addresses are read only now and then.
-      const expected = new Set([...addresses, ...literalAddresses(port)]);
+      const expected = new Set([...addresses, ...literalsOf(port)]);
       for (const address of spread.backends.length > 0 ? expected : [])
         if (family.of(address, address) !== "")
           elements.put("forwarded-at", `${address} . ${element}`);
