@@ -61,7 +61,7 @@ export function contextOf(
   view: StoreView,
   now: number,
   timeline: Timeline,
-  canPrepareFirst = true,
+  canPrepareFirst: boolean,
 ): ServiceContext {
   // Both contexts count the available slots together.
   const { available, hasUnconfirmed, noteDown } = ruleContextOf(service, view, now);

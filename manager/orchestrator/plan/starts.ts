@@ -27,7 +27,10 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
   }
 }
 
-/** A task that was released to preempt keeps its reason without `held`. So does any task under a manager that cannot store it. */
+/**
+ * A task that was released to preempt keeps its reason, but not `held`. An older manager may be unable to store `held`,
+ * so that the task would be marked over and over. With `canPrepareFirst`, all managers are new enough.
+ */
 function isMarkedHeld(ctx: ServiceContext, { origin }: Task): boolean {
   return origin?.reason.includes(ctx.held) === true && (origin.held || !ctx.canPrepareFirst);
 }
