@@ -10,7 +10,7 @@ export function isInterfaceName(text: string): boolean {
 
 /** Whether an IPv6 address is valid on one link only. A socket cannot be bound to it without naming that link. */
 export function isLinkLocal(address: string): boolean {
-  return isAddressIn(address, ["fe80::/10"]);
+  return /^fe/i.test(address) && isAddressIn(address, ["fe80::/10"]);
 }
 
 /** Whether the text is `0.0.0.0` or `::`. Both stand for all addresses of a node. */

@@ -11,7 +11,7 @@ import { hasNetworks, usesIngress } from "./overlay.ts";
 
 const EMPTY_SPEC: EndpointSpec = { mode: EndpointSpecMode.VIP, ports: [] };
 
-/** Identifies a published port. A service can have thousands, and numbers are much cheaper keys than strings. */
+/** Identifies a published port whose range has been checked. A service can have thousands, and numbers are much cheaper keys than strings. */
 export function portKey(port: Pick<PortConfig, "protocol" | "publishedPort">): number {
   return port.protocol * (PORT_MAX + 1) + port.publishedPort;
 }
