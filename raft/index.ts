@@ -4,6 +4,7 @@
  */
 import type { HistogramCounts } from "../lib/histogram.ts";
 import type { TlsMaterial } from "../proto/node-tls.ts";
+import type { LogPoint } from "./core/types.ts";
 
 /** A voting or learning member of the configuration. */
 export interface RaftMember {
@@ -99,10 +100,7 @@ export interface RaftLatencies {
 }
 
 /** The position of a proposal in the log. */
-export interface Proposed {
-  readonly index: number;
-  readonly term: number;
-}
+export type Proposed = LogPoint;
 
 export interface RaftNode {
   readonly id: number;

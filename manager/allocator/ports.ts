@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { groupBy } from "../../lib/group-by.ts";
 import { DYNAMIC_PORT_MAX, DYNAMIC_PORT_MIN } from "../../lib/host-port.ts";
 import { addTo, deleteFrom } from "../../lib/multimap.ts";
 import {
@@ -74,19 +75,14 @@ export function planPorts(
   const wantedPorts = wantedEndpoint(service.spec).ports;
   const ports: PortConfig[] = [];
   const taken = new Set(wantedPorts.map((port) => port.publishedPort));
-  // The current port numbers for each name, protocol and target port, in reverse order.
-  const present = new Map<string, number[]>();
-  const hasDynamic = taken.has(0);
-  for (const old of hasDynamic ? (service.endpoint?.ports ?? []).toReversed() : []) {
-    const numbers = present.get(useOf(old)) ?? [];
-    numbers.push(old.publishedPort);
-    present.set(useOf(old), numbers);
-  }
+  // The current ports for each name, protocol and target port, in reverse order. Only dynamic ports need them.
+  let present: Map<string, PortConfig[]> | undefined;
   const keptPort = (wanted: PortConfig): number | undefined => {
-    const numbers = present.get(useOf(wanted)) ?? [];
-    let number = numbers.pop();
-    while (number !== undefined && taken.has(number)) number = numbers.pop();
-    return number;
+    present ??= groupBy(service.endpoint?.ports.toReversed() ?? [], useOf);
+    const candidates = present.get(useOf(wanted)) ?? [];
+    let old = candidates.pop();
+    while (old && taken.has(old.publishedPort)) old = candidates.pop();
+    return old?.publishedPort;
   };
   let avoided: Set<number> | undefined;
   const pick = (protocol: PortProtocol): number => {

@@ -1,4 +1,5 @@
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
+import { addTo, deleteFrom } from "../../lib/multimap.ts";
 
 /**
  * Maximum number of names collected between two calls of {@link GroupWakeup.take}. Beyond that, the wakeup rings for
@@ -49,13 +50,8 @@ export class Signals {
   readonly #wakeups = new Map<string, Set<GroupWakeup>>();
 
   subscribe(key: string): GroupWakeup {
-    const set = this.#wakeups.get(key) ?? new Set();
-    this.#wakeups.set(key, set);
-    const wakeup = new GroupWakeup((left) => {
-      set.delete(left);
-      if (set.size === 0 && this.#wakeups.get(key) === set) this.#wakeups.delete(key);
-    });
-    set.add(wakeup);
+    const wakeup = new GroupWakeup((left) => deleteFrom(this.#wakeups, key, left));
+    addTo(this.#wakeups, key, wakeup);
     return wakeup;
   }
 

@@ -1,17 +1,10 @@
 import { assert } from "../../lib/assert.ts";
 import { fittingCount } from "./entry-size.ts";
 import { UnstableTail } from "./unstable.ts";
-import type { Entry, LogView, SnapshotMeta } from "./types.ts";
+import type { Entry, LogView, SnapshotMeta, LogPoint } from "./types.ts";
 
 /** Returned by {@link RaftLog.term} for an index outside the log. No entry has this term. */
 export const UNKNOWN_TERM = -1;
-
-/** An index together with the term of a nearby entry; see {@link RaftLog.lastAtOrBelowTerm}. */
-export interface LogPosition {
-  readonly index: number;
-  /** 0 when unknown. */
-  readonly term: number;
-}
 
 /**
  * The whole log as Raft sees it: an unstable tail after the stable part, and the indexes up to which it is
@@ -123,9 +116,9 @@ export class RaftLog {
 
   /**
    * The largest position at or below `index` whose term is at most `term`: where two logs may
-   * still agree. Both sides use it to skip whole terms (Raft §5.3, fast back-off).
+   * still agree. Both sides use it to skip whole terms (Raft §5.3, fast back-off). Its term is 0 when unknown.
    */
-  lastAtOrBelowTerm(index: number, term: number): LogPosition {
+  lastAtOrBelowTerm(index: number, term: number): LogPoint {
     for (let at = index; at > 0; at--) {
       const own = this.term(at);
       if (own === UNKNOWN_TERM) return { index: at, term: 0 };

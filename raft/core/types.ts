@@ -8,6 +8,11 @@
 /** A member's id: random, above 0, never reused. 0 = none. */
 export type Id = number;
 
+export interface LogPoint {
+  readonly index: number;
+  readonly term: number;
+}
+
 /**
  * The meaning of an entry's data: bytes for the state machine, or an encoded {@link ConfChange}. An empty "normal"
  * entry marks the start of a leadership; state machines skip it.

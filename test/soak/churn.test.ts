@@ -16,12 +16,12 @@ describe(`a leader that creates and removes services for ${MINUTES} minutes`, fu
     run.child.stderr!.pipe(process.stderr);
     const { stdout } = await run;
     const { results } = JSON.parse(stdout) as Report;
-    const after = (quarter: number, what: string): number =>
+    const ofQuarter = (quarter: number, what: string): number =>
       results.find((result) => result.case === `churn/${quarter}/${what}`)!.ours!;
-    const services = after(4, "services") - after(2, "services");
+    const services = ofQuarter(4, "services") - ofQuarter(2, "services");
     assert.ok(services > 1_000, `only ${services} services in the second half`);
     // The bounded caches and histories are full after the first half.
-    assert.ok(after(4, "heap") < after(2, "heap") + 3, stdout);
-    assert.ok(after(4, "memory") < after(2, "memory") * 1.2, stdout);
+    assert.ok(ofQuarter(4, "heap") < ofQuarter(2, "heap") + 3, stdout);
+    assert.ok(ofQuarter(4, "memory") < ofQuarter(2, "memory") * 1.2, stdout);
   });
 });

@@ -29,10 +29,7 @@ export interface SwapModules {
   readonly disk?: Pick<typeof fs, "mkdirSync" | "renameSync" | "rmdirSync">;
 }
 
-interface Directory {
-  readonly name: string;
-  readonly path: string;
-}
+type Directory = Pick<StoredVolume, "name" | "path">;
 
 /** A swap in progress must not be mistaken for an interrupted one. */
 const swaps = new Limit(1);

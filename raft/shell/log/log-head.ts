@@ -1,9 +1,8 @@
 import { FIRST_FORMAT } from "../../../lib/file-format.ts";
-import type { HardState } from "../../core/types.ts";
+import type { HardState, LogPoint } from "../../core/types.ts";
 import { plainBytes, readUint53, sameBytes, UINT53_BYTES, viewOf, writeUint53 } from "./binary.ts";
 import { CHAIN_BYTES, CHAIN_START, checksum, VERSION } from "./log-record.ts";
 import { EMPTY_HARD_STATE } from "./log-store.ts";
-import type { LogPoint } from "./log-window.ts";
 
 /** A position in the hash chain: the last entry of a record and the record's chain value. */
 export interface ChainPoint extends LogPoint {

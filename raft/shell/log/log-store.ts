@@ -1,5 +1,4 @@
-import type { Entry, HardState } from "../../core/types.ts";
-import type { LogPoint } from "./log-window.ts";
+import type { Entry, HardState, LogPoint } from "../../core/types.ts";
 
 /** Size of the entries kept in memory, so that the core can read them synchronously. */
 export const LOG_CACHE_BYTES = 64 * 1024 * 1024;

@@ -1,10 +1,5 @@
 import { assert } from "../../../lib/assert.ts";
-import type { Entry } from "../../core/types.ts";
-
-export interface LogPoint {
-  readonly index: number;
-  readonly term: number;
-}
+import type { Entry, LogPoint } from "../../core/types.ts";
 
 /** Fixed cost of an entry besides its data, so that empty entries are limited too. */
 const ENTRY_OVERHEAD_BYTES = 64;

@@ -1,7 +1,6 @@
-import type { LogPoint } from "../log/log-window.ts";
 import { codec, make } from "../../../proto/codec.ts";
 import type { RaftSnapshotDescription } from "../../../proto/generated.ts";
-import type { SnapshotMeta } from "../../core/types.ts";
+import type { SnapshotMeta, LogPoint } from "../../core/types.ts";
 import { membershipFields, membershipFrom, type Membership } from "../membership.ts";
 import { metaFromWire, metaToWire } from "../wire.ts";
 

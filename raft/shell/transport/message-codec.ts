@@ -2,7 +2,7 @@ import { codec } from "../../../proto/codec.ts";
 import type { Message, PeerMessageType } from "../../core/message.ts";
 import type { Entry, SnapshotMeta } from "../../core/types.ts";
 import { metaFromWire, metaToWire, typeOf, typeOnWire } from "../wire.ts";
-import { readEnd, readVarint, varintBytes, writeVarint, type Sink, type Source } from "./varint.ts";
+import { readEnd, readVarint, varintBytes, writeVarint, type Cursor } from "./varint.ts";
 
 /*
  * Encodes and decodes frames in the format of proto/raft.proto, written by hand: most messages between peers
@@ -32,18 +32,18 @@ const numberBytes = (value: number): number => (value === 0 ? 0 : 1 + varintByte
 
 const blockBytes = (length: number): number => 1 + varintBytes(length) + length;
 
-function writeNumber(sink: Sink, field: number, value: number): void {
+function writeNumber(sink: Cursor, field: number, value: number): void {
   if (value === 0) return;
   sink.bytes[sink.at++] = tagOf(field, VARINT);
   writeVarint(sink, value);
 }
 
-function writeHead(sink: Sink, field: number, length: number): void {
+function writeHead(sink: Cursor, field: number, length: number): void {
   sink.bytes[sink.at++] = tagOf(field, LENGTH);
   writeVarint(sink, length);
 }
 
-function writeBytes(sink: Sink, field: number, bytes: Uint8Array): void {
+function writeBytes(sink: Cursor, field: number, bytes: Uint8Array): void {
   writeHead(sink, field, bytes.length);
   sink.bytes.set(bytes, sink.at);
   sink.at += bytes.length;
@@ -57,7 +57,7 @@ function entryBytes(entry: Entry): number {
   return numbers + (data.length === 0 ? 0 : blockBytes(data.length));
 }
 
-function writeEntry(sink: Sink, entry: Entry): void {
+function writeEntry(sink: Cursor, entry: Entry): void {
   writeHead(sink, ENTRIES_FIELD, entryBytes(entry));
   writeNumber(sink, 1, entry.term);
   writeNumber(sink, 2, entry.index);
@@ -87,7 +87,7 @@ function messageBytes(message: PeerMessage, snapshot: Uint8Array | null): number
   return size + (snapshot ? blockBytes(snapshot.length) : 0);
 }
 
-function writeMessage(sink: Sink, message: PeerMessage, snapshot: Uint8Array | null): void {
+function writeMessage(sink: Cursor, message: PeerMessage, snapshot: Uint8Array | null): void {
   writeNumber(sink, 1, typeOnWire(message.type));
   writeNumber(sink, 2, message.from);
   writeNumber(sink, 3, message.to);
@@ -121,7 +121,7 @@ export function encodeMessages(messages: readonly PeerMessage[]): Buffer {
   return bytes;
 }
 
-function skip(source: Source, wireType: number, end: number): void {
+function skip(source: Cursor, wireType: number, end: number): void {
   if (wireType === VARINT) readVarint(source);
   else if (wireType === LENGTH) source.at = readEnd(source, end);
   else {
@@ -131,7 +131,7 @@ function skip(source: Source, wireType: number, end: number): void {
   }
 }
 
-function readEntry(source: Source, end: number): Entry {
+function readEntry(source: Cursor, end: number): Entry {
   let term = 0;
   let index = 0;
   let type = 0;
@@ -158,7 +158,7 @@ interface Parts {
   snapshot: SnapshotMeta | null;
 }
 
-function readField(source: Source, parts: Parts, end: number): void {
+function readField(source: Cursor, parts: Parts, end: number): void {
   const tag = readVarint(source);
   const field = Math.floor(tag / 8);
   if (tag % 8 === VARINT && field < parts.numbers.length) {
@@ -180,7 +180,7 @@ function readField(source: Source, parts: Parts, end: number): void {
 }
 
 /** Undefined when the type is unknown. The core validates the numbers. */
-function readMessage(source: Source, end: number): Message | undefined {
+function readMessage(source: Cursor, end: number): Message | undefined {
   const numbers = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
   const parts: Parts = { numbers, entries: [], snapshot: null };
   while (source.at < end) readField(source, parts, end);

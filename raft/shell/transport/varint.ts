@@ -1,11 +1,5 @@
-/** Bytes being written, and the current position. */
-export interface Sink {
-  readonly bytes: Uint8Array;
-  at: number;
-}
-
-/** Bytes being read, and the current position. */
-export interface Source {
+/** Bytes being read or written, and the current position. */
+export interface Cursor {
   readonly bytes: Uint8Array;
   at: number;
 }
@@ -23,7 +17,7 @@ export function varintBytes(value: number): number {
 }
 
 /** Appends a non-negative safe integer in the base-128 form of Protocol Buffers. */
-export function writeVarint(sink: Sink, value: number): void {
+export function writeVarint(sink: Cursor, value: number): void {
   let rest = value;
   while (rest >= MORE) {
     sink.bytes[sink.at++] = (rest % MORE) + MORE;
@@ -33,7 +27,7 @@ export function writeVarint(sink: Sink, value: number): void {
 }
 
 /** Reads a varint; values beyond 2^53 are rounded. Throws when the bytes end early or the varint has no end. */
-export function readVarint(source: Source): number {
+export function readVarint(source: Cursor): number {
   const { bytes } = source;
   let value = 0;
   let weight = 1;
@@ -48,7 +42,7 @@ export function readVarint(source: Source): number {
 }
 
 /** Reads a length and returns the end of the data that it covers. Throws when that is beyond `end`. */
-export function readEnd(source: Source, end: number): number {
+export function readEnd(source: Cursor, end: number): number {
   const length = readVarint(source);
   const stop = source.at + length;
   if (stop > end) throw new Error("a message from a peer is cut off");

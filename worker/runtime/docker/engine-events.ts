@@ -5,6 +5,7 @@ import type { BaseModules } from "../../../lib/base-modules.ts";
 import { every, sleep } from "../../../lib/clock.ts";
 import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../contract/api/labels.ts";
 import { messageOf } from "../../../lib/errors.ts";
+import { addTo, deleteFrom } from "../../../lib/multimap.ts";
 import { engineCall } from "./engine-client.ts";
 
 const RECONNECT_MS = 500;
@@ -101,13 +102,8 @@ export class EngineEvents {
 
   /** Calls `listener` for every event of the subject; returns the unsubscriber. */
   subscribe(subject: string, listener: EventListener): () => void {
-    const listeners = this.#listeners.get(subject) ?? new Set();
-    this.#listeners.set(subject, listeners.add(listener));
-    return () => {
-      listeners.delete(listener);
-      if (listeners.size === 0 && this.#listeners.get(subject) === listeners)
-        this.#listeners.delete(subject);
-    };
+    addTo(this.#listeners, subject, listener);
+    return () => deleteFrom(this.#listeners, subject, listener);
   }
 
   /** Calls `listener` whenever a stream has started, also after an interruption; returns the unsubscriber. */

@@ -161,10 +161,11 @@ export class Conntrack implements Reconciler {
         if (isIPv6(network)) ranges.addSubnet(network, Number(prefix), "ipv6");
       }
     }
-    const answering = await this.#answeringAddresses();
-    return [...answering].filter(
-      (address) => !held.has(address) && ranges.check(address, familyOf(address).tracked),
-    );
+    const stray: string[] = [];
+    for (const family of this.#families)
+      for (const { address } of await tallyEntries(this.#tools, family))
+        if (!held.has(address) && ranges.check(address, family.tracked)) stray.push(address);
+    return stray;
   }
 
   async #deleteEnds(ends: readonly string[]): Promise<void> {
@@ -209,14 +210,6 @@ export class Conntrack implements Reconciler {
     const fabric = FABRIC_END[family.name];
     await deleteExcept(this.#tools, family, [...toPort, "--orig-dst", fabric], tasks);
     await deleteExcept(this.#host, family, toPort, new Set([fabric]));
-  }
-
-  /** Every address that answers a connection in the fabric. */
-  async #answeringAddresses(): Promise<ReadonlySet<string>> {
-    const found = new Set<string>();
-    for (const family of this.#families)
-      for (const { address } of await tallyEntries(this.#tools, family)) found.add(address);
-    return found;
   }
 }
 
