@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
+import { promisify } from "node:util";
 import { eventually } from "../fakes/eventually.ts";
 import type { Machine } from "./machine.ts";
 
@@ -11,33 +12,30 @@ const ROOT = path.join(import.meta.dirname, "..", "..");
 /** The socket on which swarmd listens after `swarm install`. */
 export const SWARM_SOCKET = "/run/swarm/swarm.sock";
 
-/** By checkout. */
-const prefixes = new Map<string, string>();
+/** By checkout. Each is made once in a process. */
+const prefixes = new Map<string, Promise<string>>();
 
 /**
- * A prefix with the npm package of a built checkout, made once for each process. Machines reach no npm registry, so
- * the package is installed here and copied to them.
+ * A prefix with the npm package of a built checkout. Machines reach no npm registry, so the package is installed here and
+ * copied to them. That can take half a minute, while requests to other machines are open, so it does not block.
  */
-function installedPrefix(checkout: string): string {
-  const known = prefixes.get(checkout);
-  if (known) return known;
+async function installPrefix(checkout: string): Promise<string> {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), "skep-prefix-"));
   process.once("exit", () => fs.rmSync(dir, { recursive: true }));
-  const npm = (...args: readonly string[]): string =>
-    execFileSync("npm", args, { cwd: dir, encoding: "utf8", stdio: "pipe" });
-  const tarball = npm("pack", checkout, "--ignore-scripts", "--silent").trim();
+  const npm = (...args: readonly string[]) => promisify(execFile)("npm", args, { cwd: dir });
+  const tarball = (await npm("pack", checkout, "--ignore-scripts", "--silent")).stdout.trim();
   const options = ["--global", "--prefix", "usr", "--prefer-offline", "--no-audit"];
   // The scripts would compile two optional add-ons of an SSH client that Skep does not use. test/package runs them.
-  npm("install", "--ignore-scripts", ...options, `./${tarball}`);
-  const prefix = path.join(dir, "usr");
-  prefixes.set(checkout, prefix);
-  return prefix;
+  await npm("install", "--ignore-scripts", ...options, `./${tarball}`);
+  return path.join(dir, "usr");
 }
 
 /** Puts the npm package below /usr/local, as `npm install --global` does. */
 export async function copyPackage(machine: Machine, checkout = ROOT): Promise<void> {
+  if (!prefixes.has(checkout)) prefixes.set(checkout, installPrefix(checkout));
+  const prefix = await prefixes.get(checkout)!;
   await machine.run("rm -rf /usr/local/lib/node_modules/skep");
-  const parts = ["bin", "lib"].map((part) => path.join(installedPrefix(checkout), part));
+  const parts = ["bin", "lib"].map((part) => path.join(prefix, part));
   await machine.copy(parts, "/usr/local");
 }
 
