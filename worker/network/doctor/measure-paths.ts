@@ -30,24 +30,35 @@ export async function measurePaths(
   send: SendProbes,
   signal: AbortSignal,
 ): Promise<readonly MeasuredPath[]> {
-  const all = paths.map((path) => ({ path, sent: 0, times: [] as number[] }));
-  for (let turn = 0; turn < TIMES; turn++) {
-    const open = all.filter(({ times }) => turn < SILENT_TIMES || times.length > 0);
-    const probes = open.map(({ path }) => ({ address: path.address, bytes: PROBE_BYTES_MIN }));
-    const answers = await send(probes, WAIT_MS, signal);
-    for (const [at, one] of open.entries()) {
-      const ms = answers[at];
-      one.sent++;
-      if (ms !== undefined) one.times.push(ms);
-    }
-  }
-  const answering = all.filter(({ times }) => times.length > 0).map(({ path }) => path);
-  const widths = await widthsOf(answering, send, signal);
-  return all.map(({ path, sent, times }) => {
-    const sorted = times.toSorted((a, b) => a - b);
-    const latencyMs = sorted[Math.floor(sorted.length / 2)] ?? 0;
-    return { path, sent, lost: sent - times.length, latencyMs, mtu: widths.get(path) ?? 0 };
+  // Loss counts from a path's first answer: until then, a relay may still be starting or connecting.
+  const alive = await answering(paths, () => PROBE_BYTES_MIN, send, signal);
+  const probes = alive.map(({ address }) => ({ address, bytes: PROBE_BYTES_MIN }));
+  const rounds: (readonly (number | undefined)[])[] = [];
+  for (let turn = 0; turn < TIMES; turn++) rounds.push(await send(probes, WAIT_MS, signal));
+  const widths = await widthsOf(alive, send, signal);
+  return paths.map((path) => {
+    const at = alive.indexOf(path);
+    if (at < 0) return { path, sent: SILENT_TIMES, lost: SILENT_TIMES, latencyMs: 0, mtu: 0 };
+    const times = rounds.flatMap((answers) => answers[at] ?? []).toSorted((a, b) => a - b);
+    const latencyMs = times[Math.floor(times.length / 2)] ?? 0;
+    return { path, sent: TIMES, lost: TIMES - times.length, latencyMs, mtu: widths.get(path) ?? 0 };
   });
+}
+
+/** The paths that answer a probe within {@link SILENT_TIMES} attempts. */
+export async function answering<T extends Pick<Path, "address">>(
+  paths: readonly T[],
+  bytesOf: (path: T) => number,
+  send: SendProbes,
+  signal: AbortSignal,
+): Promise<readonly T[]> {
+  let silent = paths;
+  for (let turn = 0; turn < SILENT_TIMES; turn++) {
+    const probes = silent.map((path) => ({ address: path.address, bytes: bytesOf(path) }));
+    const answers = await send(probes, WAIT_MS, signal);
+    silent = silent.filter((_, at) => answers[at] === undefined);
+  }
+  return paths.filter((path) => !silent.includes(path));
 }
 
 /** The path MTU of each path. */
@@ -56,14 +67,8 @@ async function widthsOf(
   send: SendProbes,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<Path, number>> {
-  const widths = new Map<Path, number>();
-  for (let turn = 0; turn < COPIES; turn++) {
-    const open = paths.filter((path) => !widths.has(path));
-    const probes = open.map(({ address, mtu }) => ({ address, bytes: mtu }));
-    const answers = await send(probes, WAIT_MS, signal);
-    for (const [at, path] of open.entries())
-      if (answers[at] !== undefined) widths.set(path, path.mtu);
-  }
+  const wide = await answering(paths, ({ mtu }) => mtu, send, signal);
+  const widths = new Map(wide.map((path) => [path, path.mtu]));
   for (;;) {
     const narrow = paths.filter((path) => !widths.has(path));
     if (narrow.length === 0) return widths;
@@ -94,36 +99,37 @@ async function ofWidth(
   );
 }
 
-/** Searches for the path MTU between a size that passes and one that does not. */
+/**
+ * Searches for the path MTU between a size that passes and one that does not. Each round tries both bounds again, so
+ * that an outage is not mistaken for a limit: a path that has fallen silent gets 0, and one that is back its full size.
+ */
 async function searchWidths(
   paths: readonly Path[],
   send: SendProbes,
   signal: AbortSignal,
 ): Promise<readonly number[]> {
-  const ranges = paths.map(({ mtu }) => ({ passes: PROBE_BYTES_MIN, fails: mtu }));
-  while (ranges.some(({ passes, fails }) => fails - passes > 1)) {
-    const probes = ranges.flatMap(({ passes, fails }, at) => {
-      const { address = "" } = paths[at] ?? {};
-      return sizesBetween(passes, fails).map((bytes) => ({ at, address, bytes }));
-    });
+  const ranges = paths.map(({ address, mtu }) => ({ address, low: PROBE_BYTES_MIN, high: mtu }));
+  for (let open = ranges; open.length > 0; open = open.filter(({ low, high }) => high - low > 1)) {
+    const probes = open.flatMap((range) =>
+      sizesFrom(range.low, range.high).map((bytes) => ({ range, address: range.address, bytes })),
+    );
     const copies = Array.from({ length: COPIES }, () => probes).flat();
     const answers = await send(copies, WAIT_MS, signal);
-    for (const [number, { at, bytes }] of copies.entries()) {
-      const range = ranges[at];
-      if (range && answers[number] !== undefined) range.passes = Math.max(range.passes, bytes);
-    }
-    for (const { at, bytes } of probes) {
-      const range = ranges[at];
-      if (range && bytes > range.passes) range.fails = Math.min(range.fails, bytes);
+    for (const range of open) {
+      const passed = copies.filter((one, at) => one.range === range && answers[at] !== undefined);
+      const largest = Math.max(0, ...passed.map(({ bytes }) => bytes));
+      const next = sizesFrom(range.low, range.high).find((bytes) => bytes > largest);
+      range.low = largest;
+      range.high = largest === 0 ? 0 : (next ?? largest);
     }
   }
-  return ranges.map(({ passes }) => passes);
+  return ranges.map(({ low }) => low);
 }
 
-/** At most {@link SIZES} sizes, evenly spaced between two bounds. */
-function sizesBetween(passes: number, fails: number): readonly number[] {
-  const step = Math.max(1, Math.ceil((fails - passes) / (SIZES + 1)));
+/** At most {@link SIZES} evenly spaced sizes, including both bounds. */
+function sizesFrom(low: number, high: number): readonly number[] {
+  const step = Math.ceil((high - low) / (SIZES - 1));
   const sizes: number[] = [];
-  for (let size = passes + step; size < fails; size += step) sizes.push(size);
-  return sizes;
+  for (let size = low; size < high; size += step) sizes.push(size);
+  return [...sizes, high];
 }

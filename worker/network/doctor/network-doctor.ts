@@ -13,8 +13,8 @@ import type { Observation } from "../../conditions/damper.ts";
 import type { DataPlane, InspectionKind, OverlayPaths } from "../data-plane.ts";
 import { diagnoseNetworks } from "./diagnose.ts";
 import { LastingFaults } from "./lasting-faults.ts";
-import { measurePaths, WAIT_MS } from "./measure-paths.ts";
-import { keyOf, pathTo, PathWatch, type Path } from "./path-watch.ts";
+import { answering, measurePaths, WAIT_MS } from "./measure-paths.ts";
+import { isCurrent, keyOf, pathTo, PathWatch, type Path } from "./path-watch.ts";
 import { PROBE_BYTES_MIN, type SendProbes } from "./probe.ts";
 
 const ROUND_MS = 10_000;
@@ -146,16 +146,17 @@ export class NetworkDoctor {
     const { plane, clock } = this.#modules;
     const inspection = await plane.inspect(kind);
     signal.throwIfAborted();
+    const mute = await this.#muteAddresses(plane.paths(), signal);
+    const measured = await measurePaths(this.#selection(plane.paths()), this.#send, signal);
+    // Probing takes seconds. Silence is no fault if either node has left the overlay meanwhile.
     const overlays = plane.paths();
-    const mute = await this.#muteAddresses(overlays, signal);
-    const measured = await measurePaths(this.#selection(overlays), this.#send, signal);
     const report = diagnoseNetworks({
       nowMs: clock.monotonic(),
       node: this.#options.nodeId,
       overlays,
       inspection,
       mute,
-      measured,
+      measured: measured.filter(({ path }) => isCurrent(path, overlays)),
       isHeard: (address) => this.#isHeard(address),
       portTroubles: plane.portTroubles.list(),
       hasPrivateEngine: await plane.hasPrivateEngine?.(),
@@ -170,10 +171,9 @@ export class NetworkDoctor {
     overlays: readonly OverlayPaths[],
     signal: AbortSignal,
   ): Promise<ReadonlySet<string>> {
-    const own = overlays.slice(0, MEASURED_MAX).map(({ address }) => address);
-    const probes = own.map((address) => ({ address, bytes: PROBE_BYTES_MIN }));
-    const answers = await this.#send(probes, WAIT_MS, signal);
-    return new Set(own.filter((_, at) => answers[at] === undefined));
+    const own = overlays.slice(0, MEASURED_MAX);
+    const well = await answering(own, () => PROBE_BYTES_MIN, this.#send, signal);
+    return new Set(own.filter((one) => !well.includes(one)).map(({ address }) => address));
   }
 
   /** The paths to measure: suspect ones first, then others at random. */
@@ -183,9 +183,7 @@ export class NetworkDoctor {
       [...overlay.peers.keys()].flatMap((nodeId) => pathTo(nodeId, overlay) ?? []),
     );
     if (all.length <= MEASURED_MAX) return all;
-    const doubted = new Set(
-      [...this.#watch.in("silent"), ...this.#watch.in("narrow")].map((path) => keyOf(path)),
-    );
+    const doubted = new Set([...this.#watch.in("silent"), ...this.#watch.in("narrow")].map(keyOf));
     const chosen = all.filter((path) => doubted.has(keyOf(path))).slice(0, MEASURED_MAX);
     const others = all.filter((path) => !doubted.has(keyOf(path)));
     while (chosen.length < MEASURED_MAX && others.length > 0)

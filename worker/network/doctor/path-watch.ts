@@ -59,7 +59,9 @@ export class PathWatch {
    * hears the other.
    */
   choose(overlays: readonly OverlayPaths[], round: number): readonly Path[] {
-    this.#forget(overlays);
+    // Nodes that have left an overlay, or that the managers consider down, are not faults.
+    for (const [key, { path }] of this.#doubts)
+      if (!isCurrent(path, overlays)) this.#doubts.delete(key);
     const chosen = new Map<string, Path>();
     for (const { path } of [...this.#doubts.values()].slice(0, DOUBTED_PER_ROUND))
       chosen.set(keyOf(path), path);
@@ -108,15 +110,6 @@ export class PathWatch {
       .slice(0, TOLD_MAX);
   }
 
-  /** Nodes that have left an overlay, or that the managers consider down, are not faults. */
-  #forget(overlays: readonly OverlayPaths[]): void {
-    const byId = new Map(overlays.map((overlay) => [overlay.networkId, overlay]));
-    for (const [key, { path }] of this.#doubts) {
-      const now = byId.get(path.networkId)?.peers.get(path.nodeId);
-      if (now?.address !== path.address || now.underlay !== path.underlay) this.#doubts.delete(key);
-    }
-  }
-
   /** The nodes at certain distances on the ring of all nodes. The distances grow from round to round. */
   #neighbours(overlays: readonly OverlayPaths[], round: number): readonly string[] {
     const ids = new Set(overlays.flatMap(({ peers }) => [...peers.keys()]));
@@ -138,4 +131,10 @@ export function pathTo(nodeId: string, overlay: OverlayPaths | undefined): Path 
   if (!overlay || !peer) return undefined;
   const { peers: _, ...shared } = overlay;
   return { ...shared, nodeId, ...peer };
+}
+
+/** Whether both nodes are still on the path's overlay, and the other one has the same addresses. */
+export function isCurrent(path: Path, overlays: readonly OverlayPaths[]): boolean {
+  const now = overlays.find((one) => one.networkId === path.networkId)?.peers.get(path.nodeId);
+  return now?.address === path.address && now.underlay === path.underlay;
 }
