@@ -21,10 +21,13 @@ const OVERLAY = {
 };
 const SILENT = "node n1 does not answer over network red";
 
-/** A round is one batch of probes to other nodes; the first is 1. */
+/**
+ * A round is one batch of probes to other nodes. On a narrow path, round 1 gets the first answer, 2 to 6 measure loss,
+ * 7 to 9 try the full size, and the search follows.
+ */
 interface Network {
-  /** The largest packet that passes. */
-  readonly widthIn?: (round: number) => number;
+  /** The largest packet that passes, for the probe at this place in the batch. */
+  readonly widthIn?: (round: number, at: number) => number;
   readonly overlaysIn?: (round: number) => readonly (typeof OVERLAY)[];
   readonly ignoredQueries?: number;
 }
@@ -44,7 +47,9 @@ async function examine(network: Network) {
       if (probes[0]?.address === OVERLAY.address)
         return Promise.resolve([++queries > ignoredQueries ? 1 : undefined]);
       if (probes.length > 0) round++;
-      return Promise.resolve(probes.map(({ bytes }) => (bytes <= widthIn(round) ? 1 : undefined)));
+      return Promise.resolve(
+        probes.map(({ bytes }, at) => (bytes <= widthIn(round, at) ? 1 : undefined)),
+      );
     },
   } as unknown as DataPlane;
   const modules = { plane, clock: new SimClock(), random: new SeededRandom("d"), log: silentLog };
@@ -73,8 +78,26 @@ describe("the network doctor, while it probes", () => {
         }
   });
 
+  it("finds no wrong MTU if an outage begins within a round", async () => {
+    for (let cut = 10; cut <= 12; cut++)
+      for (let sent = 0; sent < 32; sent++) {
+        const widthIn = (round: number, at: number) => (round === cut && at >= sent ? 0 : 1_350);
+        const mtu = (await examine({ widthIn })).peers[0]?.mtu;
+        assert.ok(mtu === 0 || mtu === 1_350, `round ${cut}, probe ${sent}: ${mtu}`);
+      }
+  });
+
+  it("searches above a size that was only lost", async () => {
+    const { causes } = await examine({ widthIn: (round) => (round <= 10 ? 300 : MTU) });
+    assert.deepEqual(causes, []);
+  });
+
   it("reports a node that falls silent", async () => {
-    const { causes } = await examine({ widthIn: (round) => (round < 4 ? MTU : 0) });
+    const { causes, peers } = await examine({ widthIn: (round) => (round < 7 ? MTU : 0) });
+    assert.deepEqual(
+      peers.map(({ sent, lost }) => lost / sent),
+      [1],
+    );
     assert.deepEqual(causes, [SILENT]);
   });
 

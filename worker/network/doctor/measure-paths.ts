@@ -3,12 +3,14 @@ import { PROBE_BYTES_MIN, PROBES_MAX, type SendProbes } from "./probe.ts";
 
 /** Number of small probes per path, used to measure latency and loss. */
 const TIMES = 5;
-/** Number of probes after which a path without any reply is skipped. */
+/** Number of attempts after which a probe counts as unanswered. */
 const SILENT_TIMES = 3;
 /** Time after which a probe counts as lost, milliseconds. */
 export const WAIT_MS = 500;
 /** Number of sizes tried at once to find the path MTU. */
 const SIZES = 16;
+/** Maximum rounds of that search. Without loss it takes three or four. */
+const ROUNDS_MAX = 10;
 /** Probes per size, so that a lost packet is not mistaken for the limit. */
 const COPIES = 2;
 /** Maximum paths searched concurrently. */
@@ -20,7 +22,7 @@ export interface MeasuredPath {
   readonly lost: number;
   /** Median, milliseconds; 0 without an answer. */
   readonly latencyMs: number;
-  /** The largest IP packet that passes, at most what tasks send; 0 without an answer. */
+  /** The largest IP packet that passes, at most what tasks send; 0 if the path is or falls silent. */
   readonly mtu: number;
 }
 
@@ -37,11 +39,12 @@ export async function measurePaths(
   for (let turn = 0; turn < TIMES; turn++) rounds.push(await send(probes, WAIT_MS, signal));
   const widths = await widthsOf(alive, send, signal);
   return paths.map((path) => {
+    const mtu = widths.get(path) ?? 0;
+    if (mtu === 0) return { path, sent: SILENT_TIMES, lost: SILENT_TIMES, latencyMs: 0, mtu };
     const at = alive.indexOf(path);
-    if (at < 0) return { path, sent: SILENT_TIMES, lost: SILENT_TIMES, latencyMs: 0, mtu: 0 };
     const times = rounds.flatMap((answers) => answers[at] ?? []).toSorted((a, b) => a - b);
     const latencyMs = times[Math.floor(times.length / 2)] ?? 0;
-    return { path, sent: TIMES, lost: TIMES - times.length, latencyMs, mtu: widths.get(path) ?? 0 };
+    return { path, sent: TIMES, lost: TIMES - times.length, latencyMs, mtu };
   });
 }
 
@@ -53,7 +56,7 @@ export async function answering<T extends Pick<Path, "address">>(
   signal: AbortSignal,
 ): Promise<readonly T[]> {
   let silent = paths;
-  for (let turn = 0; turn < SILENT_TIMES; turn++) {
+  for (let turn = 0; turn < SILENT_TIMES && silent.length > 0; turn++) {
     const probes = silent.map((path) => ({ address: path.address, bytes: bytesOf(path) }));
     const answers = await send(probes, WAIT_MS, signal);
     silent = silent.filter((_, at) => answers[at] === undefined);
@@ -75,55 +78,47 @@ async function widthsOf(
     const some = narrow.slice(0, SEARCHED_MAX);
     const found = await searchWidths(some, send, signal);
     for (const [at, path] of some.entries()) widths.set(path, found[at] ?? 0);
-    // A single link often limits all of these paths.
+    const width = found[0] ?? 0;
+    if (width === 0) continue;
+    // A single link often limits all of these paths, so the others may need no search.
     const rest = narrow.slice(SEARCHED_MAX);
-    for (const path of await ofWidth(found[0] ?? 0, rest, send, signal))
-      widths.set(path, found[0] ?? 0);
+    const wider = await answering(rest, () => width + 1, send, signal);
+    for (const path of await answering(rest, () => width, send, signal))
+      if (!wider.includes(path)) widths.set(path, width);
   }
-}
-
-/** The paths whose MTU is exactly `bytes`. */
-async function ofWidth(
-  bytes: number,
-  paths: readonly Path[],
-  send: SendProbes,
-  signal: AbortSignal,
-): Promise<readonly Path[]> {
-  const probes = paths.flatMap(({ address }) => [
-    { address, bytes },
-    { address, bytes: bytes + 1 },
-  ]);
-  const answers = await send(probes, WAIT_MS, signal);
-  return paths.filter(
-    (_, at) => answers[2 * at] !== undefined && answers[2 * at + 1] === undefined,
-  );
 }
 
 /**
  * Searches for the path MTU between a size that passes and one that does not. Each round tries both bounds again, so
- * that an outage is not mistaken for a limit: a path that has fallen silent gets 0, and one that is back its full size.
+ * that an outage is not mistaken for a limit. A path gets 0 if it falls silent, or if its answers never agree.
  */
 async function searchWidths(
   paths: readonly Path[],
   send: SendProbes,
   signal: AbortSignal,
 ): Promise<readonly number[]> {
-  const ranges = paths.map(({ address, mtu }) => ({ address, low: PROBE_BYTES_MIN, high: mtu }));
-  for (let open = ranges; open.length > 0; open = open.filter(({ low, high }) => high - low > 1)) {
-    const probes = open.flatMap((range) =>
-      sizesFrom(range.low, range.high).map((bytes) => ({ range, address: range.address, bytes })),
+  const ranges = paths.map((path) => ({ path, low: PROBE_BYTES_MIN, high: path.mtu }));
+  let open = ranges;
+  for (let turn = 0; turn < ROUNDS_MAX && open.length > 0; turn++) {
+    // Large probes go first: an outage that begins among them must not leave only the small ones answered.
+    const probes = open.flatMap(({ path, low, high }) =>
+      sizesFrom(low, high)
+        .toReversed()
+        .map((bytes) => ({ path, address: path.address, bytes })),
     );
     const copies = Array.from({ length: COPIES }, () => probes).flat();
     const answers = await send(copies, WAIT_MS, signal);
+    const passed = copies.filter((_, at) => answers[at] !== undefined);
     for (const range of open) {
-      const passed = copies.filter((one, at) => one.range === range && answers[at] !== undefined);
-      const largest = Math.max(0, ...passed.map(({ bytes }) => bytes));
-      const next = sizesFrom(range.low, range.high).find((bytes) => bytes > largest);
-      range.low = largest;
-      range.high = largest === 0 ? 0 : (next ?? largest);
+      const sizes = sizesFrom(range.low, range.high);
+      const own = passed.filter(({ path }) => path === range.path);
+      range.low = Math.max(0, ...own.map(({ bytes }) => bytes));
+      // An upper bound that passes had only been lost, so the search goes on above it.
+      range.high = sizes.find((bytes) => bytes > range.low) ?? range.path.mtu;
     }
+    open = open.filter(({ low, high }) => low > 0 && high - low > 1);
   }
-  return ranges.map(({ low }) => low);
+  return ranges.map((range) => (open.includes(range) ? 0 : range.low));
 }
 
 /** At most {@link SIZES} evenly spaced sizes, including both bounds. */
