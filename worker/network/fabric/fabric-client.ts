@@ -79,8 +79,12 @@ export class FabricClient {
   }
 
   /** Throws `unavailable`. */
-  async call<K extends keyof FabricCalls>(name: K, input: Input<K>): Promise<Output<K>> {
-    using limit = deadline(this.#clock, CALL_MAX_MS, NEVER);
+  async call<K extends keyof FabricCalls>(
+    name: K,
+    input: Input<K>,
+    maxMs: number = CALL_MAX_MS,
+  ): Promise<Output<K>> {
+    using limit = deadline(this.#clock, maxMs, NEVER);
     return await this.#call(name, input, limit.signal, this.#isSystemds);
   }
 
