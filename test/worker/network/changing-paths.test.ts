@@ -30,6 +30,8 @@ interface Network {
   readonly widthIn?: (round: number, at: number) => number;
   readonly overlaysIn?: (round: number) => readonly (typeof OVERLAY)[];
   readonly ignoredQueries?: number;
+  /** An own address on which the name server never answers. */
+  readonly mute?: string;
 }
 
 async function examine(network: Network) {
@@ -44,8 +46,12 @@ async function examine(network: Network) {
     paths: () => overlaysIn(round),
     probe(probes: readonly Probe[]) {
       assert.ok(probes.length <= PROBES_MAX);
-      if (probes[0]?.address === OVERLAY.address)
-        return Promise.resolve([++queries > ignoredQueries ? 1 : undefined]);
+      if (probes[0]?.address.endsWith(".100"))
+        return Promise.resolve(
+          probes.map(({ address }) =>
+            ++queries > ignoredQueries && address !== network.mute ? 1 : undefined,
+          ),
+        );
       if (probes.length > 0) round++;
       return Promise.resolve(
         probes.map(({ bytes }, at) => (bytes <= widthIn(round, at) ? 1 : undefined)),
@@ -54,13 +60,13 @@ async function examine(network: Network) {
   } as unknown as DataPlane;
   const modules = { plane, clock: new SimClock(), random: new SeededRandom("d"), log: silentLog };
   const doctor = new NetworkDoctor({ nodeId: "n0" }, modules);
-  const { findings, peers } = await doctor.examine(false, new AbortController().signal);
-  return { causes: findings.map(({ cause }) => cause), peers };
+  const { findings, peers, well } = await doctor.examine(false, new AbortController().signal);
+  return { causes: findings.map(({ cause }) => cause), findings, peers, well, rounds: round };
 }
 
 describe("the network doctor, while it probes", () => {
   it("finds the exact MTU of narrow paths", async () => {
-    const peers = new Map(Array.from({ length: 10 }, (_, at) => peerOf(at + 1)));
+    const peers = new Map(Array.from({ length: 60 }, (_, at) => peerOf(at + 1)));
     const overlaysIn = () => [{ ...OVERLAY, peers }];
     for (let width = 1_300; width <= MTU; width++) {
       const report = await examine({ widthIn: () => width, overlaysIn });
@@ -70,21 +76,61 @@ describe("the network doctor, while it probes", () => {
 
   it("takes no outage for a small MTU, whenever it begins and ends", async () => {
     for (const width of [1_350, MTU])
-      for (let from = 1; from <= 14; from++)
-        for (let to = from; to <= 14; to++) {
+      for (let from = 1; from <= 22; from++)
+        for (let to = from; to <= 22; to++) {
           const widthIn = (round: number) => (round >= from && round <= to ? 0 : width);
           const mtu = (await examine({ widthIn })).peers[0]?.mtu;
           assert.ok(mtu === 0 || mtu === width, `rounds ${from} to ${to}: ${mtu}`);
         }
   });
 
-  it("finds no wrong MTU if an outage begins within a round", async () => {
-    for (let cut = 10; cut <= 12; cut++)
-      for (let sent = 0; sent < 32; sent++) {
-        const widthIn = (round: number, at: number) => (round === cut && at >= sent ? 0 : 1_350);
-        const mtu = (await examine({ widthIn })).peers[0]?.mtu;
-        assert.ok(mtu === 0 || mtu === 1_350, `round ${cut}, probe ${sent}: ${mtu}`);
-      }
+  it("finds the exact MTU if an outage begins or ends within a round", async () => {
+    const PER_ROUND = 4;
+    for (const width of [1_350, 1_351])
+      for (let from = 10 * PER_ROUND; from < 24 * PER_ROUND; from++)
+        for (let length = 1; length < 3 * PER_ROUND; length++) {
+          const widthIn = (round: number, at: number) => {
+            const since = round * PER_ROUND + at - from;
+            return since >= 0 && since < length ? 0 : width;
+          };
+          const { peers } = await examine({ widthIn });
+          assert.equal(peers[0]?.mtu, width, `${length} probes from ${from}`);
+        }
+  });
+
+  it("does not call a path silent whose MTU it cannot measure", async () => {
+    const { findings, peers, well, rounds } = await examine({
+      widthIn: (_, at) => (at === 0 ? 1_350 : 0),
+    });
+    assert.deepEqual(
+      findings.map(({ cause, evidence }) => `${cause}: ${evidence}`),
+      ["packets to node n1 are lost: too many to measure the MTU over network red"],
+    );
+    assert.deepEqual(
+      peers.map(({ sent, lost, mtu }) => ({ sent, lost, mtu })),
+      [{ sent: 5, lost: 0, mtu: 0 }],
+    );
+    assert.doesNotMatch(well.join(), /paths/);
+    assert.ok(rounds <= 40);
+  });
+
+  it("says nothing about an overlay that the node has joined meanwhile", async () => {
+    for (const joined of [{ networkId: "m" }, { address: "10.0.2.100" }]) {
+      const overlaysIn = (round: number) => [round < 4 ? OVERLAY : { ...OVERLAY, ...joined }];
+      assert.ok(!(await examine({ overlaysIn })).well.includes("names"));
+    }
+    assert.ok((await examine({})).well.includes("names"));
+  });
+
+  it("asks the name server on every overlay", async () => {
+    const overlays = Array.from({ length: 300 }, (_, at) => ({
+      ...OVERLAY,
+      networkId: `n${at}`,
+      network: `net${at}`,
+      address: `10.${Math.floor(at / 100)}.${at % 100}.100`,
+    }));
+    const { causes } = await examine({ overlaysIn: () => overlays, mute: "10.2.99.100" });
+    assert.deepEqual(causes, ["tasks on network net299 cannot resolve DNS names"]);
   });
 
   it("searches above a size that was only lost", async () => {

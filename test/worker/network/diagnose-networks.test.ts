@@ -32,10 +32,10 @@ const NEIGHBOUR: Difference = {
 
 function measured(fields: Partial<MeasuredPath> = {}): MeasuredPath {
   const path = pathTo("n1", RED) ?? assert.fail();
-  return { path, sent: 5, lost: 0, latencyMs: 0.4, mtu: 1_450, ...fields };
+  return { path, isSilent: false, sent: 5, lost: 0, latencyMs: 0.4, mtu: 1_450, ...fields };
 }
 
-const SILENT = measured({ lost: 5, latencyMs: 0, mtu: 0 });
+const SILENT = measured({ isSilent: true, lost: 5, latencyMs: 0, mtu: 0 });
 
 function diagnose(inspection: Partial<Inspection>, facts: Partial<NetworkFacts> = {}) {
   return diagnoseNetworks({

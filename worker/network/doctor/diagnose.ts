@@ -183,9 +183,9 @@ function tasks({ inspection }: NetworkFacts): Checked {
 }
 
 function paths({ measured, overlays, isHeard, hasFirewalld }: NetworkFacts): Checked {
-  const silent = measured.filter(({ mtu }) => mtu === 0);
+  const silent = measured.filter(({ isSilent }) => isSilent);
   const narrow = measured.filter(({ mtu, path }) => mtu > 0 && mtu < path.mtu);
-  const lossy = measured.filter(({ lost, mtu }) => lost > 0 && mtu > 0);
+  const lossy = measured.filter(({ isSilent, lost, mtu }) => !isSilent && (lost > 0 || mtu === 0));
   const gone = new Map(overlays.flatMap(({ lostAddresses = [] }) => [...lostAddresses]));
   const findings = [
     ...listed([...gone], ([nodeId, address]) =>
@@ -229,7 +229,7 @@ function paths({ measured, overlays, isHeard, hasFirewalld }: NetworkFacts): Che
       finding(
         FindingLevel.WARNING,
         `packets to node ${first.path.nodeId} are lost`,
-        `${first.lost} of ${first.sent} over ${networksOf([first, ...others])}`,
+        `${lossOf(first)} over ${networksOf([first, ...others])}`,
         `ping -i 0.2 -c 50 ${first.path.underlay}`,
       ),
     ),
@@ -237,6 +237,10 @@ function paths({ measured, overlays, isHeard, hasFirewalld }: NetworkFacts): Che
   const slowest = Math.max(0, ...measured.map(({ latencyMs }) => latencyMs));
   const well = `paths to other nodes (${measured.length}, up to ${slowest.toFixed(1)} ms)`;
   return { well: measured.length === 0 || silent.length + gone.size > 0 ? "" : well, findings };
+}
+
+function lossOf({ lost, sent, mtu }: MeasuredPath): string {
+  return mtu === 0 ? "too many to measure the MTU" : `${lost} of ${sent}`;
 }
 
 /** The commands that open ufw, as an example for any firewall. */

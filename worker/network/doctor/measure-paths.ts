@@ -1,5 +1,5 @@
 import type { Path } from "./path-watch.ts";
-import { PROBE_BYTES_MIN, PROBES_MAX, type SendProbes } from "./probe.ts";
+import { PROBE_BYTES_MIN, type SendProbes } from "./probe.ts";
 
 /** Number of small probes per path, used to measure latency and loss. */
 const TIMES = 5;
@@ -7,26 +7,24 @@ const TIMES = 5;
 const SILENT_TIMES = 3;
 /** Time after which a probe counts as lost, milliseconds. */
 export const WAIT_MS = 500;
-/** Number of sizes tried at once to find the path MTU. */
-const SIZES = 16;
-/** Maximum rounds of that search. Without loss it takes three or four. */
-const ROUNDS_MAX = 10;
-/** Probes per size, so that a lost packet is not mistaken for the limit. */
-const COPIES = 2;
-/** Maximum paths searched concurrently. */
-const SEARCHED_MAX = PROBES_MAX / (SIZES * COPIES);
+/** Maximum rounds of the search for a path MTU. Without loss it takes about 12. */
+const ROUNDS_MAX = 30;
+/** Maximum paths measured at once. That search sends four probes over each, and `PROBES_MAX` limits the sum. */
+export const MEASURED_MAX = 50;
 
 export interface MeasuredPath {
   readonly path: Path;
+  /** Whether the last {@link SILENT_TIMES} small probes were lost. If so, only those are counted. */
+  readonly isSilent: boolean;
   readonly sent: number;
   readonly lost: number;
   /** Median, milliseconds; 0 without an answer. */
   readonly latencyMs: number;
-  /** The largest IP packet that passes, at most what tasks send; 0 if the path is or falls silent. */
+  /** The largest IP packet that passes, at most what tasks send; 0 if it could not be measured. */
   readonly mtu: number;
 }
 
-/** Measures the paths, at most {@link PROBES_MAX}. Takes a few seconds if some do not answer. */
+/** Measures the paths, at most {@link MEASURED_MAX}. Takes a few seconds if some do not answer. */
 export async function measurePaths(
   paths: readonly Path[],
   send: SendProbes,
@@ -38,13 +36,17 @@ export async function measurePaths(
   const rounds: (readonly (number | undefined)[])[] = [];
   for (let turn = 0; turn < TIMES; turn++) rounds.push(await send(probes, WAIT_MS, signal));
   const widths = await widthsOf(alive, send, signal);
+  const unmeasured = alive.filter((path) => !widths.has(path));
+  const stillAlive = await answering(unmeasured, () => PROBE_BYTES_MIN, send, signal);
   return paths.map((path) => {
     const mtu = widths.get(path) ?? 0;
-    if (mtu === 0) return { path, sent: SILENT_TIMES, lost: SILENT_TIMES, latencyMs: 0, mtu };
+    const isSilent = mtu === 0 && !stillAlive.includes(path);
+    if (isSilent)
+      return { path, isSilent, sent: SILENT_TIMES, lost: SILENT_TIMES, latencyMs: 0, mtu };
     const at = alive.indexOf(path);
     const times = rounds.flatMap((answers) => answers[at] ?? []).toSorted((a, b) => a - b);
     const latencyMs = times[Math.floor(times.length / 2)] ?? 0;
-    return { path, sent: TIMES, lost: TIMES - times.length, latencyMs, mtu };
+    return { path, isSilent, sent: TIMES, lost: TIMES - times.length, latencyMs, mtu };
   });
 }
 
@@ -64,67 +66,61 @@ export async function answering<T extends Pick<Path, "address">>(
   return paths.filter((path) => !silent.includes(path));
 }
 
-/** The path MTU of each path. */
+/** A binary search for the MTU of one path. It is complete when both bounds are equal. */
+interface Search {
+  readonly path: Path;
+  /** The largest size that was answered. */
+  low: number;
+  /** The smallest size above `low` that was not. */
+  high: number;
+  /** Consecutive rounds without any answer. */
+  silentRounds: number;
+}
+
+/** The path MTU of each path. A path is left out if it falls silent, or loses too many probes to tell. */
 async function widthsOf(
   paths: readonly Path[],
   send: SendProbes,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<Path, number>> {
   const wide = await answering(paths, ({ mtu }) => mtu, send, signal);
-  const widths = new Map(wide.map((path) => [path, path.mtu]));
-  for (;;) {
-    const narrow = paths.filter((path) => !widths.has(path));
-    if (narrow.length === 0) return widths;
-    const some = narrow.slice(0, SEARCHED_MAX);
-    const found = await searchWidths(some, send, signal);
-    for (const [at, path] of some.entries()) widths.set(path, found[at] ?? 0);
-    const width = found[0] ?? 0;
-    if (width === 0) continue;
-    // A single link often limits all of these paths, so the others may need no search.
-    const rest = narrow.slice(SEARCHED_MAX);
-    const wider = await answering(rest, () => width + 1, send, signal);
-    for (const path of await answering(rest, () => width, send, signal))
-      if (!wider.includes(path)) widths.set(path, width);
+  const searches = paths.map((path): Search => {
+    const low = wide.includes(path) ? path.mtu : PROBE_BYTES_MIN;
+    return { path, low, high: path.mtu, silentRounds: 0 };
+  });
+  for (let round = 0; round < ROUNDS_MAX; round++) {
+    const open = searches.filter((one) => one.low < one.high && one.silentRounds < SILENT_TIMES);
+    if (open.length === 0) break;
+    const probes = open.flatMap((search) => {
+      const sizes = [PROBE_BYTES_MIN, nextSize(search), nextSize(search), PROBE_BYTES_MIN];
+      return sizes.map((bytes) => ({ address: search.path.address, bytes }));
+    });
+    const answered = (await send(probes, WAIT_MS, signal)).map((ms) => ms !== undefined);
+    for (const [at, search] of open.entries()) advance(search, answered.slice(4 * at, 4 * at + 4));
   }
+  const complete = searches.filter(({ low, high }) => low === high);
+  return new Map(complete.map(({ path, low }) => [path, low]));
+}
+
+/** Rounds up, so that the last step tries the upper bound a second time. */
+function nextSize({ low, high }: Search): number {
+  return Math.ceil((low + high) / 2);
 }
 
 /**
- * Searches for the path MTU between a size that passes and one that does not. Each round tries both bounds again, so
- * that an outage is not mistaken for a limit. A path gets 0 if it falls silent, or if its answers never agree.
+ * Takes the answers to two probes of the next size between two small ones. The size is too large only if both small
+ * ones were answered. Otherwise an outage or a full queue may have lost it, and the next round tries it again.
  */
-async function searchWidths(
-  paths: readonly Path[],
-  send: SendProbes,
-  signal: AbortSignal,
-): Promise<readonly number[]> {
-  const ranges = paths.map((path) => ({ path, low: PROBE_BYTES_MIN, high: path.mtu }));
-  let open = ranges;
-  for (let turn = 0; turn < ROUNDS_MAX && open.length > 0; turn++) {
-    // Large probes go first: an outage that begins among them must not leave only the small ones answered.
-    const probes = open.flatMap(({ path, low, high }) =>
-      sizesFrom(low, high)
-        .toReversed()
-        .map((bytes) => ({ path, address: path.address, bytes })),
-    );
-    const copies = Array.from({ length: COPIES }, () => probes).flat();
-    const answers = await send(copies, WAIT_MS, signal);
-    const passed = copies.filter((_, at) => answers[at] !== undefined);
-    for (const range of open) {
-      const sizes = sizesFrom(range.low, range.high);
-      const own = passed.filter(({ path }) => path === range.path);
-      range.low = Math.max(0, ...own.map(({ bytes }) => bytes));
-      // An upper bound that passes had only been lost, so the search goes on above it.
-      range.high = sizes.find((bytes) => bytes > range.low) ?? range.path.mtu;
-    }
-    open = open.filter(({ low, high }) => low > 0 && high - low > 1);
+function advance(search: Search, answered: readonly boolean[]): void {
+  const [smallBefore, first, second, smallAfter] = answered;
+  const size = nextSize(search);
+  const isLastStep = size === search.high;
+  search.silentRounds = answered.includes(true) ? 0 : search.silentRounds + 1;
+  if (first || second) {
+    search.low = size;
+    // The upper bound had only been lost, so the search goes on above it.
+    if (isLastStep) search.high = search.path.mtu;
+  } else if (smallBefore && smallAfter) {
+    search.high = isLastStep ? search.low : size;
   }
-  return ranges.map((range) => (open.includes(range) ? 0 : range.low));
-}
-
-/** At most {@link SIZES} evenly spaced sizes, including both bounds. */
-function sizesFrom(low: number, high: number): readonly number[] {
-  const step = Math.ceil((high - low) / (SIZES - 1));
-  const sizes: number[] = [];
-  for (let size = low; size < high; size += step) sizes.push(size);
-  return [...sizes, high];
 }

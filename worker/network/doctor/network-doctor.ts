@@ -13,13 +13,12 @@ import type { Observation } from "../../conditions/damper.ts";
 import type { DataPlane, InspectionKind, OverlayPaths } from "../data-plane.ts";
 import { diagnoseNetworks } from "./diagnose.ts";
 import { LastingFaults } from "./lasting-faults.ts";
-import { answering, measurePaths, WAIT_MS } from "./measure-paths.ts";
+import { answering, MEASURED_MAX, measurePaths, WAIT_MS } from "./measure-paths.ts";
 import { isCurrent, keyOf, pathTo, PathWatch, type Path } from "./path-watch.ts";
-import { PROBE_BYTES_MIN, type SendProbes } from "./probe.ts";
+import { PROBE_BYTES_MIN, PROBES_MAX, type SendProbes } from "./probe.ts";
 
 const ROUND_MS = 10_000;
 const ROUNDS_PER_EXAMINATION = 6;
-const MEASURED_MAX = 50;
 const WAITING_MAX = 8;
 
 export interface DoctorCounts {
@@ -146,10 +145,13 @@ export class NetworkDoctor {
     const { plane, clock } = this.#modules;
     const inspection = await plane.inspect(kind);
     signal.throwIfAborted();
-    const mute = await this.#muteAddresses(plane.paths(), signal);
-    const measured = await measurePaths(this.#selection(plane.paths()), this.#send, signal);
-    // Probing takes seconds. Silence is no fault if either node has left the overlay meanwhile.
-    const overlays = plane.paths();
+    const probed = plane.paths();
+    const mute = await this.#muteAddresses(probed, signal);
+    const measured = await measurePaths(this.#selection(probed), this.#send, signal);
+    // Probing takes seconds. Silence is no fault if either node has left the overlay meanwhile, and nothing is known
+    // about an overlay that this node has joined since.
+    const addresses = new Map(probed.map(({ networkId, address }) => [networkId, address]));
+    const overlays = plane.paths().filter((one) => addresses.get(one.networkId) === one.address);
     const report = diagnoseNetworks({
       nowMs: clock.monotonic(),
       node: this.#options.nodeId,
@@ -171,9 +173,13 @@ export class NetworkDoctor {
     overlays: readonly OverlayPaths[],
     signal: AbortSignal,
   ): Promise<ReadonlySet<string>> {
-    const own = overlays.slice(0, MEASURED_MAX);
-    const well = await answering(own, () => PROBE_BYTES_MIN, this.#send, signal);
-    return new Set(own.filter((one) => !well.includes(one)).map(({ address }) => address));
+    const mute = new Set(overlays.map(({ address }) => address));
+    for (let at = 0; at < overlays.length; at += PROBES_MAX) {
+      const some = overlays.slice(at, at + PROBES_MAX);
+      for (const { address } of await answering(some, () => PROBE_BYTES_MIN, this.#send, signal))
+        mute.delete(address);
+    }
+    return mute;
   }
 
   /** The paths to measure: suspect ones first, then others at random. */
