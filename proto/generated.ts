@@ -4716,7 +4716,7 @@ export interface PeerProbe {
   readonly lost: number;
   /** Median time until an answer; 0 when there was none. */
   readonly latencyUs: number;
-  /** The largest IP packet that arrives there, and the largest that tasks send, in bytes. */
+  /** The largest IP packet that arrives there (0 if unknown), and the largest that tasks send, in bytes. */
   readonly mtu: number;
   readonly mtuExpected: number;
 }

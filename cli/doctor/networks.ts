@@ -73,7 +73,7 @@ export function peersText({ nodes, nameOf }: Examined): string {
       Address,
       Lost === Sent ? "" : `${(Latency / 1e6).toFixed(1)} ms`,
       `${Math.round((100 * Lost) / Math.max(1, Sent))}%`,
-      MTU === ExpectedMTU ? `${MTU}` : `${MTU} of ${ExpectedMTU}`,
+      MTU === ExpectedMTU ? `${MTU}` : `${MTU === 0 && Lost < Sent ? "?" : MTU} of ${ExpectedMTU}`,
     ]),
   );
   return rows.length === 0 ? "" : renderTable([TITLES, ...rows]);

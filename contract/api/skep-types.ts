@@ -220,7 +220,7 @@ export interface PeerProbe {
   readonly Lost: number;
   /** Median, in nanoseconds; 0 without an answer. */
   readonly Latency: number;
-  /** The largest IP packet that arrives, and the largest that tasks send. */
+  /** The largest IP packet that arrives (0 if unknown), and the largest that tasks send. */
   readonly MTU: number;
   readonly ExpectedMTU: number;
 }

@@ -66,6 +66,7 @@ describe("swarm network doctor", () => {
       { ...PEER, NodeID: TWO, Lost: 0, Latency: 420_000, MTU: 1_450 },
       { ...PEER, NodeID: THREE, Lost: 5, Latency: 0, MTU: 0 },
       { ...PEER, NodeID: TWO, Network: "blue", Lost: 1, Latency: 1.5e6, MTU: 1_350 },
+      { ...PEER, NodeID: TWO, Network: "green", Lost: 0, Latency: 1e6, MTU: 0 },
     ];
     reports[`GET ${ONE}`] = { Findings: [], Well: ["names"], Peers: peers };
     const { out, status } = await runSwarm(["network", "doctor", "machine1"], api);
@@ -78,6 +79,7 @@ describe("swarm network doctor", () => {
       ["machine1", THREE, "red", "10.0.1.2", "100%", "0 of 1450"],
     ]);
     assert.equal(cells[4]?.at(-1), "1350 of 1450");
+    assert.equal(cells[5]?.at(-1), "? of 1450");
   });
 
   it("repairs only on request, and succeeds if no fault remains", async () => {

@@ -45,6 +45,17 @@ describe("a node's network doctor, on two hosts", () => {
     for (const host of HOSTS) await isWell(host);
   });
 
+  it("reports a hung fabric process as a failure of DNS", async () => {
+    const { pid } = await fixture.host(0).plane.call("fabric", undefined);
+    process.kill(pid, "SIGSTOP");
+    const { findings } = await examine(0).finally(() => process.kill(pid, "SIGCONT"));
+    assert.deepEqual(
+      findings.map(({ reason }) => reason),
+      ["dns-down"],
+    );
+    await isWell(0);
+  });
+
   it("counts replies that arrived while it was stalled", async () => {
     const probes = { address: "10.0.1.2", times: 50 };
     assert.equal(await fixture.host(0).plane.call("probeWhileBlocked", probes), probes.times);

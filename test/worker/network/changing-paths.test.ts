@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import { FindingLevel } from "../../../proto/generated.ts";
 import { NOTHING_FOUND, type DataPlane } from "../../../worker/network/data-plane.ts";
 import { NetworkDoctor } from "../../../worker/network/doctor/network-doctor.ts";
 import { PROBES_MAX, type Probe } from "../../../worker/network/doctor/probe.ts";
@@ -27,11 +28,16 @@ const SILENT = "node n1 does not answer over network red";
  */
 interface Network {
   /** The largest packet that passes, for the probe at this place in the batch. */
-  readonly widthIn?: (round: number, at: number) => number;
+  readonly widthIn?: (round: number, at: number, probes: readonly Probe[]) => number;
   readonly overlaysIn?: (round: number) => readonly (typeof OVERLAY)[];
   readonly ignoredQueries?: number;
   /** An own address on which the name server never answers. */
   readonly mute?: string;
+}
+
+function withPeers(count: number) {
+  const peers = new Map(Array.from({ length: count }, (_, at) => peerOf(at + 1)));
+  return () => [{ ...OVERLAY, peers }];
 }
 
 async function examine(network: Network) {
@@ -54,7 +60,7 @@ async function examine(network: Network) {
         );
       if (probes.length > 0) round++;
       return Promise.resolve(
-        probes.map(({ bytes }, at) => (bytes <= widthIn(round, at) ? 1 : undefined)),
+        probes.map(({ bytes }, at) => (bytes <= widthIn(round, at, probes) ? 1 : undefined)),
       );
     },
   } as unknown as DataPlane;
@@ -66,12 +72,59 @@ async function examine(network: Network) {
 
 describe("the network doctor, while it probes", () => {
   it("finds the exact MTU of narrow paths", async () => {
-    const peers = new Map(Array.from({ length: 60 }, (_, at) => peerOf(at + 1)));
-    const overlaysIn = () => [{ ...OVERLAY, peers }];
+    const overlaysIn = withPeers(60);
     for (let width = 1_300; width <= MTU; width++) {
       const report = await examine({ widthIn: () => width, overlaysIn });
       assert.deepEqual(new Set(report.peers.map(({ mtu }) => mtu)), new Set([width]));
     }
+  });
+
+  it("measures each path separately", async () => {
+    const widths = [0, 1_200, MTU, 1_350];
+    const { peers } = await examine({
+      overlaysIn: withPeers(widths.length),
+      widthIn: (_, at, probes) => widths[Number(probes[at]!.address.at(-1)) - 1]!,
+    });
+    assert.deepEqual(
+      peers.map(({ mtu }) => mtu),
+      widths,
+    );
+    assert.deepEqual(
+      peers.map(({ lost }) => lost),
+      [3, 0, 0, 0],
+    );
+  });
+
+  it("needs an answer to only one of two equal probes", async () => {
+    for (const lost of [1, 2]) {
+      const { peers } = await examine({ widthIn: (_, at) => (at === lost ? 0 : 1_350) });
+      assert.equal(peers[0]?.mtu, 1_350);
+    }
+  });
+
+  it("draws no conclusion from rounds whose first probes are lost", async () => {
+    const { peers } = await examine({
+      widthIn: (round, at) => (round >= 10 && round <= 25 && at < 3 ? 0 : 1_350),
+    });
+    assert.equal(peers[0]?.mtu, 1_350);
+  });
+
+  it("measures the paths in turn if their probes do not fit into a queue", async () => {
+    const { peers } = await examine({
+      overlaysIn: withPeers(50),
+      widthIn: (_, at) => (at < 100 ? 1_350 : 0),
+    });
+    assert.deepEqual(new Set(peers.map(({ mtu }) => mtu)), new Set([1_350]));
+  });
+
+  it("does not take the room in a queue for the MTU", async () => {
+    const widthIn = (_: number, at: number, probes: readonly Probe[]) => {
+      let room = 5_000;
+      for (const { bytes } of probes.slice(0, at)) if (bytes <= room) room -= bytes;
+      return Math.min(room, 1_350);
+    };
+    const { peers } = await examine({ overlaysIn: withPeers(3), widthIn });
+    assert.deepEqual(new Set(peers.map(({ mtu }) => mtu).filter(Boolean)), new Set([1_350]));
   });
 
   it("takes no outage for a small MTU, whenever it begins and ends", async () => {
@@ -80,7 +133,8 @@ describe("the network doctor, while it probes", () => {
         for (let to = from; to <= 22; to++) {
           const widthIn = (round: number) => (round >= from && round <= to ? 0 : width);
           const mtu = (await examine({ widthIn })).peers[0]?.mtu;
-          assert.ok(mtu === 0 || mtu === width, `rounds ${from} to ${to}: ${mtu}`);
+          const neverAnswered = from === 1 && to >= 3;
+          assert.equal(mtu, neverAnswered ? 0 : width, `rounds ${from} to ${to}`);
         }
   });
 
@@ -103,8 +157,8 @@ describe("the network doctor, while it probes", () => {
       widthIn: (_, at) => (at === 0 ? 1_350 : 0),
     });
     assert.deepEqual(
-      findings.map(({ cause, evidence }) => `${cause}: ${evidence}`),
-      ["packets to node n1 are lost: too many to measure the MTU over network red"],
+      findings.map(({ level, evidence }) => [level, evidence]),
+      [[FindingLevel.BROKEN, "over network red too few probes were answered to measure the MTU"]],
     );
     assert.deepEqual(
       peers.map(({ sent, lost, mtu }) => ({ sent, lost, mtu })),

@@ -185,7 +185,8 @@ function tasks({ inspection }: NetworkFacts): Checked {
 function paths({ measured, overlays, isHeard, hasFirewalld }: NetworkFacts): Checked {
   const silent = measured.filter(({ isSilent }) => isSilent);
   const narrow = measured.filter(({ mtu, path }) => mtu > 0 && mtu < path.mtu);
-  const lossy = measured.filter(({ isSilent, lost, mtu }) => !isSilent && (lost > 0 || mtu === 0));
+  const lossy = measured.filter(({ isSilent, lost }) => !isSilent && lost > 0);
+  const unmeasured = measured.filter(({ isSilent, mtu }) => !isSilent && mtu === 0);
   const gone = new Map(overlays.flatMap(({ lostAddresses = [] }) => [...lostAddresses]));
   const findings = [
     ...listed([...gone], ([nodeId, address]) =>
@@ -225,22 +226,26 @@ function paths({ measured, overlays, isHeard, hasFirewalld }: NetworkFacts): Che
       const reason: ConditionReason = "mtu-too-large";
       return { ...found, reason, subject: `${path.device}/${mtu + path.overhead}` };
     }),
+    ...listed(byNode(unmeasured), ([first, ...others]) =>
+      finding(
+        FindingLevel.BROKEN,
+        `large packets to node ${first.path.nodeId} are lost`,
+        `over ${networksOf([first, ...others])} too few probes were answered to measure the MTU`,
+        `ping -i 0.2 -c 50 ${first.path.underlay}`,
+      ),
+    ),
     ...listed(byNode(lossy), ([first, ...others]) =>
       finding(
         FindingLevel.WARNING,
         `packets to node ${first.path.nodeId} are lost`,
-        `${lossOf(first)} over ${networksOf([first, ...others])}`,
+        `${first.lost} of ${first.sent} over ${networksOf([first, ...others])}`,
         `ping -i 0.2 -c 50 ${first.path.underlay}`,
       ),
     ),
   ];
   const slowest = Math.max(0, ...measured.map(({ latencyMs }) => latencyMs));
   const well = `paths to other nodes (${measured.length}, up to ${slowest.toFixed(1)} ms)`;
-  return { well: measured.length === 0 || silent.length + gone.size > 0 ? "" : well, findings };
-}
-
-function lossOf({ lost, sent, mtu }: MeasuredPath): string {
-  return mtu === 0 ? "too many to measure the MTU" : `${lost} of ${sent}`;
+  return { well: measured.length === 0 ? "" : well, findings };
 }
 
 /** The commands that open ufw, as an example for any firewall. */

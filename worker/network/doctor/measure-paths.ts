@@ -4,7 +4,7 @@ import { PROBE_BYTES_MIN, type SendProbes } from "./probe.ts";
 /** Number of small probes per path, used to measure latency and loss. */
 const TIMES = 5;
 /** Number of attempts after which a probe counts as unanswered. */
-const SILENT_TIMES = 3;
+const ATTEMPTS = 3;
 /** Time after which a probe counts as lost, milliseconds. */
 export const WAIT_MS = 500;
 /** Maximum rounds of the search for a path MTU. Without loss it takes about 12. */
@@ -14,7 +14,7 @@ export const MEASURED_MAX = 50;
 
 export interface MeasuredPath {
   readonly path: Path;
-  /** Whether the last {@link SILENT_TIMES} small probes were lost. If so, only those are counted. */
+  /** Whether the last {@link ATTEMPTS} small probes were lost. If so, only those are counted. */
   readonly isSilent: boolean;
   readonly sent: number;
   readonly lost: number;
@@ -24,13 +24,13 @@ export interface MeasuredPath {
   readonly mtu: number;
 }
 
-/** Measures the paths, at most {@link MEASURED_MAX}. Takes a few seconds if some do not answer. */
+/** Measures the paths, at most {@link MEASURED_MAX}. Takes a few seconds if probes are lost, and up to 22. */
 export async function measurePaths(
   paths: readonly Path[],
   send: SendProbes,
   signal: AbortSignal,
 ): Promise<readonly MeasuredPath[]> {
-  // Loss counts from a path's first answer: until then, a relay may still be starting or connecting.
+  // Loss is sampled right after a path's first answer: until then, a relay may still be starting or connecting.
   const alive = await answering(paths, () => PROBE_BYTES_MIN, send, signal);
   const probes = alive.map(({ address }) => ({ address, bytes: PROBE_BYTES_MIN }));
   const rounds: (readonly (number | undefined)[])[] = [];
@@ -41,8 +41,7 @@ export async function measurePaths(
   return paths.map((path) => {
     const mtu = widths.get(path) ?? 0;
     const isSilent = mtu === 0 && !stillAlive.includes(path);
-    if (isSilent)
-      return { path, isSilent, sent: SILENT_TIMES, lost: SILENT_TIMES, latencyMs: 0, mtu };
+    if (isSilent) return { path, isSilent, sent: ATTEMPTS, lost: ATTEMPTS, latencyMs: 0, mtu };
     const at = alive.indexOf(path);
     const times = rounds.flatMap((answers) => answers[at] ?? []).toSorted((a, b) => a - b);
     const latencyMs = times[Math.floor(times.length / 2)] ?? 0;
@@ -50,7 +49,7 @@ export async function measurePaths(
   });
 }
 
-/** The paths that answer a probe within {@link SILENT_TIMES} attempts. */
+/** The paths that answer a probe, which is sent up to {@link ATTEMPTS} times. */
 export async function answering<T extends Pick<Path, "address">>(
   paths: readonly T[],
   bytesOf: (path: T) => number,
@@ -58,7 +57,7 @@ export async function answering<T extends Pick<Path, "address">>(
   signal: AbortSignal,
 ): Promise<readonly T[]> {
   let silent = paths;
-  for (let turn = 0; turn < SILENT_TIMES && silent.length > 0; turn++) {
+  for (let turn = 0; turn < ATTEMPTS && silent.length > 0; turn++) {
     const probes = silent.map((path) => ({ address: path.address, bytes: bytesOf(path) }));
     const answers = await send(probes, WAIT_MS, signal);
     silent = silent.filter((_, at) => answers[at] === undefined);
@@ -71,10 +70,8 @@ interface Search {
   readonly path: Path;
   /** The largest size that was answered. */
   low: number;
-  /** The smallest size above `low` that was not. */
+  /** While the search lasts, the smallest size above `low` that was not. */
   high: number;
-  /** Consecutive rounds without any answer. */
-  silentRounds: number;
 }
 
 /** The path MTU of each path. A path is left out if it falls silent, or loses too many probes to tell. */
@@ -86,13 +83,13 @@ async function widthsOf(
   const wide = await answering(paths, ({ mtu }) => mtu, send, signal);
   const searches = paths.map((path): Search => {
     const low = wide.includes(path) ? path.mtu : PROBE_BYTES_MIN;
-    return { path, low, high: path.mtu, silentRounds: 0 };
+    return { path, low, high: path.mtu };
   });
   for (let round = 0; round < ROUNDS_MAX; round++) {
-    const open = searches.filter((one) => one.low < one.high && one.silentRounds < SILENT_TIMES);
+    const open = searches.filter(({ low, high }) => low < high);
     if (open.length === 0) break;
     const probes = open.flatMap((search) => {
-      const sizes = [PROBE_BYTES_MIN, nextSize(search), nextSize(search), PROBE_BYTES_MIN];
+      const sizes = [PROBE_BYTES_MIN, nextSize(search), nextSize(search), search.low];
       return sizes.map((bytes) => ({ address: search.path.address, bytes }));
     });
     const answered = (await send(probes, WAIT_MS, signal)).map((ms) => ms !== undefined);
@@ -108,19 +105,19 @@ function nextSize({ low, high }: Search): number {
 }
 
 /**
- * Takes the answers to two probes of the next size between two small ones. The size is too large only if both small
- * ones were answered. Otherwise an outage or a full queue may have lost it, and the next round tries it again.
+ * Takes the answers to two probes of the next size between two that are known to fit. The size is too large only
+ * if those were answered. Otherwise an outage or a full queue may have lost it, and the next round tries it again.
+ * The last probe is as large as possible, because a queue that counts bytes may still have room for a small one.
  */
 function advance(search: Search, answered: readonly boolean[]): void {
-  const [smallBefore, first, second, smallAfter] = answered;
+  const [before, first, second, after] = answered;
   const size = nextSize(search);
   const isLastStep = size === search.high;
-  search.silentRounds = answered.includes(true) ? 0 : search.silentRounds + 1;
   if (first || second) {
     search.low = size;
     // The upper bound had only been lost, so the search goes on above it.
     if (isLastStep) search.high = search.path.mtu;
-  } else if (smallBefore && smallAfter) {
+  } else if (before && after) {
     search.high = isLastStep ? search.low : size;
   }
 }
