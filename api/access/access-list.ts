@@ -70,10 +70,6 @@ function entryOf(line: string, refuse: (why: string) => SwarmError): Entry {
   };
 }
 
-function digest(token: string): Buffer {
-  return createHash("sha256").update(token).digest();
-}
-
 /**
  * Parses an access file; `path` is for the error.
  * @throws SwarmError `invalid` with the line
@@ -92,7 +88,7 @@ export function parseAccessList(text: string, path: string): AccessList {
     return found[0] && { ...found[0], nodeLogin: { tokenDigest: shown.toString("hex") } };
   };
   const find = ({ certificate, token, tokenDigest }: Credentials): Person | undefined => {
-    if (token !== undefined) return byToken(digest(token));
+    if (token !== undefined) return byToken(createHash("sha256").update(token).digest());
     if (tokenDigest !== undefined) return byToken(Buffer.from(tokenDigest, "hex"));
     if (!certificate) return undefined;
     const { cn, ous } = certificate;

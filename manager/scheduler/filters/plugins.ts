@@ -1,4 +1,5 @@
-import { MountType, type Node, type Task } from "../../../proto/generated.ts";
+import { MountType } from "../../../proto/generated.ts";
+import type { EngineDescriptionPlugin as Plugin, Node, Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 import { networkIds, taskMounts } from "../../../model/workload.ts";
@@ -22,11 +23,6 @@ function reports(node: Node, type: string): boolean {
 
 /** Network drivers that every engine has, or that the agents implement. */
 const OWN_NETWORK_DRIVERS = new Set(["", "overlay", "bridge", "host", "null", "macvlan", "ipvlan"]);
-
-interface Plugin {
-  readonly type: string;
-  readonly name: string;
-}
 
 /** The required plugins that do not depend on the node. */
 function pluginsOf(task: Task): readonly Plugin[] {
