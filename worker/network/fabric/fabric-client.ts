@@ -22,6 +22,8 @@ import {
 
 /** Maximum time for a call, milliseconds; systemd may have to start the process first. */
 const CALL_MAX_MS = 20_000;
+/** The limit after a call has timed out. Otherwise each call would hold up the examination that reports the fault. */
+const HUNG_CALL_MAX_MS = 2_000;
 const EXIT_MAX_MS = 6_000;
 const NEVER = new AbortController().signal;
 
@@ -46,6 +48,7 @@ export class FabricClient {
   /** A process of another version is replaced only once: systemd may start the same program again. */
   #hasReplaced = false;
   #driverRefusal = "";
+  #isHung = false;
 
   constructor(options: FabricClientOptions, clock: Clock) {
     this.#options = options;
@@ -79,13 +82,10 @@ export class FabricClient {
   }
 
   /** Throws `unavailable`. */
-  async call<K extends keyof FabricCalls>(
-    name: K,
-    input: Input<K>,
-    maxMs: number = CALL_MAX_MS,
-  ): Promise<Output<K>> {
-    using limit = deadline(this.#clock, maxMs, NEVER);
-    return await this.#call(name, input, limit.signal, this.#isSystemds);
+  async call<K extends keyof FabricCalls>(name: K, input: Input<K>): Promise<Output<K>> {
+    using limit = deadline(this.#clock, this.#isHung ? HUNG_CALL_MAX_MS : CALL_MAX_MS, NEVER);
+    const output = this.#call(name, input, limit.signal, this.#isSystemds);
+    return await output.finally(() => (this.#isHung = limit.signal.aborted));
   }
 
   /** Resolves when the process has ended, or when `signal` aborts. */

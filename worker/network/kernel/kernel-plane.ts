@@ -56,8 +56,6 @@ const RETRY_MS = 1_000;
 const SYNC_MAX_MS = 5_000;
 /** For how long after a lost probe it matters which nodes are heard, milliseconds: longer than a path takes to recover. */
 const LISTENING_MS = 60_000;
-/** Short, because an examination asks after each of its many rounds of probes. */
-const HEARD_MAX_MS = 2_000;
 const WAITING_MAX = 100;
 
 const NEVER = new AbortController().signal;
@@ -225,7 +223,7 @@ export class KernelPlane implements DataPlane {
       [...overlay.peers.values()].map(({ address }) => address),
     );
     // If the process does not respond, no node counts as heard; probes of the node's own addresses report the fault.
-    const heard = await client.call("heard", peers, HEARD_MAX_MS).catch(() => ({}));
+    const heard = await client.call("heard", peers).catch(() => ({}));
     this.#heard = new Map(
       Object.entries<number>(heard).map(([from, agoMs]) => [from, clock.monotonic() - agoMs]),
     );
