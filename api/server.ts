@@ -43,6 +43,7 @@ import { checkPsArgs } from "./local/secret-variables.ts";
 
 /** Time limit of a request that does not stream; the same as in Docker. */
 const REQUEST_TIME_MS = 20_000;
+const SLOW_REQUEST_TIME_MS = 90_000;
 /** How long closing waits for running requests. */
 const CLOSE_GRACE_MS = 2_000;
 
@@ -361,7 +362,8 @@ export class ApiServer {
 
   /** Replies when the time limit of a route expires, even if its handler ignores the signal. */
   #limit(route: Found, { abort, responder }: Running): Cancel {
-    return this.#modules.clock.after(REQUEST_TIME_MS, () => {
+    const limitMs = route.traits.includes("slow") ? SLOW_REQUEST_TIME_MS : REQUEST_TIME_MS;
+    return this.#modules.clock.after(limitMs, () => {
       const error = lateError(route.key);
       abort.abort(error);
       responder.error(error);

@@ -60,6 +60,8 @@ export type Trait =
   | "upgrades"
   /** The handler limits its own time. An upgrade is then aborted if the client ends its side before it is open. */
   | "untimed"
+  /** The request has a longer time limit than others. */
+  | "slow"
   /** The body is not read, whatever it is. */
   | "ignores-body"
   /** It may end the token that it is sent with, which may be an invitation. */

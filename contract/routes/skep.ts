@@ -151,10 +151,14 @@ export const SKEP_ROUTES = {
   "GET /skep/v1/nodes/times": route<Get<readonly Skep.NodeTimes[]>>(view("common")),
   /** getNodeUsage: Recent resource usage of a node's tasks. */
   "GET /skep/v1/nodes/:id/usage": route<Get<Skep.Usage>>(VIEW_ALL, "dashboard"),
-  /** checkNetworks: Finds faults in a node's networks, and probes other nodes from there. `self` is the node that answers. */
-  "GET /skep/v1/nodes/:id/networks": route<Get<Skep.NetworkReport>>(view("common"), "dashboard"),
+  /** checkNetworks: Finds faults in a node's networks, and probes other nodes from there. `self` is the node that answers. Takes up to 90 s. */
+  "GET /skep/v1/nodes/:id/networks": route<Get<Skep.NetworkReport>>(
+    view("common"),
+    "dashboard",
+    "slow",
+  ),
   /** repairNetworks: Repairs a node's networks as far as possible, and checks them. */
-  "POST /skep/v1/nodes/:id/networks/repair": route<Get<Skep.NetworkReport>>(ADMIN),
+  "POST /skep/v1/nodes/:id/networks/repair": route<Get<Skep.NetworkReport>>(ADMIN, "slow"),
   /** planDrain: What draining a node would copy and leave. */
   "GET /skep/v1/nodes/:id/drain-plan": route<Get<Data.MovesPlan, { withData?: boolean }>>(
     VIEW_ALL,

@@ -52,6 +52,20 @@ describe("the life cycle of a request", () => {
     assert.match((await reply).message(), /context deadline exceeded$/);
   });
 
+  for (const [ms, status] of [
+    [89_000, 200],
+    [90_000, 504],
+  ] as const)
+    it(`answers ${status} if an examination of the networks takes ${ms} ms`, async () => {
+      const clock = new SimClock();
+      rig = await Rig.open({ clock });
+      rig.node.activate();
+      const examine = rig.node.examineNetworks;
+      rig.node.examineNetworks = (isRepair) => clock.advance(ms).then(() => examine(isRepair));
+      assert.equal((await rig.get("/skep/v1/nodes/self/networks")).status, status);
+      assert.equal((await rig.post("/skep/v1/nodes/self/networks/repair")).status, status);
+    });
+
   it("tells the client of a slow join to check the node's state instead", async () => {
     const clock = new SimClock();
     rig = await Rig.open({ clock });
