@@ -123,3 +123,14 @@ describe("the status of a path", () => {
     assert.deepEqual(watch.silentPeers(), [{ nodeId: idOf(1), heard: true }]);
   });
 });
+
+describe("a narrow path that loses packets", () => {
+  it("counts as silent only after several rounds without any answer", () => {
+    const watch = new PathWatch(idOf(0));
+    const path = watch.choose(overlays(2), 0)[0]!;
+    for (const answer of [NARROW, NARROW, SILENT, SILENT]) watch.note(path, answer);
+    assert.deepEqual(watch.silentPeers(), []);
+    watch.note(path, SILENT);
+    assert.equal(watch.silentPeers().length, 1);
+  });
+});

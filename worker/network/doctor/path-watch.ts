@@ -33,6 +33,8 @@ interface Doubt {
   readonly path: Path;
   /** Consecutive rounds with the same result, if that differs from the path's state. */
   readonly changes: number;
+  /** Whether the last of those rounds had an answer. */
+  readonly isAnswered?: boolean;
   readonly state: PathState;
   /** The other node has been heard since then. Never reset, because nodes do not probe each other in every round. */
   readonly isHeard: boolean;
@@ -85,10 +87,10 @@ export class PathWatch {
       if (state !== "whole") this.#doubts.set(key, { path, state, isHeard, changes: 0 });
       return false;
     }
-    const changes = (before?.changes ?? 0) + 1;
+    const changes = before?.isAnswered === isAnswered ? before.changes + 1 : 1;
     if (changes < ROUNDS) {
       const isKnown = before !== undefined || this.#doubts.size < DOUBTED_MAX;
-      if (isKnown) this.#doubts.set(key, { path, state, isHeard: isHeardNow, changes });
+      if (isKnown) this.#doubts.set(key, { path, state, isHeard: isHeardNow, changes, isAnswered });
       return false;
     }
     if (now !== "whole") this.#doubts.set(key, { path, state: now, isHeard, changes: 0 });
