@@ -45,7 +45,8 @@ describe("a node's network doctor, on two hosts", () => {
     for (const host of HOSTS) await isWell(host);
   });
 
-  it("reports a hung fabric process as a failure of DNS", async () => {
+  it("reports a hung fabric process as a failure of DNS", async function () {
+    this.timeout(90_000);
     const { pid } = await fixture.host(0).plane.call("fabric", undefined);
     process.kill(pid, "SIGSTOP");
     const { findings } = await examine(0).finally(() => process.kill(pid, "SIGCONT"));
@@ -157,7 +158,7 @@ describe("a node's network doctor, on two hosts", () => {
     });
     assert.equal(there.cause, "node n0 does not answer over network net1");
     assert.match(there.evidence, /its own packets arrive, so those sent to it are lost/);
-    assert.equal(there.next, "ufw allow 4789/udp");
+    assert.equal(there.next, "on n0: ufw allow 4789/udp");
     const { findings } = await examine(0);
     const [found] = findings;
     assert.equal(findings.length, 1);

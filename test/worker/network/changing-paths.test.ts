@@ -117,6 +117,14 @@ describe("the network doctor, while it probes", () => {
     assert.deepEqual(new Set(peers.map(({ mtu }) => mtu)), new Set([1_350]));
   });
 
+  it("finds no fault with full-size paths behind a short queue", async () => {
+    const { causes } = await examine({
+      overlaysIn: withPeers(50),
+      widthIn: (_, at) => (at < 4 ? MTU : 100),
+    });
+    assert.deepEqual(causes, []);
+  });
+
   it("does not take the room in a queue for the MTU", async () => {
     const widthIn = (_: number, at: number, probes: readonly Probe[]) => {
       let room = 5_000;

@@ -124,6 +124,7 @@ describe("the diagnosis of a node's networks", () => {
   it("distinguishes outbound from inbound packet loss to a node", () => {
     const [deaf] = diagnose({}, { measured: [SILENT], isHeard: () => true }).findings;
     assert.match(deaf?.evidence ?? "", /its own packets arrive, so those sent to it are lost/);
+    assert.equal(deaf?.next, "on n1: ufw allow 4789/udp");
     const [silent] = diagnose({}, { measured: [SILENT] }).findings;
     assert.match(silent?.evidence ?? "", /nothing arrives from it; firewalls must allow 4789\/udp/);
     assert.equal(silent?.next, "ufw allow 4789/udp");

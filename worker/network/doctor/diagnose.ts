@@ -208,11 +208,12 @@ function paths({ measured, overlays, isHeard, hasFirewalld }: NetworkFacts): Che
         all.some(({ path }) => path.network === network),
       );
       const needs = [...new Set(affected.flatMap((overlay) => overlay.needs))];
+      const opening = hasFirewalld ? firewalldOpening(needs) : openingOf(needs);
       return finding(
         FindingLevel.BROKEN,
         `node ${nodeId} does not answer over ${networksOf(all)}`,
         `${first.sent} packets to ${address} at ${underlay} were lost; ${direction}; firewalls must allow ${needs.join(", ")}`,
-        hasFirewalld ? firewalldOpening(needs) : openingOf(needs),
+        isOneWay ? `on ${nodeId}: ${opening}` : opening,
       );
     }),
     ...listed(byNode(narrow), ([first, ...others]) => {

@@ -7,7 +7,7 @@ const TIMES = 5;
 const ATTEMPTS = 3;
 /** Time after which a probe counts as lost, milliseconds. */
 export const WAIT_MS = 500;
-/** Maximum rounds of the search for a path MTU. Without loss it takes about 12. */
+/** Maximum rounds of probes for one question. Without loss, the search for a path MTU takes about 12. */
 const ROUNDS_MAX = 30;
 /** Maximum paths measured at once. That search sends four probes over each, and `PROBES_MAX` limits the sum. */
 export const MEASURED_MAX = 50;
@@ -24,7 +24,7 @@ export interface MeasuredPath {
   readonly mtu: number;
 }
 
-/** Measures the paths, at most {@link MEASURED_MAX}. Takes a few seconds if probes are lost, and up to 22. */
+/** Measures the paths, at most {@link MEASURED_MAX}. Takes seconds if probes are lost, and a minute at worst. */
 export async function measurePaths(
   paths: readonly Path[],
   send: SendProbes,
@@ -49,7 +49,7 @@ export async function measurePaths(
   });
 }
 
-/** The paths that answer a probe, which is sent up to {@link ATTEMPTS} times. */
+/** The paths that answer a probe. Each of the others has lost at least {@link ATTEMPTS}. */
 export async function answering<T extends Pick<Path, "address">>(
   paths: readonly T[],
   bytesOf: (path: T) => number,
@@ -57,10 +57,13 @@ export async function answering<T extends Pick<Path, "address">>(
   signal: AbortSignal,
 ): Promise<readonly T[]> {
   let silent = paths;
-  for (let turn = 0; turn < ATTEMPTS && silent.length > 0; turn++) {
+  let failures = 0;
+  for (let round = 0; round < ROUNDS_MAX && failures < ATTEMPTS && silent.length > 0; round++) {
     const probes = silent.map((path) => ({ address: path.address, bytes: bytesOf(path) }));
     const answers = await send(probes, WAIT_MS, signal);
     silent = silent.filter((_, at) => answers[at] === undefined);
+    // A round with answers does not count: those probes may have crowded the others out of a short queue.
+    if (silent.length === probes.length) failures++;
   }
   return paths.filter((path) => !silent.includes(path));
 }
