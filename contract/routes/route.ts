@@ -60,7 +60,7 @@ export type Trait =
   | "upgrades"
   /** The handler limits its own time. An upgrade is then aborted if the client ends its side before it is open. */
   | "untimed"
-  /** The request has a longer time limit than others. */
+  /** The request has a longer time limit, because a fault that it is to report can delay it. */
   | "slow"
   /** The body is not read, whatever it is. */
   | "ignores-body"

@@ -125,6 +125,13 @@ describe("the status of a path", () => {
 });
 
 describe("a narrow path that loses packets", () => {
+  it("counts as narrow", () => {
+    const watch = new PathWatch(idOf(0));
+    const path = watch.choose(overlays(2), 0)[0]!;
+    for (const answer of [NARROW, SILENT, NARROW]) watch.note(path, answer);
+    assert.deepEqual(watch.in("narrow"), [path]);
+  });
+
   it("counts as silent only after several rounds without any answer", () => {
     const watch = new PathWatch(idOf(0));
     const path = watch.choose(overlays(2), 0)[0]!;

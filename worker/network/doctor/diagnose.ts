@@ -232,7 +232,7 @@ function paths({ measured, overlays, isHeard, hasFirewalld }: NetworkFacts): Che
         FindingLevel.BROKEN,
         `large packets to node ${first.path.nodeId} are lost`,
         `over ${networksOf([first, ...others])} too few probes were answered to measure the MTU`,
-        `ping -i 0.2 -c 50 ${first.path.underlay}`,
+        `ping -i 0.2 -c 50 -s ${first.path.mtu} ${first.path.underlay}`,
       ),
     ),
     ...listed(byNode(lossy), ([first, ...others]) =>

@@ -88,7 +88,8 @@ async function widthsOf(
     const low = wide.includes(path) ? path.mtu : PROBE_BYTES_MIN;
     return { path, low, high: path.mtu };
   });
-  for (let round = 0; round < ROUNDS_MAX; round++) {
+  let silentRounds = 0;
+  for (let round = 0; round < ROUNDS_MAX && silentRounds < ATTEMPTS; round++) {
     const open = searches.filter(({ low, high }) => low < high);
     if (open.length === 0) break;
     const probes = open.flatMap((search) => {
@@ -96,6 +97,7 @@ async function widthsOf(
       return sizes.map((bytes) => ({ address: search.path.address, bytes }));
     });
     const answered = (await send(probes, WAIT_MS, signal)).map((ms) => ms !== undefined);
+    silentRounds = answered.includes(true) ? 0 : silentRounds + 1;
     for (const [at, search] of open.entries()) advance(search, answered.slice(4 * at, 4 * at + 4));
   }
   const complete = searches.filter(({ low, high }) => low === high);

@@ -31,10 +31,10 @@ export interface PathAnswer {
 
 interface Doubt {
   readonly path: Path;
-  /** Consecutive rounds with the same result, if that differs from the path's state. */
+  /** Consecutive rounds whose result differs from the path's state. */
   readonly changes: number;
-  /** Whether the last of those rounds had an answer. */
-  readonly isAnswered?: boolean;
+  /** How many of the last of those had no answer at all. Only they make a path silent. @default 0 */
+  readonly silences?: number;
   readonly state: PathState;
   /** The other node has been heard since then. Never reset, because nodes do not probe each other in every round. */
   readonly isHeard: boolean;
@@ -87,10 +87,11 @@ export class PathWatch {
       if (state !== "whole") this.#doubts.set(key, { path, state, isHeard, changes: 0 });
       return false;
     }
-    const changes = before?.isAnswered === isAnswered ? before.changes + 1 : 1;
-    if (changes < ROUNDS) {
+    const changes = (before?.changes ?? 0) + 1;
+    const silences = isAnswered ? 0 : (before?.silences ?? 0) + 1;
+    if ((isAnswered ? changes : silences) < ROUNDS) {
       const isKnown = before !== undefined || this.#doubts.size < DOUBTED_MAX;
-      if (isKnown) this.#doubts.set(key, { path, state, isHeard: isHeardNow, changes, isAnswered });
+      if (isKnown) this.#doubts.set(key, { path, state, isHeard: isHeardNow, changes, silences });
       return false;
     }
     if (now !== "whole") this.#doubts.set(key, { path, state: now, isHeard, changes: 0 });

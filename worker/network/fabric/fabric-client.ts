@@ -24,6 +24,8 @@ import {
 const CALL_MAX_MS = 20_000;
 /** The limit after a call has timed out. Otherwise each call would hold up the examination that reports the fault. */
 const HUNG_CALL_MAX_MS = 2_000;
+/** After this time, calls get the full limit again: the process may only be slow. */
+const HUNG_MS = 60_000;
 const EXIT_MAX_MS = 6_000;
 const NEVER = new AbortController().signal;
 
@@ -48,7 +50,7 @@ export class FabricClient {
   /** A process of another version is replaced only once: systemd may start the same program again. */
   #hasReplaced = false;
   #driverRefusal = "";
-  #isHung = false;
+  #hungUntilMs = 0;
 
   constructor(options: FabricClientOptions, clock: Clock) {
     this.#options = options;
@@ -83,9 +85,12 @@ export class FabricClient {
 
   /** Throws `unavailable`. */
   async call<K extends keyof FabricCalls>(name: K, input: Input<K>): Promise<Output<K>> {
-    using limit = deadline(this.#clock, this.#isHung ? HUNG_CALL_MAX_MS : CALL_MAX_MS, NEVER);
-    const output = this.#call(name, input, limit.signal, this.#isSystemds);
-    return await output.finally(() => (this.#isHung = limit.signal.aborted));
+    const isHung = this.#clock.monotonic() < this.#hungUntilMs;
+    using limit = deadline(this.#clock, isHung ? HUNG_CALL_MAX_MS : CALL_MAX_MS, NEVER);
+    return await this.#call(name, input, limit.signal, this.#isSystemds).finally(() => {
+      if (!limit.signal.aborted) this.#hungUntilMs = 0;
+      else if (!isHung) this.#hungUntilMs = this.#clock.monotonic() + HUNG_MS;
+    });
   }
 
   /** Resolves when the process has ended, or when `signal` aborts. */

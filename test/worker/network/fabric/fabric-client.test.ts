@@ -21,7 +21,7 @@ describe("calls to the fabric's process", () => {
     rmSync(dir, { recursive: true });
   });
 
-  it("fail quickly after a timeout, until the process answers again", async () => {
+  it("fail quickly after a timeout, until the process answers or a minute has passed", async () => {
     const clock = new SimClock();
     // As a rootless node, the client never uses the socket of an installed Skep.
     const client = new FabricClient({ dir, hasEngine: false, userNamespace: process.pid }, clock);
@@ -40,5 +40,9 @@ describe("calls to the fabric's process", () => {
     assert.equal(await succeedsAfter(3_000), false);
     assert.equal(await succeedsAfter(1_000), true);
     assert.equal(await succeedsAfter(19_000), true);
+
+    assert.equal(await succeedsAfter(20_000), false);
+    for (let call = 0; call < 6; call++) assert.equal(await succeedsAfter(10_000), false);
+    assert.equal(await succeedsAfter(10_000), true);
   });
 });
