@@ -4,17 +4,14 @@ import { decidedBy } from "../store/asker.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import type { ControllerDrivers } from "./controller-driver.ts";
-import { callDriver, retryWaitMs } from "./driver-calls.ts";
+import { callDriver, retryWaitMs, type DriverCallsModules } from "./driver-calls.ts";
 import { planVolume, settled, type DriverCall, type VolumeContext } from "./plan-volume.ts";
 import { VolumeUsers } from "./volume-users.ts";
 
 const VOLUMES_PER_TRANSACTION_MAX = 200;
 const CALLS_MAX = 32;
 
-export interface VolumesModules extends WithStore<"clock" | "log"> {
-  readonly drivers: ControllerDrivers;
-}
+export type VolumesModules = WithStore<"clock" | "log"> & DriverCallsModules;
 
 /** A call that failed `times` times in a row, and when it is retried. */
 interface Failed {

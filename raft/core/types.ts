@@ -20,9 +20,7 @@ export interface LogPoint {
 export type EntryType = "normal" | "conf-change";
 
 /** One entry of the replicated log. Immutable; its `data` is shared, never copied. */
-export interface Entry {
-  readonly term: number;
-  readonly index: number;
+export interface Entry extends LogPoint {
   readonly type: EntryType;
   readonly data: Uint8Array;
 }
@@ -48,9 +46,7 @@ export interface ConfState {
 }
 
 /** Identity of a snapshot. Its contents are transferred outside the core. */
-export interface SnapshotMeta {
-  readonly index: number;
-  readonly term: number;
+export interface SnapshotMeta extends LogPoint {
   /** The configuration at `index`, not a later one. */
   readonly confState: ConfState;
 }
@@ -186,10 +182,8 @@ export interface ProgressView {
 }
 
 /** A copy of the whole state, made on request; not for the hot path. */
-export interface Status extends HardState {
+export interface Status extends HardState, SoftState {
   readonly id: Id;
-  readonly role: Role;
-  readonly lead: Id;
   readonly applied: number;
   readonly lastIndex: number;
   /** The configuration in force, which is the applied one. */

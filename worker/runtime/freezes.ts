@@ -15,9 +15,9 @@ import type { FreezeWork } from "../../proto/generated.ts";
 /** The `cp` of a swarmd that was killed may still be filling a clone. */
 const REMOVAL = { recursive: true, force: true, maxRetries: 10, retryDelay: 500 } as const;
 
-/** A volume and its data directory; that is empty if the volume has none of its own. */
-interface Volume {
+export interface Volume {
   readonly name: string;
+  /** The directory with its data; empty if it is a file system, or belongs to a plugin. */
   readonly path: string;
 }
 

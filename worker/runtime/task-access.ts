@@ -1,10 +1,7 @@
 import type { Duplex, Writable } from "node:stream";
-import type { Confinement, PortConfig } from "../../proto/generated.ts";
+import type { Confinement, PortConfig, TerminalWindow } from "../../proto/generated.ts";
 
-export interface TerminalSize {
-  readonly rows: number;
-  readonly columns: number;
-}
+export type TerminalSize = TerminalWindow;
 
 /** A command to run inside a task, beside its own program. */
 export interface ExecRequest {

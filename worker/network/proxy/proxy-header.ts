@@ -1,10 +1,8 @@
+import type { AddressInfo } from "node:net";
 import ipaddr from "ipaddr.js";
 import { ClientPolicyProxyProtocol } from "../../../proto/generated.ts";
 
-export interface End {
-  readonly address: string;
-  readonly port: number;
-}
+export type End = Pick<AddressInfo, "address" | "port">;
 
 const V1_START = Buffer.from("PROXY ");
 const V2_START = Buffer.from("\r\n\r\n\0\r\nQUIT\n");
