@@ -38,6 +38,8 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
   const outsider = () => lab.site.machines.at(-1)!;
   const curl = (address: string, rest: string) =>
     outsider().run(`curl -sS -m 30 --cacert root.crt --connect-to ::${address}: ${rest}`);
+  const serialAt = (address: string) =>
+    curl(address, `-w '%{certs}' https://${NAME}/ | grep 'Serial Number'`);
   const orders = () =>
     outsider()
       .journal("pebble")
@@ -128,18 +130,22 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
 
   it("loses no request and no open connection in ten updates and a renewal", async () => {
     const { answers, serials } = await during(async () => {
+      const oldSerial = await serialAt(addresses()[0]!);
       const before = orders()!;
       for (let turn = 0; turn < 10; turn++)
         await run("swarm service update --quiet --force shop_web");
       await until("a renewal has begun", async () => orders()! > before, LIFETIME_S * 1_000);
       await until(
-        "it is served",
+        "it is issued",
         async () =>
           (await sites()).match(/ ready/g)?.length === 2 &&
           outsider()
             .journal("pebble")
             .match(/Issued certificate/g)?.length === orders(),
       );
+      // The leader still has to fetch the certificate, and the proxies have to load it.
+      for (const address of addresses())
+        await until(`${address} serves it`, async () => (await serialAt(address)) !== oldSerial);
     });
     assert.deepEqual(Object.keys(answers).toSorted(), ["200 old", "WebSocket", "stream"]);
     assert.ok(
