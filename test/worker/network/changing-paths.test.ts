@@ -40,6 +40,13 @@ function withPeers(count: number) {
   return () => [{ ...OVERLAY, peers }];
 }
 
+/** The bytes that still fit into a short queue. */
+function roomAfter(probes: readonly Probe[]) {
+  let room = 5_000;
+  for (const { bytes } of probes) if (bytes <= room) room -= bytes;
+  return room;
+}
+
 async function examine(network: Network) {
   const { widthIn = () => MTU, overlaysIn = () => [OVERLAY], ignoredQueries = 0 } = network;
   let round = 0;
@@ -125,12 +132,25 @@ describe("the network doctor, while it probes", () => {
     assert.deepEqual(causes, []);
   });
 
+  it("does not blame a healthy node when probes to narrow ones fill the queue", async () => {
+    const overlays = Array.from({ length: 16 }, (_, at) => ({
+      ...withPeers(3)()[0]!,
+      networkId: `net${at}`,
+    }));
+    for (const healthy of [1, 2, 3]) {
+      const widthIn = (_: number, at: number, probes: readonly Probe[]) => {
+        const width = probes[at]!.address === `10.0.1.${healthy}` ? MTU : 1_350;
+        return Math.min(roomAfter(probes.slice(0, at)), width);
+      };
+      const { causes } = await examine({ overlaysIn: () => overlays, widthIn });
+      const blamed = new Set(causes.map((cause) => Number(/node n(\d)/.exec(cause)?.[1])));
+      assert.deepEqual(blamed, new Set([1, 2, 3].filter((node) => node !== healthy)));
+    }
+  });
+
   it("does not take the room in a queue for the MTU", async () => {
-    const widthIn = (_: number, at: number, probes: readonly Probe[]) => {
-      let room = 5_000;
-      for (const { bytes } of probes.slice(0, at)) if (bytes <= room) room -= bytes;
-      return Math.min(room, 1_350);
-    };
+    const widthIn = (_: number, at: number, probes: readonly Probe[]) =>
+      Math.min(roomAfter(probes.slice(0, at)), 1_350);
     const { peers } = await examine({ overlaysIn: withPeers(3), widthIn });
     assert.deepEqual(new Set(peers.map(({ mtu }) => mtu).filter(Boolean)), new Set([1_350]));
   });
@@ -174,7 +194,7 @@ describe("the network doctor, while it probes", () => {
       [{ sent: 5, lost: 0, mtu: 0 }],
     );
     assert.doesNotMatch(well.join(), /paths/);
-    assert.ok(rounds <= 40);
+    assert.ok(rounds <= 41);
   });
 
   it("says nothing about an overlay that the node has joined meanwhile", async () => {

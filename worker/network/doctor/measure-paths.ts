@@ -1,3 +1,4 @@
+import { groupBy } from "../../../lib/group-by.ts";
 import type { Path } from "./path-watch.ts";
 import { PROBE_BYTES_MIN, type SendProbes } from "./probe.ts";
 
@@ -24,7 +25,7 @@ export interface MeasuredPath {
   readonly mtu: number;
 }
 
-/** Measures the paths, at most {@link MEASURED_MAX}. Takes seconds if probes are lost, and a minute at worst. */
+/** Measures the paths, at most {@link MEASURED_MAX}. Takes seconds if probes are lost, and over a minute at worst. */
 export async function measurePaths(
   paths: readonly Path[],
   send: SendProbes,
@@ -38,6 +39,13 @@ export async function measurePaths(
   const widths = await widthsOf(alive, send, signal);
   const unmeasured = alive.filter((path) => !widths.has(path));
   const stillAlive = await answering(unmeasured, () => PROBE_BYTES_MIN, send, signal);
+  // Probes to a narrow node can crowd out all others, so a node is blamed only if it loses one that is sent alone.
+  for (const toOneNode of groupBy(stillAlive, ({ nodeId }) => nodeId).values())
+    for (const path of toOneNode) {
+      const [answer] = await send([{ address: path.address, bytes: path.mtu }], WAIT_MS, signal);
+      if (answer === undefined) break;
+      widths.set(path, path.mtu);
+    }
   return paths.map((path) => {
     const mtu = widths.get(path) ?? 0;
     const isSilent = mtu === 0 && !stillAlive.includes(path);
@@ -82,7 +90,7 @@ async function widthsOf(
   paths: readonly Path[],
   send: SendProbes,
   signal: AbortSignal,
-): Promise<ReadonlyMap<Path, number>> {
+): Promise<Map<Path, number>> {
   const wide = await answering(paths, ({ mtu }) => mtu, send, signal);
   const searches = paths.map((path): Search => {
     const low = wide.includes(path) ? path.mtu : PROBE_BYTES_MIN;
