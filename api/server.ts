@@ -43,6 +43,7 @@ import { checkPsArgs } from "./local/secret-variables.ts";
 
 /** Time limit of a request that does not stream; the same as in Docker. */
 const REQUEST_TIME_MS = 20_000;
+/** An examination of faulty networks takes tens of seconds, and may first wait for the periodic one. */
 const SLOW_REQUEST_TIME_MS = 90_000;
 /** How long closing waits for running requests. */
 const CLOSE_GRACE_MS = 2_000;

@@ -19,7 +19,7 @@ export function lost(who: Examinee, Cause: string, Evidence: string): NodeDiagno
 
 /**
  * The report of a node, with the names of nodes, which know each other only by id. Commands of `swarm` work anywhere,
- * others on the node itself unless they name another; `selfId` is the node that the reader is on.
+ * others on the node itself; `selfId` is the node that the reader is on.
  */
 export function diagnosisOf(
   who: Examinee,
@@ -29,12 +29,12 @@ export function diagnosisOf(
 ): NodeDiagnosis {
   const named = (text: string): string => text.replaceAll(/\b[a-z0-9]{25}\b/g, nameOf);
   const findings = Findings.map(({ Level, Cause, Evidence, Next = "" }): Problem => {
-    const isComplete = Next === "" || /^(swarm|on) /.test(Next) || who.nodeId === selfId;
+    const isLocal = Next === "" || Next.startsWith("swarm ") || who.nodeId === selfId;
     return {
       Level,
       Cause: named(Cause),
       Evidence: named(Evidence),
-      Next: isComplete ? named(Next) : `on ${who.name}: ${Next}`,
+      Next: isLocal ? named(Next) : `on ${who.name}: ${Next}`,
     };
   });
   return { ...who, findings, well: Passed ?? Well, peers: Peers };

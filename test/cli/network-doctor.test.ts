@@ -61,13 +61,6 @@ describe("swarm network doctor", () => {
     assert.equal(status, 2);
   });
 
-  it("keeps the node that a finding names for its command", async () => {
-    const finding = { ...SILENT, Next: `on ${ONE}: ufw allow 4789/udp` };
-    reports[`GET ${TWO}`] = { Findings: [finding], Well: [], Peers: [] };
-    const { out } = await runSwarm(["network", "doctor", "machine2"], api);
-    assert.match(out, /Next: on machine1: ufw allow 4789\/udp$/m);
-  });
-
   it("shows the peer probes of a single node", async () => {
     const peers = [
       { ...PEER, NodeID: TWO, Lost: 0, Latency: 420_000, MTU: 1_450 },

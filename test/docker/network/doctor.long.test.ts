@@ -158,7 +158,7 @@ describe("a node's network doctor, on two hosts", () => {
     });
     assert.equal(there.cause, "node n0 does not answer over network net1");
     assert.match(there.evidence, /its own packets arrive, so those sent to it are lost/);
-    assert.equal(there.next, "on n0: ufw allow 4789/udp");
+    assert.equal(there.next, "swarm network doctor n0");
     const { findings } = await examine(0);
     const [found] = findings;
     assert.equal(findings.length, 1);

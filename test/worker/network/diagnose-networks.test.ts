@@ -46,6 +46,7 @@ function diagnose(inspection: Partial<Inspection>, facts: Partial<NetworkFacts> 
     mute: new Set(),
     measured: [measured()],
     isHeard: () => false,
+    longSilent: new Set(),
     portTroubles: [],
     ...facts,
   });
@@ -121,11 +122,18 @@ describe("the diagnosis of a node's networks", () => {
     assert.equal(often[0].level, FindingLevel.WARNING);
   });
 
+  it("takes no direction from packets that may have arrived before the fault", () => {
+    const [found] = diagnose({}, { measured: [SILENT], isHeard: () => true }).findings;
+    assert.match(found?.evidence ?? "", /the direction is not yet known/);
+    assert.equal(found?.next, "ufw allow 4789/udp");
+  });
+
   it("distinguishes outbound from inbound packet loss to a node", () => {
-    const [deaf] = diagnose({}, { measured: [SILENT], isHeard: () => true }).findings;
+    const longSilent = new Set([SILENT.path.address]);
+    const [deaf] = diagnose({}, { measured: [SILENT], isHeard: () => true, longSilent }).findings;
     assert.match(deaf?.evidence ?? "", /its own packets arrive, so those sent to it are lost/);
-    assert.equal(deaf?.next, "on n1: ufw allow 4789/udp");
-    const [silent] = diagnose({}, { measured: [SILENT] }).findings;
+    assert.equal(deaf?.next, "swarm network doctor n1");
+    const [silent] = diagnose({}, { measured: [SILENT], longSilent }).findings;
     assert.match(silent?.evidence ?? "", /nothing arrives from it; firewalls must allow 4789\/udp/);
     assert.equal(silent?.next, "ufw allow 4789/udp");
   });

@@ -37,8 +37,10 @@ export interface NetworkFacts {
   /** Own addresses, as {@link OverlayPaths.address}, on which no name server answers. */
   readonly mute: ReadonlySet<string>;
   readonly measured: readonly MeasuredPath[];
-  /** Whether packets of the node with this address on an overlay arrive. */
+  /** Whether packets of the node with this address on an overlay have arrived recently. */
   readonly isHeard: (address: string) => boolean;
+  /** Addresses that have not answered for longer than `isHeard` looks back. */
+  readonly longSilent: ReadonlySet<string>;
   readonly portTroubles: readonly PortTrouble[];
   /** @default false */
   readonly hasPrivateEngine?: boolean | undefined;
@@ -182,7 +184,7 @@ function tasks({ inspection }: NetworkFacts): Checked {
   return { well: "addresses of tasks", findings };
 }
 
-function paths({ measured, overlays, isHeard, hasFirewalld }: NetworkFacts): Checked {
+function paths({ measured, overlays, isHeard, longSilent, hasFirewalld }: NetworkFacts): Checked {
   const silent = measured.filter(({ isSilent }) => isSilent);
   const narrow = measured.filter(({ mtu, path }) => mtu > 0 && mtu < path.mtu);
   const lossy = measured.filter(({ isSilent, lost }) => !isSilent && lost > 0);
@@ -200,10 +202,14 @@ function paths({ measured, overlays, isHeard, hasFirewalld }: NetworkFacts): Che
     ...listed(byNode(silent), ([first, ...others]) => {
       const { nodeId, address, underlay } = first.path;
       const all = [first, ...others];
-      const isOneWay = all.some(({ path }) => isHeard(path.address));
+      const heard = all.filter(({ path }) => isHeard(path.address));
+      // While a fault is new, what was heard may have arrived before it.
+      const isOneWay = heard.some(({ path }) => longSilent.has(path.address));
+      const otherwise =
+        heard.length > 0 ? "the direction is not yet known" : "nothing arrives from it";
       const direction = isOneWay
         ? "its own packets arrive, so those sent to it are lost on the way or by its firewall"
-        : "nothing arrives from it";
+        : otherwise;
       const affected = overlays.filter(({ network }) =>
         all.some(({ path }) => path.network === network),
       );
@@ -213,7 +219,8 @@ function paths({ measured, overlays, isHeard, hasFirewalld }: NetworkFacts): Che
         FindingLevel.BROKEN,
         `node ${nodeId} does not answer over ${networksOf(all)}`,
         `${first.sent} packets to ${address} at ${underlay} were lost; ${direction}; firewalls must allow ${needs.join(", ")}`,
-        isOneWay ? `on ${nodeId}: ${opening}` : opening,
+        // Only the other node knows which firewall it has.
+        isOneWay ? `swarm network doctor ${nodeId}` : opening,
       );
     }),
     ...listed(byNode(narrow), ([first, ...others]) => {

@@ -160,6 +160,7 @@ export class NetworkDoctor {
       mute,
       measured: measured.filter(({ path }) => isCurrent(path, overlays)),
       isHeard: (address) => this.#isHeard(address),
+      longSilent: new Set(this.silentPaths().map(({ address }) => address)),
       portTroubles: plane.portTroubles.list(),
       hasPrivateEngine: await plane.hasPrivateEngine?.(),
       hasFirewalld: existsSync("/usr/bin/firewall-cmd"),

@@ -33,7 +33,7 @@ interface Doubt {
   readonly path: Path;
   /** Consecutive rounds whose result differs from the path's state. */
   readonly changes: number;
-  /** How many of the last of those had no answer at all. Only they make a path silent. @default 0 */
+  /** Consecutive rounds in which neither the small nor the large probe was answered. @default 0 */
   readonly silences?: number;
   readonly state: PathState;
   /** The other node has been heard since then. Never reset, because nodes do not probe each other in every round. */
