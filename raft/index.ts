@@ -63,9 +63,7 @@ export interface RaftStatus {
 }
 
 /** A committed entry, delivered exactly once per run, in index order, without gaps. */
-export interface CommittedEntry {
-  readonly index: number;
-  readonly term: number;
+export interface CommittedEntry extends LogPoint {
   readonly data: Uint8Array;
 }
 
@@ -82,10 +80,8 @@ export interface StateMachine {
   restore(index: number, chunks: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
-export interface LogEnd {
-  /** Term of the last durable entry. */
-  readonly term: number;
-  readonly index: number;
+/** The last durable entry. */
+export interface LogEnd extends LogPoint {
   readonly commit: number;
 }
 

@@ -124,6 +124,7 @@ export type StepResult =
 export interface ReadState {
   /** The id given to `readIndex`. */
   readonly id: number;
+  /** The leader's commit index when the read arrived. */
   readonly index: number;
 }
 

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { messageOf } from "../../../lib/errors.ts";
 import { decodeConfChange } from "../../core/conf-change-codec.ts";
-import type { Entry } from "../../core/types.ts";
+import type { Entry, LogPoint } from "../../core/types.ts";
 import { snapshotDirectory } from "../bound-member.ts";
 import { sameBytes } from "../log/binary.ts";
 import { LogDisk } from "../log/log-disk.ts";
@@ -34,9 +34,7 @@ export interface RaftReport {
 }
 
 /** Describes a log entry. The data of normal entries belongs to the manager and is not read. */
-export interface EntryLine {
-  readonly index: number;
-  readonly term: number;
+export interface EntryLine extends LogPoint {
   readonly type: string;
   readonly bytes: number;
   /** Describes a configuration change. */

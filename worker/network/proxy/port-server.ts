@@ -3,7 +3,7 @@ import type { ClientPolicyProxyProtocol } from "../../../proto/generated.ts";
 import type { Sockets } from "../../sockets.ts";
 import type { HeldClients } from "./held-clients.ts";
 import type { OpenConnections } from "./open-connections.ts";
-import type { PortSockets } from "./port-sockets.ts";
+import type { PortPlace, PortSockets } from "./port-sockets.ts";
 import type { Rotation } from "./rotation.ts";
 
 export interface PortServer {
@@ -25,11 +25,8 @@ export interface PortModules extends Pick<BaseModules, "clock" | "log"> {
   readonly counts: { unreachable: number };
 }
 
-export interface PortOptions {
+export interface PortOptions extends PortPlace {
   readonly serviceId: string;
-  readonly port: number;
-  /** Address to listen on; undefined = all. */
-  readonly host: string | undefined;
   readonly rotation: Rotation;
   /** The header that tasks get first; TCP only. */
   readonly header: ClientPolicyProxyProtocol;

@@ -25,14 +25,11 @@ import { PortTroubles } from "../port-troubles.ts";
 import type { HeldClients } from "./held-clients.ts";
 import { ProgramPorts } from "./program-ports.ts";
 import { isLoopback, publishedPorts } from "./published-ports.ts";
-import { ServedPorts } from "./served-ports.ts";
+import { ServedPorts, type ServedPortsOptions } from "./served-ports.ts";
 
-export interface ProxyPlaneOptions {
-  readonly nodeId: string;
+export interface ProxyPlaneOptions extends ServedPortsOptions {
   /** Human-readable reason why the node cannot have overlays. */
   readonly lacks: string;
-  /** @default 10 000 */
-  readonly connectionsMax?: number | undefined;
 }
 
 export interface ProxyPlaneModules extends BaseModules {
