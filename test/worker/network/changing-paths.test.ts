@@ -24,7 +24,7 @@ const SILENT = "node n1 does not answer over network red";
 
 /**
  * A round is one batch of probes to other nodes. On a narrow path, round 1 gets the first answer, 2 to 6 measure loss,
- * 7 to 9 try the full size, and the search follows.
+ * 7 to 13 try the full size, and the search follows.
  */
 interface Network {
   /** The largest packet that passes, for the probe at this place in the batch. */
@@ -41,8 +41,8 @@ function withPeers(count: number) {
 }
 
 /** The bytes that still fit into a short queue. */
-function roomAfter(probes: readonly Probe[]) {
-  let room = 5_000;
+function roomAfter(probes: readonly Probe[], queueBytes = 5_000) {
+  let room = queueBytes;
   for (const { bytes } of probes) if (bytes <= room) room -= bytes;
   return room;
 }
@@ -111,7 +111,7 @@ describe("the network doctor, while it probes", () => {
 
   it("draws no conclusion from rounds whose first probes are lost", async () => {
     const { peers } = await examine({
-      widthIn: (round, at) => (round >= 10 && round <= 25 && at < 3 ? 0 : 1_350),
+      widthIn: (round, at) => (round >= 14 && round <= 29 && at < 3 ? 0 : 1_350),
     });
     assert.equal(peers[0]?.mtu, 1_350);
   });
@@ -137,15 +137,17 @@ describe("the network doctor, while it probes", () => {
       ...withPeers(3)()[0]!,
       networkId: `net${at}`,
     }));
-    for (const healthy of [1, 2, 3]) {
-      const widthIn = (_: number, at: number, probes: readonly Probe[]) => {
-        const width = probes[at]!.address === `10.0.1.${healthy}` ? MTU : 1_350;
-        return Math.min(roomAfter(probes.slice(0, at)), width);
-      };
-      const { causes } = await examine({ overlaysIn: () => overlays, widthIn });
-      const blamed = new Set(causes.map((cause) => Number(/node n(\d)/.exec(cause)?.[1])));
-      assert.deepEqual(blamed, new Set([1, 2, 3].filter((node) => node !== healthy)));
-    }
+    // The smallest of these queues just holds one small probe for each path.
+    for (let bytes = 3_800; bytes < 16_000; bytes += 300)
+      for (const healthy of [1, 2, 3]) {
+        const widthIn = (_: number, at: number, probes: readonly Probe[]) => {
+          const width = probes[at]!.address === `10.0.1.${healthy}` ? MTU : 1_350;
+          return Math.min(roomAfter(probes.slice(0, at), bytes), width);
+        };
+        const { causes } = await examine({ overlaysIn: () => overlays, widthIn });
+        const blamed = new Set(causes.map((cause) => Number(/node n(\d)/.exec(cause)?.[1])));
+        assert.deepEqual(blamed, new Set([1, 2, 3].filter((node) => node !== healthy)));
+      }
   });
 
   it("does not take the room in a queue for the MTU", async () => {
@@ -157,8 +159,8 @@ describe("the network doctor, while it probes", () => {
 
   it("takes no outage for a small MTU, whenever it begins and ends", async () => {
     for (const width of [1_350, MTU])
-      for (let from = 1; from <= 22; from++)
-        for (let to = from; to <= 22; to++) {
+      for (let from = 1; from <= 26; from++)
+        for (let to = from; to <= 26; to++) {
           const widthIn = (round: number) => (round >= from && round <= to ? 0 : width);
           const mtu = (await examine({ widthIn })).peers[0]?.mtu;
           // Three silent rounds may end the measurement.
@@ -170,7 +172,7 @@ describe("the network doctor, while it probes", () => {
   it("finds the exact MTU if an outage begins or ends within a round", async () => {
     const PER_ROUND = 4;
     for (const width of [1_350, 1_351])
-      for (let from = 10 * PER_ROUND; from < 24 * PER_ROUND; from++)
+      for (let from = 14 * PER_ROUND; from < 28 * PER_ROUND; from++)
         for (let length = 1; length < 3 * PER_ROUND; length++) {
           const widthIn = (round: number, at: number) => {
             const since = round * PER_ROUND + at - from;
@@ -193,8 +195,9 @@ describe("the network doctor, while it probes", () => {
       peers.map(({ sent, lost, mtu }) => ({ sent, lost, mtu })),
       [{ sent: 5, lost: 0, mtu: 0 }],
     );
+    assert.equal(findings[0]?.next, "ping -i 0.2 -c 50 -s 1472 192.168.0.1");
     assert.doesNotMatch(well.join(), /paths/);
-    assert.ok(rounds <= 41);
+    assert.ok(rounds <= 44);
   });
 
   it("says nothing about an overlay that the node has joined meanwhile", async () => {
@@ -217,13 +220,27 @@ describe("the network doctor, while it probes", () => {
   });
 
   it("searches above a size that was only lost", async () => {
-    const { causes } = await examine({ widthIn: (round) => (round <= 10 ? 300 : MTU) });
-    assert.deepEqual(causes, []);
+    const { causes, peers } = await examine({ widthIn: (round) => (round <= 14 ? 300 : MTU) });
+    assert.equal(peers[0]?.mtu, MTU);
+    assert.deepEqual(causes, ["packets to node n1 are lost"]);
+  });
+
+  it("reports the loss of a large probe only if it was sent alone", async () => {
+    const lostUntil = (last: number) =>
+      examine({ widthIn: (round) => (round <= last ? 300 : MTU) });
+    assert.deepEqual((await lostUntil(7)).causes, []);
+    assert.equal((await lostUntil(8)).findings[0]?.evidence, "1 of 7 over network red");
+  });
+
+  it("takes no longer for fifty narrow nodes than for four", async () => {
+    const few = await examine({ overlaysIn: withPeers(4), widthIn: () => 1_350 });
+    const many = await examine({ overlaysIn: withPeers(50), widthIn: () => 1_350 });
+    assert.equal(many.rounds, few.rounds);
   });
 
   it("reports a node that falls silent", async () => {
     const { causes, peers, rounds } = await examine({ widthIn: (round) => (round < 7 ? MTU : 0) });
-    assert.equal(rounds, 15);
+    assert.equal(rounds, 19);
     assert.deepEqual(
       peers.map(({ sent, lost }) => lost / sent),
       [1],

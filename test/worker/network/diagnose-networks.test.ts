@@ -46,7 +46,7 @@ function diagnose(inspection: Partial<Inspection>, facts: Partial<NetworkFacts> 
     mute: new Set(),
     measured: [measured()],
     isHeard: () => false,
-    longSilent: new Set(),
+    isLongSilent: () => false,
     portTroubles: [],
     ...facts,
   });
@@ -129,11 +129,11 @@ describe("the diagnosis of a node's networks", () => {
   });
 
   it("distinguishes outbound from inbound packet loss to a node", () => {
-    const longSilent = new Set([SILENT.path.address]);
-    const [deaf] = diagnose({}, { measured: [SILENT], isHeard: () => true, longSilent }).findings;
+    const isLongSilent = () => true;
+    const [deaf] = diagnose({}, { measured: [SILENT], isHeard: () => true, isLongSilent }).findings;
     assert.match(deaf?.evidence ?? "", /its own packets arrive, so those sent to it are lost/);
     assert.equal(deaf?.next, "swarm network doctor n1");
-    const [silent] = diagnose({}, { measured: [SILENT], longSilent }).findings;
+    const [silent] = diagnose({}, { measured: [SILENT], isLongSilent }).findings;
     assert.match(silent?.evidence ?? "", /nothing arrives from it; firewalls must allow 4789\/udp/);
     assert.equal(silent?.next, "ufw allow 4789/udp");
   });

@@ -141,3 +141,15 @@ describe("a narrow path that loses packets", () => {
     assert.equal(watch.silentPeers().length, 1);
   });
 });
+
+describe("a long silence of a path", () => {
+  it("ends with one answer, although the path still counts as silent", () => {
+    const watch = new PathWatch(idOf(0));
+    const path = watch.choose(overlays(2), 0)[0]!;
+    const results = [SILENT, SILENT, SILENT, SILENT, WELL, SILENT, SILENT, SILENT].map((answer) => {
+      watch.note(path, answer);
+      return watch.isLongSilent(path);
+    });
+    assert.deepEqual(results, [false, false, true, true, false, false, false, true]);
+  });
+});

@@ -39,8 +39,8 @@ export interface NetworkFacts {
   readonly measured: readonly MeasuredPath[];
   /** Whether packets of the node with this address on an overlay have arrived recently. */
   readonly isHeard: (address: string) => boolean;
-  /** Addresses that have not answered for longer than `isHeard` looks back. */
-  readonly longSilent: ReadonlySet<string>;
+  /** Whether the path has not answered for longer than `isHeard` looks back. */
+  readonly isLongSilent: (path: MeasuredPath["path"]) => boolean;
   readonly portTroubles: readonly PortTrouble[];
   /** @default false */
   readonly hasPrivateEngine?: boolean | undefined;
@@ -184,7 +184,7 @@ function tasks({ inspection }: NetworkFacts): Checked {
   return { well: "addresses of tasks", findings };
 }
 
-function paths({ measured, overlays, isHeard, longSilent, hasFirewalld }: NetworkFacts): Checked {
+function paths({ measured, overlays, isHeard, isLongSilent, hasFirewalld }: NetworkFacts): Checked {
   const silent = measured.filter(({ isSilent }) => isSilent);
   const narrow = measured.filter(({ mtu, path }) => mtu > 0 && mtu < path.mtu);
   const lossy = measured.filter(({ isSilent, lost }) => !isSilent && lost > 0);
@@ -204,12 +204,11 @@ function paths({ measured, overlays, isHeard, longSilent, hasFirewalld }: Networ
       const all = [first, ...others];
       const heard = all.filter(({ path }) => isHeard(path.address));
       // While a fault is new, what was heard may have arrived before it.
-      const isOneWay = heard.some(({ path }) => longSilent.has(path.address));
-      const otherwise =
-        heard.length > 0 ? "the direction is not yet known" : "nothing arrives from it";
-      const direction = isOneWay
+      const isOneWay = heard.some(({ path }) => isLongSilent(path));
+      const ifHeard = isOneWay
         ? "its own packets arrive, so those sent to it are lost on the way or by its firewall"
-        : otherwise;
+        : "the direction is not yet known: try again in a minute";
+      const direction = heard.length > 0 ? ifHeard : "nothing arrives from it";
       const affected = overlays.filter(({ network }) =>
         all.some(({ path }) => path.network === network),
       );
@@ -239,7 +238,8 @@ function paths({ measured, overlays, isHeard, longSilent, hasFirewalld }: Networ
         FindingLevel.BROKEN,
         `large packets to node ${first.path.nodeId} are lost`,
         `over ${networksOf([first, ...others])} too few probes were answered to measure the MTU`,
-        `ping -i 0.2 -c 50 -s ${first.path.mtu} ${first.path.underlay}`,
+        // The size excludes 28 bytes of IPv4 and ICMP headers.
+        `ping -i 0.2 -c 50 -s ${first.path.mtu + first.path.overhead - 28} ${first.path.underlay}`,
       ),
     ),
     ...listed(byNode(lossy), ([first, ...others]) =>

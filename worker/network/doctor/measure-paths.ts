@@ -1,6 +1,5 @@
-import { groupBy } from "../../../lib/group-by.ts";
 import type { Path } from "./path-watch.ts";
-import { PROBE_BYTES_MIN, type SendProbes } from "./probe.ts";
+import { PROBE_BYTES_MIN, type Answers, type Probe, type SendProbes } from "./probe.ts";
 
 /** Number of small probes per path, used to measure latency and loss. */
 const TIMES = 5;
@@ -8,8 +7,10 @@ const TIMES = 5;
 const ATTEMPTS = 3;
 /** Time after which a probe counts as lost, milliseconds. */
 export const WAIT_MS = 500;
-/** Maximum rounds of probes for one question. Without loss, the search for a path MTU takes about 12. */
+/** Maximum rounds of probes in one step of a measurement. Without loss, the search for a path MTU takes about 12. */
 const ROUNDS_MAX = 30;
+/** After this many losses, no further path is probed alone: each loss costs {@link WAIT_MS}. */
+const LOST_ALONE_MAX = 12;
 /** Maximum paths measured at once. That search sends four probes over each, and `PROBES_MAX` limits the sum. */
 export const MEASURED_MAX = 50;
 
@@ -34,27 +35,52 @@ export async function measurePaths(
   // Loss is sampled right after a path's first answer: until then, a relay may still be starting or connecting.
   const alive = await answering(paths, () => PROBE_BYTES_MIN, send, signal);
   const probes = alive.map(({ address }) => ({ address, bytes: PROBE_BYTES_MIN }));
-  const rounds: (readonly (number | undefined)[])[] = [];
+  const rounds: Answers[] = [];
   for (let turn = 0; turn < TIMES; turn++) rounds.push(await send(probes, WAIT_MS, signal));
-  const widths = await widthsOf(alive, send, signal);
-  const unmeasured = alive.filter((path) => !widths.has(path));
+  // Full-size probes can crowd each other out of a short queue, so losing one of these proves nothing.
+  const together = await send(alive.map(fullProbe), WAIT_MS, signal);
+  const doubted = alive.filter((_, at) => together[at] === undefined);
+  const alone = await probeAlone(doubted, send, signal);
+  const searched = doubted.filter((path) => alone.get(path)?.at(-1) === undefined);
+  const widths = await widthsOf(searched, send, signal);
+  const unmeasured = searched.filter((path) => !widths.has(path));
   const stillAlive = await answering(unmeasured, () => PROBE_BYTES_MIN, send, signal);
-  // Probes to a narrow node can crowd out all others, so a node is blamed only if it loses one that is sent alone.
-  for (const toOneNode of groupBy(stillAlive, ({ nodeId }) => nodeId).values())
-    for (const path of toOneNode) {
-      const [answer] = await send([{ address: path.address, bytes: path.mtu }], WAIT_MS, signal);
-      if (answer === undefined) break;
-      widths.set(path, path.mtu);
-    }
   return paths.map((path) => {
-    const mtu = widths.get(path) ?? 0;
+    const at = alive.indexOf(path);
+    const mtu = at >= 0 && !searched.includes(path) ? path.mtu : (widths.get(path) ?? 0);
     const isSilent = mtu === 0 && !stillAlive.includes(path);
     if (isSilent) return { path, isSilent, sent: ATTEMPTS, lost: ATTEMPTS, latencyMs: 0, mtu };
-    const at = alive.indexOf(path);
-    const times = rounds.flatMap((answers) => answers[at] ?? []).toSorted((a, b) => a - b);
+    const sample = rounds.map((answers) => answers[at]);
+    // Probes that were too large for the path do not count as loss.
+    if (mtu === path.mtu) sample.push(...(alone.get(path) ?? []));
+    const times = sample.filter((ms) => ms !== undefined).toSorted((a, b) => a - b);
     const latencyMs = times[Math.floor(times.length / 2)] ?? 0;
-    return { path, isSilent, sent: TIMES, lost: TIMES - times.length, latencyMs, mtu };
+    const sent = sample.length;
+    return { path, isSilent, sent, lost: sent - times.length, latencyMs, mtu };
   });
+}
+
+const fullProbe = ({ address, mtu }: Path): Probe => ({ address, bytes: mtu });
+
+/** Sends full-size probes one at a time, over each path until one is answered. Skips a node once it seems narrow. */
+async function probeAlone(
+  paths: readonly Path[],
+  send: SendProbes,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<Path, Answers>> {
+  const results = new Map<Path, Answers>();
+  const narrowNodes = new Set<string>();
+  let lost = 0;
+  for (const path of paths) {
+    if (lost >= LOST_ALONE_MAX || narrowNodes.has(path.nodeId)) continue;
+    const answers: (number | undefined)[] = [];
+    while (answers.length < ATTEMPTS && answers.at(-1) === undefined)
+      answers.push(...(await send([fullProbe(path)], WAIT_MS, signal)));
+    if (answers.at(-1) === undefined) narrowNodes.add(path.nodeId);
+    lost += answers.filter((ms) => ms === undefined).length;
+    results.set(path, answers);
+  }
+  return results;
 }
 
 /** The paths that answer a probe. Each of the others has lost at least {@link ATTEMPTS}. */
@@ -90,7 +116,7 @@ async function widthsOf(
   paths: readonly Path[],
   send: SendProbes,
   signal: AbortSignal,
-): Promise<Map<Path, number>> {
+): Promise<ReadonlyMap<Path, number>> {
   const wide = await answering(paths, ({ mtu }) => mtu, send, signal);
   const searches = paths.map((path): Search => {
     const low = wide.includes(path) ? path.mtu : PROBE_BYTES_MIN;

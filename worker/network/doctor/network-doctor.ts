@@ -14,7 +14,7 @@ import type { DataPlane, InspectionKind, OverlayPaths } from "../data-plane.ts";
 import { diagnoseNetworks } from "./diagnose.ts";
 import { LastingFaults } from "./lasting-faults.ts";
 import { answering, MEASURED_MAX, measurePaths, WAIT_MS } from "./measure-paths.ts";
-import { isCurrent, keyOf, pathTo, PathWatch, type Path } from "./path-watch.ts";
+import { isCurrent, keyOf, pathTo, PathWatch, ROUNDS, type Path } from "./path-watch.ts";
 import { PROBE_BYTES_MIN, PROBES_MAX, type SendProbes } from "./probe.ts";
 
 const ROUND_MS = 10_000;
@@ -160,7 +160,7 @@ export class NetworkDoctor {
       mute,
       measured: measured.filter(({ path }) => isCurrent(path, overlays)),
       isHeard: (address) => this.#isHeard(address),
-      longSilent: new Set(this.silentPaths().map(({ address }) => address)),
+      isLongSilent: (path) => this.#watch.isLongSilent(path),
       portTroubles: plane.portTroubles.list(),
       hasPrivateEngine: await plane.hasPrivateEngine?.(),
       hasFirewalld: existsSync("/usr/bin/firewall-cmd"),
@@ -217,10 +217,10 @@ export class NetworkDoctor {
     }
   }
 
-  /** Whether packets from that node arrived in this round or the previous one. */
+  /** Whether packets from that node arrived within the time that a path takes to count as silent. */
   #isHeard(address: string): boolean {
     const { plane, clock } = this.#modules;
     const at = plane.heardAt(address);
-    return at > 0 && clock.monotonic() - at < 2 * this.#options.roundMs;
+    return at > 0 && clock.monotonic() - at < (ROUNDS - 1) * this.#options.roundMs;
   }
 }

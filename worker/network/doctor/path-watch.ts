@@ -33,8 +33,8 @@ interface Doubt {
   readonly path: Path;
   /** Consecutive rounds whose result differs from the path's state. */
   readonly changes: number;
-  /** Consecutive rounds in which neither the small nor the large probe was answered. @default 0 */
-  readonly silences?: number;
+  /** Consecutive rounds in which neither the small nor the large probe was answered. */
+  readonly silences: number;
   readonly state: PathState;
   /** The other node has been heard since then. Never reset, because nodes do not probe each other in every round. */
   readonly isHeard: boolean;
@@ -83,23 +83,28 @@ export class PathWatch {
     const now = !isAnswered ? "silent" : isWide ? "whole" : "narrow";
     this.#doubts.delete(key);
     const isHeard = isHeardNow || (before?.isHeard ?? false);
+    const silences = isAnswered ? 0 : (before?.silences ?? 0) + 1;
     if (now === state) {
-      if (state !== "whole") this.#doubts.set(key, { path, state, isHeard, changes: 0 });
+      if (state !== "whole") this.#doubts.set(key, { path, state, isHeard, changes: 0, silences });
       return false;
     }
     const changes = (before?.changes ?? 0) + 1;
-    const silences = isAnswered ? 0 : (before?.silences ?? 0) + 1;
     if ((isAnswered ? changes : silences) < ROUNDS) {
       const isKnown = before !== undefined || this.#doubts.size < DOUBTED_MAX;
       if (isKnown) this.#doubts.set(key, { path, state, isHeard: isHeardNow, changes, silences });
       return false;
     }
-    if (now !== "whole") this.#doubts.set(key, { path, state: now, isHeard, changes: 0 });
+    if (now !== "whole") this.#doubts.set(key, { path, state: now, isHeard, changes: 0, silences });
     return true;
   }
 
   in(state: Exclude<PathState, "whole">): readonly Path[] {
     return [...this.#doubts.values()].filter((one) => one.state === state).map(({ path }) => path);
+  }
+
+  /** Whether the path was silent in each of its last {@link ROUNDS} rounds. */
+  isLongSilent(path: Path): boolean {
+    return (this.#doubts.get(keyOf(path))?.silences ?? 0) >= ROUNDS;
   }
 
   /** The unresponsive nodes, for the managers. Changes only when several rounds agree. */

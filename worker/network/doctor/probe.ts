@@ -26,15 +26,15 @@ export interface ProbeModules extends Pick<BaseModules, "clock" | "random"> {
   readonly socket: Socket;
 }
 
-/**
- * Sends all probes at once; resolves when each is answered, or after `waitMs`. Returns the milliseconds until each
- * answer; undefined = none. At most {@link PROBES_MAX}.
- */
+/** For each probe, the milliseconds until its answer; undefined = none. */
+export type Answers = readonly (number | undefined)[];
+
+/** Sends all probes at once, at most {@link PROBES_MAX}; resolves when each is answered, or after `waitMs`. */
 export type SendProbes = (
   probes: readonly Probe[],
   waitMs: number,
   signal: AbortSignal,
-) => Promise<readonly (number | undefined)[]>;
+) => Promise<Answers>;
 
 /** A padded query for a name that never exists (RFC 6761). Nodes refuse queries that do not come from tasks. */
 function queryOf(id: number, padding: number): Buffer {
@@ -66,7 +66,7 @@ export async function sendProbes(
   waitMs: number,
   { clock, random, socket }: ProbeModules,
   signal: AbortSignal,
-): Promise<readonly (number | undefined)[]> {
+): Promise<Answers> {
   const times = probes.map((): number | undefined => undefined);
   if (probes.length === 0) return times;
   const first = random.int(IDS);
