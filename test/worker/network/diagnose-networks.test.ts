@@ -172,7 +172,7 @@ describe("the diagnosis of a node's networks", () => {
       "0 large packets to node n1 are lost: a link has a smaller MTU than this node's: ip link set dev eth0 mtu 1400",
     ]);
     assert.deepEqual(found({}, { measured: [measured({ lost: 2 })] }), [
-      "1 packets to node n1 are lost: ping -i 0.2 -c 50 192.168.0.11",
+      "1 packets to node n1 are lost: ping -i 0.2 -c 50 -s 1472 192.168.0.11",
     ]);
     assert.deepEqual(found({}, { mute: new Set(["10.0.1.1"]) }), [
       "0 tasks on network red cannot resolve DNS names: journalctl -u skep-fabric -u swarmd",

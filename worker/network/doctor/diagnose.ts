@@ -238,8 +238,7 @@ function paths({ measured, overlays, isHeard, isLongSilent, hasFirewalld }: Netw
         FindingLevel.BROKEN,
         `large packets to node ${first.path.nodeId} are lost`,
         `over ${networksOf([first, ...others])} too few probes were answered to measure the MTU`,
-        // The size excludes 28 bytes of IPv4 and ICMP headers.
-        `ping -i 0.2 -c 50 -s ${first.path.mtu + first.path.overhead - 28} ${first.path.underlay}`,
+        pingOf(first),
       ),
     ),
     ...listed(byNode(lossy), ([first, ...others]) =>
@@ -247,13 +246,18 @@ function paths({ measured, overlays, isHeard, isLongSilent, hasFirewalld }: Netw
         FindingLevel.WARNING,
         `packets to node ${first.path.nodeId} are lost`,
         `${first.lost} of ${first.sent} over ${networksOf([first, ...others])}`,
-        `ping -i 0.2 -c 50 ${first.path.underlay}`,
+        pingOf(first),
       ),
     ),
   ];
   const slowest = Math.max(0, ...measured.map(({ latencyMs }) => latencyMs));
   const well = `paths to other nodes (${measured.length}, up to ${slowest.toFixed(1)} ms)`;
   return { well: measured.length === 0 ? "" : well, findings };
+}
+
+/** Sends packets as large as the probes, since only those may be lost. IPv4 and ICMP add 28 bytes to the size. */
+function pingOf({ path, mtu }: MeasuredPath): string {
+  return `ping -i 0.2 -c 50 -s ${(mtu || path.mtu) + path.overhead - 28} ${path.underlay}`;
 }
 
 /** The commands that open ufw, as an example for any firewall. */

@@ -39,9 +39,10 @@ export async function measurePaths(
   for (let turn = 0; turn < TIMES; turn++) rounds.push(await send(probes, WAIT_MS, signal));
   // Full-size probes can crowd each other out of a short queue, so losing one of these proves nothing.
   const together = await send(alive.map(fullProbe), WAIT_MS, signal);
-  const doubted = alive.filter((_, at) => together[at] === undefined);
-  const alone = await probeAlone(doubted, send, signal);
-  const searched = doubted.filter((path) => alone.get(path)?.at(-1) === undefined);
+  const unanswered = alive.filter((_, at) => together[at] === undefined);
+  const alone = await probeAlone(unanswered, send, signal);
+  // This includes the paths that were skipped, so the search first tries the full size again.
+  const searched = unanswered.filter((path) => alone.get(path)?.at(-1) === undefined);
   const widths = await widthsOf(searched, send, signal);
   const unmeasured = searched.filter((path) => !widths.has(path));
   const stillAlive = await answering(unmeasured, () => PROBE_BYTES_MIN, send, signal);
