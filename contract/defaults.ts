@@ -1,5 +1,5 @@
 /** Port of a manager's control API. */
-const MANAGER_PORT = 2377;
+export const MANAGER_PORT = 2377;
 
 /**
  * Values of settings that the user leaves out, the same as in swarm mode. Specs are stored as given, so readers of

@@ -4,6 +4,7 @@ import { undoAdvice } from "../../contract/advice.ts";
 import { send, type Api } from "../../client/api.ts";
 import type { Manager } from "../../contract/api/skep-types.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
+import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { boolFlag } from "../flags/option.ts";
 import { recoveryText, unreachableText } from "../render/recovery-text.ts";
@@ -39,7 +40,9 @@ async function runRecover(
   if (Managers.length > 0) context.out.write(recoveryText(plan, nameOf, context.clock.now()));
   if (Refusal !== undefined || Best === undefined)
     throw failedPrecondition(Refusal ?? "no manager answers");
-  if (flags.plan || !(await isConfirmed(flags, nameOf(Best), context))) return;
+  if (flags.plan) return;
+  const question = `Start a new cluster from the state of ${nameOf(Best)}?`;
+  if (!flags.yes && !(await confirm(question, "--yes", context))) return;
   await send(api, "POST /skep/v1/recovery", { body: { Best } });
   const survivors = Managers.filter(({ Report }) => Report).map(({ NodeID }) => NodeID);
   const missing = await waitForManagers(api, survivors, context);
@@ -56,20 +59,6 @@ async function runRecover(
   const replaced = ReplacedStates.at(-1);
   if (replaced !== undefined) context.out.write(undoAdvice(replaced));
   context.out.write(unreachableText(plan, nameOf));
-}
-
-async function isConfirmed(
-  { yes }: RecoverFlags,
-  best: string,
-  context: Context,
-): Promise<boolean> {
-  if (yes) return true;
-  if (!context.terminal.isInputTTY)
-    throw failedPrecondition(
-      "starting a new cluster must be confirmed: run the command on a terminal, or with --yes",
-    );
-  const question = `Start a new cluster from the state of ${best}? [y/N] `;
-  return /^y(es)?$/i.test((await context.ask(question, context.signal)).trim());
 }
 
 /**

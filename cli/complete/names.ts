@@ -1,7 +1,7 @@
 import { send, type Api } from "../../client/api.ts";
 import { listVolumes } from "../../client/calls/inventory.ts";
 import type { Candidate, NameKind } from "./target.ts";
-import { NAMESPACE_LABEL } from "../../client/compose/objects.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { nodeName } from "../../client/views/swarm.ts";
 
@@ -28,7 +28,7 @@ export async function readCandidates(
     case "stack": {
       const query = { filters: stackFilters("") };
       const services = await send(api, "GET /services", { query });
-      const names = services.map(({ Spec }) => Spec.Labels?.[NAMESPACE_LABEL] ?? "");
+      const names = services.map(({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? "");
       return [...new Set(names)].map((word) => ({ word, about: "" }));
     }
     case "network":

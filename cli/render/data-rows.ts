@@ -6,8 +6,7 @@ import { isReplacedName } from "../../contract/local-volume.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { labelReader, labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
-
-type NameOf = (nodeId: string) => string;
+import type { NameOf } from "./recovery-text.ts";
 
 /** Maximum number of nodes to name in the table; more are shown as a count. */
 const NAMED_NODES_MAX = 8;

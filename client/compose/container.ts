@@ -7,7 +7,7 @@ import type {
 import { shellWord, splitWords } from "../../lib/words.ts";
 import { environmentOf } from "./environment.ts";
 import { mountsOf } from "./mounts.ts";
-import { NAMESPACE_LABEL } from "./objects.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { filled, pick } from "./present.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
@@ -38,7 +38,7 @@ export function containerSpec(
   const stdin = service.flag("stdin_open");
   return {
     Image: image,
-    Labels: { ...service.labels("labels"), [NAMESPACE_LABEL]: context.stack },
+    Labels: { ...service.labels("labels"), [STACK_LABEL]: context.stack },
     ...filled("Command", entrypointOf(service, context)),
     ...filled("Args", wordsOf(service, "command", context)),
     ...pick("Hostname", service.text("hostname")),

@@ -3,7 +3,7 @@ import type { Mount } from "../../contract/api/service-types.ts";
 import type { Value } from "./document.ts";
 import type { Place } from "./problems.ts";
 import { digestOf } from "./name-digest.ts";
-import { NAMESPACE_LABEL } from "./objects.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { pick } from "./present.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
@@ -184,7 +184,7 @@ function toMount(
     const owner = service.path.replace(/^services\./, "").replaceAll(/[^\w.-]/g, "-");
     const name = `${context.stack}_${owner}.${digestOf(cleanPath(target))}.{{.Task.Slot}}`;
     context.problems.warn(at, `the volume at ${target} has no name, so it is kept as ${name}`);
-    const Labels = { ...use.labels, [NAMESPACE_LABEL]: context.stack };
+    const Labels = { ...use.labels, [STACK_LABEL]: context.stack };
     return mount(name, { VolumeOptions: { ...pick("NoCopy", noCopy), Labels } });
   }
   if (use.source === "") return mount("");

@@ -1,15 +1,10 @@
 import { STACK_LABEL } from "../../contract/api/labels.ts";
-import type { Driver } from "../../contract/api/types.ts";
+import type { Driver, Labels } from "../../contract/api/types.ts";
 import { BYTES_LIMITS, wrongDnsName, wrongFileName } from "../../contract/api/object-rules.ts";
 import { fieldOf, textOf } from "./document.ts";
 import { pick } from "./present.ts";
 import type { Place } from "./problems.ts";
 import type { Section } from "./section.ts";
-
-/** Label by which Docker knows the objects of a stack. */
-export const NAMESPACE_LABEL = STACK_LABEL;
-
-type Labels = Readonly<Record<string, string>>;
 
 /** The fields shared by networks, volumes, secrets and configs. */
 interface Named {
@@ -74,7 +69,7 @@ function named(section: Section, key: string, { stack }: ObjectContext): Named {
     key,
     name,
     isExternal,
-    labels: { ...section.labels("labels"), [NAMESPACE_LABEL]: stack },
+    labels: { ...section.labels("labels"), [STACK_LABEL]: stack },
   };
 }
 
@@ -128,7 +123,7 @@ export function readNetworks(
   for (const [key, section] of root.sections("networks"))
     networks.set(key, readNetwork(section, key, context));
   if (!networks.has("default")) {
-    const labels = { [NAMESPACE_LABEL]: context.stack };
+    const labels = { [STACK_LABEL]: context.stack };
     const name = `${context.stack}_default`;
     const create = { Name: name, Driver: "overlay", Labels: labels };
     networks.set("default", { key: "default", name, isExternal: false, labels, create });

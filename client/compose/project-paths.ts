@@ -8,7 +8,8 @@ import { BYTES_LIMITS } from "../../contract/api/object-rules.ts";
 import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
 import { isProcess, mountsIn } from "./keys/edit.ts";
 import { digestOf } from "./name-digest.ts";
-import { NAMESPACE_LABEL, type StackFile } from "./objects.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import type { StackFile } from "./objects.ts";
 import type { Place, Problems } from "./problems.ts";
 
 /** The most files that one directory may send along. Each becomes an object of the swarm, and a mount. */
@@ -211,7 +212,7 @@ class Relocation {
     // An image's files do not appear in a directory that Compose mounts.
     const VolumeOptions = {
       NoCopy: true,
-      Labels: { [NAMESPACE_LABEL]: this.#context.stack },
+      Labels: { [STACK_LABEL]: this.#context.stack },
       ...(Subpath !== "" && { Subpath }),
     };
     return { Type: "volume", Source, Target, ...(isReadOnly && { ReadOnly: true }), VolumeOptions };
@@ -252,7 +253,7 @@ class Relocation {
         `${this.#shown(path)} has ${BYTES_LIMITS.secrets >> 10} KiB or more: ${TOO_MUCH}`,
       );
     const content = read?.length ? { data: read } : EMPTY_FILE;
-    const labels = { [NAMESPACE_LABEL]: stack };
+    const labels = { [STACK_LABEL]: stack };
     this.files.set(name, { key: name, name, isExternal: false, labels, ...content });
     const access = isPublic
       ? { UID: "0", GID: "0", Mode: Mode & 0o111 ? 0o555 : 0o444 }

@@ -11,11 +11,11 @@ import { endpointOf, networksOf } from "./endpoint.ts";
 import { dependenciesOf } from "./dependencies.ts";
 import { withKeys, type KeyFacts } from "./keys/index.ts";
 import { UNSUPPORTED } from "./keys/unsupported.ts";
-import { NAMESPACE_LABEL, serviceNameOf } from "./objects.ts";
+import { serviceNameOf } from "./objects.ts";
 import { pick } from "./present.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
-import { DEPENDS_LABEL, IMAGE_LABEL } from "../../contract/api/labels.ts";
+import { DEPENDS_LABEL, IMAGE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 
 /** {@link IMAGE_LABEL} for any container of a service. */
 export function imageLabel(container: string): string {
@@ -75,7 +75,7 @@ export function serviceSpec(
     Labels: {
       ...deploy.labels("labels"),
       ...(dependencies !== "" && { [DEPENDS_LABEL]: dependencies }),
-      [NAMESPACE_LABEL]: stack,
+      [STACK_LABEL]: stack,
       [IMAGE_LABEL]: image,
     },
     TaskTemplate: {

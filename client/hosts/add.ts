@@ -1,5 +1,5 @@
 import type { Api } from "../api.ts";
-import { DEFAULTS } from "../../contract/defaults.ts";
+import { DEFAULTS, MANAGER_PORT } from "../../contract/defaults.ts";
 import type { Labels } from "../../contract/api/types.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
@@ -14,7 +14,6 @@ import {
   enter,
   joinAddress,
   listNodes,
-  MANAGER_PORT,
   singleUseToken,
   swarmInfo,
 } from "./membership.ts";

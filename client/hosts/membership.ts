@@ -5,9 +5,8 @@ import { readNode, writeNode } from "../calls/nodes.ts";
 import type { Labels, Node, NodeSpec, SwarmInfo } from "../../contract/api/types.ts";
 import { failedPrecondition, messageOf } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
+import { MANAGER_PORT } from "../../contract/defaults.ts";
 import { until, type HostWork } from "./until.ts";
-
-export const MANAGER_PORT = 2377;
 
 /** Lifetime of the token with which one node joins. */
 const TOKEN_MS = 5 * 60_000;

@@ -3,7 +3,7 @@ import { hostPortText, type HostPort } from "../../lib/host-port.ts";
 import { shellWord } from "../../lib/words.ts";
 import { connectFailure } from "../hosts/connect-failure.ts";
 import type { Host } from "../hosts/host.ts";
-import { MANAGER_PORT } from "../hosts/membership.ts";
+import { MANAGER_PORT } from "../../contract/defaults.ts";
 import type { Obstacle } from "../hosts/prerequisites.ts";
 import type { MovedNode } from "./core/snapshot.ts";
 import type { MoveModules } from "./move.ts";

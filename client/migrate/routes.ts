@@ -2,7 +2,7 @@
  * The steps of each route, in order. Every step is idempotent, so a phase can be run again from its beginning after an
  * interruption at any point.
  */
-import { MANAGER_PORT } from "../hosts/membership.ts";
+import { MANAGER_PORT } from "../../contract/defaults.ts";
 import { about } from "../hosts/until.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { constraintsOf, isAboutRole, type MovedNode } from "./core/snapshot.ts";

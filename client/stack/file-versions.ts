@@ -1,6 +1,7 @@
 import { mapContainers, withContainer } from "../../contract/api/extra-containers.ts";
 import type { Stack } from "../compose/load.ts";
-import { NAMESPACE_LABEL, type StackFile } from "../compose/objects.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import type { StackFile } from "../compose/objects.ts";
 import { isSwarmError, onCode } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";
@@ -183,8 +184,7 @@ export async function removeOldVersions(
   for (const kind of ["secrets", "configs"] as const)
     for (const { name, isExternal } of stack[kind])
       for (const { ID, Spec } of isExternal ? [] : await versionsOf(api, kind, name))
-        if (!kept.has(ID) && Spec.Labels?.[NAMESPACE_LABEL] === stack.name)
-          old.push({ kind, id: ID });
+        if (!kept.has(ID) && Spec.Labels?.[STACK_LABEL] === stack.name) old.push({ kind, id: ID });
   if (old.length === 0) return;
   const specs = [...removed];
   for (const id of serviceIds)

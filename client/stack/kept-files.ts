@@ -4,8 +4,7 @@ import { NO_REVISION, type KeptFile, type KeptStack } from "../../contract/api/s
 import type { StackInputs } from "../compose/inputs.ts";
 import { placeholdersIn } from "../compose/placeholder.ts";
 import type { Stack } from "../compose/load.ts";
-import { NAMESPACE_LABEL } from "../compose/objects.ts";
-import { STACK_FILES_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
+import { STACK_FILES_LABEL, STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
@@ -74,7 +73,7 @@ function following(
   newest: SecretOrConfig | undefined,
 ): SecretOrConfig["Spec"] {
   const version = String(newest ? versionOf(newest) + 1 : 1);
-  const own = { [NAMESPACE_LABEL]: stack, [STACK_FILES_LABEL]: version };
+  const own = { [STACK_LABEL]: stack, [STACK_FILES_LABEL]: version };
   return { Name: `${stack}.compose.${version}`, Labels: { ...Labels, ...own }, Data };
 }
 

@@ -2,8 +2,7 @@
  * The record of what a stack was before its last deployment. It is a config of the stack, so that it has the stack's
  * owner and is removed with it. The specs stay in the revisions of their services, where no client can forge them.
  */
-import { NAMESPACE_LABEL } from "../compose/objects.ts";
-import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
+import { STACK_FILES_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Revision } from "../../contract/api/skep-types.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
@@ -71,7 +70,7 @@ export function nextRecord(
   const version = (versionOf(newest?.Spec.Name ?? "", baseName(stack)) ?? 0) + 1;
   return {
     Name: `${baseName(stack)}.${version}`,
-    Labels: { ...labels, [NAMESPACE_LABEL]: stack, [STACK_FILES_LABEL]: "previous" },
+    Labels: { ...labels, [STACK_LABEL]: stack, [STACK_FILES_LABEL]: "previous" },
     Data: Buffer.from(JSON.stringify({ Format: FORMAT, ...previous })).toString("base64"),
   };
 }

@@ -1,4 +1,4 @@
-import { NAMESPACE_LABEL } from "../compose/objects.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { send, type Api, type Filters } from "../api.ts";
 import { listNetworks, networkNames } from "../calls/networks.ts";
 import type { Service } from "../../contract/api/service-types.ts";
@@ -17,7 +17,7 @@ export interface StackObjects {
 
 /** The filters that find the objects of stack `name`; of every stack when it is empty. */
 export function stackFilters(name: string): Filters {
-  return { label: [name === "" ? NAMESPACE_LABEL : `${NAMESPACE_LABEL}=${name}`] };
+  return { label: [name === "" ? STACK_LABEL : `${STACK_LABEL}=${name}`] };
 }
 
 export async function readStackObjects(api: Api, name: string): Promise<StackObjects> {
@@ -28,7 +28,7 @@ export async function readStackObjects(api: Api, name: string): Promise<StackObj
     send(api, "GET /secrets", { query }),
     send(api, "GET /configs", { query }),
   ]);
-  const networks = allNetworks.filter(({ Labels }) => Labels?.[NAMESPACE_LABEL] === name);
+  const networks = allNetworks.filter(({ Labels }) => Labels?.[STACK_LABEL] === name);
   const listed = new Map(allNetworks.map(({ Id, Name }) => [Id, Name]));
   // The networks of nodes, such as host, are not among the listed ones.
   const specs = services.map(({ Spec }) => Spec);

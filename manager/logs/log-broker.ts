@@ -19,7 +19,8 @@ import {
 import type { WithStore } from "../store/controller.ts";
 import type { StoreEvent } from "../store/tables.ts";
 import { Subscription } from "./subscription.ts";
-import { checkSelector, endsOfReplaced, mayAnswer, selectsTask, targetsOf } from "./targets.ts";
+import { selectsTask } from "../../model/log-selector.ts";
+import { checkSelector, endsOfReplaced, mayAnswer, targetsOf } from "./targets.ts";
 
 /** Maximum number of concurrent readers. */
 const SUBSCRIPTIONS_MAX = 256;

@@ -37,14 +37,6 @@ export function checkSelector(view: StoreView, selector: LogSelector | null): Lo
   return selector;
 }
 
-export function selectsTask(selector: LogSelector, task: Task): boolean {
-  return (
-    selector.taskIds.includes(task.id) ||
-    selector.serviceIds.includes(task.serviceId) ||
-    selector.nodeIds.includes(task.nodeId)
-  );
-}
-
 /**
  * Finds the nodes that have what `selector` asks for. Tasks of a service that have not started have no logs, so a
  * reader that does not follow need not wait for them.

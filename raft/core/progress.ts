@@ -1,11 +1,9 @@
+import type { Config } from "./config.ts";
 import { Inflights } from "./inflights.ts";
 import type { EntryFetch, Id, ProgressState, ProgressView } from "./types.ts";
 
 /** Limits of what may be in flight to one peer. */
-export interface WindowLimits {
-  readonly maxInflightMessages: number;
-  readonly maxInflightBytes: number;
-}
+export type WindowLimits = Pick<Config, "maxInflightMessages" | "maxInflightBytes">;
 
 /**
  * What a leader knows of one peer's log, and what it may send next (Raft §5.3).

@@ -59,7 +59,7 @@ describe("swarm recover", () => {
   it("starts after confirmation, and explains what to do with the other managers", async () => {
     const unasked = await recover();
     assert.equal(unasked.status, 1);
-    assert.match(unasked.err, /run the command on a terminal, or with --yes/);
+    assert.match(unasked.err, /run the command on a terminal, or add --yes/);
     const terminal = { isInputTTY: true };
     assert.equal((await recover([], { terminal, answer: "n" })).status, 0);
     assert.deepEqual(begun(), []);

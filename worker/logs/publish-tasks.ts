@@ -3,15 +3,14 @@ import { containerKey } from "../../contract/api/extra-containers.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
 import { containerNames } from "../../model/containers.ts";
+import { selectsTask } from "../../model/log-selector.ts";
 import { make } from "../../proto/codec.ts";
 import { LogStream, TaskState } from "../../proto/generated.ts";
 import type {
   LogMessage,
   LogOptions,
-  LogSelector,
   PublishLogsMessage,
   SubscriptionMessage,
-  Task,
 } from "../../proto/generated.ts";
 import type { TaskRunner } from "../agent/task-runner.ts";
 import { NO_ATTRS, type LogRead } from "../runtime/runtime.ts";
@@ -25,14 +24,6 @@ export interface LogTasks {
   runners(): readonly TaskRunner[];
   /** Calls the listener for every task that is assigned to this node from now on; returns the unsubscriber. */
   onTask(listener: (runner: TaskRunner) => void): () => void;
-}
-
-function selects({ serviceIds, nodeIds, taskIds }: LogSelector, task: Task): boolean {
-  return (
-    taskIds.includes(task.id) ||
-    serviceIds.includes(task.serviceId) ||
-    nodeIds.includes(task.nodeId)
-  );
 }
 
 function readOf(options: LogOptions | null): LogRead {
@@ -96,7 +87,7 @@ export async function* publishTasks(
   };
   const wanted = subscription.options?.containers ?? [];
   const add = (runner: TaskRunner, { tail }: Pick<LogRead, "tail">): void => {
-    if (!selects(selector, runner.task)) return;
+    if (!selectsTask(selector, runner.task)) return;
     for (const name of containerNames(runner.task.spec))
       if (wanted.length === 0 || wanted.includes(name)) addContainer(runner, name, tail);
   };

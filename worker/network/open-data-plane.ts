@@ -3,7 +3,7 @@ import type { BaseModules } from "../../lib/base-modules.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import type { DataPlane } from "./data-plane.ts";
-import type { RelayTls } from "./kernel/encryption/relay-reconciler.ts";
+import type { RelayTls } from "./kernel/encryption/relay-process.ts";
 import { mayAdminister } from "./kernel/requirements.ts";
 import { openKernelPlane, type OpenKernelPlaneOptions } from "./open-kernel-plane.ts";
 import { ProxyPlane } from "./proxy/proxy-plane.ts";

@@ -1,4 +1,4 @@
-import { NAMESPACE_LABEL } from "../../../client/compose/objects.ts";
+import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { listServices } from "../../../client/calls/services.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -25,10 +25,10 @@ export function addStackLs(parent: SwarmCommand, context: Context): void {
     const labelled = label.length > 0 ? await listServices(api, { label }, false) : undefined;
     const isListed = (name: string): boolean =>
       prefixes.some((prefix) => name.startsWith(prefix)) &&
-      (labelled?.some(({ Spec }) => Spec.Labels?.[NAMESPACE_LABEL] === name) ?? true);
+      (labelled?.some(({ Spec }) => Spec.Labels?.[STACK_LABEL] === name) ?? true);
     const counts = new Map<string, number>();
     for (const { Spec } of await listServices(api, stackFilters(""), false)) {
-      const name = Spec.Labels?.[NAMESPACE_LABEL] ?? "";
+      const name = Spec.Labels?.[STACK_LABEL] ?? "";
       if (isListed(name)) counts.set(name, (counts.get(name) ?? 0) + 1);
     }
     const rows = [...counts]

@@ -1,4 +1,5 @@
 /** The steps that change which swarm a host is in, and its role there. */
+import { MANAGER_PORT } from "../../../contract/defaults.ts";
 import { send, type Api } from "../../api.ts";
 import { readFacts } from "../../hosts/facts.ts";
 import {
@@ -6,7 +7,6 @@ import {
   enter,
   joinAddress,
   listNodes,
-  MANAGER_PORT,
   singleUseToken,
   swarmInfo,
 } from "../../hosts/membership.ts";

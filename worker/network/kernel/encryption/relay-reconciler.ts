@@ -12,8 +12,6 @@ import { RelayProcess, type RelayTls } from "./relay-process.ts";
 import type { RelayedOverlay } from "./relay.ts";
 import { forgetSinkConnections, keepSink, removeSinkDevice, removeSinkRoute } from "./sink.ts";
 
-export type { RelayTls };
-
 export interface RelayReconcilerModules extends Pick<BaseModules, "clock" | "log"> {
   readonly tools: Tools;
   readonly tls: RelayTls | undefined;
