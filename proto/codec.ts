@@ -30,7 +30,7 @@ export interface Codec<T> {
   encode(message: T): Buffer;
   /** The result has every key; its `bytes` fields share memory with `bytes`. Throws on malformed input. */
   decode(bytes: Uint8Array): T;
-  /** Makes a message with the given fields; all others have their defaults. */
+  /** Makes a message with the given fields; all others, and those that are `undefined`, have their defaults. */
   make(fields: Fields<T>): T;
 }
 
@@ -51,8 +51,11 @@ function* allTypes(parent: protobuf.NamespaceBase): Iterable<protobuf.Type> {
   }
 }
 
-function merge<T>(template: object, fields: object): T {
-  return { ...template, ...fields } as T;
+/** Calls within a process are not decoded, so their messages must have the defaults that decoding would give them. */
+function merge<T>(template: Readonly<Record<string, unknown>>, fields: object): T {
+  const message: Record<string, unknown> = { ...template, ...fields };
+  for (const key in fields) if (message[key] === undefined) message[key] = template[key];
+  return message as T;
 }
 
 /** The codec of message `name`; always the same object. */

@@ -11,6 +11,13 @@ describe("codec", () => {
     assert.equal(task.desiredState, TaskState.NEW);
   });
 
+  it("gives a field that is undefined its default, as decoding does", () => {
+    const fields = { image: undefined, labels: undefined, env: undefined, init: undefined };
+    const spec = make("ContainerSpec", { ...fields, user: "ada" });
+    assert.deepEqual(spec, make("ContainerSpec", { user: "ada" }));
+    assert.deepEqual(spec, codec("ContainerSpec").decode(codec("ContainerSpec").encode(spec)));
+  });
+
   it("round-trips messages", () => {
     const spec = make("TaskSpec", {
       runtime: "container",

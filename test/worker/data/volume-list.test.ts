@@ -38,3 +38,19 @@ describe("the id of a listed volume", () => {
     assert.notEqual(await idOn(), before);
   });
 });
+
+describe("a volume whose record 0.5.0 wrote without labels", () => {
+  it("is listed with none", async () => {
+    const root = fs.mkdtempSync(path.join(os.tmpdir(), "volume-list-"));
+    using _ = { [Symbol.dispose]: () => fs.rmSync(root, { recursive: true }) };
+    fs.mkdirSync(path.join(root, "data/_data"), { recursive: true });
+    fs.writeFileSync(path.join(root, "data/volume.json"), '{"options":{}}');
+    const { signal } = new AbortController();
+    const request = { name: "", withSizes: false };
+    const listed = await listVolumes(request, [new Volumes(root)], systemRandom, signal);
+    assert.deepEqual(
+      listed.map(({ volume, labels }) => [volume?.name, labels]),
+      [["data", {}]],
+    );
+  });
+});

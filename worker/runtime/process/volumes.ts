@@ -132,7 +132,8 @@ export class Volumes implements VolumeStore {
   }
 
   #read(name: string): Volume {
-    const { labels, options }: VolumeRecord = JSON.parse(
+    // 0.5.0 wrote no labels for a volume that a restore created on the leader.
+    const { labels = {}, options }: VolumeRecord = JSON.parse(
       readFileSync(this.#recordOf(name), "utf8"),
     );
     const path = Object.keys(options).length > 0 ? "" : join(this.#dir, name, "_data");
