@@ -15,14 +15,13 @@ import {
   type Snapshot,
   type SnapshotLabel,
 } from "./repository.ts";
+import { causeIn } from "./restic-messages.ts";
 
 /** The list of about 50,000 snapshots fits. */
 const OUTPUT_CHARS_MAX = 64 << 20;
 
 /** How many snapshots one command line names. */
 const IDS_AT_ONCE = 500;
-
-const LINES_QUOTED = 3;
 
 /** Restic repeats a failed request for a quarter of an hour. Calls that transfer little are ended earlier. */
 const OPEN_MS = 30_000;
@@ -36,10 +35,6 @@ interface Listed {
   readonly tags?: readonly string[];
 }
 
-function lastLines({ messages }: Program): string {
-  return messages().split("\n").filter(Boolean).slice(-LINES_QUOTED).join("; ");
-}
-
 async function ended(program: Program): Promise<void> {
   const code = await program.exit.catch((error: unknown) => {
     if (isErrnoException(error, "ENOENT"))
@@ -47,11 +42,11 @@ async function ended(program: Program): Promise<void> {
         `restic is not installed. Next: ${installAdvice(localPackageManager(), ["restic"])}`,
       );
     if (!isSwarmError(error, "deadline")) throw error;
-    const text = `the repository does not answer (${lastLines(program) || error.message})`;
+    const text = `the repository does not answer (${causeIn(program.messages()) || error.message})`;
     throw new SwarmError("deadline", text);
   });
   if (code !== 0)
-    throw failedPrecondition(`restic failed: ${lastLines(program) || "it was killed"}`);
+    throw failedPrecondition(`restic failed: ${causeIn(program.messages()) || "it was killed"}`);
 }
 
 export class Restic implements Repository {
@@ -104,7 +99,7 @@ export class Restic implements Repository {
       `--host=${label.host}`,
       ...label.tags.map((tag) => `--tag=${tag}`),
     ];
-    const output = await this.#run(args, { signal }, content);
+    const output = await this.#runLocking(args, { signal }, content);
     const [, id] = /"snapshot_id":"(\w+)"/.exec(output) ?? [];
     if (id) return { ...label, id };
     throw failedPrecondition("restic has not named the new snapshot: install 0.14 or later");
@@ -133,8 +128,8 @@ export class Restic implements Repository {
   }
 
   async pruneAndCheck(signal: AbortSignal): Promise<void> {
-    await this.#exclusively(["prune", "--quiet"], { signal });
-    await this.#exclusively(["check", "--quiet"], { signal });
+    await this.#runLocking(["prune", "--quiet"], { signal });
+    await this.#runLocking(["check", "--quiet"], { signal });
   }
 
   async #change(
@@ -143,21 +138,24 @@ export class Restic implements Repository {
     signal: AbortSignal,
   ): Promise<void> {
     for (let at = 0; at < ids.length; at += IDS_AT_ONCE)
-      await this.#exclusively([...args, ...ids.slice(at, at + IDS_AT_ONCE)], {
+      await this.#runLocking([...args, ...ids.slice(at, at + IDS_AT_ONCE)], {
         signal,
         timeoutMs: LIST_MS,
       });
   }
 
-  /** A restic that was killed leaves its lock. `unlock` removes only those of dead processes, or that are 30 minutes old. */
-  async #exclusively(args: readonly string[], options: ProgramOptions): Promise<void> {
-    try {
-      await this.#run(args, options);
-    } catch (error) {
-      if (!isSwarmError(error) || !/locked|`unlock`/.test(error.message)) throw error;
-      await this.#run(["unlock"], options);
-      await this.#run(args, options);
-    }
+  /**
+   * For every command that takes a lock. A restic that was killed leaves its own, and no other command ignores that, however
+   * old it is. `unlock` removes only the locks of this host's dead processes, and those not renewed for 30 minutes.
+   * It runs first, because the input cannot be read a second time.
+   */
+  async #runLocking(
+    args: readonly string[],
+    options: ProgramOptions,
+    input?: AsyncIterable<Uint8Array>,
+  ): Promise<string> {
+    await this.#run(["unlock"], { ...options, timeoutMs: LIST_MS });
+    return this.#run(args, options, input);
   }
 
   /** Returns restic's output. */
