@@ -8,6 +8,9 @@ export const CHALLENGE_PATH = "/.well-known/acme-challenge/";
 /** Where Caddy serves those files to itself. Only its own container can reach that. */
 const CERTIFICATES_ADDRESS = "127.0.0.1:2020";
 
+/** A matcher that no request meets, because the empty one matches all. */
+const NO_REQUEST = { not: [{}] } as const;
+
 /** What follows the token in the answer to an HTTP challenge: the thumbprint of the account's key (RFC 7638). */
 export function thumbprintOf(accountKey: string): string {
   const { crv, kty, x, y } = createPublicKey(accountKey).export({ format: "jwk" });
@@ -31,7 +34,8 @@ function handlersOf({ name, address, port }: Route): readonly object[] {
     // The swarm balances connections. One that was reused would miss a canary, and break when its task stops.
     transport: { protocol: "http", keep_alive: { enabled: false } },
     // A refused connection is tried again, which bridges the gap between a stopped task and its successor.
-    load_balancing: { try_duration: "10s", try_interval: "250ms" },
+    // By default Caddy also repeats a GET that was delivered, so one that crashes its server would stop every replica.
+    load_balancing: { try_duration: "10s", try_interval: "250ms", retry_match: [NO_REQUEST] },
     // Otherwise a new site would close the WebSockets of all others.
     stream_close_delay: "720h",
   };

@@ -1,0 +1,14 @@
+import assert from "node:assert/strict";
+import { configFor } from "./one-site.ts";
+
+describe("the proxy's configuration", () => {
+  // caddy.long.test.ts shows what Caddy makes of it.
+  it("lets Caddy try to connect again, but repeat no request", () => {
+    const [route] = configFor("10.0.0.2", 80).apps.http.servers.https.routes;
+    assert.deepEqual(route.handle[0].load_balancing, {
+      try_duration: "10s",
+      try_interval: "250ms",
+      retry_match: [{ not: [{}] }],
+    });
+  });
+});

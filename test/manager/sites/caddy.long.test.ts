@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import fs from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { reservePort } from "../../fakes/reserve-port.ts";
+import { skipWhere } from "../../skip-where.ts";
+import { until } from "../../system/until.ts";
+import { configFor } from "./one-site.ts";
+
+const CADDY = process.env["SKEP_CADDY"] ?? "";
+const EXAMPLE = join(import.meta.dirname, "../../../contrib/stacks/Caddyfile");
+
+/** By the names of their files. Both are changed to serve plain HTTP on loopback, and to log each attempt. */
+const CONFIGS = {
+  "swarm.json": (port: number, servicePort: number): string => {
+    const { routes } = configFor("127.0.0.1", servicePort).apps.http.servers.https;
+    const site = { listen: [`127.0.0.1:${port}`], routes, automatic_https: { disable: true } };
+    return JSON.stringify({
+      admin: { disabled: true },
+      logging: { logs: { default: { level: "DEBUG" } } },
+      apps: { http: { servers: { site } } },
+    });
+  },
+  Caddyfile: (port: number, servicePort: number): string =>
+    fs
+      .readFileSync(EXAMPLE, "utf8")
+      .replace(/acme_ca .*/, "admin off\ndebug\ndefault_bind 127.0.0.1")
+      .replace("{$DOMAIN}", `http://127.0.0.1:${port}`)
+      .replace("web:80", `127.0.0.1:${servicePort}`),
+};
+
+for (const [file, configOf] of Object.entries(CONFIGS))
+  describe(`real Caddy with ${file}`, function () {
+    this.timeout(60_000);
+    let dir: string;
+    let caddy: ChildProcess;
+    let log: string;
+    let url: string;
+    let servicePort: number;
+    let received: string[];
+    const service = createServer((request, response) => {
+      received.push(`${request.method} ${request.url}`);
+      if (request.url === "/drop") request.socket.destroy();
+      else response.end("ok");
+    });
+    const listen = () => once(service.listen(servicePort, "127.0.0.1"), "listening");
+    const logged = (text: string) => until(text, async () => log.includes(text) || undefined);
+
+    before(function () {
+      skipWhere(this, CADDY === "" ? "SKEP_CADDY does not name the program caddy" : "");
+    });
+    beforeEach(async () => {
+      const port = await reservePort();
+      servicePort = await reservePort();
+      [url, log, received] = [`http://127.0.0.1:${port}`, "", []];
+      dir = fs.mkdtempSync(join(tmpdir(), "skep-caddy-"));
+      fs.writeFileSync(join(dir, file), configOf(port, servicePort));
+      caddy = spawn(CADDY, ["run", "--config", file], { cwd: dir, env: { HOME: dir } });
+      caddy.stderr?.on("data", (data) => (log += data));
+      await logged("serving initial configuration");
+    });
+    afterEach(async () => {
+      service.close();
+      if (caddy.kill("SIGKILL")) await once(caddy, "exit");
+      fs.rmSync(dir, { recursive: true });
+    });
+
+    it("delivers a request once, although it gets no answer", async () => {
+      await listen();
+      for (const method of ["GET", "HEAD", "POST"])
+        assert.equal((await fetch(`${url}/drop`, { method })).status, 502);
+      assert.deepEqual(received, ["GET /drop", "HEAD /drop", "POST /drop"]);
+    });
+
+    for (const method of ["GET", "POST"])
+      it(`holds a ${method} until the service accepts connections`, async () => {
+        const answer = fetch(url, { method, body: method === "POST" ? "row" : null });
+        await logged("connection refused");
+        await listen();
+        assert.equal(await (await answer).text(), "ok");
+        assert.deepEqual(received, [`${method} /`]);
+      });
+  });
