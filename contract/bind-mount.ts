@@ -1,4 +1,8 @@
-/** Which bind mounts hold data. Only the paths can tell before a task has run. */
+/** Which bind mounts hold data. Unless a label says so, only the paths can tell before a task has run. */
+import type { Labels } from "./api/base-types.ts";
+import { entriesOf } from "./api/host-access.ts";
+import { DATA_LABEL } from "./api/labels.ts";
+import type { Mount } from "./api/service-types.ts";
 
 /** The kernel's and the runtime's own directories. Desktops mount disks below /run/media. */
 const NOT_FILES = /^\/(?:dev|proc|sys|(?:var\/)?run(?!\/media))(?:\/|$)/;
@@ -21,6 +25,19 @@ export function mayHoldData(source: string, target: string): boolean {
   if (isSystemPath(source) || SETTINGS.test(source)) return false;
   // The target says what the program writes there, wherever the node keeps it.
   return !LOGS.test(target) && !/^\/var\/log(?:\/|$)/.test(source);
+}
+
+/** Whether `target` is among the `declared` targets of {@link DATA_LABEL}. */
+export function isDeclaredData(target: string, declared: readonly string[]): boolean {
+  return declared.some((one) => cleanPath(one) === cleanPath(target));
+}
+
+/** Whether a service with these labels writes data to the mount: to a named volume, or to a bind mount that holds data. */
+export function writesData(mount: Mount, labels: Readonly<Labels> | null | undefined): boolean {
+  const { Type = "bind", Source = "", Target = "", ReadOnly } = mount;
+  if (ReadOnly || Source === "") return false;
+  if (Type !== "bind" || mayHoldData(Source, Target)) return true;
+  return isDeclaredData(Target, entriesOf(labels?.[DATA_LABEL] ?? ""));
 }
 
 /** One spelling for each path, so that `/srv/data/` and `/srv/data` are known to be the same. */

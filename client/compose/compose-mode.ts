@@ -1,10 +1,10 @@
 /** What a service gets in Compose mode beyond its file: the names that Compose gives it, and safe defaults. */
 import { withContainer } from "../../contract/api/extra-containers.ts";
-import { mayHoldData } from "../../contract/bind-mount.ts";
+import { writesData } from "../../contract/bind-mount.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { NODE_NETWORKS } from "../../contract/api/host-access.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
-import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { isLocalVolumeMount } from "../../contract/local-volume.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { isProcess, mountsIn } from "./keys/edit.ts";
@@ -29,11 +29,6 @@ export function otherNamesOf(
   const links = [...services.values()].flatMap(linksOf).filter(([name]) => name === key);
   const names = [services.get(key)?.text("container_name"), ...links.map(([, alias]) => alias)];
   return [...new Set(names)].flatMap((name) => (name && name !== key ? name : []));
-}
-
-function writesData({ Type, Source = "", Target = "", ReadOnly }: Mount): boolean {
-  if (ReadOnly || Source === "") return false;
-  return Type !== "bind" || mayHoldData(Source, Target);
 }
 
 function usesNodeNetwork({ TaskTemplate: { Networks = [] } }: ServiceSpec): boolean {
@@ -66,7 +61,7 @@ function withUpdateDefaults(spec: ServiceSpec): ServiceSpec {
     hasHostPort ||
     usesNodeNetwork(spec) ||
     spec.Labels?.["skep.devices"] ||
-    mountsIn(spec).some(writesData);
+    mountsIn(spec).some((mount) => writesData(mount, spec.Labels));
   const common = {
     Parallelism: 1,
     MaxFailureRatio: 0,
@@ -92,7 +87,8 @@ export function withComposeDefaults(
   const together = specs.some(needsOneMachine) && { "skep.affinity": `${STACK_LABEL}=${stack}` };
   return specs.map((spec) => {
     const hasData = mountsIn(spec).some(
-      (mount) => isLocalVolumeMount(mount) || (mount.Type === "bind" && writesData(mount)),
+      (mount) =>
+        isLocalVolumeMount(mount) || (mount.Type === "bind" && writesData(mount, spec.Labels)),
     );
     // A drain or a lost node would otherwise take the others away from the service that has to stay.
     const follows =

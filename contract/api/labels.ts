@@ -48,6 +48,9 @@ export const SECRET_ENV_LABEL = "skep.secret-env";
 /** On each service of a stack that is in Compose mode. */
 export const COMPOSE_LABEL = "skep.compose";
 
+/** On a service: the targets of bind mounts that hold data, whatever their paths suggest. Separated by commas. */
+export const DATA_LABEL = "skep.data";
+
 /** On a service of a stack: the bind sources that are created if no node has them. */
 export const CREATE_PATHS_LABEL = "com.docker.stack.create-paths";
 
