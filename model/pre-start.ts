@@ -1,5 +1,5 @@
 /** The init steps that run once for a service (docs/decisions/0032-steps-for-a-service.md). */
-import { TEAM_LABEL } from "../contract/api/labels.ts";
+import { COMPOSE_LABEL, TEAM_LABEL } from "../contract/api/labels.ts";
 import { make } from "../proto/codec.ts";
 import {
   EndpointSpecMode,
@@ -16,6 +16,7 @@ import { registryAuthFor } from "./registry-logins.ts";
 import { replicasOf } from "./scale.ts";
 import { specDigest } from "./spec-digest.ts";
 import { essence } from "./up-to-date.ts";
+import { waitsInComposeMode } from "./volume-binding.ts";
 
 /** Names of services have at most 63 characters. */
 const NAME_CHARS_MAX = 43;
@@ -74,14 +75,18 @@ export function stepJobName({ spec }: Service, step: string, jobId: string): str
 export function stepJob(service: Service, step: ExtraContainer, nowMs: number): Service {
   const { task, dependsOn } = service.spec ?? make("ServiceSpec");
   const [main = make("ContainerSpec")] = containersOf(task);
-  const { resources, placement, logDriver, networks } = task ?? make("TaskSpec");
+  const { resources, placement, logDriver, networks, dataTargets } = task ?? make("TaskSpec");
   const own = stepContainer(main, step);
   const id = specDigest([service.meta?.version, service.id]);
   const team = ownerOf(service.spec);
   const spec = make("ServiceSpec", {
     annotations: {
       name: stepJobName(service, step.name, id),
-      labels: team ? { [TEAM_LABEL]: team } : {},
+      labels: {
+        ...(team && { [TEAM_LABEL]: team }),
+        // The step waits for the data if its service does.
+        ...(waitsInComposeMode(service.spec) && { [COMPOSE_LABEL]: "true" }),
+      },
     },
     task: make("TaskSpec", {
       runtime: "container",
@@ -90,6 +95,7 @@ export function stepJob(service: Service, step: ExtraContainer, nowMs: number): 
       restart: make("RestartPolicy", { condition: RestartPolicyCondition.NONE }),
       placement: placement && { ...placement, stickyVolumes: false },
       logDriver,
+      dataTargets,
       networks: networks
         .filter(({ forSites }) => !forSites)
         .map((network) => ({ ...network, aliases: [], addresses: [] })),

@@ -1,5 +1,5 @@
 /** The one description of what a task stores, and where (docs/volumes.md). */
-import { cleanPath, isSystemPath, mayHoldData } from "../contract/bind-mount.ts";
+import { cleanPath, isDeclaredData, isSystemPath, mayHoldData } from "../contract/bind-mount.ts";
 import { boundDirectory, isLocalVolume, isOnDisk } from "../contract/local-volume.ts";
 import {
   BindSourceState,
@@ -90,12 +90,14 @@ function placeOf(mount: Mount, spec: TaskSpec, site: Site): Place {
   const { type, source, target, readOnly } = mount;
   if (type === MountType.CLUSTER) return "shared";
   if (type === MountType.VOLUME) return placeOfVolume(mount, spec, site);
-  if (type !== MountType.BIND || readOnly || isSystemPath(source)) return "nowhere";
+  if (type !== MountType.BIND || readOnly) return "nowhere";
   const reported = site.bindSource(source);
-  if (reported?.state === BindSourceState.SPECIAL) return "nowhere";
-  // The label overrules what the paths suggest.
+  // The labels overrule what the paths suggest.
+  const isDeclared = isDeclaredData(target, spec.dataTargets);
+  const isSpecial = isSystemPath(source) || reported?.state === BindSourceState.SPECIAL;
+  if (isSpecial && !isDeclared) return "nowhere";
   if (spec.placement?.sharedDirectories) return "shared";
-  if (!mayHoldData(source, target)) return "nowhere";
+  if (!isDeclared && !mayHoldData(source, target)) return "nowhere";
   return reported?.isNetwork ? "shared" : "directory";
 }
 
@@ -148,6 +150,13 @@ export function storageOf(spec: MaybeSpec, site?: Site): Storage {
   return storage;
 }
 
+/** The spec of an earlier task with what `current` declares to be data. That task has written it just as well. */
+export function withDataTargets(spec: TaskSpec | null, current: MaybeSpec): TaskSpec | null {
+  const declared = current?.dataTargets ?? [];
+  if (!spec || declared.every((target) => spec.dataTargets.includes(target))) return spec;
+  return { ...spec, dataTargets: [...spec.dataTargets, ...declared] };
+}
+
 /** Whether the task has a named volume that, by its spec, exists on its node only. */
 export function hasLocalVolume(spec: MaybeSpec): boolean {
   return storageOf(spec).volumes.length > 0;
@@ -164,6 +173,9 @@ export function leftVolumesOf({ nodeId, volumeNodeId, origin, spec }: Task): Lef
 }
 
 /** The other nodes on which the task's slot has written to its bind mounts, the latest last. */
-export function leftDirectoriesOf({ nodeId, origin }: Task): readonly LeftVolumes[] {
-  return nodeId === "" ? [] : (origin?.writtenNodes ?? []).filter((one) => one.nodeId !== nodeId);
+export function leftDirectoriesOf(task: Task): readonly LeftVolumes[] {
+  const { nodeId, origin, hasOutdatedDirectories } = task;
+  return nodeId === "" || hasOutdatedDirectories
+    ? []
+    : (origin?.writtenNodes ?? []).filter((one) => one.nodeId !== nodeId);
 }

@@ -1,4 +1,5 @@
 /** Whether a replica's next task must run on the node with its data, may run elsewhere, or has to wait. */
+import { COMPOSE_LABEL } from "../contract/api/labels.ts";
 import {
   VolumePolicy,
   VolumeWait,
@@ -6,11 +7,13 @@ import {
   type LeftVolumes,
   type Node,
   type Service,
+  type ServiceSpec,
   type TaskSpec,
   type VolumeCopy,
 } from "../proto/generated.ts";
 import { nodeFits } from "./constraint.ts";
 import { importedNode } from "./imported.ts";
+import { labelOf } from "./owner.ts";
 import { storageOf } from "./task-storage.ts";
 import { isDrained, type NodeLookup } from "./task-state.ts";
 import { isDeleted } from "./volume-copies.ts";
@@ -47,13 +50,28 @@ export function isSticky(service: Service | undefined): boolean {
   return service?.spec?.task?.placement?.stickyVolumes ?? false;
 }
 
-/** Whether the cluster's policy forbids a replica of the service to start without its data. */
-export function mustWait({ service, cluster }: Subject): boolean {
-  const isOnNode = storageOf(service.spec?.task).kind === "node";
-  return isOnNode && cluster?.spec?.volumePolicy === VolumePolicy.WAIT;
+/** Whether Compose mode gives the service the policy `wait`. */
+export function waitsInComposeMode(spec: ServiceSpec | null | undefined): boolean {
+  if (!spec || labelOf(spec, COMPOSE_LABEL) !== "true") return false;
+  const { stickyVolumes, sharedDirectories, startsEmpty } = spec.task?.placement ?? {};
+  // Compose mode makes every replicated service with data sticky. One without the label has had it cleared by its user.
+  return spec.mode === "replicated" ? Boolean(stickyVolumes || sharedDirectories) : !startsEmpty;
 }
 
-/** Whether the replicas of the service stay with their data: by its own setting, or that of the cluster. */
+/** Whether the policy `wait` applies to a service: as that of the cluster, or of Compose mode. */
+export function hasWaitPolicy(
+  spec: ServiceSpec | null | undefined,
+  cluster: Cluster | undefined,
+): boolean {
+  return cluster?.spec?.volumePolicy === VolumePolicy.WAIT || waitsInComposeMode(spec);
+}
+
+/** Whether the policy forbids a replica of the service to start without its data. */
+export function mustWait({ service: { spec }, cluster }: Subject): boolean {
+  return storageOf(spec?.task).kind === "node" && hasWaitPolicy(spec, cluster);
+}
+
+/** Whether the replicas of the service stay with their data: by its own setting, or by the policy. */
 export function staysWithData(subject: Subject): boolean {
   return isSticky(subject.service) || mustWait(subject);
 }

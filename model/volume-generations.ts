@@ -1,11 +1,6 @@
 /** The generations of a copy of a volume show whether its disk or its record has gone back in time. */
-import {
-  VolumePolicy,
-  type Cluster,
-  type NodeVolume,
-  type Task,
-  type VolumeCopy,
-} from "../proto/generated.ts";
+import { type Cluster, type NodeVolume, type Task, type VolumeCopy } from "../proto/generated.ts";
+import { hasWaitPolicy } from "./volume-binding.ts";
 import {
   claimOf,
   copyId,
@@ -35,7 +30,7 @@ export function expectedGenerations(
   cluster: Cluster | undefined,
 ): Task["volumeGenerations"] {
   const node = lookup.node(task.nodeId);
-  const waits = cluster?.spec?.volumePolicy === VolumePolicy.WAIT;
+  const waits = hasWaitPolicy(lookup.service(replicaOfTask(task).service)?.spec, cluster);
   const expected: Record<string, number> = {};
   for (const volume of node && task.slot > 0 ? volumesOf(task, node) : []) {
     const copies = [...lookup.copies(volumeKey(volume))];

@@ -170,13 +170,17 @@ export class Locator {
   /** Slots without a copy take, in order, the copies that no replica of the service uses. */
   #oneOfFree(source: string, task: Task): readonly VolumeCopy[] {
     const { service } = replicaOfTask(task);
+    // A copy on a node that was removed comes last. Its slot then waits for it, or reports that it has left it.
+    const isRemoved = ({ nodeId }: VolumeCopy): boolean => !this.#lookup.node(nodeId);
     const free =
       this.#free.get(source) ??
       this.#filled(source, task)
         .filter(
-          (copy) => this.#fits(copy) && copy.claims.every((claim) => claim.service !== service),
+          (copy) =>
+            (this.#fits(copy) || isRemoved(copy)) &&
+            copy.claims.every((claim) => claim.service !== service),
         )
-        .toSorted((a, b) => (a.id < b.id ? -1 : 1));
+        .toSorted((a, b) => Number(isRemoved(a)) - Number(isRemoved(b)) || (a.id < b.id ? -1 : 1));
     this.#free.set(source, free);
     let rank = 0;
     for (let slot = 1; slot < task.slot && rank < free.length; slot++)

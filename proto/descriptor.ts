@@ -5269,6 +5269,10 @@ export const descriptor = JSON.parse(`{
         "lacksRoom": {
          "type": "bool",
          "id": 651
+        },
+        "hasOutdatedDirectories": {
+         "type": "bool",
+         "id": 652
         }
        }
       },
@@ -6874,6 +6878,10 @@ export const descriptor = JSON.parse(`{
         "sharedDirectories": {
          "type": "bool",
          "id": 650
+        },
+        "startsEmpty": {
+         "type": "bool",
+         "id": 651
         }
        }
       },
@@ -6983,6 +6991,11 @@ export const descriptor = JSON.parse(`{
         "liveness": {
          "type": "Probe",
          "id": 521
+        },
+        "dataTargets": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 522
         }
        }
       },

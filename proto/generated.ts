@@ -2593,6 +2593,8 @@ export interface Task {
   readonly stopsFirst: boolean;
   /** It was assigned only to be prepared: it takes no room on its node, and never starts. Written only by the scheduler. */
   readonly lacksRoom: boolean;
+  /** A job's task that has ended, and whose directories a user has since said to be on the node in `origin.written_nodes`. Written only by `swarm volume choose`. */
+  readonly hasOutdatedDirectories: boolean;
 }
 
 /** The task that displaces another. */
@@ -3182,6 +3184,8 @@ export interface Placement {
   readonly stickyVolumes: boolean;
   /** All nodes see the same files in the directories that the task mounts, directly or through a volume. */
   readonly sharedDirectories: boolean;
+  /** The user does not want the service to wait for its data, as Compose mode otherwise has it do. */
+  readonly startsEmpty: boolean;
 }
 
 export interface NetworkAttachmentConfig {
@@ -3213,6 +3217,8 @@ export type TaskSpec = {
   readonly readiness: Probe | null;
   /** When it fails, the task is stopped. */
   readonly liveness: Probe | null;
+  /** The targets of writable bind mounts that hold data, whatever their paths suggest. */
+  readonly dataTargets: readonly string[];
 } & ({ readonly runtime: "container"; readonly container: ContainerSpec } | { readonly runtime: "process"; readonly process: ProcessSpec } | { readonly runtime: "attachment"; readonly attachment: AttachmentSpec } | { readonly runtime: "generic"; readonly generic: GenericRuntimeSpec } | { readonly runtime?: undefined });
 
 /** A check of a task's port by its node. 0 = the default. */

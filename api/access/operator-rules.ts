@@ -77,7 +77,7 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
   TaskSpec: {
     any:
       "container process resources restart placement networks forceUpdate resourceReferences " +
-      "sidecars preStart readiness liveness",
+      "sidecars preStart readiness liveness dataTargets",
     attachment: never("the attachment of a container"),
     generic: (generic) => when(generic, `a task of the kind ${generic?.kind}`),
     logDriver: (driver, _, { nodeNames }) => logPrivileges(driver, nodeNames),
@@ -206,7 +206,7 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
   Placement: {
     any:
       "constraints preferences platforms maxReplicas strategy affinities scheduler stickyVolumes " +
-      "sharedDirectories",
+      "sharedDirectories startsEmpty",
   },
   PlacementPreference: { any: "spreadDescriptor" },
   Platform: { any: "architecture os" },

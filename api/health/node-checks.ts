@@ -1,11 +1,14 @@
 import { someNames } from "../../client/views/node-versions.ts";
 import { nodeName } from "../../client/views/swarm.ts";
+import { dataNodeOf, localDirectories, localVolumes } from "../../client/views/volumes.ts";
 import { humanDuration } from "../../lib/ago.ts";
 import type { KnownFinding, Host } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { shellWord } from "../../lib/words.ts";
+import { recoveryAdvice, type LostData } from "../../contract/lost-data.ts";
 import { CUT_OFF_MESSAGE } from "../../contract/node-conditions.ts";
 import { aboutNode, CLUSTER, on, type Check } from "./check.ts";
+import type { Facts } from "./facts.ts";
 import { probeCommand } from "./manager-checks.ts";
 
 /** A certificate with less than this fraction of its lifetime left should have been renewed already. */
@@ -44,12 +47,37 @@ export const certificates: Check = (facts) => {
   return { well: "certificates", findings };
 };
 
-function nextFor(node: Node, isNameShared: boolean): string {
-  const word = shellWord(isNameShared ? node.ID : nodeName(node));
+/** The data that replicas still have on the node. That of global services is the node's own. */
+function neededOn({ ID }: Node, facts: Facts): Omit<LostData, "node"> {
+  const { services = [], tasks = [], volumes = [] } = facts;
+  const ids = new Set(
+    tasks.filter((task) => task.Slot && dataNodeOf(task) === ID).map(({ ServiceID }) => ServiceID),
+  );
+  const specs = services.filter((one) => ids.has(one.ID)).map(({ Spec }) => Spec);
+  // A job that has ended, or a service that is stopped, has no such task.
+  const copies = volumes.filter(
+    ({ NodeID, IsLocal, Users }) =>
+      NodeID === ID &&
+      IsLocal &&
+      Users.some(({ Slot, HasLeft, TaskID }) => Slot && !HasLeft && !TaskID),
+  );
+  return {
+    volumes: [...copies.map(({ Name }) => Name), ...specs.flatMap(localVolumes)],
+    directories: specs.flatMap(localDirectories),
+  };
+}
+
+function nextFor(node: Node, isNameShared: boolean, facts: Facts): string {
+  const name = isNameShared ? node.ID : nodeName(node);
+  const word = shellWord(name);
   if (node.Status.State !== "down") return `swarm node ps ${word}`;
   const demote = node.Spec.Role === "manager" ? `swarm node demote ${word} && ` : "";
   const gone = isNameShared ? "gone for good, or has joined again" : "gone for good";
-  return `start the machine and its swarmd. If it is ${gone}: ${demote}swarm node rm ${word}`;
+  const start = `start the machine and its swarmd. If it is ${gone}`;
+  // The removal would start sticky replicas without their data, so it is advised only once they have other data.
+  const recovery = recoveryAdvice({ node: name, ...neededOn(node, facts) });
+  if (recovery === "") return `${start}: ${demote}swarm node rm ${word}`;
+  return `${start}, do not remove it yet. ${demote ? `Demote it: swarm node demote ${word}. Then` : "First"} ${recovery}`;
 }
 
 /** For a worker that went silent before this manager moved, or soon after; otherwise empty. */
@@ -89,7 +117,7 @@ export const nodesUp: Check = (facts) => {
       Subject,
       Cause: `node ${nodeName(node)} is ${Status.State}`,
       Evidence: `for ${span}${Status.Message ? `, "${Status.Message}"` : ""}`,
-      Next: `${rejoinAdvice(node, since, host?.Move)}${nextFor(node, (nameCounts.get(Subject.Name) ?? 0) > 1)}`,
+      Next: `${rejoinAdvice(node, since, host?.Move)}${nextFor(node, (nameCounts.get(Subject.Name) ?? 0) > 1, facts)}`,
     };
   });
   if (held.length > 0)

@@ -18,8 +18,9 @@ import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
-import { localVolumes } from "../../client/views/volumes.ts";
+import { dataNodeOf, localDirectories, localVolumes } from "../../client/views/volumes.ts";
 import { WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
+import { emptyStartAdvice, recoveryAdvice, type LostData } from "../../contract/lost-data.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
 import {
@@ -42,6 +43,8 @@ interface Examined {
   readonly slots: readonly Slot[];
   /** Names of the nodes that are down, by id. */
   readonly down: ReadonlyMap<string, string>;
+  /** Whether the node with that id is known to have left the swarm. */
+  readonly isRemoved: (nodeId: string) => boolean;
   /** The names of all services. */
   readonly names: ReadonlySet<string>;
   readonly now: number;
@@ -105,6 +108,40 @@ function unplaced({ name, word, slots }: Examined): Found | undefined {
   );
 }
 
+/** What the service keeps on a node; undefined if nothing. */
+function dataOn({ Spec }: Service, node: string): LostData | undefined {
+  const data = { node, volumes: localVolumes(Spec), directories: localDirectories(Spec) };
+  return data.volumes.length + data.directories.length > 0 ? data : undefined;
+}
+
+function afterDown({ service, word }: Examined, data: LostData): string {
+  const ifPinned = service.Spec.TaskTemplate.Placement?.Constraints?.length
+    ? `check that the constraints allow another node (swarm task why ${word}). Then `
+    : "";
+  return `start that node. If it is lost, ${ifPinned}${recoveryAdvice(data)}`;
+}
+
+/** A replica that cannot be scheduled, because its data is on a node that is down or was removed. */
+function awaiting(examined: Examined): Found | undefined {
+  const { service, name, slots, down, isRemoved } = examined;
+  const task = slots
+    .flatMap(({ tasks }) => tasks)
+    .find((one) => isUnplaced(one) && (down.has(dataNodeOf(one)) || isRemoved(dataNodeOf(one))));
+  if (!task) return undefined;
+  const node = down.get(dataNodeOf(task));
+  const data = dataOn(service, node ?? dataNodeOf(task));
+  const where = node ? `node ${node}, which is down` : "a node that was removed";
+  return (
+    data && {
+      Code: "tasks-unscheduled",
+      Cause: `${name}.${placeOf(task)} cannot be scheduled, because its data is on ${where}`,
+      Evidence: `it waits for ${[...data.volumes, ...data.directories].join(", ")}. ${emptyStartAdvice(data)}`,
+      Next: node ? afterDown(examined, data) : recoveryAdvice(data),
+      TaskID: task.ID,
+    }
+  );
+}
+
 function held({ service, name, slots, names }: Examined): Found | undefined {
   const unmet = service.ServiceStatus?.Dependencies?.find(({ Met }) => !Met);
   const isHeld = slots.some(({ tasks }) => tasks.some(({ Waiting }) => Waiting === "dependency"));
@@ -135,7 +172,8 @@ function ruled({ name, word, slots }: Examined): Found | undefined {
   );
 }
 
-function stranded({ service, name, word, slots, down }: Examined): Found | undefined {
+function stranded(examined: Examined): Found | undefined {
+  const { service, name, slots, down } = examined;
   // A global service's task cannot run on another node.
   if (service.Spec.Mode?.Global) return undefined;
   const task = slots
@@ -147,19 +185,16 @@ function stranded({ service, name, word, slots, down }: Examined): Found | undef
     Code: "task-on-down-node",
     Cause: `${name}.${placeOf(task)} is on node ${node}, which is down`,
   } as const;
-  if (localVolumes(service.Spec).length === 0) {
+  const data = dataOn(service, node);
+  if (!data) {
     const Evidence = "it is replaced when its grace period is over";
     return { ...found, Evidence, Next: `to replace it now: swarm node evict ${shellWord(node)}` };
   }
-  const ifPinned = service.Spec.TaskTemplate.Placement?.Constraints?.length
-    ? `check that the constraints allow another node (swarm task why ${word}). Then `
-    : "";
-  return {
-    ...found,
-    Evidence:
-      "its volumes are there. Unless it is set to wait for them, it starts elsewhere with empty ones when its grace period is over",
-    Next: `start that node. If it is lost, ${ifPinned}restore its volumes from their backups: swarm volume recover ${shellWord(node)}`,
-  };
+  const Evidence =
+    data.volumes.length > 0
+      ? "its volumes are there. Unless it is set to wait for them, it starts elsewhere with empty ones when its grace period is over"
+      : "its directories are there. Unless it is set to wait for them, it starts elsewhere without their data when its grace period is over";
+  return { ...found, Evidence, Next: afterDown(examined, data) };
 }
 
 function unready({ name, slots, down }: Examined): Found | undefined {
@@ -241,7 +276,12 @@ function update({ service, name, word, now }: Examined): Found | undefined {
 function findingsOf(examined: Examined): readonly KnownFinding[] {
   const { service, slots, now } = examined;
   const failure = failedRun(examined) ?? failing(examined);
-  const waits = ruled(examined) ?? unplaced(examined) ?? held(examined) ?? stranded(examined);
+  const waits =
+    ruled(examined) ??
+    awaiting(examined) ??
+    unplaced(examined) ??
+    held(examined) ??
+    stranded(examined);
   const ofUpdate = update(examined);
   // The update's own message has only the id of a task, which may be gone.
   const explained: readonly (typeof failure)[] =
@@ -270,13 +310,25 @@ export const services: Check = (facts) => {
   const down = new Map(
     nodes.filter(({ Status }) => Status.State === "down").map((node) => [node.ID, nodeName(node)]),
   );
+  const members = new Set(nodes.map(({ ID }) => ID));
+  const isRemoved = (id: string): boolean => id !== "" && members.size > 0 && !members.has(id);
   const names = new Set(all.map(serviceName));
   const replicas = operations.flatMap(({ Stopped = [] }) => Stopped);
   const findings = all.flatMap((service) => {
     const name = serviceName(service);
     const slots = slotsOf(byService.get(service.ID) ?? []);
     const stopped = replicas.filter((one) => one.slice(0, one.lastIndexOf(".")) === name).length;
-    return findingsOf({ service, name, word: shellWord(name), slots, down, names, stopped, now });
+    return findingsOf({
+      service,
+      name,
+      word: shellWord(name),
+      slots,
+      down,
+      isRemoved,
+      names,
+      stopped,
+      now,
+    });
   });
   return { well: tasks ? `services (${all.length})` : "", findings };
 };

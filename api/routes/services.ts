@@ -26,6 +26,7 @@ import { scaleJson } from "../translate/scale.ts";
 import { revisionsJson } from "../translate/revision.ts";
 import { readImported, serviceJson } from "../translate/service.ts";
 import { can, knownBody } from "../version-changes.ts";
+import { dataWarnings, withComposeWait } from "./service-data.ts";
 import { withOwner } from "../access/ownership.ts";
 import { withFreeNames, type WarnedSpec } from "../access/reach.ts";
 import { omittedLabels } from "../../contract/options/labels.ts";
@@ -146,8 +147,10 @@ export async function admit(
   }
   if (stored) checkRemovals(request, given.spec, stored);
   const owned = await withOwner(request, await withSwarmNetworks(request, given.spec), stored);
-  const { spec, warnings } = await withFreeNames(request, owned, stored);
-  return { spec, warnings: [...given.warnings, ...warnings, ...misplacedOptions(spec)] };
+  const { spec: named, warnings } = await withFreeNames(request, owned, stored);
+  const spec = withComposeWait(request, named, stored);
+  const ofData = await dataWarnings(request, spec, stored);
+  return { spec, warnings: [...given.warnings, ...warnings, ...misplacedOptions(spec), ...ofData] };
 }
 
 async function create(request: ApiRequest): Promise<ReplyTo<"POST /services/create">> {

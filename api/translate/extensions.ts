@@ -2,6 +2,8 @@
 import type { Type } from "protobufjs";
 import type { Labels } from "../../contract/api/base-types.ts";
 import {
+  AWAITED_NODE_LABEL,
+  DATA_LABEL,
   LEFT_DIRECTORIES_LABEL,
   LEFT_VOLUMES_LABEL,
   OUTDATED_VOLUMES_LABEL,
@@ -109,6 +111,8 @@ export function taskExtensionLabels(task: Task): Labels {
   const labels = Object.entries({
     "skep.reason": origin?.reason ?? "",
     [WAITS_FOR_LABEL]: origin?.waitsFor ?? "",
+    [AWAITED_NODE_LABEL]: task.nodeId === "" ? task.volumeNodeId : "",
+    [DATA_LABEL]: task.spec?.dataTargets.join(",") ?? "",
     "skep.restarts": origin?.restarts ? String(origin.restarts) : "",
     "skep.not-before": origin?.notBeforeMs ? timeText(origin.notBeforeMs) : "",
     "skep.move-to": isRefused ? "" : (move?.nodeId ?? ""),

@@ -1,8 +1,10 @@
 /** Services whose data is on one node: those that may leave it, and those that have. */
 import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
-import { mayHoldData } from "../../contract/bind-mount.ts";
+import { writesData } from "../../contract/bind-mount.ts";
 import {
+  AWAITED_NODE_LABEL,
+  COMPOSE_LABEL,
   LEFT_DIRECTORIES_LABEL,
   LEFT_VOLUMES_LABEL,
   VOLUME_POLICY_LABEL,
@@ -14,6 +16,9 @@ import { isWanted } from "./swarm.ts";
 /** The label that keeps each replica with its volumes. */
 export const STICKY = { key: "skep.volume", value: "sticky" } as const;
 
+/** The value of that label with which a user accepts a start without the data. */
+const START_EMPTY = "start-empty";
+
 /** A constraint that names a node. A label of nodes counts too: it is the usual way to do that. */
 const NAMES_NODE = /^\s*node\.(?:id|hostname|labels\.[^=!\s]+)\s*==/i;
 
@@ -22,6 +27,13 @@ export function waitsForVolumes(
   labels: Readonly<Record<string, string>> | null | undefined,
 ): boolean {
   return labels?.[VOLUME_POLICY_LABEL] === "wait";
+}
+
+/** Whether Compose mode gives the service the policy `wait`, as the managers decide it in model/volume-binding.ts. */
+export function waitsInComposeMode({ Labels, Mode }: ServiceSpec): boolean {
+  const setting = Labels?.[STICKY.key] ?? "";
+  if (Labels?.[COMPOSE_LABEL] !== "true" || setting === START_EMPTY) return false;
+  return setting !== "" || !Mode?.Replicated;
 }
 
 /** The sources of the service's mounts of local volumes. They may be templates. */
@@ -35,10 +47,11 @@ export function localVolumes(spec: ServiceSpec): readonly string[] {
   return [...new Set(mounts.map(({ Source = "" }) => Source))];
 }
 
-/** The local volumes that the service leaves behind when a node is lost; none if it is pinned to its nodes. */
+/** The local volumes that the service leaves behind when a node is lost; none if it is pinned to its nodes, or its user has asked for that. */
 export function unpinnedVolumes(spec: ServiceSpec): readonly string[] {
   const { Labels, Mode, TaskTemplate } = spec;
   if (Mode?.Global || Mode?.GlobalJob || Labels?.[STICKY.key] === STICKY.value) return [];
+  if (waitsInComposeMode(spec) || Labels?.[STICKY.key] === START_EMPTY) return [];
   if (TaskTemplate.Placement?.Constraints?.some((text) => NAMES_NODE.test(text))) return [];
   return localVolumes(spec);
 }
@@ -59,12 +72,26 @@ export function directoriesLeftOn(task: Task): readonly string[] {
   return names === "" ? [] : names.split(",");
 }
 
-/** The sources of the task's bind mounts that may have data. */
-export function dataDirectories({ Spec }: Task): readonly string[] {
-  return containerSpecs({ TaskTemplate: Spec })
+function directoriesIn(spec: ServiceSpec): readonly string[] {
+  return containerSpecs(spec)
     .flatMap(({ Mounts = [] }) => Mounts)
-    .filter(({ Type = "bind", ReadOnly }) => Type === "bind" && !ReadOnly)
-    .flatMap(({ Source = "", Target = "" }) => (mayHoldData(Source, Target) ? Source : []));
+    .filter((mount) => (mount.Type ?? "bind") === "bind" && writesData(mount, spec.Labels))
+    .map(({ Source = "" }) => Source);
+}
+
+/** The sources of the task's bind mounts that may have data. */
+export function dataDirectories({ Spec, Labels }: Task): readonly string[] {
+  return directoriesIn({ TaskTemplate: Spec, Labels });
+}
+
+/** The sources of the service's bind mounts whose data may be on one node only. */
+export function localDirectories(spec: ServiceSpec): readonly string[] {
+  return spec.Labels?.[STICKY.key] === "shared" ? [] : directoriesIn(spec);
+}
+
+/** The ID of the node that a wanted task is on, or that it waits for because of its data; otherwise empty. */
+export function dataNodeOf(task: Task): string {
+  return isWanted(task) ? task.NodeID || (task.Labels?.[AWAITED_NODE_LABEL] ?? "") : "";
 }
 
 /** The warning for a task that has left its directories; empty if it has not. */

@@ -7,6 +7,9 @@ export const LEFT_DIRECTORIES_LABEL = "skep.directories-left-on";
 /** The label of a task that the stop rule holds back, with the reason. */
 export const WAITS_FOR_LABEL = "skep.waits-for";
 
+/** The label of a task that has no node yet, and may run only on the one with its data. Its value is that node's ID. */
+export const AWAITED_NODE_LABEL = "skep.awaited-node";
+
 /** The label with the name of the team that owns an object. */
 export const TEAM_LABEL = "skep.team";
 

@@ -99,7 +99,7 @@ export const SERVICE_OPTIONS: OptionTable = {
   },
   "skep.compose": {
     type: values.BOOLEAN,
-    help: "Its stack is in Compose mode. Its name then leads to a task that is starting, if no other serves",
+    help: "Its stack is in Compose mode. It then waits for its data, and its name leads to a task that is starting, if no other serves",
     explicitRemoval: true,
   },
   "skep.root-fs": {
@@ -226,8 +226,17 @@ export const SERVICE_OPTIONS: OptionTable = {
   },
   "skep.volume": {
     field: "task.placement",
-    type: values.keywords({ sticky: "stickyVolumes", shared: "sharedDirectories" }),
-    help: "sticky: a replica waits for the node with its data. shared: all nodes see the same files in its directories",
+    type: values.keywords({
+      sticky: "stickyVolumes",
+      shared: "sharedDirectories",
+      "start-empty": "startsEmpty",
+    }),
+    help: "sticky: a replica waits for the node with its data. shared: all nodes see the same files in its directories. start-empty: it does not wait, although its stack is in Compose mode",
+  },
+  "skep.data": {
+    field: "task.dataTargets",
+    type: values.LIST,
+    help: "Targets of writable bind mounts that hold data, although their paths suggest logs or settings",
   },
   "skep.min-available": {
     field: "minAvailable",

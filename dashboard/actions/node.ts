@@ -1,4 +1,5 @@
 import { copyLines, readNodeData } from "../../client/calls/node-data.ts";
+import { readRemovalEffects } from "../../client/calls/node-removal.ts";
 import { readNode, writeNode } from "../../client/calls/nodes.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";
@@ -74,10 +75,12 @@ function editLabels(node: Node): Action {
 async function dataOf(node: Node, api: Requests): Promise<readonly string[]> {
   const { copies, failure } = await readNodeData(api, node.ID);
   if (failure !== "") return [`Its local volumes could not be listed: ${failure}.`];
+  const effects = await readRemovalEffects(api, node.ID, copies);
   const next = `Afterwards, "${swarmLine("volume recover", nodeName(node))}" restores them on other nodes from their backups.`;
   return [
     ...copyLines(copies).map((line) => `Volume ${line}.`),
     ...(copies.some(({ IsProtected }) => IsProtected) ? [next] : []),
+    ...effects.lines,
   ];
 }
 

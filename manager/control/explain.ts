@@ -1,6 +1,5 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
-import { shellWord } from "../../lib/words.ts";
 import { make } from "../../proto/codec.ts";
 import {
   NodeState,
@@ -19,11 +18,10 @@ import type { NodeSet } from "../scheduler/node-set.ts";
 import { Pace } from "../scheduler/pace.ts";
 import { judge, smallestChange, type NodeFit } from "../scheduler/verdict.ts";
 import { planQuota } from "../store/quota.ts";
-import type { StoreView } from "../store/tables.ts";
 import { Transaction } from "../store/transaction.ts";
-import { volumeLookupOf } from "../store/volume-lookup.ts";
 import type { Rpc } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
+import { lostNodeAdvice } from "./lost-node-advice.ts";
 import { forecastOptions, whatIf } from "./node-loss.ts";
 import { checkReferences } from "./service-references.ts";
 import { withUserScale } from "./user-scale.ts";
@@ -33,13 +31,11 @@ import { currentNodes } from "../scheduler/current-nodes.ts";
 import { conditionsOf, makesLastChoice } from "../../model/conditions.ts";
 import { PREEMPTION, waitReason } from "../../model/wait-reason.ts";
 import { preemptionText } from "../../model/priority.ts";
-import { nodeFits } from "../../model/constraint.ts";
-import { replicasOf, scaledSpec } from "../../model/scale.ts";
+import { scaledSpec } from "../../model/scale.ts";
 import { unreachableNodes } from "../../model/unreachable-nodes.ts";
 import { dirtyTest } from "../../model/up-to-date.ts";
 import { checkService } from "./validate/service.ts";
-import { isLost, stateOf } from "../../model/task-state.ts";
-import { claimOf, replicaOfTask } from "../../model/volume-copies.ts";
+import { stateOf } from "../../model/task-state.ts";
 import { replacementNotes, replacementText } from "./replacement-text.ts";
 import { waitText } from "./wait-text.ts";
 import { dataRulesOf } from "./volume-forecast.ts";
@@ -78,27 +74,6 @@ function portTroubles(task: Task, nodes: readonly Node[]): readonly string[] {
   );
 }
 
-/** The advice for a replica whose data is on a lost node, and whose constraints allow no node that is up. */
-function pinnedAdvice(view: StoreView, task: Task): string | undefined {
-  const service = view.service.get(task.serviceId);
-  const replica = replicaOfTask(task);
-  const lost = [...volumeLookupOf(view).claimedBy(replica)].find(
-    (copy) => !claimOf(copy, replica)?.hasLeft && isLost(view.node.get(copy.nodeId)),
-  );
-  const texts = service?.spec?.task?.placement?.constraints ?? [];
-  const [unmet = []] = [...view.node.all()]
-    .filter((node) => !isLost(node))
-    .map((node) => texts.filter((text) => !nodeFits(node, [text])))
-    .toSorted((a, b) => a.length - b.length);
-  if (!lost || unmet.length === 0 || service?.spec?.mode !== "replicated") return undefined;
-  const flags = unmet.map((text) => `--constraint-rm ${shellWord(text)}`).join(" ");
-  // Unless it is stopped, the replica starts empty, or its update misses the deadline and may be rolled back.
-  const recover = `swarm service update -d --replicas 0 ${flags} ${replica.service} && swarm volume recover ${shellWord(lost.hostname)}`;
-  // Not part of the chain, because a recovery also fails for the node's other volumes.
-  const start = `swarm service scale ${replica.service}=${replicasOf(service)}`;
-  return `bring node ${lost.hostname} back. If it is lost, and ${replica.service} has a backup: ${recover}. When its volumes are recovered, even if others are not: ${start}`;
-}
-
 /** Explains a task's placement, or why it has none: lists what each node currently lacks for it. */
 const explainTask: Rpc<"explainTask"> = async (modules, request, call) => {
   const { store, clock } = modules;
@@ -127,7 +102,7 @@ const explainTask: Rpc<"explainTask"> = async (modules, request, call) => {
   // A task of a global service can run only on its own node.
   const open = verdicts.filter(({ info }) => task.slot !== 0 || info.id === task.nodeId);
   const cutOff = unreachableNodes(store.view.node.all());
-  const change = pinnedAdvice(store.view, task) ?? smallestChange(open) ?? "";
+  const change = lostNodeAdvice(store.view, task) ?? smallestChange(open) ?? "";
   return make("ExplainTaskResponse", {
     taskId: task.id,
     nodeId: task.nodeId,

@@ -11,6 +11,7 @@ import {
 } from "../../model/volume-binding.ts";
 import { holdsData, isOutdated, liveClaims } from "../../model/volume-copies.ts";
 import { isWanted } from "../../model/task-state.ts";
+import { withDataTargets } from "../../model/task-storage.ts";
 import { hasStarted } from "../../model/volume-use.ts";
 import { Locator } from "../../model/volume-location.ts";
 import type { Service } from "../../proto/generated.ts";
@@ -56,7 +57,7 @@ export function dataRulesOf(
     staysWithData: staysWithData(ctx),
     keptData: (task) => {
       if (spec?.placement?.scheduler && !staysWithData(ctx)) return undefined;
-      const before = storageAt(task, lookup);
+      const before = storageAt(task, lookup, withDataTargets(task.spec, spec));
       const after = storageAt(task, lookup, spec);
       if (after.directories.some((path) => before.directories.includes(path))) return "directory";
       const hasVolumes = before.volumes.length > 0 && after.volumes.length > 0;

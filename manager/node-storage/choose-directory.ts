@@ -3,16 +3,19 @@ import { cleanPath } from "../../contract/bind-mount.ts";
 import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { askedPath, parentsOf, reportOn } from "../../model/bind-sources.ts";
 import { replicasOf } from "../../model/scale.ts";
-import { hasEnded, hostnameOf, isWanted } from "../../model/task-state.ts";
+import { hasEnded, hostnameOf, isLost, isWanted } from "../../model/task-state.ts";
 import { storageOf } from "../../model/task-storage.ts";
 import { holdsData } from "../../model/volume-copies.ts";
 import { slotCount } from "../../model/volume-location.ts";
+import { hasStarted } from "../../model/volume-use.ts";
+import { isJob } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import {
   BindSourceState,
   type ChooseVolumeWork,
   type Node,
   type Service,
+  type Task,
 } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
 import { recordDirectory } from "../store/directory-record.ts";
@@ -118,6 +121,16 @@ function partsOf(view: StoreView, path: string): readonly string[] {
     .map(({ id }) => id);
 }
 
+/** Whether the replica is a job that is writing to the directory on another node, which is up. */
+function isJobElsewhere(view: StoreView, replica: ChosenReplica, nodeId: string): boolean {
+  const isThere = ({ nodeId: id }: Task): boolean =>
+    id !== "" && id !== nodeId && !isLost(view.node.get(id));
+  return (
+    isJob(replica.service.spec) &&
+    tasksOf(view, replica).some((task) => !hasEnded(task) && isThere(task))
+  );
+}
+
 /** Makes the node the only one that the replicas' tasks and the directory's record name. */
 function forgetOthers(
   tx: Transaction,
@@ -136,12 +149,14 @@ function forgetOthers(
     if (slotCount(replica.service) === 0)
       for (const task of tasks.filter(hasEnded)) tx.remove("task", task);
     else
-      for (const task of tasks.filter(isWanted))
-        if (task.nodeId === nodeId || task.nodeId === "")
-          tx.update("task", {
-            ...task,
-            origin: make("TaskOrigin", { ...task.origin, writtenNodes: [chosen] }),
-          });
+      for (const task of tasks) {
+        const origin = make("TaskOrigin", { ...task.origin, writtenNodes: [chosen] });
+        if (isWanted(task) && (task.nodeId === nodeId || task.nodeId === ""))
+          tx.update("task", { ...task, origin });
+        // A job's next run would follow its last one. That task has to stay, or the job would run again.
+        else if (isJob(replica.service.spec) && hasStarted(task))
+          tx.update("task", { ...task, origin, hasOutdatedDirectories: true });
+      }
   }
 }
 
@@ -169,6 +184,11 @@ export async function chooseDirectory(
   if (stopping)
     throw failedPrecondition(
       `${chosenName(stopping)} has not stopped yet, and its files may still change. If its node is gone: swarm node rm`,
+    );
+  const running = replicas.find((one) => isJobElsewhere(store.view, one, node.id));
+  if (running)
+    throw failedPrecondition(
+      `${chosenName(running)} is running on another node: try again when it has ended`,
     );
   const signal = decidedBy(OCCASION, client.signal);
   mustNotBeHalfRestored(store.view, moving.map(asTask));
@@ -205,7 +225,12 @@ export async function chooseDirectory(
       (view) => haveStopped(view, moving, node.id) || undefined,
       client.signal,
     );
-    await store.update((tx) => setHolds(tx, moving, node.id), signal);
+    // Jobs go first: the replicas may not start before a migration or an init step has run.
+    const jobs = replicas.filter(({ service }) => isJob(service.spec));
+    await store.update((tx) => {
+      if (jobs.length > 0) forgetOthers(tx, path, jobs, node);
+      setHolds(tx, moving, node.id);
+    }, signal);
   }
   await untilMoved(modules, moving.map(asTask), node.id, client);
   await store.update((tx) => forgetOthers(tx, path, replicas, node), signal);

@@ -13,7 +13,8 @@ import { WorkQueue } from "./work-queue.ts";
 
 /** The tasks of a global service each have their own directory, and never move. */
 function writesToDirectory(task: Task): boolean {
-  const hasRun = isRunning(task) || stateOf(task) === TaskState.COMPLETE;
+  const hasRun =
+    isRunning(task) || (stateOf(task) === TaskState.COMPLETE && !task.hasOutdatedDirectories);
   return (
     hasRun && isWanted(task) && task.slot !== 0 && storageOf(task.spec).writtenPaths.length > 0
   );

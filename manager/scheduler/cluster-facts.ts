@@ -3,9 +3,9 @@ import type { PathLookup } from "../../model/bind-sources.ts";
 import { linkedServices } from "../../model/linked-services.ts";
 import type { RuleContext } from "../../model/stop-rule.ts";
 import { hasEnded, isCompleted, isWanted } from "../../model/task-state.ts";
+import { hasWaitPolicy } from "../../model/volume-binding.ts";
 import {
   VolumeWait,
-  VolumePolicy,
   type Network,
   type Node,
   type Service,
@@ -30,8 +30,8 @@ export interface ClusterFacts extends PathLookup {
   readonly volume: (id: string) => Volume | undefined;
   /** The volumes that are published on the node, or being published or unpublished there. */
   readonly volumesOn: (nodeId: string) => Iterable<Volume>;
-  /** Whether all replicas wait for their local volumes. */
-  readonly waitsForVolumes: () => boolean;
+  /** Whether the policy `wait` applies to the service. */
+  readonly waitsForVolumes: (serviceId: string) => boolean;
   /** The record of a local volume on a node. */
   readonly volumeCopy: (id: string) => VolumeCopy | undefined;
   /** The tasks in the same slot of the same service, including the given one. */
@@ -77,8 +77,10 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
         : store.view.volume.named(source),
     volume: (id) => store.view.volume.get(id),
     volumesOn: (nodeId) => store.view.volume.by("node", nodeId),
-    waitsForVolumes: () =>
-      [...store.view.cluster.all()].some(({ spec }) => spec?.volumePolicy === VolumePolicy.WAIT),
+    waitsForVolumes: (serviceId) => {
+      const [cluster] = store.view.cluster.all();
+      return hasWaitPolicy(store.view.service.get(serviceId)?.spec, cluster);
+    },
     volumeCopy: (id) => store.view.volumeCopy.get(id),
     slotOf: (task) => store.view.task.by("slot", slotKey(task)),
     slotsAwaitedOn: (serviceId, nodeId) => slotsAwaitedOn(store.view, serviceId, nodeId),

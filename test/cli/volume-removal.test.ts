@@ -99,6 +99,27 @@ describe("commands that remove data", () => {
     assert.equal(await recover("nope"), "swarm: there is no node\n");
   });
 
+  it("node rm asks on a terminal before a service starts without its data", async () => {
+    const serve = (Labels: object): void =>
+      api.script(({ path }) => {
+        const Spec = { Name: "db", Labels, Mode: { Replicated: {} }, TaskTemplate: {} };
+        if (path === "/swarm") return { json: { Spec: {} } };
+        return path === "/services" ? { json: [{ ID: "1", Spec }] } : undefined;
+      });
+    serve({ "skep.volume": "sticky" });
+    const declined = await swarm("node rm gamma", answering("n"));
+    assert.match(
+      declined.err,
+      /db starts on another node without its data[^]*volume recover gamma/,
+    );
+    assert.deepEqual([declined.status, removed], [1, []]);
+    assert.match((await swarm("node rm gamma")).err, /db starts on another node without its data/);
+    serve({ "skep.volume": "sticky", "skep.compose": "true" });
+    const waits = await swarm("node rm gamma", answering("n"));
+    assert.match(waits.err, /db does not start until[^]*volume choose db --node NODE --empty/);
+    assert.deepEqual(removed, ["gamma", "gamma"]);
+  });
+
   it("node rm names the data on the node", async () => {
     const run = await swarm("node rm gamma");
     assert.deepEqual([run.status, run.out], [0, "gamma\n"]);

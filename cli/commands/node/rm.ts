@@ -1,6 +1,10 @@
 import { send } from "../../../client/api.ts";
 import { copyLines, readNodeData, type NodeData } from "../../../client/calls/node-data.ts";
+import { readRemovalEffects, type RemovalEffects } from "../../../client/calls/node-removal.ts";
+import { failedPrecondition, messageOf } from "../../../lib/errors.ts";
+import { shellWord } from "../../../lib/words.ts";
 import type { SwarmCommand } from "../../command.ts";
+import { confirm } from "../../confirm.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { printable } from "../../render/printable.ts";
@@ -12,13 +16,35 @@ export function addNodeRm(parent: SwarmCommand, context: Context): void {
   command.addOption(boolFlag("f,force", "Force remove a node from the swarm"));
   actionOnEach(command, "NODE", context, async (api, name, flags: { force?: boolean }) => {
     const data = await readNodeData(api, name);
+    const effects = await readRemovalEffects(api, name, data.copies).catch(unknownEffects);
+    const print = (lines: readonly string[]): void => {
+      for (const line of lines) context.err.write(`${printable(line)}\n`);
+    };
+    // Scripts are not asked: they have always removed a node at once.
+    const asks = effects.startsEmpty && context.terminal.isInputTTY && !flags.force;
+    if (asks) {
+      print([`If node ${name} is removed:`, ...effects.lines, ...recoverFirst(name, data)]);
+      if (!(await confirm(`Remove node ${name}?`, "--force", context)))
+        throw failedPrecondition(`node ${name} was not removed`);
+    }
     await send(api, "DELETE /nodes/:id", {
       id: name,
       query: { force: flags.force ? 1 : undefined },
     });
     context.out.write(`${name}\n`);
-    for (const line of dataNotice(name, data)) context.err.write(`${printable(line)}\n`);
+    print([...dataNotice(name, data), ...(asks ? [] : effects.lines)]);
   });
+}
+
+/** A failure to read them does not prevent the removal. */
+function unknownEffects(error: unknown): RemovalEffects {
+  const line = `It is not known which services start without their data: ${messageOf(error)}`;
+  return { startsEmpty: false, lines: [line] };
+}
+
+function recoverFirst(node: string, { copies }: NodeData): readonly string[] {
+  const line = `To restore its volumes from their backups first: swarm volume recover ${shellWord(node)}`;
+  return copies.some(({ IsProtected }) => IsProtected) ? [line] : [];
 }
 
 /** Lists the data that was removed from the swarm with the node. */

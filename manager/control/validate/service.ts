@@ -30,6 +30,7 @@ import { checkAutoscale } from "./autoscale.ts";
 import { checkClientPolicy } from "./client-policy.ts";
 import { checkContainer, checkProcess, checkSecretEnv } from "./container.ts";
 import { checkCounts } from "./counts.ts";
+import { checkDataTargets } from "./data-targets.ts";
 import { checkGrace } from "./grace.ts";
 import { checkDnsName } from "./names.ts";
 import { checkUsable } from "./unusable.ts";
@@ -174,6 +175,7 @@ function checkTask(task: TaskSpec, before: TaskSpec | null): void {
   checkPlacement(task.placement, before?.placement ?? null);
   checkRuntime(task);
   checkExtraContainers(task);
+  checkDataTargets(task);
   checkEffects(task, before);
 }
 

@@ -1,5 +1,5 @@
 /** The one-off service in which a drill runs its check. Changes nothing. */
-import { isSystemPath, mayHoldData } from "../../../contract/bind-mount.ts";
+import { isDeclaredData, isSystemPath, mayHoldData } from "../../../contract/bind-mount.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { taskScope } from "../../../model/task-scope.ts";
 import { isLocalMount } from "../../../model/task-storage.ts";
@@ -68,12 +68,18 @@ export function drillSpec(service: Service, site: DrillSite): ServiceSpec {
   const replica = { ...replicaOf(service, slot), id, nodeId: home?.id ?? nodeId };
   const scope = taskScope(replica, nodeScopeOf(home));
   const mounts = workloadOf(original.task)?.mounts ?? [];
+  const isLive = ({ type, target, readOnly }: Mount): boolean =>
+    type === MountType.BIND &&
+    !readOnly &&
+    isDeclaredData(target, original.task?.dataTargets ?? []);
   const task = make("TaskSpec", {
     runtime: "container",
     container: {
       ...own,
       env: own.env.map((entry) => expanded(entry, scope)),
-      mounts: mounts.flatMap((mount) => mountsFor(mount, site, scope)),
+      mounts: mounts
+        .filter((mount) => !isLive(mount))
+        .flatMap((mount) => mountsFor(mount, site, scope)),
       // These would let it reach the node's disks, or the processes of the replica.
       privileged: false,
       devices: [],

@@ -1,5 +1,5 @@
 /** Joins what nodes have listed with what the store knows about each volume. */
-import { hasEnded } from "../../../model/task-state.ts";
+import { hasEnded, isLost } from "../../../model/task-state.ts";
 import {
   claimOf,
   copyId,
@@ -31,10 +31,15 @@ export function unlisted({ runtime, name, nodeId, isEmpty, isRemote }: VolumeCop
   });
 }
 
+/** All copies of the volumes that have a trouble, or whose data a replica needs from a node that is down. */
 export function troubledCopies(view: StoreView): readonly VolumeCopy[] {
   const troubleOf = troublesIn(view);
+  const isStranded = (copy: VolumeCopy): boolean =>
+    isLost(view.node.get(copy.nodeId)) &&
+    !copy.isRemote &&
+    neededBy(view, copy).some(({ slot }) => slot > 0);
   const troubled = [...view.volumeCopy.all()].filter(
-    (copy) => troubleOf(copy) !== VolumeTrouble.NONE,
+    (copy) => troubleOf(copy) !== VolumeTrouble.NONE || isStranded(copy),
   );
   return [...new Set(troubled.map(volumeKey))].flatMap((key) => [
     ...view.volumeCopy.by("volume", key),

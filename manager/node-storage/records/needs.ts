@@ -1,12 +1,34 @@
 /** Which services need the data in a copy of a volume. */
+import { nameOf } from "../../../model/owner.ts";
+import { isLost, isWanted } from "../../../model/task-state.ts";
 import { holdsData, isOutdated, liveClaims } from "../../../model/volume-copies.ts";
+import { Locator, type Location } from "../../../model/volume-location.ts";
 import type { Service, VolumeClaim, VolumeCopy } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 
+/** The replicas that wait for the copy on a lost node, but have never used it, as those of a renamed service. */
+function newcomersTo(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] {
+  if (!isLost(view.node.get(copy.nodeId))) return [];
+  const lookup = volumeLookupOf(view);
+  const isIt = ({ own, found }: Location): boolean =>
+    !own && found.some(({ id }) => id === copy.id);
+  return lookup.mounting(copy).flatMap((service) => {
+    if (copy.claims.some((claim) => claim.service === nameOf(service))) return [];
+    const locator = new Locator(service, lookup);
+    const unplaced = [...view.task.by("service", service.id)].filter(
+      (task) => task.nodeId === "" && isWanted(task),
+    );
+    // A recovery holds them, and the next leader has to find them too.
+    return [...new Set([...unplaced, ...service.holds].map(({ slot }) => slot))]
+      .filter((slot) => locator.locate(slot).some(isIt))
+      .map((slot) => ({ service: nameOf(service), slot, hasLeft: false }));
+  });
+}
+
 /** The replicas of existing services whose data is in the copy, including stopped ones and those that have left it. */
 export function neededBy(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] {
-  return liveClaims(copy, volumeLookupOf(view));
+  return [...liveClaims(copy, volumeLookupOf(view)), ...newcomersTo(view, copy)];
 }
 
 /** The existing services that mount a volume of that name, and so may be meant to start on the copy. */

@@ -1,4 +1,5 @@
 /** If the swarm's state may have gone back in time, the disks overrule its records of volumes. Such records are called *restored*. */
+import { hasWaitPolicy, waitsInComposeMode } from "../../../model/volume-binding.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { isLost, keepsRunning } from "../../../model/task-state.ts";
 import {
@@ -19,7 +20,6 @@ import { highestOf } from "../../../model/volume-generations.ts";
 import { canListVolumes } from "../../../model/volume-location.ts";
 import {
   VolumeCopyState as State,
-  VolumePolicy,
   type Node,
   type NodeVolume,
   type VolumeCopy,
@@ -29,6 +29,7 @@ import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf, type CopyDraft } from "./copy-draft.ts";
 import { leftByFormerUsers, RECORD_CHANGES_MAX } from "./node-report.ts";
 import { claimed, leave } from "./task-use.ts";
+import { mayBeNeededBy } from "./needs.ts";
 
 /** After this many failed lists, a node is treated like one that is down. */
 const FAILED_LISTS_MAX = 2;
@@ -90,11 +91,12 @@ export class RestoredRecords {
     if (!this.#listed.has(nodeId) || this.#confirmed.has(nodeId)) return false;
     // After a restore, any node may have newer data. Under the policy `wait`, being down does not excuse it.
     const [cluster] = view.cluster.all();
-    const needsAll =
-      cluster?.spec?.volumePolicy === VolumePolicy.WAIT &&
-      [...view.volumeCopy.by("node", nodeId)].some(
-        (copy) => isRestored(copy) && copy.hasGoneBack && holdsData(copy),
-      );
+    const waits = (copy: VolumeCopy): boolean =>
+      hasWaitPolicy(null, cluster) ||
+      mayBeNeededBy(view, copy).some(({ spec }) => waitsInComposeMode(spec));
+    const needsAll = [...view.volumeCopy.by("node", nodeId)].some(
+      (copy) => isRestored(copy) && copy.hasGoneBack && holdsData(copy) && waits(copy),
+    );
     const isAwaited = (node: Node | undefined): boolean => {
       if (!node || this.#listed.has(node.id)) return false;
       if (needsAll) return hasFeature(node, "volume-reports");

@@ -1,7 +1,9 @@
 import { assert } from "../../../lib/assert.ts";
 import { importedCompletions } from "../../../model/imported.ts";
 import { endedByItself, indexOf, isCompleted, isSchedulable } from "../../../model/task-state.ts";
+import { mustWait } from "../../../model/volume-binding.ts";
 import type { StoreView } from "../../store/tables.ts";
+import { endDataWait } from "./data-waits.ts";
 import type { Draft } from "./draft.ts";
 import { belongsOn } from "./global.ts";
 import { endUnfinished, presentRun, runNumber } from "./job-runs.ts";
@@ -27,6 +29,8 @@ export function planReplicatedJob(
   const run = presentRun(ctx, slots, BY_NUMBER, draft);
   // An init step is never repeated or moved: the user decides whether half a migration may run again.
   if (ctx.service.stepOf === "") planRestarts(ctx, run.values(), draft);
+  // One that waits for its data has not begun, and follows that data to another node.
+  else if (mustWait(ctx)) for (const slot of run.values()) endDataWait(ctx, slot, draft);
   planStarts(ctx, run.values(), draft);
   if (!hasRun(ctx)) return;
   const { maxConcurrent, totalCompletions } = spec.replicatedJob;

@@ -1,5 +1,6 @@
 /** Runs the steps that precede a service's tasks, each as a job with one task. */
 import { briefDuration, NS_PER_MS } from "../../../lib/units.ts";
+import { newestOf } from "../../../model/newest-task.ts";
 import {
   awaitsSteps,
   digestOf,
@@ -55,7 +56,7 @@ export function planPreStart(ctx: ServiceContext, view: StoreView, draft: Draft)
   if (!service.preStart && !awaitsSteps(service)) return false;
   const status = service.preStart ?? make("PreStartStatus");
   const job = view.service.get(status.jobId);
-  const [task] = status.jobId === "" ? [] : view.task.by("service", status.jobId);
+  const task = newestOf(status.jobId === "" ? [] : [...view.task.by("service", status.jobId)]);
   const step = {
     status,
     job,

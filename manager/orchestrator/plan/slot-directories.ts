@@ -7,7 +7,7 @@ import { nodeFits } from "../../../model/constraint.ts";
 import { hasOneTask } from "../../../model/linked-services.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { hostnameOf, isStandIn, isWanted } from "../../../model/task-state.ts";
-import { storageOf } from "../../../model/task-storage.ts";
+import { storageOf, withDataTargets } from "../../../model/task-storage.ts";
 import type { VolumeLookup } from "../../../model/volume-copies.ts";
 import { replicaOf } from "../../../model/volume-mounts.ts";
 import { hasStarted } from "../../../model/volume-use.ts";
@@ -35,7 +35,9 @@ export function lastWithDirectories(service: Service, tasks: readonly Task[]): T
     // A successor knows only what had happened before it was created, so it counts once it has taken over.
     (hasStarted(task) || (hasWrittenNodes(task) && !tasks.some((one) => precedes(one, task)))) &&
     !(isStandIn(task) && !hasStarted(task)) &&
-    storageOf(task.spec).directories.some((path) => directories.includes(path));
+    storageOf(withDataTargets(task.spec, service.spec?.task)).directories.some((path) =>
+      directories.includes(path),
+    );
   return newestOf(tasks, shows);
 }
 
@@ -55,7 +57,8 @@ export function writtenNodesOf(
   const last = lastWithDirectories(service, tasks);
   if (!last) return recordedNodeOf({ service, volumes });
   const before = last.origin?.writtenNodes ?? [];
-  const nodes = hasStarted(last) ? withNode(before, last.nodeId, volumes) : before;
+  const hasWritten = hasStarted(last) && !last.hasOutdatedDirectories;
+  const nodes = hasWritten ? withNode(before, last.nodeId, volumes) : before;
   const isOnNode = ({ nodeId }: LeftVolumes): boolean =>
     storageAt({ ...last, nodeId }, volumes, service.spec?.task).directories.length > 0;
   return nodes.filter(isOnNode);

@@ -4,14 +4,15 @@ import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
 /** Whether the volumes of a replica are on another node, which it has to wait for. */
-function isElsewhere({ volumeNodeId, spec }: Task, { id, facts }: NodeInfo): boolean {
+function isElsewhere({ volumeNodeId, serviceId, spec }: Task, { id, facts }: NodeInfo): boolean {
   if (volumeNodeId === "" || volumeNodeId === id) return false;
   return (
-    facts.isMember(volumeNodeId) || (facts.waitsForVolumes() && storageOf(spec).kind === "node")
+    facts.isMember(volumeNodeId) ||
+    (facts.waitsForVolumes(serviceId) && storageOf(spec).kind === "node")
   );
 }
 
-/** Accepts only the node with a replica's volumes. Once that node is removed, the cluster's volume policy decides. */
+/** Accepts only the node with a replica's volumes. Once that node is removed, the volume policy decides. */
 export const stickyVolumeFilter: Filter = {
   name: "sticky-volumes",
   about: "node",

@@ -295,12 +295,14 @@ describe("the task of a drill", () => {
         bind("/srv/wal"),
         bind("/var/run/docker.sock", true),
         bind("/srv/db.conf"),
+        { ...bind("/srv/journal"), target: "/db/logs" },
         bind("/srv/words", true),
       ],
     });
     const task = make("TaskSpec", {
       runtime: "container",
       container,
+      dataTargets: ["/db/logs"],
       sidecars: [make("ExtraContainer", { name: "proxy" })],
       networks: [make("NetworkAttachmentConfig", { target: "n2", nodeNetwork: "host" })],
     });

@@ -1,0 +1,32 @@
+/** The ways on for replicas whose data is on a lost node. None of them starts a replica empty without saying so. */
+import { shellWord } from "../lib/words.ts";
+
+export interface LostData {
+  /** The node's name, or its ID where that is ambiguous or unknown. */
+  readonly node: string;
+  readonly volumes: readonly string[];
+  /** The sources of bind mounts. Skep has no backups of those. */
+  readonly directories: readonly string[];
+}
+
+/** What to do if the node is gone for good. */
+export function recoveryAdvice({ node, volumes, directories }: LostData): string {
+  const [volume] = volumes;
+  const [directory] = directories;
+  const choose = (name: string): string => `swarm volume choose ${shellWord(name)} --node NODE`;
+  const steps = [
+    volume && `restore its volumes from their backups: swarm volume recover ${shellWord(node)}`,
+    directory && `restore ${directory} on another node from your own backup: ${choose(directory)}`,
+  ];
+  return steps.filter(Boolean).join(". Then ");
+}
+
+/** How to give the data up instead. */
+export function emptyStartAdvice({ volumes, directories }: LostData): string {
+  // A template names no volume.
+  const [name = "VOLUME"] = [
+    ...volumes.filter((one) => !one.includes("{{")),
+    ...(volumes.length > 0 ? [] : directories),
+  ];
+  return `To start without that data: swarm volume choose ${shellWord(name)} --node NODE --empty`;
+}

@@ -1,0 +1,433 @@
+/** A project in Compose mode loses the node with its data. The swarm's own policy is `start-empty`. */
+import assert from "node:assert/strict";
+import { diagnose } from "../../api/health/diagnose.ts";
+import type { Facts } from "../../api/health/facts.ts";
+import { nodeVolumeJson } from "../../api/translate/data.ts";
+import { send, type Api, type Call } from "../../client/api.ts";
+import { readRemovalEffects } from "../../client/calls/node-removal.ts";
+import { withComposeDefaults } from "../../client/compose/compose-mode.ts";
+import { unpinnedVolumes } from "../../client/views/volumes.ts";
+import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
+import { SeededRandom } from "../../lib/random.ts";
+import { hasStarted } from "../../model/volume-use.ts";
+import { make } from "../../proto/codec.ts";
+import type { SwarmWork } from "../../proto/generated.ts";
+import { SimCluster } from "../histories/sim/cluster.ts";
+import { fateOf, Machines } from "./machines.ts";
+
+const VOLUME = { Type: "volume", Source: "uploads", Target: "/uploads" };
+const DIRECTORY = { Type: "bind", Source: "/srv/uploads", Target: "/uploads" };
+const LOGS = { Type: "bind", Source: "/srv/kafka", Target: "/kafka/logs" };
+const BACKUPS = { "skep.backup.schedule": "0 3 1 1 *", "skep.backup.stop": "true" };
+const JOB = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } };
+
+type Labels = Record<string, string>;
+
+function withStep(fields: object = {}): Labels {
+  const TaskTemplate = { ContainerSpec: { Args: ["collect"] } };
+  return { "skep.pre-start": JSON.stringify([{ ...fields, TaskTemplate }]) };
+}
+
+function plain(Name: string, mount: Mount | null, Labels: Labels = {}, tag = 1): ServiceSpec {
+  const ContainerSpec = { Image: `app:${tag}`, Mounts: mount ? [mount] : [] };
+  return { Name, Labels, Mode: { Replicated: { Replicas: 1 } }, TaskTemplate: { ContainerSpec } };
+}
+
+const composed = (spec: ServiceSpec): ServiceSpec => withComposeDefaults([spec], "shop")[0]!;
+
+const service = (...args: Parameters<typeof plain>): ServiceSpec => composed(plain(...args));
+
+const job = (...args: Parameters<typeof plain>): ServiceSpec =>
+  composed({ ...plain(...args), Mode: JOB });
+
+class Project {
+  readonly #machines: Machines = new Machines(() => this.cluster.nodes);
+  /** The tasks that have started since the last look, each with its service and its node. */
+  readonly #started = new Map<string, readonly [service: string, nodeId: string]>();
+  readonly #seen = new Set<string>();
+  readonly cluster: SimCluster;
+
+  constructor(policy: "wait" | "start-empty") {
+    this.cluster = new SimCluster(
+      { seed: 1, policy },
+      {
+        onChange: () => this.#look(),
+        onRequest: () => {},
+        fateOf: (task) => fateOf(task, new SeededRandom(task.id), false),
+        hostPathsOf: (nodeId) => this.#machines.hostPathsOf(nodeId),
+      },
+    );
+  }
+
+  get api(): Api {
+    return this.cluster.client().api;
+  }
+
+  /** Each program writes a row when it starts. */
+  #look(): void {
+    for (const { body, node, service: name, storages } of this.#machines.programs()) {
+      if (!body.running || this.#seen.has(body.task.id)) continue;
+      this.#seen.add(body.task.id);
+      this.#started.set(body.task.id, [name, node.id]);
+      for (const { disk, source } of storages)
+        disk.set(source, [...(disk.get(source) ?? []), this.#seen.size]);
+    }
+  }
+
+  /** Lets a minute pass. Returns `SERVICE@NODE` for what has started since the last call. */
+  async starts(): Promise<readonly string[]> {
+    await this.cluster.sleep(60_000);
+    const all = [...this.#started.values()].map((one) =>
+      one.join("@").replace(/-pre-start.*@/, "-step@"),
+    );
+    this.#started.clear();
+    return [...new Set(all)].toSorted();
+  }
+
+  /** Creates or updates a service, and returns the warnings. */
+  async deploy(body: ServiceSpec): Promise<readonly string[]> {
+    const [old] = this.cluster.view.service.named(body.Name!);
+    const query = { version: old?.meta?.version?.index ?? 0 };
+    const { Warnings } = old
+      ? await send(this.api, "POST /services/:id/update", { id: old.id, query, body })
+      : await send(this.api, "POST /services/create", { body });
+    return Warnings ?? [];
+  }
+
+  /** Deploys the services on `w1-0`. */
+  async begin(...specs: readonly ServiceSpec[]): Promise<void> {
+    const others = this.cluster.nodes.filter(({ id }) => id !== "w1-0");
+    const setOthers = async (Availability: string): Promise<void> => {
+      for (const { id } of others) {
+        const { Spec, Version } = await send(this.api, "GET /nodes/:id", { id });
+        const query = { version: Version.Index };
+        await send(this.api, "POST /nodes/:id/update", {
+          id,
+          query,
+          body: { ...Spec, Availability },
+        });
+      }
+    };
+    await setOthers("pause");
+    for (const spec of specs) await this.deploy(spec);
+    await this.starts();
+    await setOthers("active");
+    assert.ok([...this.cluster.view.task.by("node", "w1-0")].some(hasStarted));
+  }
+
+  async lose(): Promise<void> {
+    this.cluster.node("w1-0").worker.crash(true);
+    await this.cluster.sleep(40_000);
+  }
+
+  async removeNode(): Promise<void> {
+    await send(this.api, "DELETE /nodes/:id", { id: "w1-0", query: {} });
+  }
+
+  async work(work: SwarmWork): Promise<void> {
+    const { isDone, text } = await this.cluster.command((client) => client.work(work));
+    assert.ok(isDone, text);
+  }
+
+  backUp(name: string): Promise<void> {
+    const backUpService = make("BackUpServiceWork", { service: name });
+    return this.work({ kind: "backUpService", backUpService });
+  }
+
+  recover(): Promise<void> {
+    return this.work({ kind: "recover", recover: make("RecoverWork", { node: "w1", to: "w2" }) });
+  }
+
+  startEmpty(name: string): Promise<void> {
+    const fields = { volume: { runtime: "", name }, node: "w3", empty: true };
+    return this.work({ kind: "chooseVolume", chooseVolume: make("ChooseVolumeWork", fields) });
+  }
+
+  rows(nodeId: string): readonly number[] {
+    return this.cluster.node(nodeId).disk.volumes.get("uploads") ?? [];
+  }
+
+  async volumes(fields: {
+    troubled?: boolean;
+    recorded?: boolean;
+    node?: string;
+  }): Promise<NonNullable<Facts["volumes"]>> {
+    const listVolumes = make("ListVolumesWork", fields);
+    const parts = await this.cluster.client().work({ kind: "listVolumes", listVolumes });
+    return parts.flatMap(({ volumes }) => volumes.map(nodeVolumeJson));
+  }
+
+  /** The doctor's next steps, by the code of the finding. */
+  async advice(): Promise<Record<string, string>> {
+    const facts = {
+      nowMs: this.cluster.nowMs,
+      swarm: {},
+      failures: {},
+      nodes: await send(this.api, "GET /nodes", { query: {} }),
+      services: await send(this.api, "GET /services", { query: { status: true } }),
+      tasks: await send(this.api, "GET /tasks", { query: {} }),
+      volumes: await this.volumes({ troubled: true }),
+    } as unknown as Facts;
+    return Object.fromEntries(diagnose(facts).Findings.map(({ Code, Next }) => [Code, Next]));
+  }
+
+  async why(name: string): Promise<string> {
+    const filters = { service: [name] };
+    const tasks = await send(this.api, "GET /tasks", { query: { filters } });
+    const { ID: id } = tasks.find(({ Status }) => Status.State === "pending")!;
+    return (await send(this.api, "GET /skep/v1/tasks/:id/why", { id })).SmallestChange ?? "";
+  }
+
+  async removal(): Promise<string> {
+    const copies = await this.volumes({ recorded: true, node: "w1" });
+    // The simulated swarm has no certificates, which its route needs.
+    const request = (call: Call): Promise<unknown> =>
+      call.path === "/swarm" ? Promise.resolve({ Spec: {} }) : this.api.request(call);
+    return (await readRemovalEffects({ request } as Api, "w1", copies)).lines.join("\n");
+  }
+}
+
+function story(
+  title: string,
+  run: (project: Project) => Promise<void>,
+  policy: "wait" | "start-empty" = "start-empty",
+): void {
+  it(title, async () => {
+    const project = new Project(policy);
+    await project.cluster.drive(() => run(project));
+  });
+}
+
+describe("a project whose node is lost", () => {
+  for (const mount of [VOLUME, DIRECTORY]) {
+    story(`holds its migration until the node with the ${mount.Type} returns`, async (project) => {
+      await project.begin(service("web", mount), job("migrate", mount));
+      await project.lose();
+      await project.deploy(job("migrate", mount, {}, 2));
+      assert.deepEqual(await project.starts(), []);
+      project.cluster.node("w1-0").worker.start();
+      assert.deepEqual(await project.starts(), ["migrate@w1-0", "web@w1-0"]);
+    });
+
+    story(
+      `waits for its ${mount.Type} after node rm, until it is told to start empty`,
+      async (project) => {
+        await project.begin(service("web", mount), job("migrate", mount));
+        await project.lose();
+        assert.match(await project.removal(), /Service web does not start until it has its data/);
+        await project.removeNode();
+        await project.deploy(job("nightly", mount, { "skep.schedule": "* * * * *" }));
+        await project.deploy(service("worker", mount));
+        assert.deepEqual([await project.starts(), await project.starts()], [[], []]);
+        const way =
+          mount === VOLUME ? /volume recover w1\b/ : /volume choose \/srv\/uploads --node/;
+        for (const name of ["web", "worker", "nightly"]) assert.match(await project.why(name), way);
+        assert.match(Object.values(await project.advice()).join("\n"), way);
+        await project.startEmpty(mount.Source);
+        assert.deepEqual(await project.starts(), ["nightly@w3-0", "web@w3-0", "worker@w3-0"]);
+        await project.deploy(job("migrate", mount, {}, 2));
+        assert.deepEqual(await project.starts(), ["migrate@w3-0", "nightly@w3-0"]);
+      },
+    );
+  }
+
+  for (const mount of [VOLUME, DIRECTORY])
+    story(
+      `ends a release that waits for its migration on an empty ${mount.Type}`,
+      async (project) => {
+        const after = { "skep.depends-on": "migrate:completed" };
+        await project.begin(job("migrate", mount), service("web", mount, after));
+        await project.lose();
+        await project.deploy(job("migrate", mount, {}, 2));
+        await project.deploy(service("web", mount, after, 2));
+        assert.deepEqual(await project.starts(), []);
+        await project.startEmpty(mount.Source);
+        assert.deepEqual(await project.starts(), ["migrate@w3-0", "web@w3-0"]);
+      },
+    );
+
+  for (const isRemoved of [false, true]) {
+    const state = isRemoved ? "removed" : "down";
+
+    story(
+      `goes on from its backup with all that waited, if the node is ${state}`,
+      async (project) => {
+        await project.begin(service("web", VOLUME, BACKUPS), job("migrate", VOLUME));
+        const saved = project.rows("w1-0");
+        await project.backUp("web");
+        await project.starts();
+        await project.lose();
+        if (isRemoved) await project.removeNode();
+        await project.deploy(job("migrate", VOLUME, {}, 2));
+        await project.deploy(service("admin", VOLUME, withStep({ PerReplica: true })));
+        assert.deepEqual(await project.starts(), []);
+        await project.recover();
+        const expected = ["admin", "migrate", "web"].map((name) => `${name}@w2-0`);
+        assert.deepEqual(await project.starts(), expected);
+        assert.deepEqual(project.rows("w2-0").slice(0, saved.length), saved);
+      },
+    );
+
+    story(`recovers the volume for a renamed service, if the node is ${state}`, async (project) => {
+      await project.begin(service("db", VOLUME, BACKUPS));
+      await project.backUp("db");
+      await project.starts();
+      await project.lose();
+      if (isRemoved) await project.removeNode();
+      await send(project.api, "DELETE /services/:id", { id: "db" });
+      await project.deploy(service("postgres", VOLUME, BACKUPS));
+      assert.deepEqual(await project.starts(), []);
+      assert.match(Object.values(await project.advice()).join("\n"), /volume recover w1$/m);
+      await project.recover();
+      assert.deepEqual(await project.starts(), ["postgres@w2-0"]);
+      assert.equal(project.rows("w2-0")[0], 1);
+    });
+
+    story(`can be deployed anew without its data, if the node is ${state}`, async (project) => {
+      await project.begin(service("db", VOLUME));
+      await project.lose();
+      if (isRemoved) await project.removeNode();
+      await send(project.api, "DELETE /services/:id", { id: "db" });
+      await project.deploy(service("postgres", VOLUME));
+      assert.deepEqual(await project.starts(), []);
+      await project.startEmpty("uploads");
+      assert.deepEqual(await project.starts(), ["postgres@w3-0"]);
+    });
+  }
+
+  story(
+    "keeps the first of several new replicas for the data of a removed node",
+    async (project) => {
+      await project.begin(service("db", VOLUME));
+      await project.lose();
+      await project.removeNode();
+      await project.deploy({ ...service("cache", VOLUME), Mode: { Replicated: { Replicas: 2 } } });
+      assert.equal((await project.starts()).length, 1);
+      assert.match(await project.why("cache"), /volume recover w1\b/);
+    },
+  );
+
+  story(
+    "holds an init step for its directory, and runs it where a user has put that",
+    async (project) => {
+      await project.begin(service("web", DIRECTORY, withStep()));
+      await project.lose();
+      await project.deploy(service("web", DIRECTORY, withStep(), 2));
+      assert.deepEqual(await project.starts(), []);
+      await project.startEmpty(DIRECTORY.Source);
+      assert.deepEqual(await project.starts(), ["web-step@w3-0", "web@w3-0"]);
+    },
+  );
+
+  story("lets services go that have no data, or whose label says so", async (project) => {
+    const own = (Source: string): Mount => ({ ...VOLUME, Source });
+    const leaves = { "skep.volume": "start-empty" };
+    await project.begin(
+      service("api", null),
+      service("cache", own("a"), leaves),
+      service("cleared", own("b"), { "skep.volume": "" }),
+      service("mirror", DIRECTORY, { "skep.volume": "shared" }),
+      job("warm", own("c"), leaves),
+    );
+    await project.lose();
+    await project.deploy(job("warm", own("c"), leaves, 2));
+    const names = (await project.starts()).map((one) => one.split("@")[0]);
+    assert.deepEqual(names, ["api", "cache", "cleared", "mirror", "warm"]);
+  });
+
+  story(
+    "is advised to remove the node only once a sticky replica has its data",
+    async (project) => {
+      await project.begin(plain("db", VOLUME, { ...BACKUPS, "skep.volume": "sticky" }));
+      await project.backUp("db");
+      await project.lose();
+      const advice = await project.advice();
+      assert.match(advice["node-away"]!, /do not remove it yet.*: swarm volume recover w1$/);
+      assert.match(advice["tasks-unscheduled"]!, /: swarm volume recover w1$/);
+      assert.match(await project.why("db"), /swarm volume recover w1\. .* --empty$/);
+      assert.match(await project.removal(), /^Service db starts on another node without its data/);
+      await project.recover();
+      assert.match((await project.advice())["node-away"]!, /: swarm node rm w1$/);
+    },
+  );
+
+  story("is not advised to remove a node with a directory, or a job's volume", async (project) => {
+    await project.begin(plain("db", DIRECTORY, { "skep.volume": "sticky" }), job("dump", VOLUME));
+    await project.lose();
+    assert.match(
+      (await project.advice())["node-away"]!,
+      /do not remove it yet.* volume recover w1\. Then .* volume choose \/srv\/uploads --node NODE$/,
+    );
+  });
+
+  it("gets no note that its job would start elsewhere", () => {
+    assert.deepEqual(unpinnedVolumes(job("migrate", VOLUME)), []);
+    assert.deepEqual(unpinnedVolumes({ ...plain("migrate", VOLUME), Mode: JOB }), ["uploads"]);
+  });
+});
+
+describe("the label skep.data", () => {
+  const DECLARED = { "skep.data": "/kafka/logs/" };
+
+  story(
+    "makes the policy wait cover a bind mount, as the warning says",
+    async (project) => {
+      await project.begin(plain("kafka", LOGS, DECLARED));
+      const other = { ...LOGS, Source: "/srv/other" };
+      assert.match(
+        (await project.deploy(plain("other", other))).join(),
+        /skep.data=\/kafka\/logs$/,
+      );
+      assert.deepEqual(await project.deploy(plain("other", other, {}, 2)), []);
+      await send(project.api, "DELETE /services/:id", { id: "other" });
+      await project.starts();
+      await project.lose();
+      await project.removeNode();
+      assert.deepEqual(await project.starts(), []);
+    },
+    "wait",
+  );
+
+  story("keeps a running service with its files when it is added", async (project) => {
+    await project.begin(service("kafka", LOGS), plain("neighbour", null));
+    await project.deploy(plain("kafka", LOGS, { ...DECLARED, "skep.compose": "true" }, 2));
+    assert.deepEqual(await project.starts(), ["kafka@w1-0"]);
+    await project.lose();
+    await project.removeNode();
+    assert.deepEqual(
+      (await project.starts()).filter((one) => one.startsWith("kafka")),
+      [],
+    );
+  });
+
+  story("keeps a service with its files even if no policy makes it wait", async (project) => {
+    await project.begin(plain("kafka", LOGS), plain("neighbour", null));
+    await project.deploy(plain("kafka", LOGS, DECLARED));
+    assert.deepEqual(await project.starts(), ["kafka@w1-0"]);
+  });
+
+  story("is refused for anything but a writable bind mount", async (project) => {
+    for (const mount of [
+      { ...LOGS, ReadOnly: true },
+      { ...VOLUME, Target: "/kafka/logs" },
+      DIRECTORY,
+    ])
+      await assert.rejects(
+        project.deploy(plain("kafka", mount, DECLARED)),
+        /skep.data names \/kafka\/logs\/, which is not the target of a writable bind mount/,
+      );
+  });
+
+  story("is suggested only where a policy promises to wait", async (project) => {
+    assert.deepEqual(await project.deploy(plain("a", LOGS)), []);
+    assert.deepEqual(await project.deploy(service("b", LOGS, DECLARED)), []);
+    assert.match((await project.deploy(service("c", LOGS))).join(), /add the label skep.data=/);
+  });
+
+  it("makes Compose mode stop the old task first", () => {
+    const orders = [{}, DECLARED].map(
+      (labels) => service("kafka", LOGS, labels).UpdateConfig?.Order,
+    );
+    assert.deepEqual(orders, ["start-first", "stop-first"]);
+  });
+});
