@@ -54,6 +54,9 @@ export const COMPOSE_LABEL = "skep.compose";
 /** On a service: the targets of bind mounts that hold data, whatever their paths suggest. Separated by commas. */
 export const DATA_LABEL = "skep.data";
 
+/** On a service of a stack that was renamed: the first name it had, after which the volumes of its images are named. */
+export const FORMER_NAME_LABEL = "com.docker.stack.former-name";
+
 /** On a service of a stack: the bind sources that are created if no node has them. */
 export const CREATE_PATHS_LABEL = "com.docker.stack.create-paths";
 
