@@ -39,12 +39,18 @@ export function gracesOf(cluster: Cluster | undefined): Graces {
 export interface GraceSubject {
   readonly service: Service;
   readonly spec: TaskSpec | null;
+  /** Whether the node has files in a volume that the service's image declares. @default false */
+  readonly hasImageData?: boolean;
 }
 
 /** How long the task's node may be silent before the task is replaced. */
-export function graceOf({ service, spec }: GraceSubject, graces: Graces): number {
+export function graceOf(task: GraceSubject, graces: Graces): number {
+  const { service, spec, hasImageData = false } = task;
   const isStateless =
-    service.spec?.mode === "replicated" && replicasOf(service) > 1 && !storageOf(spec).isStateful;
+    service.spec?.mode === "replicated" &&
+    replicasOf(service) > 1 &&
+    !storageOf(spec).isStateful &&
+    !hasImageData;
   return (
     graceMs(service.spec?.replaceAfter) ?? (isStateless ? graces.statelessMs : graces.statefulMs)
   );
@@ -62,7 +68,7 @@ export function isGivenUp(node: Node | undefined, task: GraceSubject, graces: Gr
   // Without an absence there is no time to count: the node was removed, has left, or was evicted.
   if (!absence) return true;
   // A machine that reboots comes back with its data, so a task with data there waits at least for the boot.
-  if (storageOf(task.spec).kind === "node" && isBootAwaited(node))
+  if ((storageOf(task.spec).kind === "node" || task.hasImageData) && isBootAwaited(node))
     return absence.countedMs >= Math.max(graceOf(task, graces), graces.rebootMs);
   // Nothing runs on a machine that was shut down, so only its data is worth waiting for.
   return isShuttingDown(node) || absence.countedMs >= graceOf(task, graces);

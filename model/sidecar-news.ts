@@ -5,15 +5,18 @@ type Status = Pick<TaskStatus, "state" | "message" | "err" | "container">;
 
 /**
  * Whether a running task's new status differs only in its sidecars. It then keeps its times: one that is not essential
- * may fail for ever, and each restart would begin the delays that count from the task's start again.
+ * may fail for ever, and each restart would begin the delays that count from the task's start again. The same holds
+ * for its image volumes, which an upgraded node reports late.
  */
 export function isOnlySidecarNews(before: Status | null, after: Status): boolean {
   const own = ({ state, message, err, container }: Status): object => ({
     state,
     message,
     err,
-    container: { ...container, extras: [] },
+    container: { ...container, extras: [], imageVolumes: [] },
   });
   if (before?.state !== TaskState.RUNNING || !before.container || !after.container) return false;
-  return after.container.extras.length > 0 && isDeepStrictEqual(own(before), own(after));
+  const { extras, imageVolumes } = after.container;
+  const hasNews = extras.length > 0 || imageVolumes.length !== before.container.imageVolumes.length;
+  return hasNews && isDeepStrictEqual(own(before), own(after));
 }

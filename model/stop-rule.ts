@@ -33,6 +33,7 @@ import { updateOptions } from "./update-options.ts";
 import type { DataContext } from "./volume-binding.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
 import { isPerSlot } from "./volume-mounts.ts";
+import { hasImageVolumes } from "./image-volumes.ts";
 
 export type StopCause =
   /** An update or a rollback replaces it. */
@@ -122,7 +123,8 @@ export function permits(permit: Permit | undefined, task: Task): boolean {
 
 /** Whether the successor of `task` starts while `task` still runs. `stopsFirst` records that the other order has begun. */
 export function startsFirst(service: Service, cause: StopCause, task: Task): boolean {
-  if (task.stopsFirst) return false;
+  // The spec cannot ask for stop-first on behalf of an image, and its successor gets the same volumes.
+  if (task.stopsFirst || hasImageVolumes(task)) return false;
   if (cause === "update") return updateOptions(service).startFirst;
   const { update } = service.spec ?? {};
   if (update?.order === UpdateConfigOrder.START_FIRST) return true;
@@ -223,7 +225,10 @@ function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
   if (cause === "rejection") {
     // A task that is not healthy or ready yet is writing already.
     const hasProgram = stateOf(task) >= TaskState.STARTING && isOnNode(task);
-    const isGuarded = storageOf(task.spec).isWritable || Boolean(ctx.service.spec?.minAvailable);
+    const isGuarded =
+      storageOf(task.spec).isWritable ||
+      hasImageVolumes(task) ||
+      Boolean(ctx.service.spec?.minAvailable);
     return hasProgram && isGuarded
       ? wait("one-writer", "the task has to be replaced in order")
       : undefined;
@@ -334,7 +339,8 @@ function startObstacle(ctx: RuleContext, start: Start): Wait | undefined {
   const goesOn = isOutOfTime === true && updateOptions(ctx.service).startFirst;
   // Without the stored mark, nothing says why a predecessor was told to stop. So it may have been a drain.
   const mustEndFirst = (other: Task): boolean =>
-    canPrepareFirst ? other.stopsFirst : !startsFirst(ctx.service, "drain", other);
+    hasImageVolumes(other) ||
+    (canPrepareFirst ? other.stopsFirst : !startsFirst(ctx.service, "drain", other));
   const mayOverlap = (other: Task): boolean =>
     isWanted(other) ? mayRunBeside(ctx, other) : goesOn && !mustEndFirst(other);
   const isInTheWay = (other: Task): boolean => mayStillRun(ctx, other) && !mayOverlap(other);

@@ -11,13 +11,17 @@ import {
   type VolumeName,
 } from "../proto/generated.ts";
 import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "./volume-mounts.ts";
+import { isImageVolume, ownerInName } from "../contract/image-volume.ts";
+import { imageOwnerOf } from "./image-volumes.ts";
 
 export type Replica = Pick<VolumeClaim, "service" | "slot">;
 
 export interface VolumeLookup {
   readonly copies: (key: string) => Iterable<VolumeCopy>;
   readonly claimedBy: (replica: Replica) => Iterable<VolumeCopy>;
-  /** The services whose spec may mount the volume. */
+  /** The copies of the image volumes of `OWNER.SLOT`. */
+  readonly imageCopies: (replica: string) => Iterable<VolumeCopy>;
+  /** The services whose spec or image may mount the volume. */
   readonly mounting: (volume: VolumeName) => readonly Service[];
   /** The services that nodes report on this path for. */
   readonly binding: (path: string) => Iterable<Service>;
@@ -148,6 +152,7 @@ export function liveClaims(copy: VolumeCopy, lookup: VolumeLookup): readonly Vol
   return copy.claims.filter(({ service: name, slot }) => {
     const service = lookup.service(name);
     if (!service) return false;
+    if (isImageVolume(copy.name) && imageOwnerOf(service) === ownerInName(copy.name)) return true;
     return [service.spec, service.previousSpec].some((spec) => {
       const task = replicaOf(service, slot, spec);
       return volumeSources(task.spec).some((source) => namesCopy(source, task, copy, lookup));

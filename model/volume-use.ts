@@ -3,6 +3,7 @@ import { TaskState, VolumeUse, type Task } from "../proto/generated.ts";
 import { leftVolumesOf } from "./task-storage.ts";
 import { hasEnded, isStandIn, isWanted, stateOf } from "./task-state.ts";
 import { volumeSources } from "./volume-mounts.ts";
+import { unrecordedImageVolumes } from "./image-volumes.ts";
 
 /** Whether the task may have written something on its node. */
 export function hasStarted({ status }: Task): boolean {
@@ -33,5 +34,8 @@ export function volumeUseOf(task: Task): VolumeUse {
  */
 export function isRecorded(task: Task): boolean {
   const telling = hasLeftInVain(task) ? VolumeUse.ENDED : VolumeUse.STARTED;
-  return task.volumeUse >= Math.min(volumeUseOf(task), telling);
+  return (
+    task.volumeUse >= Math.min(volumeUseOf(task), telling) &&
+    unrecordedImageVolumes(task).length === 0
+  );
 }

@@ -501,6 +501,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "ExtraContainerStatus",
          "id": 501
+        },
+        "imageVolumes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 507
         }
        }
       },
@@ -5273,6 +5278,11 @@ export const descriptor = JSON.parse(`{
         "hasOutdatedDirectories": {
          "type": "bool",
          "id": 652
+        },
+        "recordedImageVolumes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 686
         }
        }
       },

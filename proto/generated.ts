@@ -664,6 +664,8 @@ export interface ContainerStatus {
   readonly notReady: string;
   /** Its init steps and sidecars that have been started. */
   readonly extras: readonly ExtraContainerStatus[];
+  /** In Compose mode: the names of the volumes that only the images of its containers declare. */
+  readonly imageVolumes: readonly string[];
 }
 
 export interface ExtraContainerStatus {
@@ -2595,6 +2597,8 @@ export interface Task {
   readonly lacksRoom: boolean;
   /** A job's task that has ended, and whose directories a user has since said to be on the node in `origin.written_nodes`. Written only by `swarm volume choose`. */
   readonly hasOutdatedDirectories: boolean;
+  /** Those of `ContainerStatus.image_volumes` that the volume records include. Written only by manager/node-storage, with those records. */
+  readonly recordedImageVolumes: readonly string[];
 }
 
 /** The task that displaces another. */

@@ -10,6 +10,8 @@ import { formatBytes } from "../../lib/units.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, CLUSTER } from "./check.ts";
 import type { Facts } from "./facts.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
+import { leftImageVolume } from "./image-volume-findings.ts";
 
 /** Maximum number of a volume's copies that are described; the rest are counted. */
 const DESCRIBED_MAX = 6;
@@ -64,6 +66,7 @@ function left(
   if (!old) return undefined;
   const isIt = ({ Service, Slot }: User): boolean => Service === user.Service && Slot === user.Slot;
   const now = all.find(({ Users }) => Users.some((one) => isIt(one) && !one.HasLeft));
+  if (isImageVolume(old.Name)) return leftImageVolume(old, user, now, facts);
   if (now && copies.every(({ DataID }) => !DataID))
     return {
       Code: "volumes-left-behind",
@@ -123,7 +126,9 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
     Code: "volume-node-removed",
     Cause: `volume ${copy.Name} of ${userName(user)} is on node ${nodeOf(copy)}, which was removed`,
     Evidence: `no other node has its latest data, which returns if that machine joins again. ${older}To go on without it: swarm volume choose ${name} --node NODE --empty`,
-    Next: `swarm volume recover ${node}`,
+    Next: isImageVolume(copy.Name)
+      ? `swarm volume choose ${name} --node NODE --empty`
+      : `swarm volume recover ${node}`,
   };
 }
 

@@ -10,6 +10,7 @@ import { CUT_OFF_MESSAGE } from "../../contract/node-conditions.ts";
 import { aboutNode, CLUSTER, on, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 import { probeCommand } from "./manager-checks.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
 
 /** A certificate with less than this fraction of its lifetime left should have been renewed already. */
 const CERTIFICATE_LEFT_MIN = 0.1;
@@ -56,9 +57,10 @@ function neededOn({ ID }: Node, facts: Facts): Omit<LostData, "node"> {
   const specs = services.filter((one) => ids.has(one.ID)).map(({ Spec }) => Spec);
   // A job that has ended, or a service that is stopped, has no such task.
   const copies = volumes.filter(
-    ({ NodeID, IsLocal, Users }) =>
+    ({ Name, NodeID, IsLocal, Users }) =>
       NodeID === ID &&
       IsLocal &&
+      !isImageVolume(Name) &&
       Users.some(({ Slot, HasLeft, TaskID }) => Slot && !HasLeft && !TaskID),
   );
   return {

@@ -1,6 +1,6 @@
 /**
- * An image can declare a volume that the file does not name. Compose hands it on to the container's successor, but here it
- * ends with its task. Only a node that runs the image knows of it, and for a cache it is right not to tie a replica to its node.
+ * Nodes keep the volumes that only an image declares. This is for the cases in which a new task still starts without such
+ * files: a node or a manager is older than 0.6.0, or the file now mounts something else at that path.
  */
 import { send, type Api } from "../../client/api.ts";
 import { listTasks } from "../../client/calls/tasks.ts";
@@ -10,6 +10,13 @@ import { cancelled } from "../../lib/abort.ts";
 import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
+import { IMAGE_PATH_LABEL, imageVolumeOwner, ownerInName } from "../../contract/image-volume.ts";
+import { cleanPath } from "../../contract/bind-mount.ts";
+import { containerSpecs } from "../../client/views/containers.ts";
+import type { NodeVolume } from "../../contract/api/data-types.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import { nodeVersion } from "../../client/views/node-versions.ts";
+import type { Node } from "../../contract/api/types.ts";
 
 interface ImageVolume {
   readonly serviceId: string;
@@ -17,40 +24,96 @@ interface ImageVolume {
   readonly advice: string;
 }
 
-async function imageVolumes(api: Api, stack: string): Promise<readonly ImageVolume[]> {
+/** A node that does not say its version may be an older one. */
+function keepsImageVolumes(node: Node): boolean {
+  return /^(?:[1-9]|0\.(?:[6-9]|\d\d))/.test(nodeVersion(node));
+}
+
+/** The service's image volumes that a container has. */
+function keptBy({ Spec }: Service, volumes: readonly NodeVolume[]): readonly NodeVolume[] {
+  const owner = imageVolumeOwner(Spec.Name ?? "", Spec.Labels);
+  return volumes.filter(
+    ({ Name, IsMounted }) => owner !== "" && IsMounted && ownerInName(Name) === owner,
+  );
+}
+
+/** Older managers do not know whose these are, and may start the next task on another node. */
+function unknownToManagers(
+  service: Service,
+  volumes: readonly NodeVolume[],
+): readonly ImageVolume[] {
+  return keptBy(service, volumes)
+    .filter(({ Users }) => Users.length === 0)
+    .map(({ Name, IsEmpty }) => ({
+      serviceId: service.ID,
+      hasData: !IsEmpty,
+      advice: `${service.Spec.Name} may leave its volume ${Name} behind until all managers are upgraded`,
+    }));
+}
+
+/** The warnings about files that the mounts of `spec` would hide from the service. */
+function hiddenBy(
+  spec: ServiceSpec,
+  service: Service,
+  volumes: readonly NodeVolume[],
+): readonly string[] {
+  const targetsOf = (one: ServiceSpec): readonly string[] =>
+    containerSpecs(one).flatMap(({ Mounts = [] }) =>
+      Mounts.map(({ Target = "" }) => cleanPath(Target)),
+    );
+  const added = targetsOf(spec).filter((path) => !targetsOf(service.Spec).includes(path));
+  return keptBy(service, volumes)
+    .filter(({ Labels, IsEmpty }) => !IsEmpty && added.includes(Labels[IMAGE_PATH_LABEL] ?? ""))
+    .map(
+      ({ Name, Labels }) =>
+        `${spec.Name} starts without its present files: the files at ${Labels[IMAGE_PATH_LABEL]} stay in volume ${Name}. Next: swarm doctor`,
+    );
+}
+
+/** The volumes at risk, and all that the nodes have listed. */
+async function imageVolumes(
+  api: Api,
+  stack: string,
+): Promise<readonly [readonly ImageVolume[], readonly NodeVolume[]]> {
   const wanted = await listTasks(api, { ...stackFilters(stack), "desired-state": ["running"] });
   const tasks = wanted.filter(({ Status }) => Status.State === "running");
-  if (tasks.length === 0) return [];
+  if (tasks.length === 0) return [[], []];
   const { Volumes, SkippedNodes } = await send(api, "GET /skep/v1/volumes");
   const services = await send(api, "GET /services", { query: { filters: stackFilters(stack) } });
+  const nodes = SkippedNodes.length > 0 ? await send(api, "GET /nodes") : [];
+  const keeping = new Set(nodes.filter(keepsImageVolumes).map(({ ID }) => ID));
   const mounted = Volumes.filter(({ Mount }) => Mount);
-  return tasks.flatMap(({ ID, NodeID, ServiceID: serviceId = "" }) => {
+  const anonymous = tasks.flatMap(({ ID, NodeID, ServiceID: serviceId = "" }) => {
     const name = services.find((one) => one.ID === serviceId)?.Spec.Name;
     const skipped = SkippedNodes.find((one) => one.NodeID === NodeID && !one.IsOlder);
-    if (skipped) {
+    if (skipped && !keeping.has(skipped.NodeID)) {
       const advice = `${name} may have a volume that ends with its task, but ${skipped.Reason}`;
       return { serviceId, hasData: true, advice };
     }
     return mounted
       .filter(({ Mount }) => Mount?.TaskID === ID)
       .map(({ Mount, IsEmpty }) => {
-        const advice = `the image of ${name} declares a volume at ${Mount?.Target}, which ends with its task. To keep such data, add that path to the service's volumes`;
+        const advice = `the image of ${name} declares a volume at ${Mount?.Target}, which ends with its task. To keep it, upgrade swarmd on its node`;
         return { serviceId, hasData: !IsEmpty, advice };
       });
   });
+  return [[...anonymous, ...services.flatMap((one) => unknownToManagers(one, Volumes))], Volumes];
 }
 
-function warn(volumes: readonly ImageVolume[], { err }: Context): void {
-  for (const advice of new Set(volumes.map((one) => one.advice)))
-    err.write(`Warning: ${printable(advice)}\n`);
+function warn(texts: readonly string[], { err }: Context): void {
+  for (const advice of new Set(texts)) err.write(`Warning: ${printable(advice)}\n`);
 }
 
 /** Only advice, so it never fails a deployment that has succeeded. */
 export async function noteImageVolumes(api: Api, stack: string, context: Context): Promise<void> {
-  warn(await imageVolumes(api, stack).catch(() => []), context);
+  const [risky = []] = await imageVolumes(api, stack).catch(() => []);
+  warn(
+    risky.map(({ advice }) => advice),
+    context,
+  );
 }
 
-/** Asks before a deployment changes a service that has files in such a volume. */
+/** Asks before a deployment changes a service whose files the swarm is too old to keep. */
 export async function confirmImageVolumes(
   api: Api,
   { stack, services }: Prepared,
@@ -61,11 +124,17 @@ export async function confirmImageVolumes(
     service && changes.length > 0 ? service.ID : [],
   );
   if (changed.length === 0) return;
-  const lost = (await imageVolumes(api, stack.name)).filter(
-    ({ serviceId, hasData }) => hasData && changed.includes(serviceId),
+  const [risky, listed] = await imageVolumes(api, stack.name);
+  warn(
+    services.flatMap(({ spec, service }) => (service ? hiddenBy(spec, service, listed) : [])),
+    context,
   );
+  const lost = risky.filter(({ serviceId, hasData }) => hasData && changed.includes(serviceId));
   if (lost.length === 0) return;
-  warn(lost, context);
+  warn(
+    lost.map(({ advice }) => advice),
+    context,
+  );
   context.err.write("A new task starts without the files that are there now: save them first.\n");
   if (!yes && !(await confirm("Deploy anyway?", "--yes", context)))
     throw cancelled("nothing was deployed");

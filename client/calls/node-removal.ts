@@ -10,6 +10,7 @@ import {
   waitsForVolumes,
   waitsInComposeMode,
 } from "../views/volumes.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
 
 export interface RemovalEffects {
   /** Whether some service would start without its data. */
@@ -58,11 +59,14 @@ export async function readRemovalEffects(
   node: string,
   copies: readonly NodeVolume[],
 ): Promise<RemovalEffects> {
-  const affected = await affectedBy(api, node, copies);
+  const filled = copies.filter(({ Name, IsEmpty }) => !(IsEmpty && isImageVolume(Name)));
+  const affected = await affectedBy(api, node, filled);
   if (affected.length === 0) return { startsEmpty: false, lines: [] };
   const { Spec } = await send(api, "GET /swarm");
-  const waits = ({ spec }: Affected): boolean =>
-    waitsForVolumes(Spec.Labels) || waitsInComposeMode(spec);
+  // No replica waits for a volume that only its image declares.
+  const waits = ({ spec, volumes, directories }: Affected): boolean =>
+    (directories.length > 0 || !volumes.every(isImageVolume)) &&
+    (waitsForVolumes(Spec.Labels) || waitsInComposeMode(spec));
   const lines = affected.flatMap((one) => {
     const data = [...one.volumes, ...one.directories].join(", ");
     if (!waits(one))

@@ -10,13 +10,17 @@ import { Locator } from "../../model/volume-location.ts";
 import type { Task } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
 
 /** The advice for a replica whose data is on a lost node, and whose constraints allow no node that is up. */
 function pinnedAdvice(view: StoreView, task: Task): string | undefined {
   const service = view.service.get(task.serviceId);
   const replica = replicaOfTask(task);
   const lost = [...volumeLookupOf(view).claimedBy(replica)].find(
-    (copy) => !claimOf(copy, replica)?.hasLeft && isLost(view.node.get(copy.nodeId)),
+    (copy) =>
+      !isImageVolume(copy.name) &&
+      !claimOf(copy, replica)?.hasLeft &&
+      isLost(view.node.get(copy.nodeId)),
   );
   const texts = service?.spec?.task?.placement?.constraints ?? [];
   const [unmet = []] = [...view.node.all()]

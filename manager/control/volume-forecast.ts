@@ -18,6 +18,7 @@ import type { Service } from "../../proto/generated.ts";
 import type { PlannedService } from "../scheduler/forecast.ts";
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
 
 /** How the orchestrator would bind the tasks of the service to their data. */
 export function dataRulesOf(
@@ -78,7 +79,8 @@ export function dataOn(
     for (const path of storageAt(task, lookup).directories) addTo(found, task.serviceId, path);
   }
   for (const copy of [...nodeIds].flatMap((id) => [...view.volumeCopy.by("node", id)])) {
-    if (isOutdated(copy) || !holdsData(copy)) continue;
+    if (isOutdated(copy) || !holdsData(copy) || (copy.isEmpty && isImageVolume(copy.name)))
+      continue;
     for (const { service, hasLeft } of liveClaims(copy, lookup)) {
       const id = lookup.service(service)?.id;
       if (id && !hasLeft) addTo(found, id, copy.name);

@@ -21,6 +21,7 @@ import { hasKnownOwner } from "../../model/volume-access.ts";
 import { copyId } from "../../model/volume-copies.ts";
 import { expectedGenerations } from "../../model/volume-generations.ts";
 import { volumeSources, volumesOf } from "../../model/volume-mounts.ts";
+import { imageReplicaOf } from "../../model/image-volumes.ts";
 
 type Dependency = "secret" | "config";
 
@@ -50,8 +51,10 @@ export function concernsNode(old: Task | undefined, task: Task): boolean {
 function withOwners(task: Task, view: StoreView): Task {
   const node = view.node.get(task.nodeId);
   if (!task.volumeAccess || !node) return task;
+  const ofImages = view.volumeCopy.by("imageReplica", imageReplicaOf(task));
   const owners = volumesOf(task, node)
     .flatMap((volume) => view.volumeCopy.get(copyId(node.id, volume)) ?? [])
+    .concat([...ofImages].filter(({ nodeId }) => nodeId === node.id))
     .filter((copy) => hasKnownOwner(copy) && copy.teamId !== "")
     .map(({ name, teamId }) => [name, teamId]);
   return { ...task, volumeAccess: { ...task.volumeAccess, owners: Object.fromEntries(owners) } };

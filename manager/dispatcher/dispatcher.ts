@@ -160,6 +160,7 @@ export class Dispatcher implements DispatcherApi {
     const { nodeId } = call.caller;
     const next = this.#sessions.beat(nodeId, request.sessionId, periodMs, expiryMs);
     this.#modules.onVolumes?.(nodeId, request.volumesDigest, request.generationsDigest);
+    this.#statuses.complete();
     const asked = this.#modules.meter?.exchange(nodeId, request) ?? {};
     const time = this.#clocks.exchange(nodeId, request.clockOffset);
     const spread = { standbySpreadMs: connectAllMs(this.#modules.store.view.node.size) };

@@ -25,6 +25,8 @@ import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { placeOf } from "./records/copy-draft.ts";
 import { neededBy } from "./records/needs.ts";
 import { hasOneTask, machineGroupOf } from "../../model/linked-services.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
+import { allVolumesOf } from "../../model/image-volumes.ts";
 
 /** A replica that runs on the node, or has its data there. */
 export interface Resident {
@@ -34,7 +36,7 @@ export interface Resident {
   readonly name: string;
   /** Its tasks on the node that have not ended. */
   readonly tasks: readonly Task[];
-  /** Its volumes on the node that the spec declares as local, by their `volumeKey`. */
+  /** Its volumes on the node that the spec declares as local or an image declares, by their `volumeKey`. */
   readonly volumes: ReadonlyMap<string, VolumeName>;
   /** Its bind mounts with data that other nodes do not see. */
   readonly directories: readonly string[];
@@ -86,7 +88,7 @@ export function residentsOf(view: StoreView, node: Node, hasRecords: boolean): r
   for (const task of view.task.by("node", node.id)) {
     const service = view.service.get(task.serviceId);
     if (!service || service.isOneOff) continue;
-    if (!hasEnded(task)) add(service, task.slot, volumesOf(task, node), [task]);
+    if (!hasEnded(task)) add(service, task.slot, allVolumesOf(task, node), [task]);
     else if (isLatest(view, task)) add(service, task.slot, hasRecords ? [] : volumesOf(task, node));
   }
   for (const copy of view.volumeCopy.by("node", node.id))
@@ -157,6 +159,8 @@ export function groupOf(first: Resident, contents: NodeContents): Group {
     for (const other of stack === "" ? [] : residents)
       if (machineOf(other) === stack) members.add(other);
     for (const [key, volume] of member.volumes) {
+      // Many images declare a volume that they never fill, which is no reason to stop a replica or to refuse a drain.
+      if (isImageVolume(volume.name) && listed.get(key)?.isEmpty) continue;
       const isNew = !volumes.has(key) && listed.get(key)?.isLocal;
       const sharing = isNew ? residents.filter((other) => other.volumes.has(key)) : [];
       for (const other of sharing) members.add(other);

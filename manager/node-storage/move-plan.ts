@@ -21,6 +21,7 @@ import { hostnameOf } from "./node-calls.ts";
 import { neededBy } from "./records/needs.ts";
 import { mustBeHoldable, mustStayAvailable, obstacleOn, replicaName, usersOf } from "./replicas.ts";
 import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
 
 export interface MovePlan {
   readonly group: Group;
@@ -40,7 +41,13 @@ function placesOf(view: StoreView, service: Service): readonly Map<number, strin
     if (isLive(task) && task.nodeId !== "") running.set(task.slot, task.nodeId);
   for (const copy of view.volumeCopy.by("service", name))
     for (const claim of copy.isRemote || isOutdated(copy) ? [] : neededBy(view, copy))
-      if (claim.service === name && !claim.hasLeft) stopped.set(claim.slot, copy.nodeId);
+      // A replica follows the volumes of its spec before those of its image.
+      if (
+        claim.service === name &&
+        !claim.hasLeft &&
+        !(isImageVolume(copy.name) && stopped.has(claim.slot))
+      )
+        stopped.set(claim.slot, copy.nodeId);
   return [running, stopped];
 }
 

@@ -10,11 +10,12 @@ import { VolumeCopyState, type Task, type VolumeName } from "../../proto/generat
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { mustBeFree, nameOnTarget, type MovePlan } from "./move-plan.ts";
-import { CopyDraft } from "./records/copy-draft.ts";
+import { CopyDraft, type Moment } from "./records/copy-draft.ts";
 import { handOver } from "./records/handover.ts";
-import { claimed, type Moment } from "./records/task-use.ts";
+import { claimed } from "./records/task-use.ts";
 import { replicaName } from "./replicas.ts";
 import { NO_TEAM } from "../../model/volume-access.ts";
+import { mayMountImageVolume } from "../../model/image-volumes.ts";
 
 /** How a node may treat the existing data of the target's volume. */
 export interface Replacement {
@@ -63,8 +64,10 @@ export function markIncoming(
 /** The tasks on the source that mount one of the copied volumes, also those that have ended. */
 export function tasksOnSource(view: StoreView, { group, source }: MovePlan): readonly Task[] {
   const keys = new Set(group.copied.map(volumeKey));
-  return [...view.task.by("node", source.id)].filter((task) =>
-    volumesOf(task, source).some((volume) => keys.has(volumeKey(volume))),
+  return [...view.task.by("node", source.id)].filter(
+    (task) =>
+      volumesOf(task, source).some((volume) => keys.has(volumeKey(volume))) ||
+      group.copied.some(({ name }) => mayMountImageVolume(task, name)),
   );
 }
 

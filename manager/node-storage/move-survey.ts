@@ -16,6 +16,7 @@ import {
   type NodeVolume,
   type PlanMovesWork,
   type PlannedMove,
+  type VolumeName,
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
@@ -39,6 +40,7 @@ import {
 } from "./move-plan.ts";
 import { hostnameOf } from "./node-calls.ts";
 import { replicaOf, volumesOf } from "../../model/volume-mounts.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
 
 /** Asks the node for its volumes, and updates its records. */
 export async function contentsOf(
@@ -182,8 +184,10 @@ function plainDrainOf({ store: { view }, records }: DataModules, node: Node): Mo
       return leftOf(one, "waits-for-machine", one.name);
     // Its records also name the volumes that only a rollback would mount.
     const mounted = volumesOf(replicaOf(one.service, one.slot), node).map(volumeKey);
+    const hasImageData = (volume: VolumeName): boolean =>
+      isImageVolume(volume.name) && !view.volumeCopy.get(copyId(node.id, volume))?.isEmpty;
     return [...(isOnEachNode(one.service) ? [] : one.volumes.values())]
-      .filter((volume) => mounted.includes(volumeKey(volume)))
+      .filter((volume) => mounted.includes(volumeKey(volume)) || hasImageData(volume))
       .filter((volume) => !view.volumeCopy.get(copyId(node.id, volume))?.isRemote)
       .map(({ name }) => leftOf(one, kind, name));
   });

@@ -21,6 +21,7 @@ import { putHolds } from "./holds.ts";
 import { slotLease } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { untilStored } from "./until-stored.ts";
+import { mayMountImageVolume } from "../../model/image-volumes.ts";
 
 /** How long a replica may take to run again before the command stops waiting for it. */
 const START_WAIT_MS = 300_000;
@@ -35,7 +36,9 @@ export function usersOf(view: StoreView, node: Node, volume: VolumeName): readon
   const isIt = ({ runtime, name }: VolumeName): boolean =>
     runtime === volume.runtime && name === volume.name;
   return [...view.task.by("node", node.id)].filter(
-    (task) => !hasEnded(task) && volumesOf(task, node).some(isIt),
+    (task) =>
+      !hasEnded(task) &&
+      (volumesOf(task, node).some(isIt) || mayMountImageVolume(task, volume.name)),
   );
 }
 

@@ -9,6 +9,10 @@ import {
 import type { Node, Service, Task } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import { volumeLookupOf } from "./volume-lookup.ts";
+import { ownerInName } from "../../contract/image-volume.ts";
+import { imageOwnerOf, imageReplicaOf } from "../../model/image-volumes.ts";
+import { isLost } from "../../model/task-state.ts";
+import { activeClaims } from "../../model/volume-copies.ts";
 
 export interface StoredRuleContext extends RuleContext {
   /** Counts a slot as unavailable whose task the caller is about to stop. */
@@ -41,11 +45,24 @@ export function ruleContextOf(
     former.set(key, tasks);
     return tasks;
   };
+  const formerImageUsers = (task: Task): readonly Task[] =>
+    [...view.task.by("imageReplica", imageReplicaOf(task))].filter(
+      ({ serviceId, nodeId }) =>
+        !view.service.get(serviceId) && (task.slot > 0 || nodeId === task.nodeId),
+    );
+  const owner = imageOwnerOf(service);
+  const hasImageData = (nodeId: string): boolean =>
+    owner !== "" &&
+    isLost(node(nodeId)) &&
+    [...view.volumeCopy.by("node", nodeId)].some(
+      (copy) => !copy.isEmpty && activeClaims(copy).length > 0 && ownerInName(copy.name) === owner,
+    );
   return {
     service,
     cluster,
     node,
-    isGivenUp: (nodeId, spec) => isGivenUp(node(nodeId), { service, spec }, graces),
+    isGivenUp: (nodeId, spec) =>
+      isGivenUp(node(nodeId), { service, spec, hasImageData: hasImageData(nodeId) }, graces),
     volumes: volumeLookupOf(view),
     held: "",
     isDelayed: () => false,
@@ -54,7 +71,10 @@ export function ruleContextOf(
       for (const slot of down.splice(0)) available.delete(slot);
       return available;
     },
-    formerWriters: ({ spec }) => overlappingKeys(spec).flatMap(formerWritersOf),
+    formerWriters: (task) => [
+      ...overlappingKeys(task.spec).flatMap(formerWritersOf),
+      ...formerImageUsers(task),
+    ],
     hasUnconfirmed: () => (hasUnconfirmed ??= !running().every(isConfirmed)),
     noteDown: (slot) => void down.push(slot),
   };

@@ -31,6 +31,8 @@ import {
 import { isOnNode, isUnready } from "../../model/task-state.ts";
 import { machineGroupOf } from "../../model/linked-services.ts";
 import { sitesOf } from "../../model/sites.ts";
+import { replicaInName } from "../../contract/image-volume.ts";
+import { hasImageVolumes, imageOwnerOf, imageReplicaOf } from "../../model/image-volumes.ts";
 
 /** Every kind of object, by the name of its table. */
 export type Objects = {
@@ -154,6 +156,8 @@ const subnetLeases = (cidr: string): readonly string[] =>
 const isSameService = (a: Task, b: Task): boolean => a.serviceId === b.serviceId;
 const isRunning = ({ status }: Task): boolean => status?.state === TaskState.RUNNING;
 
+const usesImageVolumes = (task: Task): boolean => hasImageVolumes(task) && isOnNode(task);
+
 const hasSameClaims = (a: VolumeCopy, b: VolumeCopy): boolean => a.claims === b.claims;
 
 /** The key of the services with a template in the name of a local volume. */
@@ -262,6 +266,11 @@ export const SCHEMAS = {
     indexes: {
       volume: { keysOf: (copy: VolumeCopy) => [volumeKey(copy)], isSame: () => true },
       node: { keysOf: (copy: VolumeCopy) => [copy.nodeId], isSame: () => true },
+      /** The image volumes, by `OWNER.SLOT`. */
+      imageReplica: {
+        keysOf: ({ name }: VolumeCopy) => [replicaInName(name)].filter(Boolean),
+        isSame: () => true,
+      },
       service: {
         keysOf: ({ claims }: VolumeCopy) => [...new Set(claims.map(({ service }) => service))],
         isSame: hasSameClaims,
@@ -276,6 +285,10 @@ export const SCHEMAS = {
     ...named,
     indexes: {
       volume: { keysOf: volumeNames, isSame: isSameSpec },
+      imageOwner: {
+        keysOf: (service: Service) => [imageOwnerOf(service)].filter(Boolean),
+        isSame: isSameSpec,
+      },
       bindSource: { keysOf: bindSourcesOf, isSame: isSameSpec },
       site: {
         keysOf: ({ spec }: Service) => [...new Set(sitesOf(spec).map(({ name }) => name))],
@@ -335,6 +348,11 @@ export const SCHEMAS = {
       written: {
         keysOf: (task: Task) => (isOnNode(task) ? writtenKeys(task.spec) : NONE),
         isSame: (a: Task, b: Task) => isOnNode(a) === isOnNode(b) && isSameSpec(a, b),
+      },
+      /** The tasks that are on a node and have image volumes, by `OWNER.SLOT`. */
+      imageReplica: {
+        keysOf: (task: Task) => (usesImageVolumes(task) ? [imageReplicaOf(task)] : NONE),
+        isSame: (a: Task, b: Task) => usesImageVolumes(a) === usesImageVolumes(b),
       },
       /** By service: the running tasks that are not ready. */
       unready: {

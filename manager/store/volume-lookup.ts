@@ -4,6 +4,7 @@ import { mayExpandTo, volumeRuntime, volumeSources } from "../../model/volume-mo
 import { BindSourceState, type Service, type VolumeName } from "../../proto/generated.ts";
 import { TEMPLATED_VOLUME } from "./schema.ts";
 import type { StoreView } from "./tables.ts";
+import { ownerInName } from "../../contract/image-volume.ts";
 
 type Tables = Pick<StoreView, "service" | "volumeCopy" | "node" | "directory">;
 
@@ -11,7 +12,8 @@ function mounting(view: Tables, { runtime, name }: VolumeName): readonly Service
   const templated = [...view.service.by("volume", TEMPLATED_VOLUME)].filter(({ spec }) =>
     volumeSources(spec?.task).some((source) => mayExpandTo(source, name)),
   );
-  return [...new Set([...view.service.by("volume", name), ...templated])].filter(
+  const owners = view.service.by("imageOwner", ownerInName(name));
+  return [...new Set([...view.service.by("volume", name), ...templated, ...owners])].filter(
     ({ spec, isOneOff }) => !isOneOff && volumeRuntime(spec?.task) === runtime,
   );
 }
@@ -20,6 +22,7 @@ export function volumeLookupOf(view: Tables): VolumeLookup {
   return {
     copies: (key) => view.volumeCopy.by("volume", key),
     claimedBy: (replica) => view.volumeCopy.by("replica", replicaKey(replica)),
+    imageCopies: (replica) => view.volumeCopy.by("imageReplica", replica),
     mounting: (volume) => mounting(view, volume),
     binding: (path) => view.service.by("bindSource", path),
     bindingBelow: (path) => view.service.by("bindParent", path),

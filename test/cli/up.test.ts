@@ -14,6 +14,7 @@ import { TaskState } from "../../proto/generated.ts";
 import { blockWith } from "../docs/blocks.ts";
 import { assertHasExcerpt } from "../docs/example.ts";
 import { eventually } from "../fakes/eventually.ts";
+import { IMAGE_PATH_LABEL } from "../../contract/image-volume.ts";
 
 const GOLDEN = new URL("../golden/stack-files-3/shop.json", import.meta.url);
 
@@ -115,7 +116,7 @@ describe("swarm up", function () {
     assert.deepEqual(createdPaths((await serviceOf("own_db")).Spec.Labels), ["/no/such/dir"]);
   });
 
-  it("names a volume that only the image declares, and asks before it deploys over its files", async () => {
+  it("asks before it deploys over files in an image's volume that an older node does not keep", async () => {
     const version = (tag: number) =>
       write("compose.yaml", `services: { db: { image: "db:${tag}" } }`);
     const { store } = swarm.cluster;
@@ -140,6 +141,29 @@ describe("swarm up", function () {
     assert.deepEqual([refused.status, (await containerOf("own-volume_db")).Image], [1, "db:1"]);
     await mount(true);
     await succeeds(`${up} -f`);
+  });
+
+  it("warns before a mount hides the files in an image's volume, and asks only if the managers do not know it", async () => {
+    const up = async (rest: string) => {
+      write("compose.yaml", `services: { db: { ${rest} } }\nvolumes: { rows: }`);
+      return run(`${UP} -p hidden -f`);
+    };
+    const kept = make("NodeVolume", {
+      volume: { runtime: "docker", name: "hidden_db.1.rows-0.skep-image" },
+      labels: { [IMAGE_PATH_LABEL]: "/rows" },
+      isMounted: true,
+    });
+    await up('image: "db:1"');
+    swarm.cluster.volumes = [kept];
+    const refused = await up('image: "db:2"');
+    assert.deepEqual([refused.status, /managers are upgraded/.test(refused.err)], [1, true]);
+    const users = [make("VolumeUser", { serviceName: "hidden_db", slot: 1 })];
+    swarm.cluster.volumes = [{ ...kept, users }];
+    const updated = await up('image: "db:2"');
+    assert.deepEqual([updated.status, /Warning/.test(updated.err)], [0, false]);
+    const hidden = await up('image: "db:2", volumes: ["rows:/rows/"]');
+    assert.match(hidden.err, /files at \/rows stay in volume hidden_db\.1\.rows-0\.skep-image/);
+    swarm.cluster.volumes = [];
   });
 
   it("mentions an engine that does not answer only for volumes that the swarm lacks", async () => {

@@ -46,6 +46,8 @@ export class ScriptedAgents implements Controller {
   readonly #movedAt = new Map<string, number>();
   /** False if the real scheduler runs too. */
   assigns = true;
+  /** What a task's node reports when it runs. */
+  imageVolumes: (task: Task) => readonly string[] = () => [];
 
   constructor(
     { store, clock }: { readonly store: Store; readonly clock: Clock },
@@ -97,7 +99,9 @@ export class ScriptedAgents implements Controller {
     const message = Object.entries(TaskState).find(([, value]) => value === state)?.[0] ?? "";
     const err = state === TaskState.FAILED || state === TaskState.REJECTED ? "scripted" : "";
     const container =
-      state === TaskState.RUNNING ? make("ContainerStatus") : (task.status?.container ?? null);
+      state === TaskState.RUNNING
+        ? make("ContainerStatus", { imageVolumes: this.imageVolumes(task) })
+        : (task.status?.container ?? null);
     this.#movedAt.set(`${task.id}/${state}/${now}`, this.#clock.monotonic());
     const times = { timestampMs: now, appliedAtMs: now };
     const status = make("TaskStatus", { state, message, err, container, ...times });

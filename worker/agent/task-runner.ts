@@ -389,6 +389,7 @@ export class TaskRunner {
           pid: facts.pid,
           exitCode: facts.exitCode,
           outdatedVolumes: facts.outdatedVolumes ?? [],
+          imageVolumes: facts.imageVolumes ?? [],
           paused: facts.isPaused ?? false,
           notReady: facts.notReady ?? "",
           extras: facts.extras ?? [],

@@ -17,6 +17,11 @@ import type { Assignments, TaskChanges } from "./assignments.ts";
 import type { Reporter } from "./reporter.ts";
 import { TaskRunner, type RunnerModules } from "./task-runner.ts";
 import type { StoredTask, TaskChange, TaskStore } from "./task-store.ts";
+import { hasImageVolumes } from "../../model/image-volumes.ts";
+
+function isWriter(task: Task, status: Task["status"]): boolean {
+  return storageOf(task.spec).isWritable || hasImageVolumes({ ...task, status });
+}
 
 /** Retries while the runtime is not available yet: for about eight minutes. */
 const ADOPTION: RetryOptions = {
@@ -159,7 +164,7 @@ export class TaskSet {
   /** Whether a task with writable storage is running. */
   get hasWriters(): boolean {
     return this.runners().some(
-      ({ task, status }) => status.state === TaskState.RUNNING && storageOf(task.spec).isWritable,
+      ({ task, status }) => status.state === TaskState.RUNNING && isWriter(task, status),
     );
   }
 
@@ -274,8 +279,7 @@ export class TaskSet {
     if (!entry) return;
     this.#entries.delete(taskId);
     const { task, status } = entry.runner;
-    if (status.state <= TaskState.RUNNING && storageOf(task.spec).isWritable)
-      this.#leaving.add(task);
+    if (status.state <= TaskState.RUNNING && isWriter(task, status)) this.#leaving.add(task);
     this.#scope.run(async (signal) => {
       await entry.scope.close(cancelled("the task is no longer assigned"));
       await this.#remove(entry.runner, signal);

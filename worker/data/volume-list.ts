@@ -29,7 +29,8 @@ type Measures = Pick<NodeVolume, "sizeBytes" | "changedAtMs">;
 const UNMEASURED: Measures = { sizeBytes: -1, changedAtMs: 0 };
 
 /** The size of a volume, and the time of its latest change. */
-export async function measure({ path }: StoredVolume, signal: AbortSignal): Promise<Measures> {
+export async function measure(volume: StoredVolume, signal: AbortSignal): Promise<Measures> {
+  const path = volume.source ?? volume.path;
   if (path === "") return UNMEASURED;
   const command = ["du", "-skx", "--time", "--time-style=+%s", "--", path];
   const found = /^(\d+)\t(\d+)\t/.exec(await runTool(command, signal, [0, DU_INCOMPLETE]));
@@ -38,7 +39,8 @@ export async function measure({ path }: StoredVolume, signal: AbortSignal): Prom
 }
 
 /** A directory that cannot be read may have data. */
-async function isEmpty({ path }: StoredVolume): Promise<boolean> {
+async function isEmpty(volume: StoredVolume): Promise<boolean> {
+  const path = volume.source ?? volume.path;
   if (path === "") return false;
   try {
     for await (const _ of await opendir(path, { bufferSize: 1 })) return false;

@@ -22,6 +22,8 @@ import { hasEntries, settleSwap, swapData } from "../runtime/volume-swap.ts";
 import { copyLocally, receive, send } from "./rsync.ts";
 import { pack, unpack } from "./tar.ts";
 import { runTool } from "./tool.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
+import { takeOverSource } from "../runtime/volume-source.ts";
 
 /** Space that has to stay free besides the data, which may grow while it is copied. */
 const SPARE_BYTES = 64 << 20;
@@ -54,6 +56,7 @@ export class VolumeStep {
   async *run(input: Readable): AsyncIterable<AccessOutput> {
     const { step } = this.#work;
     await settleSwap(this.#name, { store: this.#store, signal: this.#signal });
+    await this.#settleSource();
     switch (step) {
       case Step.PREPARE:
         return await this.#prepare();
@@ -83,6 +86,14 @@ export class VolumeStep {
     }
   }
 
+  /** A task that was interrupted has not handed its files on. They must not be missed, nor later replace what is committed. */
+  async #settleSource(): Promise<void> {
+    if (!isImageVolume(this.#name)) return;
+    const modules = { store: this.#store, signal: this.#signal };
+    const [found] = await this.#store.list(this.#name, this.#signal);
+    if (found?.source && !found.isMounted) await takeOverSource(found, this.#clock.now(), modules);
+  }
+
   get #incoming(): string {
     return incomingName(this.#name);
   }
@@ -107,7 +118,8 @@ export class VolumeStep {
 
   async #source(): Promise<string> {
     if (this.#work.requireUnmounted) await this.#assertUnmounted();
-    return this.#pathOf(this.#name);
+    const [found] = await this.#store.list(this.#name, this.#signal);
+    return found?.source ?? this.#pathOf(this.#name);
   }
 
   async #mustBeWritable(): Promise<void> {
@@ -156,7 +168,7 @@ export class VolumeStep {
 
   async #readablePath(): Promise<string> {
     const [found] = await this.#store.list(this.#name, this.#signal);
-    return found?.boundDir || this.#pathOf(this.#name);
+    return found?.boundDir || found?.source || this.#pathOf(this.#name);
   }
 
   /** The total size and the latest change of any inode. Unlike a comparison with the time, that needs no correct clock. */

@@ -38,6 +38,8 @@ export interface ImageStore {
 export interface StoredVolume extends Volume {
   /** The node directory that the volume is bound to. It is backed up, but never written. */
   readonly boundDir?: string;
+  /** The data directory of an anonymous volume whose files it gets when their container has stopped. */
+  readonly source?: string | undefined;
   readonly labels: Readonly<Record<string, string>>;
   /** Whether a running or starting container uses it. For tasks, the leader knows that anyway. */
   readonly isMounted: boolean;

@@ -118,6 +118,8 @@ export interface TaskFacts {
   readonly ports: readonly PortConfig[];
   /** Its volumes that were created with another driver or other options than its spec has. @default none */
   readonly outdatedVolumes?: readonly string[];
+  /** See `ContainerStatus.imageVolumes`. @default none */
+  readonly imageVolumes?: readonly string[];
   /** Whether its processes are frozen. @default false */
   readonly isPaused?: boolean;
   /** Why it must get no new connections although it runs. @default it is ready */

@@ -37,6 +37,7 @@ import { hostnameOf } from "../node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { neededBy } from "../records/needs.ts";
 import { obstacleIn } from "../replicas.ts";
+import { isImageVolume } from "../../../contract/image-volume.ts";
 
 /** Volumes that must be recovered to the same node, because replicas share them. */
 export interface Group {
@@ -71,7 +72,11 @@ export function replicasLackingOn(view: StoreView, nodeId: string): readonly Rep
 /** Throws if the replica still has data on the node, which its set would replace too. */
 export function mustLackAll(view: StoreView, nodeId: string, replica: Replica): void {
   const intact = [...view.volumeCopy.by("node", nodeId)].find(
-    (copy) => claimOf(copy, replica)?.hasLeft === false && holdsData(copy) && !copy.isEmpty,
+    (copy) =>
+      claimOf(copy, replica)?.hasLeft === false &&
+      holdsData(copy) &&
+      !copy.isEmpty &&
+      !isImageVolume(copy.name),
   );
   if (intact)
     throw failedPrecondition(
@@ -143,6 +148,11 @@ function whySkipped(view: StoreView, copy: VolumeCopy): string {
   if (neededBy(view, copy).length === 0) return "no service uses it";
   if (tasksNeeding(view, copy).length === 0)
     return "it is that node's own data of a global service";
+  if (
+    isImageVolume(copy.name) &&
+    !tasksNeeding(view, copy).some((task) => sourceOf(view, task, copy))
+  )
+    return "only an image declares it, so it has no scheduled backup";
   const needsNone = ({ serviceId }: Task): boolean => {
     const spec = view.service.get(serviceId)?.spec;
     return spec?.needsNoBackup === true && !spec.volumeBackup;

@@ -20,6 +20,7 @@ import {
   VolumeCopyState as State,
   VolumeWait,
   type Service,
+  type Task,
   type VolumeCopy,
 } from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
@@ -27,6 +28,8 @@ import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf, type CopyDraft, type PlacedVolume } from "./copy-draft.ts";
 import { noteRewound } from "./handover.ts";
 import { claimed, unclaimed } from "./task-use.ts";
+import { isImageVolume, replicaInName } from "../../../contract/image-volume.ts";
+import { imageReplicaOf } from "../../../model/image-volumes.ts";
 
 /** A user's choice. See `ChooseVolumeWork`. */
 export interface Choice extends PlacedVolume {
@@ -144,9 +147,19 @@ class Chooser {
       throw failedPrecondition(
         `${replica.service} is a global service, so each of its tasks has its own copy`,
       );
-    if (!volumeSources(task.spec).some((source) => namesCopy(source, task, chosen, this.#lookup)))
+    if (!this.#sourcesOf(task).some((source) => namesCopy(source, task, chosen, this.#lookup)))
       throw failedPrecondition(`${name} does not mount volume ${chosen.name}`);
     return replicaOfTask(task);
+  }
+
+  /** The task's volumes. One of its image counts only if it is the chosen one, or was left on the chosen node. */
+  #sourcesOf(task: Task): readonly string[] {
+    const { nodeId, volume } = this.#choice;
+    const left = [...this.#lookup.imageCopies(imageReplicaOf(task))]
+      .filter((copy) => copy.nodeId === nodeId && copy.isPresent && copy.claims.length > 0)
+      .map(({ name }) => name);
+    const isOwn = isImageVolume(volume.name) && replicaInName(volume.name) === imageReplicaOf(task);
+    return [...new Set([...volumeSources(task.spec), ...left, ...(isOwn ? [volume.name] : [])])];
   }
 
   #waiting(chosen: VolumeCopy): readonly Replica[] {
@@ -166,7 +179,7 @@ class Chooser {
     const draft = this.#draft;
     const { nodeId } = this.#choice;
     const task = replicaOf(service, replica.slot);
-    return volumeSources(task.spec).flatMap((source) => {
+    return this.#sourcesOf(task).flatMap((source) => {
       const old = draft
         .claimedBy(replica)
         .filter((copy) => copy.nodeId !== nodeId && namesCopy(source, task, copy, this.#lookup));

@@ -12,6 +12,12 @@ export interface PlacedVolume {
   readonly volume: VolumeName;
 }
 
+/** The time of a change, and the source of ids for new data. */
+export interface Moment {
+  readonly nowMs: number;
+  readonly newId: () => string;
+}
+
 /** The records as they will be after a transaction, whose own view still shows the old state. */
 export class CopyDraft {
   readonly view: StoreView;

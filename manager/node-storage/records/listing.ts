@@ -7,7 +7,7 @@ import {
   replicaOfTask,
   volumeKey,
 } from "../../../model/volume-copies.ts";
-import { volumesOf } from "../../../model/volume-mounts.ts";
+import { allVolumesOf } from "../../../model/image-volumes.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   VolumeTrouble,
@@ -19,6 +19,7 @@ import {
 import type { StoreView } from "../../store/tables.ts";
 import { isProtected, neededBy } from "./needs.ts";
 import { troublesIn } from "./troubles.ts";
+import { runsWithout } from "./image-volume-use.ts";
 
 /** A volume as its record describes it. */
 export function unlisted({ runtime, name, nodeId, isEmpty, isRemote }: VolumeCopy): NodeVolume {
@@ -55,7 +56,9 @@ function tasksByCopy(
   const found = new Map<string, Task[]>();
   for (const node of [...nodeIds].flatMap((id) => view.node.get(id) ?? []))
     for (const task of view.task.by("node", node.id))
-      for (const id of counts(task) ? volumesOf(task, node).map((one) => copyId(node.id, one)) : [])
+      for (const id of counts(task)
+        ? allVolumesOf(task, node).map((one) => copyId(node.id, one))
+        : [])
         if (found.get(id)?.push(task) === undefined) found.set(id, [task]);
   return found;
 }
@@ -67,7 +70,8 @@ function usersOf(
 ): readonly VolumeUser[] {
   const users = new Map<string, VolumeUser>();
   for (const claim of record ? neededBy(view, record) : []) {
-    const { service: serviceName, slot, hasLeft } = claim;
+    const { service: serviceName, slot } = claim;
+    const hasLeft = claim.hasLeft || (record !== null && runsWithout(view, record, claim));
     users.set(replicaKey(claim), { serviceName, slot, hasLeft, taskId: "" });
   }
   for (const task of tasks) {

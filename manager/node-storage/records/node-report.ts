@@ -29,9 +29,10 @@ import {
 import { versionOf } from "../../store/table.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
-import type { CopyDraft } from "./copy-draft.ts";
-import { claimed, leave, type Moment } from "./task-use.ts";
+import type { CopyDraft, Moment } from "./copy-draft.ts";
+import { claimed, leave } from "./task-use.ts";
 import { TEAM_ID_LABEL } from "../../../model/volume-access.ts";
+import { isImageVolume } from "../../../contract/image-volume.ts";
 
 export const RECORD_CHANGES_MAX = 250;
 
@@ -75,6 +76,8 @@ function predecessorsOf(copy: VolumeCopy, { view }: CopyDraft): readonly VolumeC
 function missing(copy: VolumeCopy, draft: CopyDraft, nowMs: number): VolumeCopy | undefined {
   const claims = liveClaims(copy, volumeLookupOf(draft.view));
   if (claims.length === 0 || isOutdated(copy) || copy.isRemote) return undefined;
+  // Many images declare a volume that they never fill.
+  if (isImageVolume(copy.name) && copy.isEmpty && copy.lostAtMs === 0) return undefined;
   const hadData = copy.lastUsedAtMs > 0 || (copy.isPresent && !copy.isEmpty);
   const absent = { ...copy, isPresent: false, generation: 0 };
   // The machine may be back at a snapshot from before the volume was moved there.

@@ -24,16 +24,12 @@ import {
   type VolumeCopy,
 } from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
-import type { CopyDraft, PlacedVolume } from "./copy-draft.ts";
+import type { CopyDraft, Moment, PlacedVolume } from "./copy-draft.ts";
+import { unrecordedImageVolumes } from "../../../model/image-volumes.ts";
+import { noteImageVolumes } from "./image-volume-use.ts";
 
 /** Maximum number of claims on one copy. The oldest is dropped first; its replica is then placed like a new one. */
 const CLAIMS_MAX = 1_000;
-
-/** The time of a change, and the source of ids for new data. */
-export interface Moment {
-  readonly nowMs: number;
-  readonly newId: () => string;
-}
 
 /** The copy with the replica's claim added or changed. */
 export function claimed(
@@ -234,13 +230,13 @@ class MountUse {
 
 /** Whether the task has done something that the records do not include yet. */
 export function hasNewUse(task: Task): boolean {
-  return task.volumeUse < volumeUseOf(task);
+  return task.volumeUse < volumeUseOf(task) || unrecordedImageVolumes(task).length > 0;
 }
 
 /** Adds the task's volume use since it was last recorded to the draft. Returns the task, marked as recorded. */
 export function noteUse(task: Task, draft: CopyDraft, moment: Moment): Task {
   const volumeUse = volumeUseOf(task);
-  for (const source of volumeSources(task.spec))
+  for (const source of task.volumeUse < volumeUse ? volumeSources(task.spec) : [])
     new MountUse(task, source, draft, moment).note(volumeUse);
-  return { ...task, volumeUse };
+  return noteImageVolumes({ ...task, volumeUse }, draft, moment);
 }

@@ -9,11 +9,18 @@ import {
   volumeKey,
 } from "../../../model/volume-copies.ts";
 import { volumeSources } from "../../../model/volume-mounts.ts";
-import { VolumeTrouble, VolumeWait, type VolumeCopy } from "../../../proto/generated.ts";
+import {
+  VolumeTrouble,
+  VolumeWait,
+  type VolumeClaim,
+  type VolumeCopy,
+} from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { mayBeNeededBy, neededBy } from "./needs.ts";
 import { earlierSelf } from "./node-report.ts";
+import { isImageVolume } from "../../../contract/image-volume.ts";
+import { runsWithout, wasLeftForOlder } from "./image-volume-use.ts";
 
 /** Whether a task waits because it cannot choose among the copies of this volume. */
 function isAwaited(view: StoreView, copy: VolumeCopy): boolean {
@@ -49,11 +56,15 @@ function unclearAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly 
 
 function ownTrouble(view: StoreView, copy: VolumeCopy): VolumeTrouble {
   const isRemoved = !view.node.get(copy.nodeId);
-  const mayHaveOne = copy.lostAtMs > 0 || isRemoved || copy.claims.some(({ hasLeft }) => hasLeft);
+  const isOfImage = isImageVolume(copy.name);
+  if (isOfImage && copy.isEmpty && copy.lostAtMs === 0 && !wasLeftForOlder(view, copy))
+    return VolumeTrouble.NONE;
+  const hasLeft = (claim: VolumeClaim): boolean => claim.hasLeft || runsWithout(view, copy, claim);
+  const mayHaveOne = copy.lostAtMs > 0 || isRemoved || copy.claims.some(hasLeft);
   const claims = mayHaveOne && !copy.isRemote ? neededBy(view, copy) : [];
   if (claims.length === 0) return VolumeTrouble.NONE;
   if (copy.lostAtMs > 0) return VolumeTrouble.DELETED;
-  if (claims.some(({ hasLeft }) => hasLeft)) return VolumeTrouble.LEFT;
+  if (claims.some(hasLeft)) return VolumeTrouble.LEFT;
   // The data of a global service is discarded with its node.
   return isRemoved && !isNodeOwn(copy) ? VolumeTrouble.NODE_REMOVED : VolumeTrouble.NONE;
 }

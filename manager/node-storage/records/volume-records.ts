@@ -15,11 +15,11 @@ import type { StoreEvent, StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { Leases } from "../leases.ts";
 import type { NodeCalls } from "../node-calls.ts";
-import { CopyDraft, type PlacedVolume } from "./copy-draft.ts";
+import { CopyDraft, type Moment, type PlacedVolume } from "./copy-draft.ts";
 import { neededBy } from "./needs.ts";
 import { noteReport, RECORD_CHANGES_MAX, rejoined, type NodeReport } from "./node-report.ts";
 import { RestoredRecords } from "./restored-records.ts";
-import { hasNewUse, noteUse, type Moment } from "./task-use.ts";
+import { hasNewUse, noteUse } from "./task-use.ts";
 
 /** The field of `StoreObject` with a record. */
 const RECORD_FIELD = "StoreObject.12";

@@ -6,6 +6,7 @@ import { isAbandoned } from "../../../model/stop-rule.ts";
 import { isVacated, stateSince } from "../../../model/task-state.ts";
 import { Interruption, type Task } from "../../../proto/generated.ts";
 import type { ServiceContext } from "./service-context.ts";
+import { hasImageVolumes } from "../../../model/image-volumes.ts";
 
 /** The minimum wait. It lets the node's conditions arrive, which are sent separately. */
 export const INTERRUPTION_WAIT_MS = 2_000;
@@ -20,7 +21,10 @@ export function replaceableAt(ctx: ServiceContext, task: Task): number {
   if (isVacated(host) || isAbandoned(ctx, task)) return 0;
   const after = (ms: number): number => ctx.timeline.deadline(stateSince(task), ms);
   if (!hasEngineFailed(host)) return after(INTERRUPTION_WAIT_MS);
-  const graceMs = graceOf({ service: ctx.service, spec: task.spec }, gracesOf(ctx.cluster));
+  const graceMs = graceOf(
+    { service: ctx.service, spec: task.spec, hasImageData: hasImageVolumes(task) },
+    gracesOf(ctx.cluster),
+  );
   const waitMs = Math.max(graceMs, ctx.engineHolds().get(task.nodeId) ?? 0);
   // Other nodes may recover, which releases the brake.
   return Math.min(waitMs === Infinity ? waitMs : after(waitMs), ctx.now + BRAKE_STEP_MS);

@@ -16,6 +16,7 @@ import { VolumeWait, type Task } from "../../../proto/generated.ts";
 import { firstNodeOf, type PlacementContext } from "./first-placement.ts";
 import { writtenNodesOf } from "./slot-directories.ts";
 import { bindingByTasks, type Successor } from "./slot-history.ts";
+import { imageVolumeNodeOf } from "./image-volumes.ts";
 
 /** How long a task waits for room on the node with its data, while that node is up. */
 export const DATA_NODE_WAIT_MS = 30_000;
@@ -32,8 +33,8 @@ export function goesByRecords({ service }: VolumeContext, tasks: readonly Task[]
 
 /**
  * Binds the successor of `tasks` to the node with their data, or records that it leaves the data behind. The first of these
- * that knows a node decides: the swarm that the service was imported from, its volumes, its directories, and the services
- * that it is linked with.
+ * that knows a node decides: the swarm that the service was imported from, its volumes, its directories, the services
+ * that it is linked with, and the volumes of its image.
  */
 export function bindingOf(
   ctx: VolumeContext,
@@ -57,7 +58,8 @@ export function bindingOf(
   const byTasks = unrecordedBinding(ctx, tasks, successor, locations !== undefined);
   if (byTasks.volumeNodeId !== "" || byTasks.leftVolumes) return byTasks;
   if (home !== undefined) return directoryBinding(ctx, home, mayLeave);
-  return { ...UNBOUND, volumeNodeId: (!mayLeave && firstNodeOf(ctx)?.id) || "" };
+  if (mayLeave) return UNBOUND;
+  return { ...UNBOUND, volumeNodeId: firstNodeOf(ctx)?.id ?? imageVolumeNodeOf(ctx, tasks, slot) };
 }
 
 /** The binding by the slot's tasks. Once the records cover the slot, that matters only for a sticky or waiting task. */

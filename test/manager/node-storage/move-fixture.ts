@@ -14,7 +14,7 @@ import { runReplicatedJobs, runReplicated } from "../../../manager/orchestrator/
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";
 import { runController } from "../../../manager/store/controller.ts";
 import { NODE_FEATURES } from "../../../model/node-features.ts";
-import { volumesOf } from "../../../model/volume-mounts.ts";
+import { allVolumesOf } from "../../../model/image-volumes.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   TaskState,
@@ -53,6 +53,8 @@ export class MoveCluster {
   readonly told: string[] = [];
   /** Runs after a node has done a step, and before the leader learns of it. */
   afterStep: (step: Step) => unknown = () => {};
+  /** How long a task takes to stop. */
+  stopMs = 0;
   sendAhead: ImageCopies["sendAhead"] = () => Promise.resolve();
   readonly harness: Harness;
   readonly modules: DataModules;
@@ -77,10 +79,11 @@ export class MoveCluster {
   }
 
   static async open(): Promise<MoveCluster> {
+    let cluster: MoveCluster | undefined;
     const harness = await Harness.open({
       loops: [runReplicated, runReplicatedJobs, runDirectoryRecords],
       nodes: 2,
-      fate: fateOf,
+      fate: (task) => ({ stopMs: cluster?.stopMs ?? 0, ...fateOf(task) }),
     });
     for (const id of ["node1", "node2"])
       await harness.changeNode(id, (node) => ({
@@ -88,7 +91,7 @@ export class MoveCluster {
         status: make("NodeStatus", { ...node.status, addr: "10.0.0.1" }),
         description: make("NodeDescription", { ...node.description, features: NODE_FEATURES }),
       }));
-    return new MoveCluster(harness);
+    return (cluster = new MoveCluster(harness));
   }
 
   async stop(): Promise<void> {
@@ -129,7 +132,7 @@ export class MoveCluster {
     for (const task of view.task.all()) {
       if (task.status?.state !== TaskState.RUNNING || this.#started.has(task.id)) continue;
       this.#started.add(task.id);
-      for (const { name } of volumesOf(task, view.node.resolve(task.nodeId))) {
+      for (const { name } of allVolumesOf(task, view.node.resolve(task.nodeId))) {
         const disk = this.disks.get(`${task.nodeId}/${name}`);
         const rows = [...(disk?.rows ?? []), task.serviceId];
         this.disks.set(`${task.nodeId}/${name}`, { ...disk, rows });

@@ -34,6 +34,7 @@ import { fileSecurity, relabel } from "./file-security.ts";
 import { keepingExec, refuseSubpaths, bindSources, toMounts } from "./mounts.ts";
 import { TaskVolumes } from "./task-volumes.ts";
 import { checkLogOptions } from "../../../model/secret-env.ts";
+import { ImageVolumes } from "./image-volumes.ts";
 
 /** Whether the error is of an engine that has done everything up to starting the program. */
 function isProgramFault(error: Error): boolean {
@@ -42,6 +43,8 @@ function isProgramFault(error: Error): boolean {
 
 export interface ContainerContext extends ControllerContext {
   readonly scope: TemplateScope;
+  /** Whether the container is an init step. @default false */
+  readonly isStep?: boolean;
   /** Changes the engine's options before the container is created. @default no change */
   readonly adapt?: (
     options: ContainerCreateOptions,
@@ -52,6 +55,7 @@ export interface ContainerContext extends ControllerContext {
 /** Creates, starts and deletes one container, with its image, files, volumes and networks. */
 export class ContainerSetup {
   readonly volumes: TaskVolumes;
+  readonly imageVolumes: ImageVolumes;
   /** The container was created here, and has not been started yet. */
   isFresh = false;
   createdId: string | undefined;
@@ -66,6 +70,7 @@ export class ContainerSetup {
 
   constructor(task: Task, view: ContainerView, context: ContainerContext, modules: DockerModules) {
     this.volumes = new TaskVolumes(task, context.scope, modules.docker);
+    this.imageVolumes = new ImageVolumes(task, view, modules, context.isStep ?? false);
     this.#task = task;
     this.#view = view;
     this.#context = context;
@@ -115,11 +120,12 @@ export class ContainerSetup {
 
   /**
    * Recreates the volumes whose options have changed, and the container with them. That is not possible before the
-   * start, because the task's predecessor runs until then.
+   * start, because the task's predecessor runs until then. A container whose image volumes have no names is recreated too.
    */
   async applyVolumeOptions(signal: AbortSignal): Promise<void> {
     const names = await this.volumes.recreatable(signal);
-    if (names.length === 0) return;
+    if (names.length === 0 && (this.isFresh || !(await this.imageVolumes.areAnonymous(signal))))
+      return;
     const networks = await this.#join(signal);
     await this.delete(signal);
     await this.volumes.remove(names, signal);
@@ -210,7 +216,8 @@ export class ContainerSetup {
       this.#modules.interfaces,
     );
     const adapted = (await this.#context.adapt?.(options, signal)) ?? options;
-    const limited = (await this.#modules.logLimit?.apply(adapted, signal)) ?? adapted;
+    const mounted = await this.imageVolumes.mountedIn(adapted, signal);
+    const limited = (await this.#modules.logLimit?.apply(mounted, signal)) ?? mounted;
     const create = async (): Promise<void> => {
       this.#deleted = false;
       const { id } = await this.#unlessFailing(

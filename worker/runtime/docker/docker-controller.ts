@@ -1,4 +1,4 @@
-import { SwarmError, isRetryable, messageOf } from "../../../lib/errors.ts";
+import { SwarmError, isRetryable, messageOf, onCode } from "../../../lib/errors.ts";
 import { Scope } from "../../../lib/scope.ts";
 import { hasNetworks } from "../../../model/overlay.ts";
 import { type Task, TaskState, type ExtraContainer } from "../../../proto/generated.ts";
@@ -85,6 +85,8 @@ export class DockerController implements TaskController {
   wait(signal: AbortSignal, beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit> {
     return this.#guarded(async (inner) => {
       const report = this.#reporter(onFacts, inner);
+      // An earlier version has started the task without reporting these volumes.
+      if (this.#isFromBefore && (await this.#imageVolumes(inner)).length > 0) await report();
       const wait = (until: AbortSignal): Promise<TaskExit> =>
         this.#main.wait(until, beforeStop, report);
       const exit = await this.#supervising(wait, report, inner).catch(async (error: unknown) => {
@@ -92,12 +94,16 @@ export class DockerController implements TaskController {
         throw error;
       });
       await this.#endSidecars(report, inner);
+      await this.#handOn(inner);
       return exit;
     }, signal);
   }
 
   shutdown(signal: AbortSignal, graceNs?: number): Promise<void> {
-    return this.#guarded((inner) => this.#stop(inner, graceNs), signal);
+    return this.#guarded(async (inner) => {
+      await this.#stop(inner, graceNs);
+      await this.#handOn(inner);
+    }, signal);
   }
 
   async remove(signal: AbortSignal, graceNs?: number): Promise<void> {
@@ -116,9 +122,14 @@ export class DockerController implements TaskController {
   async facts(signal: AbortSignal): Promise<TaskFacts | null> {
     const found = await this.#main.view.look(signal);
     const hasRun = found && (found.State.Status !== "created" || found.State.ExitCode !== 0);
-    const own = hasRun ? await this.#main.factsOf(found, signal) : null;
-    const all = [this.#main, ...this.#sidecars.map(({ container }) => container)];
-    const warning = all.find(({ stopFailure }) => stopFailure)?.stopFailure;
+    const imageVolumes = hasRun ? await this.#imageVolumes(signal) : [];
+    const own = hasRun
+      ? {
+          ...(await this.#main.factsOf(found, signal)),
+          ...(imageVolumes.length > 0 && { imageVolumes }),
+        }
+      : null;
+    const warning = this.#containers.find(({ stopFailure }) => stopFailure)?.stopFailure;
     const extras = this.#extras.flatMap(
       ({ status, isEssential, trouble }) =>
         (status && { ...status, err: isEssential ? "" : trouble }) ?? [],
@@ -149,6 +160,28 @@ export class DockerController implements TaskController {
 
   taskAccess(container: string = ""): TaskAccess {
     return (container === "" ? this.#main : this.#extra(container).container).taskAccess();
+  }
+
+  get #isFromBefore(): boolean {
+    const { state, container } = this.#task.status ?? {};
+    return state === TaskState.RUNNING && !container?.imageVolumes.length;
+  }
+
+  get #containers(): readonly TaskContainer[] {
+    return [this.#main, ...this.#sidecars.map(({ container }) => container)];
+  }
+
+  async #imageVolumes(signal: AbortSignal): Promise<readonly string[]> {
+    const names: string[] = [];
+    for (const { setup } of this.#containers)
+      names.push(...(await setup.imageVolumes.names(signal)));
+    return names;
+  }
+
+  /** Comes before the task's end is reported, which a move waits for. A failure is left to the successor, which tries again and reports it. */
+  async #handOn(signal: AbortSignal): Promise<void> {
+    for (const { setup } of this.#containers)
+      await setup.imageVolumes.handOn(signal).catch(onCode(undefined, "failed-precondition"));
   }
 
   #extra(name: string): ExtraRunner {

@@ -38,6 +38,8 @@ export interface DockerModules extends DockerTaskAccessModules {
   readonly interfaces: () => NodeInterfaces;
   /** The socket that tasks get in place of the engine's; null = the engine's own. */
   readonly apiSocket: ApiSocket | null;
+  /** The image volumes on which a container is being started. */
+  readonly startingVolumes: Set<string>;
   readonly creations: Limit;
   readonly starts: Limit;
   readonly stops: Stops;

@@ -275,6 +275,7 @@ export async function openDockerRuntime(
       ? new LogLimit(node.nodeId, { docker, events, ...modules }, scope.signal)
       : undefined,
     overlays: new OverlayNetworks({ docker, ...modules }, scope.signal),
+    startingVolumes: new Set<string>(),
     creations: new Limit(CREATIONS_PER_CPU * availableParallelism()),
     starts: new Limit(STARTS_PER_CPU * availableParallelism()),
     stops: new Stops(availableParallelism(), { events, ...modules }),

@@ -8,6 +8,7 @@ import { registryAuthFor } from "../../../model/registry-logins.ts";
 import { make } from "../../../proto/codec.ts";
 import type { ExtraContainer, Task } from "../../../proto/generated.ts";
 import { containerSpec } from "./container-config.ts";
+import { isImageVolume } from "../../../contract/image-volume.ts";
 
 type MainContainer = Pick<ContainerInspectInfo, "Id" | "Mounts">;
 
@@ -34,9 +35,9 @@ export function taskOfExtra(task: Task, extra: ExtraContainer): Task {
   };
 }
 
-/** The names of a container's anonymous volumes, by their targets. */
+/** The names of a container's anonymous volumes and of those that Compose mode keeps in their place, by their targets. */
 export function anonymousVolumes({ Mounts }: MainContainer): Map<string, string> {
-  const anonymous = Mounts.filter(({ Name = "" }) => isAnonymousName(Name));
+  const anonymous = Mounts.filter(({ Name = "" }) => isAnonymousName(Name) || isImageVolume(Name));
   return new Map(anonymous.map(({ Name = "", Destination }) => [Destination, Name]));
 }
 

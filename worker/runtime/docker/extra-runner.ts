@@ -69,6 +69,7 @@ export class ExtraRunner {
     this.#isOneOff = task.spec?.runtime === "container" && task.spec.container.awaitsAttach;
     const own: ContainerContext = {
       ...context,
+      isStep: this.#isStep,
       network: this.#isStep ? network : undefined,
       adapt: async (options, signal) => joinedTo(await main.inspect(signal), options, extra),
     };

@@ -71,6 +71,7 @@ export class TaskContainer {
     // A container that was just created need not be inspected. Any other may have run before.
     if (setup.isFresh || (await view.inspect(signal)).State.Status === "created") {
       await setup.applyVolumeOptions(signal);
+      using _ = await setup.imageVolumes.acquire(signal);
       setup.isFresh = false;
       await before?.();
       await this.run(signal);
@@ -165,6 +166,11 @@ export class TaskContainer {
   /** Deletes the container and its files. That kills what still runs. */
   async remove(signal: AbortSignal): Promise<void> {
     this.#isRemoved = true;
+    // The engine deletes anonymous volumes with the container.
+    if ((await this.setup.imageVolumes.names(signal)).length > 0) {
+      if (!this.#ended) await this.stop(signal, 0);
+      await this.setup.imageVolumes.handOn(signal);
+    }
     await this.setup.delete(signal);
     this.view.unwatch();
     this.#modules.fileDir.remove(keyOf(this.#task));

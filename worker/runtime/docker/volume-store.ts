@@ -1,9 +1,13 @@
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
 import type Docker from "dockerode";
 import type { ContainerInfo } from "dockerode";
 import { TASK_ID_LABEL } from "../../../contract/api/labels.ts";
 import { boundDirectory, isAnonymousName, isOnDisk } from "../../../contract/local-volume.ts";
 import type { StoredVolume, VolumeStore } from "../node-data.ts";
 import { engineCall, engineCallIfFound } from "./engine-client.ts";
+import { isImageVolume } from "../../../contract/image-volume.ts";
+import { sourceOf, volumeNameAt } from "../volume-source.ts";
 
 function hasEnded({ State }: ContainerInfo): boolean {
   return State === "exited" || State === "dead";
@@ -17,6 +21,18 @@ function anonymousMounts({
   return Mounts.flatMap(({ Name = "", Destination: target }) =>
     taskId !== undefined && isAnonymousName(Name) ? [[Name, { taskId, target }] as const] : [],
   );
+}
+
+/** By the name of an image volume: the data directory whose files it is yet to get. */
+async function sourcesAmong(
+  volumes: readonly Docker.VolumeInspectInfo[],
+): Promise<ReadonlyMap<string, string>> {
+  const sources = new Map<string, string>();
+  for (const { Name, Mountpoint } of volumes) {
+    const source = isImageVolume(Name) ? await sourceOf(Mountpoint) : "";
+    if (source !== "") sources.set(Name, source);
+  }
+  return sources;
 }
 
 export class EngineVolumeStore implements VolumeStore {
@@ -33,22 +49,31 @@ export class EngineVolumeStore implements VolumeStore {
     const { Volumes: all } = await engineCall(() => this.#docker.listVolumes(), signal);
     const wanted = (all ?? []).filter(({ Name }) => name === "" || Name === name);
     if (wanted.length === 0) return [];
-    const containers = await this.#containers(name, signal);
+    const sources = await sourcesAmong(wanted);
+    const containers = await this.#containers(sources.size > 0 ? "" : name, signal);
     const anonymous = new Map(containers.flatMap(anonymousMounts));
     const live = containers.filter((one) => !hasEnded(one));
     const mounted = new Set(live.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name)));
     const stopped = containers.filter((one) => hasEnded(one) && !(TASK_ID_LABEL in one.Labels));
     const held = new Set(stopped.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name)));
-    return wanted.map(({ Name, Driver, Options, Mountpoint, Labels }) => ({
-      name: Name,
-      path: Driver === "local" && Object.keys(Options ?? {}).length === 0 ? Mountpoint : "",
-      boundDir: Driver === "local" ? boundDirectory(Options ?? {}) : "",
-      labels: Labels ?? {},
-      isMounted: mounted.has(Name),
-      hasStoppedContainer: held.has(Name),
-      mount: anonymous.get(Name),
-      isRemote: !isOnDisk({ driver: Driver, fileSystem: Options?.["type"] ?? "" }),
-    }));
+    // An anonymous volume that is handed on counts as a part of the named one.
+    const isHandedOn = ({ Name, Mountpoint }: Docker.VolumeInspectInfo): boolean =>
+      anonymous.has(Name) &&
+      ([...sources.values()].includes(Mountpoint) ||
+        (existsSync(dirname(Mountpoint)) && !existsSync(Mountpoint)));
+    return wanted
+      .filter((one) => !isHandedOn(one))
+      .map(({ Name, Driver, Options, Mountpoint, Labels }) => ({
+        name: Name,
+        path: Driver === "local" && Object.keys(Options ?? {}).length === 0 ? Mountpoint : "",
+        boundDir: Driver === "local" ? boundDirectory(Options ?? {}) : "",
+        ...(sources.has(Name) && { source: sources.get(Name) }),
+        labels: Labels ?? {},
+        isMounted: mounted.has(Name) || mounted.has(volumeNameAt(sources.get(Name) ?? "")),
+        hasStoppedContainer: held.has(Name),
+        mount: anonymous.get(Name),
+        isRemote: !isOnDisk({ driver: Driver, fileSystem: Options?.["type"] ?? "" }),
+      }));
   }
 
   async create(Name: string, Labels: StoredVolume["labels"], signal: AbortSignal): Promise<void> {

@@ -5,6 +5,7 @@ import type { Service } from "../../../../proto/generated.ts";
 const volumes: VolumeLookup = {
   copies: () => [],
   claimedBy: () => [],
+  imageCopies: () => [],
   mounting: () => [],
   binding: () => [],
   nodesWith: () => [],

@@ -1,0 +1,93 @@
+/** How tasks change the records of the volumes that only their images declare, and when such a copy is left behind. */
+import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import { replicaInName } from "../../../contract/image-volume.ts";
+import { mayMountImageVolume, unrecordedImageVolumes } from "../../../model/image-volumes.ts";
+import { newestOf } from "../../../model/newest-task.ts";
+import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
+import {
+  activeClaims,
+  isOutdated,
+  replicaOfTask,
+  volumeKey,
+  withClaims,
+} from "../../../model/volume-copies.ts";
+import { hasStarted } from "../../../model/volume-use.ts";
+import {
+  TaskState,
+  type Task,
+  type VolumeClaim,
+  type VolumeCopy,
+} from "../../../proto/generated.ts";
+import { slotKey } from "../../store/schema.ts";
+import type { StoreView } from "../../store/tables.ts";
+import { placeOf, type CopyDraft, type Moment } from "./copy-draft.ts";
+
+/** Whether the replica goes on elsewhere, as when the report comes from a node that was away. */
+function isOvertaken(task: Task, view: StoreView): boolean {
+  if (isStandIn(task)) return true;
+  if (isWanted(task)) return false;
+  const started = [...view.task.by("slot", slotKey(task))].filter(
+    (one) => hasStarted(one) && !isStandIn(one),
+  );
+  return newestOf([task, ...started])?.nodeId !== task.nodeId;
+}
+
+/** Invariant: a copy has at most one claim, since its name admits one replica. So a renamed service takes over the claims. */
+function noteStart(task: Task, name: string, draft: CopyDraft, { nowMs, newId }: Moment): void {
+  const volume = { runtime: "docker", name };
+  const replica = replicaOfTask(task);
+  const claimed = (copy: VolumeCopy, hasLeft: boolean): VolumeCopy =>
+    withClaims(copy, [{ ...replica, hasLeft }]);
+  const known = draft.getOrMake({ nodeId: task.nodeId, volume }, newId);
+  const owner = known.owner || (task.serviceAnnotations?.labels[STACK_LABEL] ?? replica.service);
+  const copy = { ...known, owner, isPresent: true };
+  if (isOvertaken(task, draft.view)) {
+    if (copy.claims.length === 0 && !isOutdated(copy)) draft.put(claimed(copy, true));
+    return;
+  }
+  // The copies of a global service on other nodes belong to other replicas.
+  const stored = [...draft.view.volumeCopy.by("volume", volumeKey(volume))];
+  const others = [
+    ...stored.flatMap((one) => draft.get(placeOf(one)) ?? []),
+    ...draft.claimedBy(replica),
+  ].filter(
+    (one) => task.slot > 0 && one.name === name && one.id !== copy.id && one.claims.length > 0,
+  );
+  for (const other of others) draft.put(claimed(other, true));
+  const wasGivenUp = isOutdated(copy) || copy.claims.some(({ hasLeft }) => hasLeft);
+  const hasGoneBack = copy.hasGoneBack || (wasGivenUp && !copy.isEmpty && others.length > 0);
+  draft.put({ ...claimed(copy, false), hasGoneBack, lastUsedAtMs: nowMs });
+}
+
+/** Adds the task's newly reported image volumes to the draft. Returns the task, marked as recorded. */
+export function noteImageVolumes(task: Task, draft: CopyDraft, moment: Moment): Task {
+  const names = unrecordedImageVolumes(task);
+  if (names.length === 0) return task;
+  for (const name of names) noteStart(task, name, draft, moment);
+  return { ...task, recordedImageVolumes: [...task.recordedImageVolumes, ...names] };
+}
+
+/**
+ * Whether the claim's replica runs without this image volume, although it has started on no other copy: its image or
+ * its mounts have changed, or its node is too old. That is not stored, so that a rollback finds the volume again.
+ */
+export function runsWithout(
+  view: StoreView,
+  copy: VolumeCopy,
+  { service, slot }: VolumeClaim,
+): boolean {
+  if (replicaInName(copy.name) === "") return false;
+  const [{ id: serviceId = "" } = {}] = view.service.named(service);
+  const tasks = [...view.task.by("slot", slotKey({ serviceId, slot, nodeId: copy.nodeId }))];
+  const running = tasks.filter((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING);
+  const mounts = (task: Task): boolean =>
+    task.nodeId === copy.nodeId && mayMountImageVolume(task, copy.name);
+  return running.length > 0 && !running.some(mounts);
+}
+
+/** Whether to report an image volume that has no files: only if its replica has returned to older ones. */
+export function wasLeftForOlder(view: StoreView, copy: VolumeCopy): boolean {
+  return [...view.volumeCopy.by("volume", volumeKey(copy))].some(
+    (one) => one.id !== copy.id && one.hasGoneBack && activeClaims(one).length > 0,
+  );
+}

@@ -1,0 +1,217 @@
+import assert from "node:assert/strict";
+import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { COMPOSE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
+import { SeededRandom } from "../../../lib/random.ts";
+import { make, type Fields } from "../../../proto/codec.ts";
+import {
+  MountType,
+  TaskState,
+  type ContainerSpec,
+  type Task,
+  type TaskSpec,
+} from "../../../proto/generated.ts";
+import { listVolumes } from "../../../worker/data/volume-list.ts";
+import type { Runtime, TaskController } from "../../../worker/runtime/runtime.ts";
+import { containerTask, noFiles } from "../../worker/runtime/tasks.ts";
+import { eventually, linesOf } from "../../worker/runtime/wait.ts";
+import { makeBusyboxTar } from "../busybox-image.ts";
+import { openEngineRuntime } from "../engine-runtime.ts";
+import { useEngine } from "../engine.ts";
+
+const signal = new AbortController().signal;
+/** The path that each image declares. */
+const DECLARED = { "db:1": "/data", "db:2": "/data/" };
+const ADD_ROW = "echo row >>/data/rows; cat /data/rows";
+const KEEP_RUNNING = `${ADD_ROW}; sleep 1000`;
+
+describe("volumes that only an image declares", function () {
+  this.timeout(60_000);
+  const engine = useEngine();
+  let dir: string;
+  let runtime: Runtime;
+  let number = 0;
+  let service: string;
+
+  before(async () => {
+    dir = await mkdtemp(join(tmpdir(), "skep-image-volumes-"));
+    await mkdir(join(dir, "image"));
+    const tar = await makeBusyboxTar(join(dir, "image"));
+    const { docker } = engine();
+    for (const [name, path] of Object.entries(DECLARED)) {
+      const [repo, tag] = name.split(":");
+      const stream = await docker.importImage(tar, { repo, tag, changes: `VOLUME ${path}` });
+      await new Promise((resolve) => docker.modem.followProgress(stream, resolve));
+    }
+    runtime = await openEngineRuntime(engine().host, dir);
+  });
+  beforeEach(() => (service = `shop_db${++number}`));
+  afterEach(() => runtime.adopt(new Set(), signal));
+  after(async () => {
+    await runtime.close();
+    await rm(dir, { recursive: true });
+  });
+
+  function taskOf(
+    script: string,
+    spec: Fields<ContainerSpec> = {},
+    fields: Fields<Task> = {},
+  ): Task {
+    const labels = { [COMPOSE_LABEL]: "true", [STACK_LABEL]: "shop" };
+    const container = { image: "db:1", command: ["sh", "-c", script], ...spec };
+    const serviceAnnotations = { name: service, labels };
+    return containerTask(`t${++number}`, container, { serviceAnnotations, ...fields });
+  }
+
+  /** Outside Compose mode, a container is what 0.5.0 created in either mode. */
+  function plain(task: Task): Task {
+    return { ...task, serviceAnnotations: { name: service, labels: {} } };
+  }
+
+  function adopted(task: Task, state: TaskState): TaskController {
+    return runtime.controller({ ...task, status: make("TaskStatus", { state }) }, noFiles);
+  }
+
+  async function run(task: Task): Promise<TaskController> {
+    const controller = runtime.controller(task, noFiles);
+    await controller.prepare(signal);
+    await controller.start(signal);
+    return controller;
+  }
+
+  async function keepRunning(task: Task): Promise<TaskController> {
+    const controller = await run(task);
+    await eventually(async () => (await linesOf(controller)).length > 0);
+    return controller;
+  }
+
+  /** Runs the task to its end and removes it. Returns how many rows it has seen. */
+  async function rowsOf(task: Task): Promise<number> {
+    const controller = await run(task);
+    await controller.wait(signal);
+    const lines = await linesOf(controller);
+    await controller.remove(signal);
+    return lines.length;
+  }
+
+  it("outlast a crash and a new image that writes the path with a final slash", async () => {
+    assert.equal(await rowsOf(taskOf(`${ADD_ROW}; exit 1`)), 1);
+    assert.equal(await rowsOf(taskOf(ADD_ROW, { image: "db:2" })), 2);
+  });
+
+  it("are separate for each replica, and end with the task outside Compose mode", async () => {
+    await rowsOf(taskOf(ADD_ROW));
+    assert.equal(await rowsOf(taskOf(ADD_ROW, {}, { slot: 4 })), 1);
+    await rowsOf(plain(taskOf(ADD_ROW)));
+    assert.equal(await rowsOf(plain(taskOf(ADD_ROW))), 1);
+  });
+
+  it("give way to a mount at their path, however it is written, and keep their files", async () => {
+    await rowsOf(taskOf(ADD_ROW));
+    const mounts = [make("Mount", { type: MountType.VOLUME, source: service, target: "/data/" })];
+    assert.equal(await rowsOf(taskOf(ADD_ROW, { mounts })), 1);
+    const tmpfs = [make("Mount", { type: MountType.TMPFS, target: "/data" })];
+    assert.equal(await rowsOf(taskOf(ADD_ROW, { image: "db:2", mounts: tmpfs })), 1);
+    assert.equal(await rowsOf(taskOf(ADD_ROW)), 2);
+  });
+
+  it("do not pile up when containers are replaced", async () => {
+    const count = async (): Promise<number> => (await engine().docker.listVolumes()).Volumes.length;
+    await (await run(taskOf(ADD_ROW))).wait(signal);
+    const before = await count();
+    await (await run(taskOf(ADD_ROW))).wait(signal);
+    assert.equal(await count(), before);
+  });
+
+  it("are shared with an init step, and separate for a sidecar", async () => {
+    const extra = (name: string, script: string, perReplica: boolean) =>
+      make("ExtraContainer", {
+        name,
+        perReplica,
+        container: make("ContainerSpec", { image: "db:1", command: ["sh", "-c", script] }),
+      });
+    const withExtras = (task: Task): Task => ({
+      ...task,
+      spec: {
+        ...task.spec,
+        preStart: [extra("step", ADD_ROW, true)],
+        sidecars: [extra("side", KEEP_RUNNING, false)],
+      } as TaskSpec,
+    });
+    const first = await keepRunning(withExtras(taskOf(KEEP_RUNNING)));
+    assert.equal(new Set((await first.facts(signal))?.imageVolumes).size, 2);
+    await first.remove(signal, 0);
+    assert.equal(await rowsOf(taskOf(ADD_ROW)), 3);
+  });
+
+  it("let no second container start on them", async () => {
+    const first = await keepRunning(taskOf(KEEP_RUNNING));
+    const second = runtime.controller(taskOf(ADD_ROW), noFiles);
+    await second.prepare(signal);
+    await assert.rejects(second.start(signal), { code: "unavailable", message: /has stopped/ });
+    await first.shutdown(signal, 0);
+    await second.start(signal);
+    await second.wait(signal);
+    assert.equal((await linesOf(second)).length, 2);
+  });
+
+  it("belong to the team that has created them", async () => {
+    const of = (team: string): Task =>
+      taskOf(ADD_ROW, {}, { volumeAccess: make("VolumeAccess", { team, teamId: team }) });
+    await rowsOf(of("red"));
+    await assert.rejects(run(of("blue")), { code: "denied" });
+    assert.equal(await rowsOf(of("red")), 2);
+  });
+
+  describe("in a container of 0.5.0", () => {
+    it("are listed under their name, and go to the successor even if the old container is removed first", async () => {
+      const task = taskOf(KEEP_RUNNING);
+      await keepRunning(plain(task));
+      const old = adopted(task, TaskState.RUNNING);
+      const [name] = (await old.facts(signal))?.imageVolumes ?? [];
+      const stores = runtime.data?.volumes ?? [];
+      const all = await listVolumes(
+        { name: "", withSizes: false },
+        stores,
+        new SeededRandom("a"),
+        signal,
+      );
+      assert.deepEqual(
+        all
+          .filter(({ isMounted }) => isMounted)
+          .map(({ volume, isEmpty }) => [volume?.name, isEmpty]),
+        [[name, false]],
+      );
+      await old.remove(signal, 0);
+      assert.equal(await rowsOf(taskOf(ADD_ROW)), 2);
+    });
+
+    it("keep the successor waiting, which takes them itself after a reboot", async () => {
+      const task = taskOf(KEEP_RUNNING);
+      const original = await keepRunning(plain(task));
+      await adopted(task, TaskState.RUNNING).facts(signal);
+      await assert.rejects(run(taskOf(ADD_ROW)), { code: "unavailable" });
+      await original.shutdown(signal, 0);
+      assert.equal(await rowsOf(taskOf(ADD_ROW)), 2);
+    });
+
+    it("replace nothing if their task had ended before the upgrade", async () => {
+      const task = taskOf(ADD_ROW);
+      await (await run(plain(task))).wait(signal);
+      await rowsOf(taskOf(`${ADD_ROW}; ${ADD_ROW}`));
+      await adopted(task, TaskState.FAILED).remove(signal);
+      assert.equal(await rowsOf(taskOf(ADD_ROW)), 3);
+    });
+
+    it("get their name before its start, if it was only prepared", async () => {
+      await rowsOf(taskOf(ADD_ROW));
+      const task = taskOf(ADD_ROW);
+      await runtime.controller(plain(task), noFiles).prepare(signal);
+      const prepared = adopted(task, TaskState.READY);
+      await prepared.start(signal);
+      await prepared.wait(signal);
+      assert.equal((await linesOf(prepared)).length, 2);
+    });
+  });
+});

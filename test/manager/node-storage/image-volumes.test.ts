@@ -1,0 +1,259 @@
+import assert from "node:assert/strict";
+import { copyFindings } from "../../../api/health/copy-findings.ts";
+import type { Facts } from "../../../api/health/facts.ts";
+import { nodeVolumeJson } from "../../../api/translate/data.ts";
+import { COMPOSE_LABEL, FORMER_NAME_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
+import type { KnownFinding } from "../../../contract/api/skep-types.ts";
+import { imageVolumeName, imageVolumeOwner } from "../../../contract/image-volume.ts";
+import { chooseVolume } from "../../../manager/node-storage/choose.ts";
+import { listVolumes, recordedVolumes } from "../../../manager/node-storage/inventory.ts";
+import { planMoves } from "../../../manager/node-storage/move-survey.ts";
+import { pruneClassOf } from "../../../manager/node-storage/records/removal.ts";
+import { ruleContextOf } from "../../../manager/store/rule-context.ts";
+import { imageReplicaOf } from "../../../model/image-volumes.ts";
+import { make } from "../../../proto/codec.ts";
+import {
+  NodeAvailability,
+  NodeState,
+  PruneClass,
+  TaskState,
+  UpdateConfigOrder,
+  VolumePolicy,
+  type Service,
+} from "../../../proto/generated.ts";
+import { aService } from "../../fakes/objects.ts";
+import { MoveCluster } from "./move-fixture.ts";
+import { planRecovery } from "../../../manager/node-storage/backups/recover-plan.ts";
+
+const { signal } = new AbortController();
+const LABELS = { [COMPOSE_LABEL]: "true", [STACK_LABEL]: "shop" };
+const VOLUME = imageVolumeName("shop_db.1", "data");
+const ALL = { name: "", node: "" };
+
+function serviceOf(name: string, labels: Record<string, string> = {}, replicas = 1): Service {
+  const container = make("ContainerSpec", { image: "db:1" });
+  const spec = {
+    annotations: { name, labels: { ...LABELS, ...labels } },
+    task: make("TaskSpec", { runtime: "container", container }),
+    update: make("UpdateConfig", { parallelism: 1, order: UpdateConfigOrder.START_FIRST }),
+  };
+  return aService(name, { replicas, spec });
+}
+
+describe("a volume that only the image declares", () => {
+  let cluster: MoveCluster;
+  /** The most tasks that have run on one volume at once. */
+  let mostWriters: number;
+
+  beforeEach(async () => {
+    cluster = await MoveCluster.open();
+    const { store, agents } = cluster.harness;
+    agents.imageVolumes = (task) =>
+      task.spec?.runtime === "container" && task.spec.container.image === "plain"
+        ? []
+        : [imageVolumeName(imageReplicaOf(task), "data")];
+    mostWriters = 0;
+    store.onCommit(() => {
+      const places = [...store.view.task.all()]
+        .filter((task) => task.status?.state === TaskState.RUNNING && imageReplicaOf(task) !== "")
+        .map((task) => `${task.nodeId}/${imageReplicaOf(task)}`);
+      mostWriters = Math.max(mostWriters, 1 + places.length - new Set(places).size);
+    });
+  });
+  afterEach(() => cluster.stop());
+
+  const pass = (ms = 20_000): Promise<void> => cluster.harness.clock.advance(ms);
+  const homeOf = (name = "shop_db"): string | undefined => cluster.harness.running(name)[0]?.nodeId;
+  const list = () => listVolumes(cluster.modules, { ...ALL, withSizes: false }, signal);
+
+  /** Starts it on node2, where the scheduler would not put its successor by itself. */
+  async function start(service = serviceOf("shop_db")): Promise<void> {
+    await cluster.harness.setAvailability("node1", NodeAvailability.PAUSE);
+    await cluster.harness.add(service, aService("other", { replicas: 3 }));
+    await pass();
+    await cluster.harness.setAvailability("node1", NodeAvailability.ACTIVE);
+    await list();
+  }
+
+  async function drain(node: string): Promise<void> {
+    await cluster.harness.setAvailability(node, NodeAvailability.DRAIN);
+    await pass();
+    await cluster.harness.setAvailability(node, NodeAvailability.ACTIVE);
+    await list();
+  }
+
+  async function scale(replicas: number): Promise<void> {
+    await cluster.harness.change("shop_db", (service) => ({
+      ...service,
+      spec: make("ServiceSpec", { ...service.spec, mode: "replicated", replicated: { replicas } }),
+    }));
+    await pass();
+  }
+
+  function choose(node: string): Promise<void> {
+    const work = make("ChooseVolumeWork", { volume: { runtime: "", name: VOLUME }, node });
+    return cluster.run((client) => chooseVolume(work, cluster.modules, client));
+  }
+
+  function findings(): readonly KnownFinding[] {
+    const volumes = recordedVolumes(cluster.modules, { ...ALL, troubled: true });
+    const nodes = [...cluster.harness.store.view.node.all()].map(({ id, status }) => ({
+      ID: id,
+      Spec: { Availability: "active" },
+      Status: { State: status?.state === NodeState.READY ? "ready" : "down" },
+    }));
+    return copyFindings(volumes.map(nodeVolumeJson), { nodes, nowMs: 0 } as unknown as Facts);
+  }
+
+  const nextCommands = (): readonly string[] => findings().map(({ Next }) => Next);
+
+  it("is named after the service's first name, if that is of its own stack", () => {
+    const ownerWith = (former: string): string =>
+      imageVolumeOwner("shop_pg", { ...LABELS, [FORMER_NAME_LABEL]: former });
+    assert.deepEqual(["shop_db", "bank_db", "shopx_db", "shop_../x"].map(ownerWith), [
+      "shop_db",
+      "shop_pg",
+      "shop_pg",
+      "shop_pg",
+    ]);
+    assert.equal(imageVolumeOwner("shop_pg", { [STACK_LABEL]: "shop" }), "");
+    assert.equal(imageVolumeOwner("shop_pg-step", { [COMPOSE_LABEL]: "true" }), "");
+  });
+
+  it("goes to the successor of a crash and of a start-first update, which never runs beside its predecessor", async () => {
+    await start();
+    await cluster.harness.store.update((tx) => {
+      for (const task of cluster.harness.running("shop_db"))
+        tx.update("task", {
+          ...task,
+          status: make("TaskStatus", { ...task.status, state: TaskState.FAILED }),
+        });
+    });
+    await pass();
+    await cluster.harness.newImage("shop_db", "db:2");
+    await pass();
+    assert.deepEqual(cluster.rows(), { [`node2/${VOLUME}`]: "shop_db,shop_db,shop_db" });
+    assert.deepEqual([mostWriters, findings()], [1, []]);
+  });
+
+  it("is protected and found again while its service is scaled to 0", async () => {
+    await start();
+    await scale(0);
+    const [listed] = (await list()).volumes;
+    assert.ok(listed?.volume);
+    const { view } = cluster.harness.store;
+    assert.equal(pruneClassOf(view, { ...listed, volume: listed.volume }), PruneClass.KEPT);
+    assert.deepEqual([listed.users[0]?.serviceName, listed.record?.owner], ["shop_db", "shop"]);
+    await scale(1);
+    assert.equal(homeOf(), "node2");
+  });
+
+  it("goes to a renamed service, whose task waits until the removed one's has stopped", async () => {
+    await start();
+    cluster.stopMs = 10_000;
+    const { store } = cluster.harness;
+    await store.update((tx) => tx.remove("service", cluster.harness.service("shop_db")));
+    await cluster.harness.add(serviceOf("shop_pg", { [FORMER_NAME_LABEL]: "shop_db" }));
+    await pass();
+    assert.equal(mostWriters, 1);
+    await pass();
+    assert.deepEqual(cluster.rows(), { [`node2/${VOLUME}`]: "shop_db,shop_pg" });
+    const [listed] = (await list()).volumes;
+    assert.deepEqual(
+      [listed?.users.map(({ serviceName }) => serviceName), findings()],
+      [["shop_pg"], []],
+    );
+  });
+
+  it("makes no replica wait for a lost node, and is reported until a user goes on without it", async () => {
+    await start();
+    await cluster.harness.store.update((tx) => {
+      const spec = make("ClusterSpec", { volumePolicy: VolumePolicy.WAIT });
+      tx.create("cluster", make("Cluster", { id: "cluster", spec }));
+    });
+    await cluster.harness.setNodeState("node2", NodeState.DOWN);
+    await pass();
+    assert.equal(homeOf(), "node1");
+    assert.deepEqual(nextCommands(), [
+      `start node node2, then swarm volume choose ${VOLUME} --node node2`,
+    ]);
+    const { groups, skipped } = planRecovery(cluster.harness.store.view, "node2");
+    assert.deepEqual([groups, skipped.map(({ copy }) => copy.name)], [[], [VOLUME]]);
+    await choose("node1");
+    assert.deepEqual(findings(), []);
+  });
+
+  it("gives its node the time to boot, unless it is empty", async () => {
+    await start();
+    const absence = { countedMs: 60_000, held: false, mayBeBooting: true };
+    const isGivenUp = async (): Promise<boolean> => {
+      const { store } = cluster.harness;
+      await cluster.harness.changeNode("node2", (node) => ({
+        ...node,
+        status: make("NodeStatus", { ...node.status, state: NodeState.DOWN, absence }),
+      }));
+      return ruleContextOf(cluster.harness.service("shop_db"), store.view).isGivenUp("node2", null);
+    };
+    assert.equal(await isGivenUp(), false);
+    await cluster.harness.setNodeState("node2", NodeState.READY);
+    cluster.disks.set(`node2/${VOLUME}`, { rows: [] });
+    await list();
+    assert.equal(await isGivenUp(), true);
+  });
+
+  it("is named by a drain without data, and the finding's command brings the replica back to it", async () => {
+    await start();
+    const plan = make("PlanMovesWork", { node: "node2", withoutData: true });
+    const { left } = await planMoves(plan, cluster.modules, signal);
+    assert.deepEqual(
+      left.map(({ kind, name }) => [kind, name]),
+      [["starts-empty", VOLUME]],
+    );
+    await drain("node2");
+    assert.deepEqual(nextCommands(), [`swarm volume choose ${VOLUME} --node node2`]);
+    await choose("node2");
+    assert.deepEqual([cluster.rows()[`node2/${VOLUME}`], findings()], ["shop_db,shop_db", []]);
+  });
+
+  it("is neither moved nor reported while it is empty", async () => {
+    await start();
+    cluster.disks.set(`node2/${VOLUME}`, { rows: [] });
+    const plan = await planMoves(make("PlanMovesWork", { node: "node2" }), cluster.modules, signal);
+    assert.deepEqual(plan, { moves: [], left: [] });
+    await drain("node2");
+    assert.deepEqual([homeOf(), findings()], ["node1", []]);
+  });
+
+  it("moves with its replica, and a return to the old copy is reported, even from an empty one", async () => {
+    await start();
+    await cluster.move({ service: "shop_db" });
+    assert.deepEqual([cluster.rows()[`node1/${VOLUME}`], findings()], ["shop_db,shop_db", []]);
+    await cluster.harness.newImage("shop_db", "db:2");
+    await pass();
+    assert.equal(homeOf(), "node1");
+    cluster.disks.set(`node1/${VOLUME}`, { rows: [] });
+    await drain("node1");
+    assert.match(findings()[0]?.Evidence ?? "", /copy on node node2, which may be older/);
+    await choose("node2");
+    assert.deepEqual(findings(), []);
+  });
+
+  it("is reported while its replica no longer mounts it, and is used again after a rollback", async () => {
+    await start();
+    await cluster.harness.newImage("shop_db", "plain");
+    await pass();
+    assert.deepEqual(nextCommands(), [`swarm volume backup ${VOLUME} --node node2 files.tar`]);
+    await cluster.harness.newImage("shop_db", "db:1");
+    await pass();
+    assert.deepEqual([cluster.rows()[`node2/${VOLUME}`], findings()], ["shop_db,shop_db", []]);
+  });
+
+  it("stays with each of several replicas in an update", async () => {
+    await cluster.harness.add(serviceOf("shop_db", {}, 3));
+    await pass();
+    await cluster.harness.newImage("shop_db", "db:2");
+    await pass(120_000);
+    assert.deepEqual(Object.values(cluster.rows()), Array(3).fill("shop_db,shop_db"));
+    assert.equal(mostWriters, 1);
+  });
+});
