@@ -53,6 +53,7 @@ export function checkShape(json: Buffer): void {
       throw badRequest(
         `the request has more than ${VALUES_MAX} values, where a variable or an argument counts as ${WEIGHTS.listedText}, ` +
           `a port as 5 and a label as ${WEIGHTS.mapEntry}: use fewer, or put the data into a config`,
+        { reason: "too-large" },
       );
   }
 }

@@ -30,7 +30,12 @@ function textField(json: JsonObject, key: string, schema: Schema): string {
   return text;
 }
 
+/** The fields of a service spec depend on the version of Docker's API, so its translator validates it. */
+const isServiceSpec = (schema: Schema): boolean =>
+  schema === OPENAPI.components.schemas["ServiceRequest"];
+
 function field(json: JsonObject, key: string, schema: Schema): unknown {
+  if (isServiceSpec(schema)) return undefined;
   if (schema.type === "string") return textField(json, key, schema);
   if (schema.type === "boolean") return json.flag(key) ?? false;
   if (schema.type === "number") return json.number(key);
@@ -90,8 +95,7 @@ export function readInput(
     query[name] = parameter(name, text, resolved(schema));
   }
   const schema = resolved(operation.requestBody?.content["application/json"]?.schema ?? {});
-  // The fields of a service spec depend on the version of Docker's API, so its translator validates it.
-  if (schema === OPENAPI.components.schemas["ServiceRequest"]) return { ...request.params, query };
+  if (isServiceSpec(schema)) return { ...request.params, query };
   const body = fields(request.body, schema);
   for (const name of schema.required ?? []) checkPresent(name, body[name]);
   return { ...request.params, query, body };

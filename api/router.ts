@@ -34,6 +34,7 @@ import { secretRoutes } from "./routes/secrets.ts";
 import { serviceRoutes } from "./routes/services.ts";
 import { joinTokenRoutes } from "./routes/join-tokens.ts";
 import { skepRoutes } from "./routes/skep.ts";
+import { stackRecordRoutes } from "./routes/stack-records.ts";
 import { stackRoutes } from "./routes/stacks.ts";
 import { statusRoutes } from "./routes/status.ts";
 import { steeringRoutes } from "./routes/steering.ts";
@@ -78,6 +79,7 @@ const HANDLERS: Required<Handlers> = {
   ...backupRoutes,
   ...statusRoutes,
   ...stackRoutes,
+  ...stackRecordRoutes,
   ...nodeLoadRoutes,
   ...nodeNetworkRoutes,
   ...taskAccessRoutes,

@@ -28,6 +28,8 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.Control/UpdateService": "manager",
   "/skep.v1.Control/SteerUpdate": "manager",
   "/skep.v1.Control/RemoveService": "manager",
+  "/skep.v1.Control/ListStacks": "manager",
+  "/skep.v1.Control/UpdateStack": "manager",
   "/skep.v1.Control/GetTask": "manager",
   "/skep.v1.Control/ListTasks": "manager",
   "/skep.v1.Control/RemoveTask": "manager",

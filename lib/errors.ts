@@ -84,6 +84,8 @@ export type ErrorReason =
   | "node-is-manager"
   | "node-not-down"
   | "quota-exceeded"
+  /** The request, or its transaction, exceeds a limit of size. Smaller parts of it may succeed. */
+  | "too-large"
   /** The server, or its leader, does not know the route or the kind of request. */
   | "unknown-request"
   /** The request has timed out, and the node keeps working on it, as on a join. */

@@ -1817,6 +1817,121 @@ export const descriptor = JSON.parse(`{
       "RemoveServiceResponse": {
        "fields": {}
       },
+      "ListStacksRequest": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "label": {
+         "type": "string",
+         "id": 2
+        },
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 3
+        }
+       }
+      },
+      "ListStacksResponse": {
+       "fields": {
+        "stacks": {
+         "rule": "repeated",
+         "type": "Stack",
+         "id": 1
+        },
+        "canStore": {
+         "type": "bool",
+         "id": 2
+        }
+       }
+      },
+      "StackWrite": {
+       "oneofs": {
+        "write": {
+         "oneof": [
+          "create",
+          "update",
+          "remove"
+         ]
+        }
+       },
+       "fields": {
+        "create": {
+         "type": "CreateServiceRequest",
+         "id": 1
+        },
+        "update": {
+         "type": "UpdateServiceRequest",
+         "id": 2
+        },
+        "remove": {
+         "type": "Removal",
+         "id": 3
+        }
+       },
+       "nested": {
+        "Removal": {
+         "fields": {
+          "id": {
+           "type": "string",
+           "id": 1
+          },
+          "version": {
+           "type": "Version",
+           "id": 2
+          }
+         }
+        }
+       }
+      },
+      "UpdateStackRequest": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "version": {
+         "type": "uint64",
+         "id": 2
+        },
+        "spec": {
+         "type": "StackSpec",
+         "id": 3
+        },
+        "writes": {
+         "rule": "repeated",
+         "type": "StackWrite",
+         "id": 4
+        },
+        "isRelease": {
+         "type": "bool",
+         "id": 5
+        },
+        "label": {
+         "type": "string",
+         "id": 6
+        }
+       }
+      },
+      "UpdateStackResponse": {
+       "fields": {
+        "serviceIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "warnings": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        },
+        "isRecorded": {
+         "type": "bool",
+         "id": 3
+        }
+       }
+      },
       "GetTaskRequest": {
        "fields": {
         "ref": {
@@ -3997,6 +4112,14 @@ export const descriptor = JSON.parse(`{
         "RemoveService": {
          "requestType": "RemoveServiceRequest",
          "responseType": "RemoveServiceResponse"
+        },
+        "ListStacks": {
+         "requestType": "ListStacksRequest",
+         "responseType": "ListStacksResponse"
+        },
+        "UpdateStack": {
+         "requestType": "UpdateStackRequest",
+         "responseType": "UpdateStackResponse"
         },
         "GetTask": {
          "requestType": "GetTaskRequest",
@@ -8220,6 +8343,196 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "StackService": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "written": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        },
+        "inferred": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
+        },
+        "formerNames": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 4
+        }
+       }
+      },
+      "StackVolume": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "volume": {
+         "type": "string",
+         "id": 2
+        },
+        "subpath": {
+         "type": "string",
+         "id": 3
+        },
+        "path": {
+         "type": "string",
+         "id": 4
+        }
+       }
+      },
+      "StackNotice": {
+       "fields": {
+        "kind": {
+         "type": "string",
+         "id": 1
+        },
+        "subject": {
+         "type": "string",
+         "id": 2
+        },
+        "service": {
+         "type": "string",
+         "id": 3
+        },
+        "isConfirmed": {
+         "type": "bool",
+         "id": 4
+        },
+        "timeMs": {
+         "type": "int64",
+         "id": 5
+        }
+       }
+      },
+      "StackFolder": {
+       "fields": {
+        "path": {
+         "type": "string",
+         "id": 1
+        },
+        "identity": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "StackSpec": {
+       "fields": {
+        "annotations": {
+         "type": "Annotations",
+         "id": 1
+        },
+        "isCompose": {
+         "type": "bool",
+         "id": 2
+        },
+        "files": {
+         "type": "string",
+         "id": 3
+        },
+        "previous": {
+         "type": "string",
+         "id": 4
+        },
+        "services": {
+         "rule": "repeated",
+         "type": "StackService",
+         "id": 5
+        },
+        "volumes": {
+         "rule": "repeated",
+         "type": "StackVolume",
+         "id": 6
+        },
+        "notices": {
+         "rule": "repeated",
+         "type": "StackNotice",
+         "id": 7
+        },
+        "folders": {
+         "rule": "repeated",
+         "type": "StackFolder",
+         "id": 8
+        }
+       }
+      },
+      "StackRelease": {
+       "fields": {
+        "number": {
+         "type": "uint64",
+         "id": 1
+        },
+        "timeMs": {
+         "type": "int64",
+         "id": 2
+        },
+        "person": {
+         "type": "string",
+         "id": 3
+        },
+        "images": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 4
+        }
+       }
+      },
+      "Stack": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "meta": {
+         "type": "Meta",
+         "id": 2
+        },
+        "spec": {
+         "type": "StackSpec",
+         "id": 3
+        },
+        "releases": {
+         "rule": "repeated",
+         "type": "StackRelease",
+         "id": 4
+        },
+        "removed": {
+         "rule": "repeated",
+         "type": "ServiceSpec",
+         "id": 5
+        },
+        "previousWriter": {
+         "type": "StackWriter",
+         "id": 6
+        }
+       }
+      },
+      "StackWriter": {
+       "fields": {
+        "timeMs": {
+         "type": "int64",
+         "id": 1
+        },
+        "person": {
+         "type": "string",
+         "id": 2
+        },
+        "configId": {
+         "type": "string",
+         "id": 3
+        },
+        "configName": {
+         "type": "string",
+         "id": 4
+        }
+       }
+      },
       "StoreObject": {
        "oneofs": {
         "object": {
@@ -8246,7 +8559,8 @@ export const descriptor = JSON.parse(`{
           "dataOperation",
           "offsite",
           "proxy",
-          "siteCertificate"
+          "siteCertificate",
+          "stack"
          ]
         }
        },
@@ -8342,6 +8656,10 @@ export const descriptor = JSON.parse(`{
         "siteCertificate": {
          "type": "SiteCertificate",
          "id": 701
+        },
+        "stack": {
+         "type": "Stack",
+         "id": 900
         }
        }
       },

@@ -1202,6 +1202,51 @@ export interface RemoveServiceRequest {
 
 export interface RemoveServiceResponse {}
 
+export interface ListStacksRequest {
+  /** Only this stack; empty = all. */
+  readonly name: string;
+  /** Only those that have this label, as `key` or `key=value`; empty = all. */
+  readonly label: string;
+  readonly consistency: ReadConsistency;
+}
+
+export interface ListStacksResponse {
+  readonly stacks: readonly Stack[];
+  /** Whether all managers can store such records. */
+  readonly canStore: boolean;
+}
+
+/** One change of a stack's service. */
+export type StackWrite = {
+
+} & ({ readonly write: "create"; readonly create: CreateServiceRequest } | { readonly write: "update"; readonly update: UpdateServiceRequest } | { readonly write: "remove"; readonly remove: StackWriteRemoval } | { readonly write?: undefined });
+
+export interface StackWriteRemoval {
+  readonly id: string;
+  readonly version: Version | null;
+}
+
+/** Changes the services of a stack and its record in one transaction. */
+export interface UpdateStackRequest {
+  readonly name: string;
+  /** The version of the record that the caller has read; 0 = there was none. */
+  readonly version: number;
+  readonly spec: StackSpec | null;
+  readonly writes: readonly StackWrite[];
+  /** Whether a service or the files change. */
+  readonly isRelease: boolean;
+  /** The label that the caller is limited to; empty = none. */
+  readonly label: string;
+}
+
+export interface UpdateStackResponse {
+  /** For each write, in their order. */
+  readonly serviceIds: readonly string[];
+  readonly warnings: readonly string[];
+  /** False if the record was left as it is, because the stack has services or data of another owner. */
+  readonly isRecorded: boolean;
+}
+
 export interface GetTaskRequest {
   /** Id, or exact name, or a prefix of the id. */
   readonly ref: string;
@@ -3694,10 +3739,98 @@ export interface SiteCertificate {
   readonly reach: SiteProblem | null;
 }
 
+/** Where the settings of a service came from. The settings themselves are in its spec. */
+export interface StackService {
+  readonly name: string;
+  /** The labels for sites and backups that the files have. Its others were set beside the files. */
+  readonly written: readonly string[];
+  /** The fields that Skep has chosen because the files do not set them, such as `UpdateConfig.Order`. */
+  readonly inferred: readonly string[];
+  /** Its names before it was renamed, the first one first. */
+  readonly formerNames: readonly string[];
+}
+
+/** A volume that the stack writes to, or has written to. */
+export interface StackVolume {
+  /** The name that follows from the files. */
+  readonly name: string;
+  /** The volume with the data, and the directory in it. They differ from `name` after the data was kept through a rename. */
+  readonly volume: string;
+  readonly subpath: string;
+  /** The project's directory that it stands for, on the machine that deployed it; empty for a named volume. */
+  readonly path: string;
+}
+
+/** Something that a deployment has left behind or ended, for the doctor. */
+export interface StackNotice {
+  /** `data`, `backups`, `site` or `service`. */
+  readonly kind: string;
+  /** The volume or path, the site, or the schedule. */
+  readonly subject: string;
+  readonly service: string;
+  /** Whether a person, or a flag, has agreed to it. */
+  readonly isConfirmed: boolean;
+  /** Set by the leader if it is 0. */
+  readonly timeMs: number;
+}
+
+/** A folder from which the stack was deployed, and has its name. */
+export interface StackFolder {
+  readonly path: string;
+  /** It stays the same when the folder is renamed, and differs for a copy. */
+  readonly identity: string;
+}
+
+/** What a deployment records. */
+export interface StackSpec {
+  /** Set by the leader: the stack's name, and the labels that decide who may access all of its services; and its mode. */
+  readonly annotations: Annotations | null;
+  readonly isCompose: boolean;
+  /** JSON with its own format numbers, which only clients read: the kept files, and what a rollback returns to. */
+  readonly files: string;
+  readonly previous: string;
+  readonly services: readonly StackService[];
+  readonly volumes: readonly StackVolume[];
+  readonly notices: readonly StackNotice[];
+  readonly folders: readonly StackFolder[];
+}
+
+/** A deployment or rollback that has changed a service or the files. */
+export interface StackRelease {
+  readonly number: number;
+  readonly timeMs: number;
+  readonly person: string;
+  /** The images of all its services, sorted. */
+  readonly images: readonly string[];
+}
+
+/** Written by control. manager/node-storage removes it once nothing is left of the stack. */
+export interface Stack {
+  /** Its name. */
+  readonly id: string;
+  readonly meta: Meta | null;
+  readonly spec: StackSpec | null;
+  /** The latest ones, the newest last. */
+  readonly releases: readonly StackRelease[];
+  /** The last specs of removed services that had data, sites or backups, the newest last. No client can write them. */
+  readonly removed: readonly ServiceSpec[];
+  /** Null until `spec.previous` is first written. */
+  readonly previousWriter: StackWriter | null;
+}
+
+/** Any operator can write what a rollback returns to, so it matters who did. */
+export interface StackWriter {
+  readonly timeMs: number;
+  /** Empty if the text was taken over from the config that an earlier version had written. */
+  readonly person: string;
+  readonly configId: string;
+  readonly configName: string;
+}
+
 /** One object of any kind. */
 export type StoreObject = {
 
-} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object: "team"; readonly team: Team } | { readonly object: "roleBinding"; readonly roleBinding: RoleBinding } | { readonly object: "accessToken"; readonly accessToken: AccessToken } | { readonly object: "identityProvider"; readonly identityProvider: IdentityProvider } | { readonly object: "directory"; readonly directory: Directory } | { readonly object: "dataOperation"; readonly dataOperation: DataOperation } | { readonly object: "offsite"; readonly offsite: Offsite } | { readonly object: "proxy"; readonly proxy: Proxy } | { readonly object: "siteCertificate"; readonly siteCertificate: SiteCertificate } | { readonly object?: undefined });
+} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object: "team"; readonly team: Team } | { readonly object: "roleBinding"; readonly roleBinding: RoleBinding } | { readonly object: "accessToken"; readonly accessToken: AccessToken } | { readonly object: "identityProvider"; readonly identityProvider: IdentityProvider } | { readonly object: "directory"; readonly directory: Directory } | { readonly object: "dataOperation"; readonly dataOperation: DataOperation } | { readonly object: "offsite"; readonly offsite: Offsite } | { readonly object: "proxy"; readonly proxy: Proxy } | { readonly object: "siteCertificate"; readonly siteCertificate: SiteCertificate } | { readonly object: "stack"; readonly stack: Stack } | { readonly object?: undefined });
 
 /** One change. CREATE contains the whole new object (its meta is filled when it is applied); UPDATE contains the whole object, or only the fields that differ from the stored one; REMOVE contains only the kind and the id. */
 export interface StoreChange {
@@ -5395,6 +5528,12 @@ export interface Messages {
   SteerUpdateResponse: SteerUpdateResponse;
   RemoveServiceRequest: RemoveServiceRequest;
   RemoveServiceResponse: RemoveServiceResponse;
+  ListStacksRequest: ListStacksRequest;
+  ListStacksResponse: ListStacksResponse;
+  StackWrite: StackWrite;
+  StackWriteRemoval: StackWriteRemoval;
+  UpdateStackRequest: UpdateStackRequest;
+  UpdateStackResponse: UpdateStackResponse;
   GetTaskRequest: GetTaskRequest;
   GetTaskResponse: GetTaskResponse;
   ExplainTaskRequest: ExplainTaskRequest;
@@ -5711,6 +5850,14 @@ export interface Messages {
   CertificateOrder: CertificateOrder;
   SiteProblem: SiteProblem;
   SiteCertificate: SiteCertificate;
+  StackService: StackService;
+  StackVolume: StackVolume;
+  StackNotice: StackNotice;
+  StackFolder: StackFolder;
+  StackSpec: StackSpec;
+  StackRelease: StackRelease;
+  Stack: Stack;
+  StackWriter: StackWriter;
   StoreObject: StoreObject;
   StoreChange: StoreChange;
   StoreTransaction: StoreTransaction;
@@ -5960,6 +6107,8 @@ export interface ControlApi {
   /** Continues, pauses or aborts the update or rollback that is under way. */
   steerUpdate(request: SteerUpdateRequest, call: Call): Promise<SteerUpdateResponse>;
   removeService(request: RemoveServiceRequest, call: Call): Promise<RemoveServiceResponse>;
+  listStacks(request: ListStacksRequest, call: Call): Promise<ListStacksResponse>;
+  updateStack(request: UpdateStackRequest, call: Call): Promise<UpdateStackResponse>;
   getTask(request: GetTaskRequest, call: Call): Promise<GetTaskResponse>;
   listTasks(request: ListTasksRequest, call: Call): Promise<ListTasksResponse>;
   removeTask(request: RemoveTaskRequest, call: Call): Promise<RemoveTaskResponse>;
@@ -6056,6 +6205,8 @@ export const ControlService: RpcService<ControlApi> = {
     updateService: method("skep.v1.Control/UpdateService", "UpdateServiceRequest", "UpdateServiceResponse", false, false),
     steerUpdate: method("skep.v1.Control/SteerUpdate", "SteerUpdateRequest", "SteerUpdateResponse", false, false),
     removeService: method("skep.v1.Control/RemoveService", "RemoveServiceRequest", "RemoveServiceResponse", false, false),
+    listStacks: method("skep.v1.Control/ListStacks", "ListStacksRequest", "ListStacksResponse", false, false),
+    updateStack: method("skep.v1.Control/UpdateStack", "UpdateStackRequest", "UpdateStackResponse", false, false),
     getTask: method("skep.v1.Control/GetTask", "GetTaskRequest", "GetTaskResponse", false, false),
     listTasks: method("skep.v1.Control/ListTasks", "ListTasksRequest", "ListTasksResponse", false, false),
     removeTask: method("skep.v1.Control/RemoveTask", "RemoveTaskRequest", "RemoveTaskResponse", false, false),

@@ -21,7 +21,8 @@ import { withoutNewEmptySections } from "../../model/empty-sections.ts";
 import { grantedAccounts, isEquivalent, runsTheSame } from "../../model/confinement.ts";
 import { nodeNamesOf } from "./log-rules.ts";
 import { privilegesIn, type RuleContext } from "./operator-rules.ts";
-import type { Person } from "./person.ts";
+import { hasRole, type Person } from "./person.ts";
+import { exceedsLabel, rightFor } from "./rights.ts";
 import { extrasOf } from "../../model/containers.ts";
 import { allOf } from "../../model/workload.ts";
 import { noSuchObject } from "../../lib/errors.ts";
@@ -360,9 +361,21 @@ export async function checkScope(request: ApiRequest, right: Right, refuse: Refu
   await new ScopeCheck(request, refuse).run(right);
 }
 
+function refuserOf({ person }: ApiRequest): Refuse {
+  return (why) => forbidden(`${person.name} ${why}: ask an admin`);
+}
+
+/** Throws 403 unless the person may send `part`, which is one of several that a request consists of. */
+export async function checkPart(part: ApiRequest, right: Right): Promise<void> {
+  const { person } = part;
+  const needed = rightFor(person, right);
+  if (!hasRole(person, needed.role) || exceedsLabel(person, needed.about))
+    throw refuserOf(part)("may not make all changes of this request");
+  if (person.role !== "admin") await checkScope(part, needed, refuserOf(part));
+}
+
 /** Throws 403 unless the person may run a command in each of these tasks. */
 export async function checkExecs(request: ApiRequest, taskIds: readonly string[]): Promise<void> {
-  const refuse: Refuse = (why) => forbidden(`${request.person.name} ${why}: ask an admin`);
-  const check = new ScopeCheck(request, refuse);
+  const check = new ScopeCheck(request, refuserOf(request));
   for (const id of taskIds) await check.checkExec(id);
 }

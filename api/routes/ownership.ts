@@ -2,13 +2,19 @@ import { SHARED_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { noSuchObject } from "../../lib/errors.ts";
 import { checkTeam, objectsOfStack } from "../access/ownership.ts";
 import { empty, type Handlers } from "../route.ts";
+import { readRecords } from "./stack-records.ts";
 
 /** Admins give objects to teams, and share them. */
 export const ownershipRoutes = {
   "POST /skep/v1/ownership": async (request, { body: { Kind: kind, Name: ref, Team: value } }) => {
     await checkTeam(request, value);
     const found: Readonly<Record<string, readonly { readonly id: string }[]>> =
-      kind === "stack" ? await objectsOfStack(request, ref) : { [kind]: [{ id: ref }] };
+      kind === "stack"
+        ? {
+            ...(await objectsOfStack(request, ref)),
+            stack: (await readRecords(request, ref)).stacks,
+          }
+        : { [kind]: [{ id: ref }] };
     const objects = Object.entries(found).flatMap(([table, all]) =>
       all.map(({ id }) => ({ kind: table, ref: id })),
     );

@@ -6,6 +6,7 @@ import { make, codec } from "../../proto/codec.ts";
 import {
   NodeRole,
   UpdateServiceRequestRollback,
+  type CreateServiceRequest,
   type ListFilter,
   type Service,
   type ServiceSpec,
@@ -153,16 +154,28 @@ export async function admit(
   return { spec, warnings: [...given.warnings, ...warnings, ...misplacedOptions(spec), ...ofData] };
 }
 
-async function create(request: ApiRequest): Promise<ReplyTo<"POST /services/create">> {
-  const control = request.control();
+/** A request to the control API, and what the client should know about it. */
+interface Warned<T> {
+  readonly message: T;
+  readonly warnings: readonly string[];
+}
+
+/** Reads and admits a request to create a service. Throws 400 and 403. */
+export async function readCreate(request: ApiRequest): Promise<Warned<CreateServiceRequest>> {
   const { spec: read, warnings: ignored } = await admit(request, readSpec(request), null);
   const name = read.annotations?.name || randomName(request.modules.random);
   const spec = { ...read, annotations: { labels: {}, ...read.annotations, name } };
   const imported = readImported(request.body.object("Imported"));
   const taken = await checkHostPorts(request, spec, null);
-  const { service, warnings } = await control.createService({ spec, imported }, request.call);
+  return { message: { spec, imported }, warnings: [...ignored, ...taken] };
+}
+
+async function create(request: ApiRequest): Promise<ReplyTo<"POST /services/create">> {
+  const control = request.control();
+  const read = await readCreate(request);
+  const { service, warnings } = await control.createService(read.message, request.call);
   assert(service, "a response to createService has a service");
-  return json({ ID: service.id, Warnings: some([...ignored, ...taken, ...warnings]) ?? null });
+  return json({ ID: service.id, Warnings: some([...read.warnings, ...warnings]) ?? null });
 }
 
 /** `previous`, as in Docker's API, or the number of a revision. */
@@ -189,7 +202,8 @@ async function canSkipRuns(request: ApiRequest): Promise<boolean> {
   );
 }
 
-async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/update">> {
+/** Reads and admits a request to update a service, or to roll it back. Throws 400, 403 and 404. */
+export async function readUpdate(request: ApiRequest): Promise<Warned<UpdateServiceRequest>> {
   const { query } = request;
   const version = versionOf(query, "service");
   const back = readRollback(query);
@@ -200,7 +214,7 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/
   const authFrom = query.get("registryAuthFrom") ?? "";
   if (authFrom !== "" && authFrom !== "spec" && authFrom !== "previous-spec")
     throw badRequest("unsupported registryAuthFrom value");
-  const control = request.control();
+  request.control();
   // A missing service is reported after errors in the spec.
   const stored = await findService(request, param(request, "id")).catch(onCode(null, "not-found"));
   // Without a spec, a manager that does not know revisions refuses the update.
@@ -215,12 +229,15 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/
   const taken = await checkHostPorts(request, result, stored?.spec ?? null);
   const registryAuthFromPrevious = authFrom === "previous-spec";
   const target = skipsRun ? { rollbackWithoutRunTo: back.rollbackTo } : back;
-  const { warnings } = await control.updateService(
-    make("UpdateServiceRequest", { id, version, spec, ...target, registryAuthFromPrevious, retry }),
-    request.call,
-  );
-  const all = [...(given?.warnings ?? []), ...taken, ...warnings];
-  return json({ Warnings: all.length === 0 ? null : all });
+  const fields = { id, version, spec, ...target, registryAuthFromPrevious, retry };
+  const warnings = [...(given?.warnings ?? []), ...taken];
+  return { message: make("UpdateServiceRequest", fields), warnings };
+}
+
+async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/update">> {
+  const read = await readUpdate(request);
+  const { warnings } = await request.control().updateService(read.message, request.call);
+  return json({ Warnings: some([...read.warnings, ...warnings]) ?? null });
 }
 
 async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /services/:id">> {

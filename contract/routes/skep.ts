@@ -8,6 +8,7 @@ import type { QuotaRequest } from "../api/quotas.ts";
 import type * as Ask from "../api/request-types.ts";
 import type { ServiceRequest } from "../api/service-types.ts";
 import type * as Skep from "../api/skep-types.ts";
+import type * as Records from "../api/stack-record-types.ts";
 import type * as Stack from "../api/stack-types.ts";
 import type { AddressPool, Network } from "../api/types.ts";
 import { ADMIN, operate, route, view, orMembers } from "./route.ts";
@@ -40,6 +41,15 @@ export const SKEP_ROUTES = {
   /** getUsage: Recent resource usage of all tasks, or of the team's. */
   "GET /skep/v1/usage": route<Get<Skep.Usage>>(view("team"), "dashboard"),
 
+  /** listStacks: The records of stacks, without their files and removed services. */
+  "GET /skep/v1/stacks": route<Get<readonly Records.StackRecord[]>>(view("common"), "dashboard"),
+  /** getStack: The record of a stack. */
+  "GET /skep/v1/stacks/:name": route<Get<Records.FoundStack>>(operate("common")),
+  /** commitStack: Changes the services of a stack and its record at once, or nothing. It fails with `update out of sequence` if a version has changed. */
+  "POST /skep/v1/stacks/:name/commit": route<Post<Records.StackCommit, Records.StackCommitted>>(
+    COMPOSITE,
+    "traced",
+  ),
   /** planStack: What a deployment would change. With `problems`, errors in the files are the response instead of a refusal. */
   "POST /skep/v1/stacks/:name/plan": route<
     Post<Stack.StackRequest, Stack.PlannedStack | Stack.StackProblems, { problems?: boolean }>

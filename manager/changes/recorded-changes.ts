@@ -59,6 +59,7 @@ const USERS_FIELDS: Readonly<Partial<Record<Kind, readonly string[]>>> = {
   identityProvider: ["spec"],
   offsite: ["spec"],
   proxy: ["spec"],
+  stack: ["releases"],
   team: ["spec"],
   roleBinding: ["spec"],
   accessToken: ["spec"],

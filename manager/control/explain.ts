@@ -26,7 +26,7 @@ import { forecastOptions, whatIf } from "./node-loss.ts";
 import { checkReferences } from "./service-references.ts";
 import { withUserScale } from "./user-scale.ts";
 import { updatedService } from "./service-update.ts";
-import { withMode } from "./services.ts";
+import { withMode } from "./service-writes.ts";
 import { currentNodes } from "../scheduler/current-nodes.ts";
 import { conditionsOf, makesLastChoice } from "../../model/conditions.ts";
 import { PREEMPTION, waitReason } from "../../model/wait-reason.ts";

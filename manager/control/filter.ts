@@ -64,7 +64,7 @@ function labelsOf<K extends Kind>(kind: K, object: Objects[K]): Labels {
 }
 
 /** `key` and `key=` match when the label exists, `key=value` when it has that value. */
-function hasLabel(labels: Labels, wanted: string): boolean {
+export function hasLabel(labels: Labels, wanted: string): boolean {
   const [key, value] = splitPair(wanted);
   const found = Object.hasOwn(labels, key) ? labels[key] : undefined;
   return found !== undefined && (value === "" || found === value);

@@ -22,6 +22,11 @@ function setLabel(tx: Transaction, { objects, key, value }: SetLabelRequest): vo
       tx.update(kind, withTeam(tx.view, { ...service, spec, previousSpec, revisions }));
       continue;
     }
+    if (kind === "stack") {
+      const stack = tx.view.stack.get(ref);
+      if (stack?.spec) tx.update(kind, { ...stack, spec: withLabel(stack.spec, key, value) });
+      continue;
+    }
     if (kind !== "network" && kind !== "secret" && kind !== "config")
       throw invalid(`a team cannot own a ${kind}`);
     const object = tx.view[kind].resolve(ref);

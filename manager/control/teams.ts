@@ -60,6 +60,7 @@ function removeTeam(tx: Transaction, name: string): void {
   for (const one of view.accessToken.all())
     if (one.teamId === team.id) tx.remove("accessToken", one);
   for (const one of view.receiver.all()) if (ownerOf(one.spec) === name) tx.remove("receiver", one);
+  for (const one of view.stack.all()) if (ownerOf(one.spec) === name) tx.remove("stack", one);
   tx.remove("team", team);
 }
 

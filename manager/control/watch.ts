@@ -48,6 +48,7 @@ const REDACTIONS: { readonly [K in Kind]?: (object: Objects[K]) => Objects[K] } 
   identityProvider: (provider) => ({ ...provider, clientSecret: "" }),
   offsite: redactOffsite,
   proxy: redactProxy,
+  stack: (stack) => ({ ...stack, spec: stack.spec && { ...stack.spec, files: "", previous: "" } }),
   siteCertificate: (certificate) => ({ ...certificate, key: "", order: null }),
   accessToken: redactAccessToken,
   receiver: redactReceiver,

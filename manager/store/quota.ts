@@ -119,8 +119,9 @@ export function chargeQuota(
   tx: Transaction,
   spec: ServiceSpec | null,
   stored: ServiceSpec | null,
+  view: StoreView = tx.view,
 ): void {
-  const team = limitedTeam(tx.view, spec);
-  if (team && planQuota(tx.view, spec, stored).some(({ Added }) => Added > 0))
+  const team = limitedTeam(view, spec);
+  if (team && planQuota(view, spec, stored).some(({ Added }) => Added > 0))
     tx.update("team", { ...team, charges: team.charges + 1 });
 }

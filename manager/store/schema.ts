@@ -1,6 +1,7 @@
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { blocksAround } from "../../lib/subnet.ts";
 import { portKey } from "../../model/endpoint.ts";
-import { nameOf } from "../../model/owner.ts";
+import { labelOf, nameOf } from "../../model/owner.ts";
 import { replicaKey, volumeKey } from "../../model/volume-copies.ts";
 import { bindSourcesOf, parentsOf, presentPaths, writtenKeys } from "../../model/bind-sources.ts";
 import { volumeSources } from "../../model/volume-mounts.ts";
@@ -21,6 +22,7 @@ import {
   type Receiver,
   type Resource,
   type Service,
+  type Stack,
   type Task,
   type Volume,
   type VolumeCopy,
@@ -244,6 +246,7 @@ export const SCHEMAS = {
     references: ({ spec, serviceId }: Proxy) => (spec ? [`service/${serviceId}`] : NONE),
   },
   siteCertificate: { nameOf: ({ id }: SiteCertificate) => id, uniqueName: false, indexes: {} },
+  stack: { nameOf: ({ id }: Stack) => id, uniqueName: false, indexes: {} },
   team: named,
   roleBinding: {
     nameOf: ({ spec }: RoleBinding) => `${spec?.grant?.team || "*"}/${spec?.subject}`,
@@ -284,6 +287,10 @@ export const SCHEMAS = {
   service: {
     ...named,
     indexes: {
+      stack: {
+        keysOf: ({ spec }: Service) => [labelOf(spec, STACK_LABEL)].filter(Boolean),
+        isSame: isSameSpec,
+      },
       volume: { keysOf: volumeNames, isSame: isSameSpec },
       imageOwner: {
         keysOf: (service: Service) => [imageOwnerOf(service)].filter(Boolean),

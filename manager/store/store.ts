@@ -23,7 +23,7 @@ import {
   type Proposal,
 } from "./transaction.ts";
 import { heldBack, storablePart, type Unstorable } from "./unstorable.ts";
-import { endsService, freesSpace, keepsTrack, WIND_DOWN_MS } from "./urgent.ts";
+import { endsService, keepsTrack, WIND_DOWN_MS, windsDown } from "./urgent.ts";
 
 /** Maximum number of times that `update` calls its callback when other transactions conflict. */
 const UPDATE_ATTEMPTS_MAX = 8;
@@ -226,7 +226,7 @@ export class Store implements StateMachine {
     const data = encodeEntry({ origin: this.#origin, sequence }, part);
     if (data.length > TRANSACTION_BYTES_MAX) {
       const text = `transaction of ${data.length} bytes exceeds the limit of ${TRANSACTION_BYTES_MAX}`;
-      throw new SwarmError("exhausted", text);
+      throw new SwarmError("exhausted", text, { details: { reason: "too-large" } });
     }
     const pending: Pending = { proposal: part === whole ? proposal : undefined, outcome: "open" };
     this.#pending.set(sequence, pending);
@@ -241,7 +241,7 @@ export class Store implements StateMachine {
   }
 
   #isUrgent({ changes, view }: Transaction, isAsked: boolean): boolean {
-    if (isAsked) return changes.every((change) => freesSpace(change, view));
+    if (isAsked) return windsDown(changes, view);
     return this.#clock.monotonic() < this.#windDownEnd || changes.every(keepsTrack);
   }
 

@@ -122,15 +122,33 @@ export class Tables {
   ): readonly StoreEvent[] | Refusal {
     const stamp = new Stamp(at.index, at.timeMs);
     const done: StoreEvent[] = [];
+    const released = this.#releaseFirst(changes);
     for (const change of changes) {
       const result = this.#applyOne(change, stamp);
       if ("code" in result) {
         for (const event of done.reverse()) this.#undo(event);
+        for (const claims of released) this.#claims.take(claims);
         return result;
       }
       done.push(result);
     }
     return done;
+  }
+
+  /**
+   * In the deployment of a stack only the end state counts, so that two services can exchange a port or a site. Its
+   * services therefore release their claims before any takes new ones. Other transactions are checked change by change,
+   * as the managers do that cannot store a stack.
+   */
+  #releaseFirst(changes: readonly Change[]): readonly Claims[] {
+    if (!changes.some(({ kind }) => kind === "stack")) return [];
+    const released = changes.flatMap((change) => {
+      const isUpdate = change.kind === "service" && change.action === "update";
+      const old = isUpdate ? this.#tables.service.get(change.object.id) : undefined;
+      return old ? claimsOf("service", old) : [];
+    });
+    for (const claims of released) this.#claims.release(claims);
+    return released;
   }
 
   /** Stores an object as it is, including `meta`. Used to restore a snapshot. */

@@ -28,6 +28,9 @@ export const STOPS_FIRST_FIELD: FieldKey = "Task.650";
 /** `Task.lacks_room`. While it is held back, no trial is assigned to a full node, where it would then start. */
 export const LACKS_ROOM_FIELD: FieldKey = "Task.651";
 
+/** `StoreObject.stack`. While it is held back, clients deploy service by service, and keep a stack's files in configs. */
+export const STACK_FIELD: FieldKey = "StoreObject.900";
+
 /**
  * Fields that managers write into users' objects: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,
  * `Task.traceparent`, `Service.load_scale`, `Service.volume_access`, `Node.is_drain_forced`. They are left out, never refused.

@@ -17,11 +17,17 @@ export function endsService(event: StoreEvent): boolean {
 }
 
 /** Whether a user's change may free disk space: it removes an object, or scales a service to 0. */
-export function freesSpace(change: Change, view: StoreView): boolean {
+function freesSpace(change: Change, view: StoreView): boolean {
   if (change.action === "remove") return true;
   if (change.kind !== "service" || change.action !== "update") return false;
   const stored = view.service.get(change.object.id);
   return stored !== undefined && isStopped(change.object) && !isStopped(stored);
+}
+
+/** Whether a user's transaction may free disk space. The record of a stack only accompanies the removal of its services. */
+export function windsDown(changes: readonly Change[], view: StoreView): boolean {
+  const others = changes.filter(({ kind }) => kind !== "stack");
+  return others.length > 0 && others.every((change) => freesSpace(change, view));
 }
 
 /**

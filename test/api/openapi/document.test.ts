@@ -29,6 +29,8 @@ const IN_BODY: Keywords = {
 
 function assertDecodable(at: string, given: Schema, keywords: Keywords): void {
   const schema = resolved(given);
+  // The translator of service specs decodes those.
+  if (given.$ref?.endsWith("/ServiceRequest")) return;
   const known = keywords[String(schema.type)] ?? assert.fail(`${at}: unsupported type`);
   const only = (one: Schema, allowed: readonly string[]): void => {
     for (const key of Object.keys(one))

@@ -1,0 +1,90 @@
+import type {
+  StackNotice,
+  StackRecord,
+  StackRecordSpec,
+  StackWriter,
+} from "../../contract/api/stack-record-types.ts";
+import { make } from "../../proto/codec.ts";
+import type { Stack, StackSpec, StackWriter as Writer } from "../../proto/generated.ts";
+import type { Decoded } from "../route-input.ts";
+import { some, timeText } from "./common.ts";
+import { serviceSpecJson } from "./service-spec.ts";
+
+/** A record without what may contain passwords: its files, and the specs of removed services. */
+export function stackSummaryJson({ id, meta, spec, releases }: Stack): StackRecord {
+  const { isCompose, services, volumes, notices, folders } = spec ?? make("StackSpec");
+  return {
+    Name: id,
+    Version: meta?.version?.index ?? 0,
+    IsCompose: isCompose,
+    Releases: releases.map(({ number, timeMs, person, images }) => ({
+      Number: number,
+      At: timeText(timeMs),
+      Person: person,
+      Images: images,
+    })),
+    Services: services.map(({ name, written, inferred, formerNames }) => ({
+      Name: name,
+      Written: some(written),
+      Inferred: some(inferred),
+      FormerNames: some(formerNames),
+    })),
+    Volumes: volumes.map(({ name, volume, subpath, path }) => ({
+      Name: name,
+      Volume: volume,
+      Subpath: some(subpath),
+      Path: some(path),
+    })),
+    Notices: notices.map(({ kind, subject, service, isConfirmed, timeMs }) => ({
+      Kind: kind as StackNotice["Kind"],
+      Subject: some(subject),
+      Service: service,
+      IsConfirmed: isConfirmed,
+      At: timeText(timeMs),
+    })),
+    Folders: folders.map(({ path, identity }) => ({ Path: path, Identity: identity })),
+  };
+}
+
+function writerJson({ timeMs, person, configId, configName }: Writer): StackWriter {
+  const config = configId !== "" && { ConfigID: configId, ConfigName: configName };
+  return { At: timeText(timeMs), ...(config || { Person: person }) };
+}
+
+export function stackRecordJson(stack: Stack): StackRecord {
+  const { spec, removed, previousWriter: writer } = stack;
+  return {
+    ...stackSummaryJson(stack),
+    Files: some(spec?.files),
+    Removed: removed.map((one) => serviceSpecJson(one)),
+    Previous: some(spec?.previous),
+    PreviousWriter: writer ? writerJson(writer) : undefined,
+  };
+}
+
+export function readStackSpec(record: Decoded<StackRecordSpec>): StackSpec {
+  return make("StackSpec", {
+    files: record.Files,
+    previous: record.Previous,
+    services: record.Services.map(({ Name, Written, Inferred, FormerNames }) => ({
+      name: Name,
+      written: Written,
+      inferred: Inferred,
+      formerNames: FormerNames,
+    })),
+    volumes: record.Volumes.map(({ Name, Volume, Subpath, Path }) => ({
+      name: Name,
+      volume: Volume,
+      subpath: Subpath,
+      path: Path,
+    })),
+    notices: record.Notices.map(({ Kind, Subject, Service, IsConfirmed, At }) => ({
+      kind: Kind,
+      subject: Subject,
+      service: Service,
+      isConfirmed: IsConfirmed,
+      timeMs: Date.parse(At) || 0,
+    })),
+    folders: record.Folders.map(({ Path, Identity }) => ({ path: Path, identity: Identity })),
+  });
+}

@@ -1,0 +1,35 @@
+/** Compose mode chooses `start-first` for a service without data. That choice must not outlast its reason. */
+import { COMPOSE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
+import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
+import { labelOf, nameOf } from "../../../model/owner.ts";
+import { storageOf } from "../../../model/task-storage.ts";
+import { UpdateConfigOrder as Order, type ServiceSpec } from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
+import type { Draft } from "../service-writes.ts";
+
+/** The draft with `stop-first` in place of an inferred `start-first`, if the update gives the service its first data. */
+export function withSafeOrder(view: StoreView, draft: Draft): Draft {
+  const { service, stored, isRollback } = draft;
+  const { spec } = service;
+  const before = stored?.spec;
+  if (!spec || !before || isRollback || labelOf(before, COMPOSE_LABEL) !== "true") return draft;
+  if (storageOf(before.task).isWritable || !storageOf(spec.task).isWritable) return draft;
+  const name = nameOf(service);
+  const { services = [] } = view.stack.get(labelOf(before, STACK_LABEL))?.spec ?? {};
+  // Of a stack without a record, nobody knows who chose the order. Two writers are the greater harm.
+  const inferred = services.find((one) => one.name === name)?.inferred;
+  const isInferred = (key: keyof typeof ORDER_FIELDS): boolean =>
+    before[key]?.order === Order.START_FIRST &&
+    spec[key]?.order === Order.START_FIRST &&
+    (inferred?.includes(ORDER_FIELDS[key]) ?? true);
+  const keys = (["update", "rollback"] as const).filter(isInferred);
+  if (keys.length === 0) return draft;
+  const safe = keys.reduce<ServiceSpec>(
+    (result, key) => ({ ...result, [key]: { ...spec[key], order: Order.STOP_FIRST } }),
+    spec,
+  );
+  const warning =
+    `service ${name} writes to storage now, so its old task stops before the new one starts. ` +
+    `If both may write at once: swarm service update --update-order start-first ${name}`;
+  return { ...draft, service: { ...service, spec: safe }, warnings: [warning] };
+}

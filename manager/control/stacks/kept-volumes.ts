@@ -1,0 +1,26 @@
+/** Clients that do not read a stack's record would switch a service from its kept data to an empty volume with the new name. */
+import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import { failedPrecondition } from "../../../lib/errors.ts";
+import { labelOf, nameOf } from "../../../model/owner.ts";
+import { volumeSources } from "../../../model/volume-mounts.ts";
+import type { StoreView } from "../../store/tables.ts";
+import type { Draft } from "../service-writes.ts";
+import { withoutOutdated } from "./outdated.ts";
+
+/** Refuses a new mount of a name that stands for another volume in the service's stack. */
+export function checkKeptVolumes(view: StoreView, { service, stored, isRollback }: Draft): void {
+  const stack = view.stack.get(labelOf(service.spec, STACK_LABEL));
+  if (isRollback || !stack?.spec?.volumes.some(({ name, volume }) => name !== volume)) return;
+  const volumes = withoutOutdated(view, stack, 0).spec?.volumes ?? [];
+  const real = new Set([
+    ...volumes.map(({ volume }) => volume),
+    ...volumeSources(stored?.spec?.task),
+  ]);
+  const added = volumeSources(service.spec?.task).filter((source) => !real.has(source));
+  const kept = volumes.find(({ name }) => added.includes(name));
+  if (kept)
+    throw failedPrecondition(
+      `service ${nameOf(service)} would get an empty volume ${kept.name}, because stack ${stack.id} keeps that data in the volume ` +
+        `${kept.volume}: deploy it with swarm 0.6.0 or later, or mount that volume`,
+    );
+}

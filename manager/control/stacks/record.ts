@@ -1,0 +1,149 @@
+/** The parts of a stack's record that only the leader writes: who may access it, its releases, and its removed services. */
+import { COMPOSE_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
+import { imagesOf } from "../../../model/containers.ts";
+import { labelOf, nameOf, ownerOf } from "../../../model/owner.ts";
+import { storageOf } from "../../../model/task-storage.ts";
+import { codec, make } from "../../../proto/codec.ts";
+import type {
+  Annotations,
+  Config,
+  Service,
+  ServiceSpec,
+  Stack,
+  StackSpec,
+  StackWriter,
+} from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
+import type { Transaction } from "../../store/transaction.ts";
+import { redactServiceSpec } from "../redact.ts";
+
+const RELEASES_MAX = 10;
+const REMOVED_MAX = 100;
+const REMOVED_BYTES_MAX = 512 << 10;
+
+export function servicesOf(view: StoreView, stack: string): readonly Service[] {
+  return [...view.service.by("stack", stack)];
+}
+
+const isInComposeMode = ({ spec }: Service): boolean => labelOf(spec, COMPOSE_LABEL) === "true";
+
+/** The labels that all services have. Whoever is limited to one of them can access the whole stack, and so its record. */
+function annotationsOf(name: string, services: readonly Service[]): Annotations {
+  const common = Object.entries(services[0]?.spec?.annotations?.labels ?? {}).filter(
+    ([key, value]) =>
+      (key === TEAM_LABEL || key === STACK_LABEL || !/^(?:skep|com\.docker)\./.test(key)) &&
+      services.every(({ spec }) => spec?.annotations?.labels[key] === value),
+  );
+  return { name, labels: Object.fromEntries(common) };
+}
+
+/** Whether a later deployment has to know that the service existed. */
+function isMemorable(spec: ServiceSpec): boolean {
+  return storageOf(spec.task).isWritable || Boolean(spec.https?.sites.length);
+}
+
+/** The specs of removed services after `gone` are removed too. The newest is kept whatever its size. */
+function removedAfter(
+  earlier: readonly ServiceSpec[],
+  gone: readonly Service[],
+): readonly ServiceSpec[] {
+  const names = new Set(gone.map(nameOf));
+  const all = [
+    ...earlier.filter((spec) => !names.has(nameOf({ spec }))),
+    ...gone.flatMap(({ spec }) => redactServiceSpec(spec) ?? []).filter(isMemorable),
+  ];
+  const kept: ServiceSpec[] = [];
+  let bytes = 0;
+  for (const spec of all.toReversed().slice(0, REMOVED_MAX)) {
+    bytes += codec("ServiceSpec").encode(spec).length;
+    if (kept.length > 0 && bytes > REMOVED_BYTES_MAX) break;
+    kept.push(spec);
+  }
+  return kept.reverse();
+}
+
+export interface Deployment {
+  readonly name: string;
+  readonly spec: StackSpec;
+  /** The stack's services afterwards, and those that it removes. */
+  readonly services: readonly Service[];
+  readonly gone: readonly Service[];
+  /** The configs of an earlier version that the record replaces. */
+  readonly configs: readonly Config[];
+  readonly isRelease: boolean;
+  readonly person: string;
+  readonly timeMs: number;
+}
+
+/** Taking over a config does not vouch for its content. */
+function writerOf({ spec, configs, person, timeMs }: Deployment): StackWriter {
+  const text = Buffer.from(spec.previous);
+  const config = configs.find((one) => one.spec && text.equals(one.spec.data));
+  if (!config) return make("StackWriter", { timeMs, person });
+  const origin = { configId: config.id, configName: nameOf(config) };
+  return make("StackWriter", { timeMs: config.meta?.createdAtMs ?? 0, ...origin });
+}
+
+/** The record after a deployment. */
+export function deployedRecord(before: Stack | undefined, deployment: Deployment): Stack {
+  const { name, spec, services, gone, isRelease, person, timeMs } = deployment;
+  const stack = before ?? make("Stack", { id: name });
+  const images = [...new Set(services.flatMap((one) => imagesOf(one.spec?.task)))].toSorted();
+  const release = { number: (stack.releases.at(-1)?.number ?? 0) + 1, timeMs, person, images };
+  // A service that is back, under its name or another, has taken over what its entry remembered.
+  const back = new Set([
+    ...services.map(nameOf),
+    ...spec.services.flatMap((one) =>
+      services.some((live) => nameOf(live) === one.name) ? one.formerNames : [],
+    ),
+  ]);
+  const notices = spec.notices.map((one) => ({ ...one, timeMs: one.timeMs || timeMs }));
+  return {
+    ...stack,
+    spec: {
+      ...spec,
+      annotations: annotationsOf(name, services),
+      isCompose: services.some(isInComposeMode),
+      notices,
+    },
+    releases:
+      isRelease || !before ? [...stack.releases, release].slice(-RELEASES_MAX) : stack.releases,
+    removed: removedAfter(stack.removed, gone).filter((one) => !back.has(nameOf({ spec: one }))),
+    ...(spec.previous !== stack.spec?.previous && { previousWriter: writerOf(deployment) }),
+  };
+}
+
+/** Whether everybody who may read the record could read the service too, and both have one owner. */
+function mayRemember({ spec }: Stack, service: Service): boolean {
+  const labels = Object.entries(spec?.annotations?.labels ?? {});
+  return (
+    ownerOf(spec) === ownerOf(service.spec) &&
+    labels.every(([key, value]) => labelOf(service.spec, key) === value)
+  );
+}
+
+/**
+ * Notes in its stack's record that a service is removed, by whichever client. With the last service goes what a rollback
+ * would return to, and the whole record if the stack leaves neither data nor sites.
+ */
+export function noteRemoval(tx: Transaction, service: Service): void {
+  const name = labelOf(service.spec, STACK_LABEL);
+  if (name === "") return;
+  const stored = tx.view.stack.get(name);
+  const isCompose = isInComposeMode(service);
+  // Only in Compose mode does a stack that an earlier version has deployed need a record from here on.
+  if (!stored && !isCompose) return;
+  const services = servicesOf(tx.view, name);
+  const annotations = annotationsOf(name, services);
+  const before =
+    stored ?? make("Stack", { id: name, spec: make("StackSpec", { annotations, isCompose }) });
+  const removed = removedAfter(before.removed, mayRemember(before, service) ? [service] : []);
+  const isLast = services.length === 1;
+  if (removed.length === 0 && (isLast || !stored)) {
+    if (stored) tx.remove("stack", stored);
+    return;
+  }
+  const spec = isLast && before.spec ? { ...before.spec, previous: "" } : before.spec;
+  if (stored) tx.update("stack", { ...stored, spec, removed });
+  else tx.create("stack", { ...before, removed });
+}
