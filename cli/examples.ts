@@ -211,6 +211,7 @@ const EXAMPLES: readonly Example[] = [
     "change the image of a sidecar",
   ],
   ["swarm service wait --timeout 5m web api", "let a script continue when both have converged"],
+  ["swarm stack inspect shop", "show its releases, sites, backup settings and storage"],
   ["swarm stack cat shop", "print the Compose file that was deployed"],
   ["swarm stack config -c compose.yaml", "check a Compose file"],
   ["swarm stack deploy -c compose.yaml shop", "create or update the services of a Compose file"],

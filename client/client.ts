@@ -17,7 +17,7 @@ import { createService, listServices, readService } from "./calls/services.ts";
 import { readTask } from "./calls/tasks.ts";
 import { followSwarm, type Followed } from "./follow/follow.ts";
 import { deployStack, type PlannedOptions } from "./stack/deploy.ts";
-import { readKeptFiles } from "./stack/kept-files.ts";
+import { readKeptFiles } from "./stack/read-kept.ts";
 import { readStackFiles } from "./stack/load.ts";
 import { planStack } from "./stack/plan.ts";
 import type { DeployOptions } from "./stack/prepare.ts";

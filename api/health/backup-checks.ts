@@ -1,3 +1,5 @@
+import { isInComposeMode } from "../../client/stack/planner/mode.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { byTime } from "../../client/views/by-time.ts";
 import { operationText } from "../../client/views/data-operation.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
@@ -154,6 +156,8 @@ function unsaved(services: readonly Service[]): readonly KnownFinding[] {
     .filter(({ Spec }) => Spec.Mode?.Replicated)
     .map((service) => ({
       name: serviceName(service),
+      // Only Compose mode keeps a schedule that the files do not have.
+      needsFiles: Boolean(service.Spec.Labels?.[STACK_LABEL]) && !isInComposeMode(service.Spec),
       volumes: localVolumes(service.Spec).filter((one) => !settled.has(one)),
     }))
     .filter(({ volumes }) => volumes.length > 0);
@@ -164,13 +168,16 @@ function unsaved(services: readonly Service[]): readonly KnownFinding[] {
     .map(({ name, volumes }) => `${volumes.join(", ")} (${name})`);
   const more =
     lacking.length > NAMED_MAX ? `, and those of ${lacking.length - NAMED_MAX} more services` : "";
+  const inFiles = first.needsFiles
+    ? ". Add the labels to deploy.labels in the Compose file too, or the next deployment removes them"
+    : "";
   return [
     {
       Code: "volumes-without-backup",
       Level: "note",
       Subject: CLUSTER,
       Cause: "some volumes have no backup schedule",
-      Evidence: `${named.join(", ")}${more}. If a service needs none, set the label skep.backup.none=true`,
+      Evidence: `${named.join(", ")}${more}. If a service needs none, set the label skep.backup.none=true${inFiles}`,
       Next: `swarm service update --label-add 'skep.backup.schedule=0 3 * * *' --label-add skep.backup.stop=true ${shellWord(first.name)}`,
     },
   ];

@@ -16,6 +16,7 @@ import { receivers } from "./receiver-checks.ts";
 import { pauses } from "./pause-checks.ts";
 import { services } from "./service-checks.ts";
 import { sites } from "./site-checks.ts";
+import { stackNotices } from "./stack-checks.ts";
 import { unchecked, whileLed, withoutCondition } from "./unchecked.ts";
 import { volumes } from "./volume-checks.ts";
 import { volumeOptions } from "./volume-option-checks.ts";
@@ -43,6 +44,7 @@ const CHECKS: readonly Check[] = [
   whileLed(pauses),
   whileLed(addresses),
   whileLed(sites),
+  stackNotices,
   images,
   volumes,
   backups,

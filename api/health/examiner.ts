@@ -59,18 +59,29 @@ class Reader {
 
 async function readCluster(reader: Reader): Promise<Partial<Facts>> {
   const filters = { [TROUBLED_FILTER]: ["true"] };
-  const [times, services, tasks, addressUsage, receivers, keptImages, operations, offsite, sites] =
-    await Promise.all([
-      reader.settled("the nodes' certificates", "GET /skep/v1/nodes/times", LOCAL),
-      reader.settled("services", "GET /services", { query: { ...LOCAL.query, status: true } }),
-      reader.settled("tasks", "GET /tasks", { query: { ...LOCAL.query, filters } }),
-      reader.settled("the networks' addresses", "GET /skep/v1/networks/usage", LOCAL),
-      reader.settled("receivers", "GET /skep/v1/receivers", LOCAL),
-      reader.settled("the records of images", "GET /skep/v1/images/kept", LOCAL),
-      reader.settled("operations on volumes", "GET /skep/v1/volume-operations", LOCAL),
-      reader.settled("the off-site copies", "GET /skep/v1/offsite", LOCAL),
-      reader.settled("the sites", "GET /skep/v1/sites", LOCAL),
-    ]);
+  const [
+    times,
+    services,
+    tasks,
+    addressUsage,
+    receivers,
+    keptImages,
+    operations,
+    offsite,
+    sites,
+    stacks,
+  ] = await Promise.all([
+    reader.settled("the nodes' certificates", "GET /skep/v1/nodes/times", LOCAL),
+    reader.settled("services", "GET /services", { query: { ...LOCAL.query, status: true } }),
+    reader.settled("tasks", "GET /tasks", { query: { ...LOCAL.query, filters } }),
+    reader.settled("the networks' addresses", "GET /skep/v1/networks/usage", LOCAL),
+    reader.settled("receivers", "GET /skep/v1/receivers", LOCAL),
+    reader.settled("the records of images", "GET /skep/v1/images/kept", LOCAL),
+    reader.settled("operations on volumes", "GET /skep/v1/volume-operations", LOCAL),
+    reader.settled("the off-site copies", "GET /skep/v1/offsite", LOCAL),
+    reader.settled("the sites", "GET /skep/v1/sites", LOCAL),
+    reader.settled("the records of stacks", "GET /skep/v1/stacks", LOCAL),
+  ]);
   return {
     times,
     services,
@@ -81,6 +92,7 @@ async function readCluster(reader: Reader): Promise<Partial<Facts>> {
     operations,
     offsite,
     sites,
+    stacks,
   };
 }
 

@@ -6,6 +6,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { AddressUsage, Host, Manager, NodeTimes } from "../../contract/api/skep-types.ts";
 import type { Node, SwarmInfo, Task } from "../../contract/api/types.ts";
 import type { Site } from "../../contract/api/site-types.ts";
+import type { StackRecord } from "../../contract/api/stack-record-types.ts";
 
 /** What one node knows about itself and its swarm. Unknown or unreadable facts are undefined. */
 export interface Facts {
@@ -30,6 +31,7 @@ export interface Facts {
   /** Also undefined for users who are not admins. */
   readonly offsite?: Offsite | undefined;
   readonly sites?: readonly Site[] | undefined;
+  readonly stacks?: readonly StackRecord[] | undefined;
   readonly receivers?: readonly Receiver[] | undefined;
   /** Not read for notifications, which have no notes. */
   readonly exceptions?: readonly RuleException[] | undefined;

@@ -12,6 +12,7 @@ import { visible } from "../access/reach.ts";
 import { labelOf } from "../../model/owner.ts";
 import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
 import { forbidden } from "../request-error.ts";
+import { removesView, viewsFor } from "../stacks/older-clients.ts";
 
 const FILTER_KEYS = ["id", "name", "label"];
 
@@ -39,7 +40,8 @@ async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /configs">> {
   const filter = commonFilter(parseFilters(request.query, FILTER_KEYS));
   const { consistency, call } = request;
   const { configs } = await control.listConfigs({ filter, page: null, consistency }, call);
-  return list(await visible(request, configs), (slice) =>
+  const seen = await visible(request, configs);
+  return list([...seen, ...(await viewsFor(request, filter, seen))], (slice) =>
     slice.map((config) => listed(request, config)),
   );
 }
@@ -73,7 +75,8 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /configs/:id/u
 }
 
 async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /configs/:id">> {
-  await request.control().removeConfig({ ref: param(request, "id") }, request.call);
+  if (!removesView(request))
+    await request.control().removeConfig({ ref: param(request, "id") }, request.call);
   return empty();
 }
 

@@ -11,7 +11,7 @@ import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { imageLabel } from "../../client/compose/service.ts";
 import type { Fallback } from "../../client/compose/source-files.ts";
 import type { StackEdit } from "../../client/stack/edit.ts";
-import { readRevision } from "../../client/stack/kept-files.ts";
+import { readRevision } from "../../client/stack/read-kept.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import type { KeptFile, StackRequest } from "../../contract/api/stack-types.ts";
 import { failedPrecondition } from "../../lib/errors.ts";

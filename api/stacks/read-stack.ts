@@ -93,6 +93,8 @@ export function readOptions(body: Decoded<StackRequest>, edit?: StackEdit): Plan
     resolveImage: body.ResolveImage || (edit?.base ? "changed" : "always"),
     edit,
     prune: body.Prune,
+    // The planner checks the values.
+    data: body.Data as PlannedOptions["data"],
     planned: body.Planned || undefined,
     logins: (registry) => logins.get(registry),
   };

@@ -23,6 +23,6 @@ export async function rollBackAsPlanned(
     throw failedPrecondition(
       `stack ${stack} has changed since the rollback was planned: plan it again`,
     );
-  if (planned !== "") await rollBackStack(work, rollback);
+  if (planned !== "") await rollBackStack(work, rollback, true);
   return { ...plan, ID, Deployments: previous.Skipped + 1, Missing };
 }

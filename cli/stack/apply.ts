@@ -1,8 +1,8 @@
 import { send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { deployStack } from "../../client/stack/deploy.ts";
-import { changesMode } from "../../client/stack/mode.ts";
 import { planStack } from "../../client/stack/plan.ts";
+import { changesMode } from "../../client/stack/planner/mode.ts";
 import type { DeployOptions, ResolveImage } from "../../client/stack/prepare.ts";
 import { prepareRollback } from "../../client/stack/rollback.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
@@ -14,23 +14,25 @@ import { confirm as askToConfirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
 import { readLogins } from "../service/registry-logins.ts";
+import { answersIn, confirmEffects, withAnswers, type Answers } from "./answers.ts";
 import {
   checkComposeIsDown,
   copyDirectories,
-  directoryNotes,
+  explainDirectories,
   hasFiles,
-  mustHaveNoVolumes,
 } from "./data-directories.ts";
 import { isEmpty, planText } from "./plan-text.ts";
 import { stackWorkOf } from "./stack-work.ts";
+import { folderOf } from "./same-folder.ts";
 import { watchSites } from "./watch-sites.ts";
 import { watchStack } from "./watch-stack.ts";
 import { confirmImageVolumes, noteImageVolumes } from "./image-volumes.ts";
-import { copyEngineVolumes, volumesToCopy } from "./engine-volumes.ts";
+import { copyEngineVolumes, engineVolumesOf } from "./engine-volumes.ts";
 
 /** How a stack is deployed; the flags of `stack deploy` and `apply`. */
 export interface ApplyFlags {
   readonly compose?: boolean;
+  readonly data?: readonly string[];
   readonly detach?: boolean;
   readonly https?: readonly string[];
   readonly plan?: boolean;
@@ -54,7 +56,7 @@ export function confirmation(stack: string, { yes }: ApplyFlags, context: Contex
   };
 }
 
-/** Says what becomes of the project's paths. Returns whether the stack changes its mode. */
+/** Says which of the project's paths are sent along. Returns whether the stack changes its mode. */
 async function explainMode(
   api: Api,
   stack: Stack,
@@ -62,16 +64,13 @@ async function explainMode(
   context: Context,
 ): Promise<boolean> {
   const { name, compose } = stack;
-  if (!compose && flags.compose === undefined) await mustHaveNoVolumes(api, stack);
   const live =
     flags.compose === undefined ? undefined : await listServices(api, stackFilters(name), false);
   if (compose && live?.length === 0 && !flags.plan) await checkComposeIsDown(stack, context);
-  const isChange = changesMode(stack, live ?? []);
+  const isChange = changesMode(stack, live?.map(({ Spec }) => Spec) ?? []);
   const notes = [
     ...(isChange ? [`Stack ${name} ${compose ? "enters" : "leaves"} Compose mode.`] : []),
-    ...(compose
-      ? [...compose.notes, ...(await directoryNotes(api, compose.directories, context))]
-      : []),
+    ...(compose?.notes ?? []),
   ];
   for (const note of notes) context.err.write(`${printable(note)}\n`);
   return isChange;
@@ -96,40 +95,55 @@ export async function applyStack(
   asking?: Confirm,
 ): Promise<void> {
   const isChange = await explainMode(api, stack, flags, context);
-  const copied = stack.compose ? await volumesToCopy(api, stack, context) : [];
   const confirm = asking ?? (isChange ? confirmation(stack.name, flags, context) : undefined);
   const work = stackWorkOf(api, context);
-  const logins = flags.withRegistryAuth ? await readLogins(context) : undefined;
   const options: DeployOptions = {
     prune: flags.prune,
     resolveImage: flags.resolveImage,
-    logins,
-    changesMode: isChange,
+    logins: flags.withRegistryAuth ? await readLogins(context) : undefined,
+    changesMode: flags.compose !== undefined,
     hasFiles,
+    engineVolumes: engineVolumesOf(api, work, context),
     https: flags.https,
+    onPlanned: (plan) => explainDirectories(work, plan, context),
   };
+  let answers = answersIn(flags);
   let planned = flags.planned;
   if (flags.plan || (confirm && planned === undefined)) {
-    const plan = await planStack(work, stack, options);
+    let plan: StackPlan;
+    [plan, answers] = await withAnswers(answers, context, (given) =>
+      planStack(work, stack, { ...options, ...given }),
+    );
     if (flags.plan && stack.compose) await noteImageVolumes(api, stack.name, context);
     if (flags.plan) return context.out.write(shownText(plan));
     if (isEmpty(plan)) {
-      context.out.write(`Nothing has to change in stack ${stack.name}.\n`);
+      context.out.write(`Nothing has to change in stack ${stack.name}.\n${planText(plan)}`);
       if (!flags.detach) await watch(api, stack, await unchanged(api, stack), context);
       return;
     }
     if (!(await confirm?.(plan))) return;
     planned = plan.ID;
   }
-  const deployed = await deployStack(work, stack, {
-    ...options,
-    planned,
-    beforeWrites: async (prepared) => {
-      if (stack.compose) await confirmImageVolumes(api, prepared, flags, context);
-      await copyDirectories(api, prepared, context);
-      await copyEngineVolumes(api, copied, prepared, context);
-    },
-  });
+  const deploy = (given: Answers): Promise<readonly Deployed[]> =>
+    deployStack(work, stack, {
+      ...options,
+      ...given,
+      planned,
+      folder: folderOf(stack),
+      beforeWrites: async (prepared) => {
+        // Whoever has just chosen to leave data behind is not asked about it again.
+        const open = prepared.plan.effects.filter(
+          ({ Action, Subject }) =>
+            Action !== "leave-behind" || !prepared.plan.answered.has(Subject),
+        );
+        const isConfirmed = planned !== undefined || (await confirmEffects(open, flags, context));
+        if (stack.compose) await confirmImageVolumes(api, prepared, flags, context);
+        await copyDirectories(api, prepared, given, context);
+        await copyEngineVolumes(api, prepared, context);
+        return isConfirmed;
+      },
+    });
+  const [deployed] = await withAnswers(answers, context, deploy);
   await noteUnpinned(api, stack, context);
   if (!flags.detach) await watch(api, stack, deployed, context);
 }

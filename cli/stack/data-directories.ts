@@ -7,11 +7,12 @@ import { send, type Api } from "../../client/api.ts";
 import { operate } from "../../client/calls/operation.ts";
 import { planService } from "../../client/calls/services.ts";
 import { keepsToOneMachine } from "../../client/compose/compose-mode.ts";
-import { mountsIn } from "../../client/compose/keys/edit.ts";
 import type { Stack } from "../../client/compose/load.ts";
 import type { DataDirectory } from "../../client/compose/project-paths.ts";
+import { answerFor, type Plan, type Wishes } from "../../client/stack/planner/planner.ts";
 import { judgeable, type Prepared } from "../../client/stack/prepared.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
+import type { Work } from "../../client/work.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { tryOr } from "../../lib/errno.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
@@ -20,8 +21,8 @@ import type { Context } from "../context.ts";
 import { dataWorkOf } from "../data/data-work.ts";
 
 /** The copies that the swarm knows, also those on nodes that are down. */
-export async function knownVolumes(api: Api, recorded = false): Promise<readonly NodeVolume[]> {
-  return (await send(api, "GET /skep/v1/volumes", { query: { recorded } })).Volumes;
+export async function knownVolumes(api: Api): Promise<readonly NodeVolume[]> {
+  return (await send(api, "GET /skep/v1/volumes")).Volumes;
 }
 
 /** One that cannot be listed is not known to be empty. */
@@ -38,30 +39,46 @@ function hasOwnAccess(path: string): boolean {
 /** A file below `path` that has changed after that time; empty if there is none. */
 async function newerFile(path: string, atMs: number, { env, signal }: Context): Promise<string> {
   const since = `${new Date(atMs).toISOString().slice(0, 19).replace("T", " ")} UTC`;
-  const command = ["find", "-H", path, "-type", "f", "-newermt", since, "-print", "-quit"];
+  // Every fresh clone has new copies of the files that only keep an empty directory in Git.
+  const others = [".gitkeep", ".gitignore", ".keep"].flatMap((name) => ["!", "-name", name]);
+  const command = [
+    "find",
+    "-H",
+    path,
+    "-type",
+    "f",
+    ...others,
+    "-newermt",
+    since,
+    "-print",
+    "-quit",
+  ];
   return (await tryProgram(command, { env, signal })).out.trim();
 }
 
-/** What happens to each directory, as sentences. */
-export async function directoryNotes(
-  api: Api,
-  directories: readonly DataDirectory[],
+/** Says which volume each directory is, and that the files of the folder do not reach one that exists. */
+export async function explainDirectories(
+  { api, onWarning: say }: Work,
+  { stack }: Plan,
   context: Context,
-): Promise<readonly string[]> {
+): Promise<void> {
+  const { directories = [] } = stack.compose ?? {};
+  for (const { shown, volume } of directories) say(`${shown} is the volume ${volume}`);
   const filled = directories.filter(({ path }) => hasFiles(path));
   const volumes = filled.length > 0 ? await knownVolumes(api) : [];
-  async function noteOf({ path, volume }: DataDirectory): Promise<string> {
+  for (const { path, volume } of filled) {
     const copies = volumes.filter(({ Name }) => Name === volume);
-    if (copies.length === 0) return `${path} is copied into the volume ${volume}, once`;
+    if (copies.length === 0) continue;
     const kept = `${path} is not copied again: its data is in the volume ${volume}`;
     const copiedMs = Math.min(...copies.map(({ RecordedAt = "" }) => Date.parse(RecordedAt)));
     // `find` compares whole seconds.
     const newer = Number.isFinite(copiedMs) && (await newerFile(path, copiedMs + 1_000, context));
-    return newer
-      ? `${kept}. ${newer} has changed since, which does not reach the swarm. Only if the directory has code or settings and no data, mount it with :ro to send it along`
-      : kept;
+    say(
+      newer
+        ? `${kept}. ${newer} has changed since, which does not reach the swarm. Only if the directory has code or settings and no data, mount it with :ro to send it along`
+        : kept,
+    );
   }
-  return Promise.all(filled.map(noteOf));
 }
 
 /** Before a first deployment. Files that Compose's containers are writing to would be copied in a broken state. */
@@ -151,23 +168,8 @@ async function mustNotBeNewer(
   if (newer === "") return;
   throw failedPrecondition(
     `${newer} is newer than everything in the volume ${volume}, so nothing was deployed. ` +
-      `To go on with the volume, move the folder away. To delete what the swarm has written and copy the folder again: swarm volume rm ${volume}`,
+      `To go on with the volume, add --data ${volume}=keep. To delete what the swarm has written and copy the folder again: swarm volume rm ${volume}`,
   );
-}
-
-/** Outside Compose mode, a stack that was removed would return on the folder's old files instead of its volumes. */
-export async function mustHaveNoVolumes(api: Api, { name, services }: Stack): Promise<void> {
-  if (!services.flatMap(mountsIn).some(({ Type, ReadOnly }) => Type === "bind" && !ReadOnly))
-    return;
-  // Docker's own swarm mode has no such list.
-  const volumes = await knownVolumes(api, true).catch(() => []);
-  const left = volumes.find(
-    ({ Name }) => Name.startsWith(`${name}_dir.`) || Name.startsWith(`${name}_dir-`),
-  );
-  if (left)
-    throw failedPrecondition(
-      `swarm up has left data of stack ${name} in the volume ${left.Name}. Add --compose to use it, or --compose=false to do without`,
-    );
 }
 
 /** Creates a volume from a tar stream, on a node that can run its services. */
@@ -186,6 +188,7 @@ export async function fillVolume(
 export async function copyDirectories(
   api: Api,
   prepared: Prepared,
+  wishes: Wishes,
   context: Context,
 ): Promise<void> {
   const isNeeded = ({ path, subpaths }: DataDirectory): boolean =>
@@ -195,7 +198,7 @@ export async function copyDirectories(
     [];
   const known = new Set(filled.length > 0 ? (await knownVolumes(api)).map(({ Name }) => Name) : []);
   const inUse = new Set(prepared.present.services.flatMap(({ Spec }) => localVolumes(Spec)));
-  for (const one of filled)
+  for (const one of filled.filter(({ volume }) => answerFor(volume, wishes) !== "keep"))
     if (known.has(one.volume) && !inUse.has(one.volume) && hasFiles(one.path))
       await mustNotBeNewer(api, one, context);
   for (const directory of filled.filter(({ volume }) => !known.has(volume))) {

@@ -2,17 +2,11 @@
 import { Readable } from "node:stream";
 import type { Api } from "../../client/api.ts";
 import type { Prepared } from "../../client/stack/prepared.ts";
-import { localVolumes } from "../../client/views/volumes.ts";
 import { failedPrecondition, onCode } from "../../lib/errors.ts";
 import { runProgram, startProgram, tryProgram } from "../../lib/run-program.ts";
 import type { Context } from "../context.ts";
 import { fillVolume, knownVolumes } from "./data-directories.ts";
-import { listServices } from "../../client/calls/services.ts";
-import { mountsIn } from "../../client/compose/keys/edit.ts";
-import type { Stack } from "../../client/compose/load.ts";
-import { stackFilters } from "../../client/stack/stack-objects.ts";
-import { isLocalVolumeMount } from "../../contract/local-volume.ts";
-import { printable } from "../render/printable.ts";
+import type { Work } from "../../client/work.ts";
 import { onErrno } from "../../lib/errno.ts";
 
 const CLEAN_UP_LIMIT_MS = 10_000;
@@ -44,55 +38,44 @@ async function* archiveOf(volume: string, { env, signal }: Context): AsyncIterab
 }
 
 /**
- * Says what becomes of this machine's volumes that the stack mounts for the first time, and returns those to copy.
- * On a node, the swarm knows them and uses them where they are.
+ * Returns a function that tells which of some volumes this machine has. On a node, the swarm knows them and uses them where
+ * they are.
  */
-export async function volumesToCopy(
+export function engineVolumesOf(
   api: Api,
-  { name, services, compose }: Stack,
-  { env, signal, err }: Context,
-): Promise<readonly string[]> {
-  const live = await listServices(api, stackFilters(name), false);
-  const inUse = new Set(live.flatMap(({ Spec }) => localVolumes(Spec)));
-  const wanted = services
-    .flatMap(mountsIn)
-    .filter((mount) => isLocalVolumeMount(mount) && !mount.VolumeOptions?.DriverConfig?.Options)
-    .map(({ Source = "" }) => Source)
-    .filter(
-      (volume) => !inUse.has(volume) && !compose?.directories.some((one) => one.volume === volume),
-    );
-  if (wanted.length === 0) return [];
-  const command = ["docker", "volume", "ls", "--quiet", "--filter=driver=local"];
-  // A machine without Docker has no volumes.
-  const listed = await tryProgram(command, { env, signal }).catch(onErrno(undefined, "ENOENT"));
-  const say = (text: string): void => err.write(`${printable(text)}\n`);
-  if (listed && listed.code !== 0) {
-    // A volume that the swarm has would not be copied anyway.
-    const existing = new Set((await knownVolumes(api).catch(onCode([]))).map(({ Name }) => Name));
-    const empty = [...new Set(wanted)].filter((volume) => !existing.has(volume));
-    if (empty.length > 0)
-      say(
-        `Note: new volumes start empty: ${empty.join(", ")}. If Compose has left data in them on this machine, it stays here. ` +
-          'It is copied only if "docker volume ls" works here before their first deployment.',
-      );
-    return [];
-  }
-  const found = listed?.out.split("\n").filter((volume) => wanted.includes(volume)) ?? [];
-  const known = found.length > 0 ? await knownVolumes(api) : [];
-  return found.filter((volume) => {
-    const copy = known.find(({ Name }) => Name === volume);
-    if (copy) say(`The volume ${volume} is used as it is on node ${copy.Node ?? copy.NodeID}`);
-    else say(`The volume ${volume} of this machine is copied into the swarm, once`);
-    return !copy;
-  });
+  { onWarning: say }: Work,
+  { env, signal }: Context,
+): (wanted: readonly string[]) => Promise<readonly string[]> {
+  return async (wanted) => {
+    const command = ["docker", "volume", "ls", "--quiet", "--filter=driver=local"];
+    // A machine without Docker has no volumes.
+    const listed = await tryProgram(command, { env, signal }).catch(onErrno(undefined, "ENOENT"));
+    if (listed && listed.code !== 0) {
+      // A volume that the swarm has would not be copied anyway.
+      const existing = new Set((await knownVolumes(api).catch(onCode([]))).map(({ Name }) => Name));
+      const empty = wanted.filter((volume) => !existing.has(volume));
+      if (empty.length > 0)
+        say(
+          `Note: new volumes start empty: ${empty.join(", ")}. If Compose has left data in them on this machine, it stays here. ` +
+            'It is copied only if "docker volume ls" works here before their first deployment.',
+        );
+      return [];
+    }
+    const found = listed?.out.split("\n").filter((volume) => wanted.includes(volume)) ?? [];
+    const known = found.length > 0 ? await knownVolumes(api) : [];
+    for (const volume of found) {
+      const copy = known.find(({ Name }) => Name === volume);
+      if (copy) say(`The volume ${volume} is used as it is on node ${copy.Node ?? copy.NodeID}`);
+    }
+    return found;
+  };
 }
 
 export async function copyEngineVolumes(
   api: Api,
-  names: readonly string[],
   prepared: Prepared,
   context: Context,
 ): Promise<void> {
-  for (const name of names)
+  for (const name of prepared.plan.uploads)
     await fillVolume(api, { name, bytes: archiveOf(name, context) }, prepared, context);
 }

@@ -1,6 +1,7 @@
 import { hostAccessLines } from "../../client/stack/host-access.ts";
 import { sidecarsIn } from "../../client/views/containers.ts";
 import { extraChanges, shortImage } from "../../client/views/service-changes.ts";
+import { effectLines } from "../../client/views/plan-effects.ts";
 import { changeText } from "../../client/views/spec-changes.ts";
 import { PROCESS_IMAGE } from "../../contract/api/image.ts";
 import { quotaLines } from "../../contract/api/quotas.ts";
@@ -177,12 +178,15 @@ function serviceLines({
   ];
 }
 
-export function isEmpty({ Objects, Services, Removed }: StackPlan): boolean {
-  return Objects.length + Services.length + Removed.length === 0;
+export function isEmpty({ Objects, Services, Removed, Effects = [] }: StackPlan): boolean {
+  // Keeping a volume under a new name changes only the stack's record.
+  const isKept = Effects.some(({ Action }) => Action === "hand-over");
+  return Objects.length + Services.length + Removed.length === 0 && !isKept;
 }
 
-/** A line for each object and field that changes, and for what that does to the tasks. */
-export function planText({ Objects, Services, Removed, LeftOver }: StackPlan): string {
+/** A line for each object and field that changes, and for what that does to tasks, data, backups and sites. */
+export function planText(plan: StackPlan): string {
+  const { Objects, Services, Removed } = plan;
   const surges = Services.map(({ Spec, Tasks }) => surgeOf(Spec, Tasks.Replaced));
   const surge = sum(surges);
   const extra = `While the services are updated, up to ${surge.tasks} extra tasks run, reserving ${reservesText(surge)}.`;
@@ -191,7 +195,7 @@ export function planText({ Objects, Services, Removed, LeftOver }: StackPlan): s
     ...Services.flatMap(serviceLines),
     ...quotaLines(Services.flatMap(({ Tasks }) => Tasks.Quota ?? [])),
     ...Removed.map((name) => `- service ${name}`),
-    ...LeftOver.map((name) => `  service ${name} is not in the files; --prune removes it`),
+    ...effectLines(plan).map(([mark, text]) => `${mark || " "} ${text}`),
     ...(surges.filter(({ tasks }) => tasks > 0).length > 1 ? [extra] : []),
   ]
     .map((line) => `${printable(line)}\n`)

@@ -1,5 +1,6 @@
 /** The images and local volumes of all nodes. */
 import type { SwarmImages, SwarmVolumes } from "../../contract/api/data-types.ts";
+import { onCode } from "../../lib/errors.ts";
 import { send, type Requests } from "../api.ts";
 import { readService } from "./services.ts";
 import type { VolumesQuery, VolumeQuery, RemovalTerms } from "../../contract/api/request-types.ts";
@@ -47,4 +48,27 @@ export async function replicasUsing(
     if ((await readService(api, Service)).Spec.Mode?.Replicated)
       replicas.set(`${Service}.${Slot}`, { service: Service, slot: Slot });
   return [...replicas.values()];
+}
+
+/**
+ * The volumes of all nodes; undefined if the caller may not list them, or the server cannot.
+ * @param isNeeded whether that is an error
+ */
+export async function listVolumesIfAllowed(
+  api: Requests,
+  isNeeded: boolean,
+): Promise<SwarmVolumes["Volumes"] | undefined> {
+  const listing = send(api, "GET /skep/v1/volumes").then(({ Volumes }) => Volumes);
+  return isNeeded
+    ? listing
+    : listing.catch(
+        onCode(
+          undefined,
+          "denied",
+          "not-found",
+          "unavailable",
+          "unimplemented",
+          "failed-precondition",
+        ),
+      );
 }

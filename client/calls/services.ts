@@ -46,7 +46,7 @@ export async function createService(
 }
 
 /** `spec` with an empty label for each option that the API removes only on purpose. */
-function withRemovals(spec: ServiceSpec, service: Service | undefined): ServiceSpec {
+export function withRemovals(spec: ServiceSpec, service: Service | undefined): ServiceSpec {
   const omitted = omittedLabels(SERVICE_OPTIONS, service?.Spec.Labels, spec.Labels);
   if (omitted.length === 0) return spec;
   const empty = Object.fromEntries(omitted.map((label) => [label, ""]));

@@ -79,6 +79,15 @@ function withUpdateDefaults(spec: ServiceSpec): ServiceSpec {
   };
 }
 
+/** The fields and labels that {@link withComposeDefaults} has added to `written`, which gave `spec`. */
+export function inferredIn(spec: ServiceSpec, written: ServiceSpec | undefined): readonly string[] {
+  const added = (key: "Labels" | "UpdateConfig" | "RollbackConfig"): readonly string[] =>
+    Object.keys(spec[key] ?? {})
+      .filter((field) => field !== COMPOSE_LABEL && !Object.hasOwn(written?.[key] ?? {}, field))
+      .map((field) => `${key}.${field}`);
+  return [...added("Labels"), ...added("UpdateConfig"), ...added("RollbackConfig")];
+}
+
 /** Adds the defaults of Compose mode, wherever the files say nothing else. */
 export function withComposeDefaults(
   specs: readonly ServiceSpec[],

@@ -4,7 +4,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { linesOf } from "../../lib/text-file.ts";
 import { Budget } from "./budget.ts";
 import { buildOf, type Build } from "./build.ts";
-import { otherNamesOf, withComposeDefaults } from "./compose-mode.ts";
+import { inferredIn, otherNamesOf, withComposeDefaults } from "./compose-mode.ts";
 import { childOf, textOf, type Value } from "./document.ts";
 import { awaitedIn, findCircle } from "./dependencies.ts";
 import type { StackInputs } from "./inputs.ts";
@@ -63,6 +63,8 @@ export interface Stack {
   readonly configs: readonly StackFile[];
   /** Set in Compose mode: the directories that have become volumes, and what has become of each relative path. */
   readonly compose?: Pick<Relocated, "directories" | "notes">;
+  /** In Compose mode: the fields of each service that do not come from the files, by its name. */
+  readonly inferred?: ReadonlyMap<string, readonly string[]>;
   readonly warnings: readonly Problem[];
   /** Where the objects are defined, by kind and name, as in `service/shop_web`. */
   readonly places: ReadonlyMap<string, Place>;
@@ -255,7 +257,12 @@ function readStack(
     networks: [...networks.values()].filter(({ name }) => used.has(name)),
     secrets: [...secrets.values(), ...(relocated?.secrets ?? [])],
     configs: [...configs.values()],
-    ...(relocated && { compose: { directories: relocated.directories, notes: relocated.notes } }),
+    ...(relocated && {
+      compose: { directories: relocated.directories, notes: relocated.notes },
+      inferred: new Map(
+        specs.map((spec, at) => [spec.Name ?? "", inferredIn(spec, relocated.services[at])]),
+      ),
+    }),
     warnings: problems.all,
     places: new Map([
       ...placesOf(

@@ -37,6 +37,8 @@ export interface Project {
 /** A directory of the project that has become a volume. */
 export interface DataDirectory {
   readonly path: string;
+  /** The path as the files would write it. */
+  readonly shown: string;
   readonly volume: string;
   /** The directories in it that are mounted by themselves. */
   readonly subpaths: readonly string[];
@@ -59,7 +61,7 @@ export interface Relocated {
   readonly services: readonly ServiceSpec[];
   readonly secrets: readonly StackFile[];
   readonly directories: readonly DataDirectory[];
-  /** A sentence about each path. */
+  /** A sentence about each path that is sent along. */
   readonly notes: readonly string[];
 }
 
@@ -78,7 +80,7 @@ const EMPTY_FILE = { data: Buffer.from('{{""}}'), templating: { Name: "golang" }
 const isWithin = (path: string, dir: string): boolean => !/^\.\.(\/|$)/.test(relative(dir, path));
 
 /** Data is found by this name, so it depends on nothing but the path, and two paths never share one. */
-function volumeNameOf(stack: string, path: string): string {
+export function volumeNameOf(stack: string, path: string): string {
   const plain = path.replaceAll("/", ".");
   if (/^[\w/-]*$/.test(path)) return `${stack}_dir${plain && `.${plain}`}`;
   return `${stack}_dir-${digestOf(path)}.${plain.replaceAll(/[^\w.-]/g, "-")}`;
@@ -106,7 +108,8 @@ class Relocation {
     return [...this.#roots]
       .filter(([path]) => this.#used.has(path))
       .map(([path, subpaths]) => {
-        return { path, volume: this.#volumeOf(path), subpaths: [...subpaths] };
+        const shown = this.#shown(path);
+        return { path, shown, volume: this.#volumeOf(path), subpaths: [...subpaths] };
       });
   }
 
@@ -208,7 +211,6 @@ class Relocation {
     const Subpath = relative(root, source);
     this.#used.add(root);
     if (Subpath !== "") this.#roots.get(root)?.add(Subpath);
-    this.notes.add(`${this.#shown(root)} is the volume ${Source}`);
     // An image's files do not appear in a directory that Compose mounts.
     const VolumeOptions = {
       NoCopy: true,

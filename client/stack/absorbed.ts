@@ -6,17 +6,17 @@ import { serviceName } from "../views/swarm.ts";
 import { localVolumes } from "../views/volumes.ts";
 
 /** A service that is removed because a sidecar of `owner` replaces it. */
-export interface Absorbed {
-  readonly service: Service;
+export interface Absorbed<S = Service> {
+  readonly service: S;
   readonly owner: ServiceSpec;
 }
 
 /** Those of `services` that `specs` have as sidecars. */
-export function findAbsorbed(
-  services: readonly Service[],
+export function findAbsorbed<S extends Pick<Service, "Spec">>(
+  services: readonly S[],
   specs: readonly ServiceSpec[],
-): readonly Absorbed[] {
-  const byName = new Map(services.map((service) => [serviceName(service), service]));
+): readonly Absorbed<S>[] {
+  const byName = new Map(services.map((service) => [service.Spec.Name, service]));
   return specs.flatMap((owner) =>
     sidecarsIn(owner).flatMap(({ Name }) => {
       const service = byName.get(`${owner.Labels?.[STACK_LABEL]}_${Name}`);

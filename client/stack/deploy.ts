@@ -1,53 +1,45 @@
+import type { StackFolder, StackRecordSpec } from "../../contract/api/stack-record-types.ts";
 import type { Deployed } from "../../contract/api/stack-types.ts";
-import type { Stack } from "../compose/load.ts";
-import type { Service } from "../../contract/api/service-types.ts";
-import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
-import { Limit } from "../../lib/limit.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
 import { send } from "../api.ts";
-import {
-  createService,
-  isJobSpec,
-  readService,
-  writeService,
-  type WriteOptions,
-} from "../calls/services.ts";
-import { serviceName } from "../views/swarm.ts";
-import {
-  removeOldVersions,
-  versionNames,
-  withVersions,
-  writeVersions,
-  type FileVersions,
-} from "./file-versions.ts";
+import { isJobSpec } from "../calls/services.ts";
+import type { Stack } from "../compose/load.ts";
+import { announceEffects, announceRemovals } from "./announce.ts";
+import { commitStack, deploymentConflict } from "./commit.ts";
+import { removeOldVersions, versionNames, withVersions, writeVersions } from "./file-versions.ts";
 import { hostAccessLines } from "./host-access.ts";
-import { keepEdit, keepFiles } from "./kept-files.ts";
+import { keptText } from "./kept-files.ts";
 import { newKeyWarnings } from "./keys.ts";
-import { inOrder, neededBy } from "./order.ts";
+import { nextPrevious } from "./next-previous.ts";
 import { planIdOf } from "./plan.ts";
-import { prepare, REQUESTS_MAX, type DeployOptions } from "./prepare.ts";
-import {
-  holdersOf,
-  inTheWayOf,
-  removedBy,
-  type Prepared,
-  type PreparedService,
-} from "./prepared.ts";
-import { recordPrevious } from "./record-previous.ts";
+import { noticesAfter } from "./planner/next-record.ts";
+import { prepare, type DeployOptions } from "./prepare.ts";
+import { removedBy, type Prepared, type PreparedService } from "./prepared.ts";
+import { editConflict } from "./read-kept.ts";
 import { mustHaveRetriedStep } from "./retries.ts";
 import type { StackWork } from "./steps.ts";
 
-const WRITES_MAX = 5;
+const FOLDERS_MAX = 10;
 
 export interface PlannedOptions extends DeployOptions {
   /** The id of a plan. Nothing is deployed if the plan has changed since. @default any plan */
   readonly planned?: string | undefined;
-  /** Called once everything is found valid, before the first write. @default nothing */
-  readonly beforeWrites?: (prepared: Prepared) => Promise<void>;
+  /** Called once everything is found valid, before the first write. Returns whether a person has agreed to the plan. @default nothing */
+  readonly beforeWrites?: (prepared: Prepared) => Promise<boolean | void>;
+  /** The folder that has given the stack its name. @default none has */
+  readonly folder?: StackFolder | undefined;
 }
 
+const isChanged = ({ service, changes }: PreparedService): boolean =>
+  !service || changes.length > 0;
+
+/** Writing a job runs it again, so one that has not changed is left. Another service may have a new login. */
+const isLeftJob = (one: PreparedService): boolean =>
+  !isChanged(one) && one.retry === undefined && isJobSpec(one.spec);
+
 /**
- * Deploys the stack. Nothing is written unless all of it is valid.
- * @throws SwarmError `invalid` with every error and its place; `failed-precondition` if the plan has changed
+ * Deploys the stack. No service is changed unless all of it is valid, and then all are changed at once.
+ * @throws SwarmError `invalid` with every error and its place; `failed-precondition` if the plan has changed, or needs answers
  */
 export async function deployStack(
   work: StackWork,
@@ -62,49 +54,79 @@ export async function deployStack(
         "review the new plan",
     );
   // A caller that passes a plan id already got the warnings with the plan.
-  if (planned === undefined)
+  if (planned === undefined) {
     for (const warning of newKeyWarnings(prepared)) work.onWarning(warning);
-  await options.beforeWrites?.(prepared);
-  const isChanged =
-    prepared.services.some(({ service, changes }) => !service || changes.length > 0) ||
-    removedBy(prepared).length > 0;
-  const effect = {
-    isChanged,
-    versions: versionNames(stack, prepared.versions, edit?.baseVersions),
-  };
-  if (edit)
-    return keepEdit(work, prepared.stack, { ...edit, ...effect }, () => carryOut(work, prepared));
-  const deployed = await carryOut(work, prepared);
-  await keepFiles(work, stack, effect);
-  return deployed;
-}
+    announceEffects(work, prepared.plan.effects);
+  }
+  const isConfirmed = (await options.beforeWrites?.(prepared)) === true || planned !== undefined;
 
-async function carryOut(work: StackWork, prepared: Prepared): Promise<readonly Deployed[]> {
-  const { stack } = prepared;
+  // Networks and the versions of secrets and configs come first. Nothing uses them until the commit.
   await createNetworks(work, prepared);
-  const versions = await writeVersions(work, stack, prepared.versions);
-  // Recorded before any service changes, so that a deployment that fails halfway can be rolled back.
-  const previous = await recordPrevious(work, prepared);
-  const pruned = removedBy(prepared);
-  const specs = prepared.services.map(({ spec }) => spec);
-  // Only services whose port or storage is needed are removed early. The others are pruned after
-  // all writes have succeeded, so a failed deployment leaves them running.
-  const first = inTheWayOf(specs, pruned, prepared.present);
-  await removeServices(work, first);
-  const deployed = await writeAll(work, prepared, versions);
-  await removeServices(
-    work,
-    pruned.filter((service) => !first.includes(service)),
-  );
+  const versions = await writeVersions(work, prepared.stack, prepared.versions);
+  const { present, recorded, services } = prepared;
+  const removed = removedBy(prepared);
+  const { previous, text: Previous } = await nextPrevious(work.api, prepared);
+  const Files = keptText(stack, versionNames(stack, prepared.versions, edit?.baseVersions));
+  if (Files === "")
+    work.onWarning(
+      "The Compose files are not kept with the stack, because they contain the content of a secret.",
+    );
+  const hasChanges = services.some(isChanged) || removed.length > 0;
+  // The kept files of an edit differ in form from those that they were read from, even if nothing was edited.
+  const before = edit?.base ? keptText(edit.base, edit.baseVersions ?? {}) : recorded.files;
+  const isRelease = hasChanges || Files !== before;
+  announceRemovals(work, removed);
+  for (const one of services) announce(work, one);
+  const ids = await commitStack(work, {
+    stack: stack.name,
+    present,
+    recorded,
+    writes: services
+      .filter((one) => !one.isUntouched && !isLeftJob(one))
+      .map(({ spec, service, headers, retry }) => {
+        return { spec: withVersions(spec, versions), service, headers, retry: retry !== undefined };
+      }),
+    removed,
+    record: {
+      ...recordOf(prepared, options.folder, isConfirmed),
+      Files: isRelease ? Files : recorded.files,
+      Previous,
+    },
+    isRelease,
+    conflict: edit ? editConflict(stack.name) : deploymentConflict(stack.name),
+  });
+  for (const one of services)
+    if (one.service && one.retry && !isChanged(one))
+      await mustHaveRetriedStep(work.api, one.service);
+  const deployed = services.map((one): Deployed => ({
+    ID: one.service?.ID ?? ids.get(one.name) ?? "",
+    Name: one.name,
+    Changed: isChanged(one) || one.retry !== undefined,
+  }));
+
   // Old secrets and configs go last, except those that a rollback would need.
   await removeOldVersions(
     work.api,
-    stack,
+    prepared.stack,
     versions,
     deployed.map(({ ID }) => ID),
     previous?.Services.flatMap(({ Spec }) => Spec ?? []) ?? [],
   );
   return deployed;
+}
+
+function recordOf(
+  { plan, recorded: { record } }: Prepared,
+  folder: StackFolder | undefined,
+  isConfirmed: boolean,
+): StackRecordSpec {
+  const others = record?.Folders?.filter(({ Identity }) => Identity !== folder?.Identity) ?? [];
+  return {
+    Services: plan.services,
+    Volumes: plan.volumes,
+    Notices: noticesAfter(record?.Notices ?? [], plan, isConfirmed),
+    Folders: [...others, ...(folder ? [folder] : [])].slice(-FOLDERS_MAX),
+  };
 }
 
 async function createNetworks(
@@ -118,97 +140,11 @@ async function createNetworks(
   }
 }
 
-/**
- * Writes services in parallel, each after those that it depends on or takes a port from. Stops at the first failure, and
- * throws it.
- */
-async function writeAll(
-  work: StackWork,
-  { services, present }: Prepared,
-  versions: FileVersions,
-): Promise<readonly Deployed[]> {
-  const limit = new Limit(REQUESTS_MAX);
-  const failures: unknown[] = [];
-  const writes = new Map<string, Promise<readonly Deployed[]>>();
-  const before = ({ spec }: PreparedService): readonly string[] => [
-    ...holdersOf(spec, present).map(serviceName),
-    ...neededBy(spec),
-  ];
-  const after = async (one: PreparedService): Promise<readonly Deployed[]> => {
-    await Promise.all(before(one).flatMap((name) => writes.get(name) ?? []));
-    try {
-      const run = async (): Promise<readonly Deployed[]> =>
-        failures.length > 0 ? [] : [await write(work, one, versions)];
-      return await limit.run(run, work.signal);
-    } catch (error) {
-      failures.push(error);
-      return [];
-    }
-  };
-  for (const one of inOrder(services, ({ spec }) => spec, before)) writes.set(one.name, after(one));
-  const written = await Promise.all(writes.values());
-  if (failures.length > 0) throw failures[0];
-  return written.flat();
-}
-
-async function write(
-  { api, onStep, onWarning }: StackWork,
-  prepared: PreparedService,
-  versions: FileVersions,
-): Promise<Deployed> {
-  const { name: Name, service, changes, access, headers, isUntouched, retry } = prepared;
-  const spec = withVersions(prepared.spec, versions);
-  if (!service) {
-    onStep({ Action: "create", Kind: "service", Name, ID: "" });
-    const { ID, Warnings } = await createService(api, spec, headers);
-    for (const warning of Warnings) onWarning(warning);
-    return { ID, Name, Changed: true };
-  }
-  const { ID } = service;
-  const Changed = changes.length > 0 || retry !== undefined;
-  // Writing a job runs it again. Another service may have a new login.
-  const isLeft = !Changed && isJobSpec(spec);
-  onStep({ Action: Changed ? "update" : "keep", Kind: isLeft ? "job" : "service", Name, ID });
+function announce({ onStep, onWarning }: StackWork, one: PreparedService): void {
+  const { name: Name, service, access, retry } = one;
+  if (!service) return onStep({ Action: "create", Kind: "service", Name, ID: "" });
+  const Action = isChanged(one) || retry ? "update" : "keep";
+  onStep({ Action, Kind: isLeftJob(one) ? "job" : "service", Name, ID: service.ID });
   for (const line of hostAccessLines(access)) onWarning(`Service ${Name} ${line}.`);
   if (retry) onWarning(`Service ${Name} retries ${retry}.`);
-  if (isLeft || isUntouched) return { ID, Name, Changed };
-  const login =
-    Object.keys(headers).length > 0 ? { headers } : { registryAuthFrom: "spec" as const };
-  const options = { ...login, retry: retry ? (true as const) : undefined };
-  for (const warning of await writeUnlessEdited(api, service, spec, options)) onWarning(warning);
-  if (retry && changes.length === 0) await mustHaveRetriedStep(api, service);
-  return { ID, Name, Changed };
-}
-
-/**
- * Writes the service, unless its spec has changed since it was read. The swarm itself changes the rest at any moment, for
- * example when an update ends.
- */
-export async function writeUnlessEdited(
-  api: StackWork["api"],
-  service: Service,
-  spec: Service["Spec"],
-  options: WriteOptions,
-): Promise<readonly string[]> {
-  for (let attempt = 1; ; attempt++) {
-    const now = await readService(api, service.ID);
-    const isSame = JSON.stringify(now.Spec) === JSON.stringify(service.Spec);
-    try {
-      // The manager refuses the old version.
-      return await writeService(api, isSame ? now : service, spec, options);
-    } catch (error) {
-      if (!isSame || attempt === WRITES_MAX || !isSwarmError(error, "out-of-sequence")) throw error;
-    }
-  }
-}
-
-/** Removes services, each before those that it depends on. */
-export async function removeServices(
-  { api, onStep }: StackWork,
-  services: readonly Service[],
-): Promise<void> {
-  for (const service of inOrder(services, ({ Spec }) => Spec).toReversed()) {
-    onStep({ Action: "remove", Kind: "service", Name: serviceName(service), ID: service.ID });
-    await send(api, "DELETE /services/:id", { id: service.ID });
-  }
 }

@@ -22,8 +22,8 @@ import {
 import { withOfferedGpus } from "./keys.ts";
 import { mergeSpec } from "./merge-spec.ts";
 import type { StackObjects } from "./stack-objects.ts";
-import { CREATE_PATHS_LABEL } from "../../contract/api/labels.ts";
-import { withGivenSites } from "./sites.ts";
+import { CREATE_PATHS_LABEL, FORMER_NAME_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
+import { withKeptSettings } from "./planner/settings.ts";
 
 /** Where an edit began. */
 export interface StackEdit {
@@ -188,10 +188,13 @@ function driftOf(spec: ServiceSpec, wanted: ServiceSpec): readonly string[] {
   const known = JSON.stringify(wanted, (_, value: unknown) =>
     typeof value === "string" ? describePlaceholders(value) : value,
   );
-  // A placeholder in a key hides the whole map or list. The API sets the team's label, and a deployment that of the paths.
+  // A placeholder in a key hides the whole map or list. The API sets the team's label, and a deployment two others.
   const unknown = fieldsOf(JSON.parse(known) as ServiceSpec);
   const fields = fieldsOf(spec);
-  const skipped = new Set([...unknown, "Labels.skep.team", `Labels.${CREATE_PATHS_LABEL}`]);
+  const skipped = new Set([
+    ...unknown,
+    ...[TEAM_LABEL, CREATE_PATHS_LABEL, FORMER_NAME_LABEL].map((label) => `Labels.${label}`),
+  ]);
   const parentOf = (field: string): string => field.split(".", 1).join();
   const parents = new Set(fields.filter((field) => placeholdersIn(field).length > 0).map(parentOf));
   return fields.filter((field) => !skipped.has(field) && !parents.has(parentOf(field)));
@@ -236,6 +239,8 @@ export async function applyEdit(
   const specsOf = async (stack: Stack, versions: FileVersions): Promise<readonly ServiceSpec[]> =>
     (await withOfferedGpus(api, stack)).map((spec) => withVersions(pin(spec), versions));
   const earlier = byName(revert ? [] : await specsOf(base, before));
+  const { networkNames } = present;
+  const around = { isCompose: Boolean(next.compose), claimed: new Set<string>(), networkNames };
   let hasDrift = false;
   const services = (await specsOf(next, kept)).flatMap((wanted) => {
     const { Name = "" } = wanted;
@@ -247,7 +252,9 @@ export async function applyEdit(
     }
     if (!old || !now) return [wanted];
     const spec = mergeSpec(old, wanted, now);
-    const drift = driftOf(spec, withGivenSites(wanted, now, undefined)).join(", ");
+    // Sites and backups beside the files are no drift: every deployment keeps them.
+    const source = { spec: now, written: Object.keys(old.Labels ?? {}) };
+    const drift = driftOf(spec, withKeptSettings(wanted, [source], false, around)).join(", ");
     if (drift) onWarning(`Service ${Name} keeps changes made outside the files: ${drift}.`);
     hasDrift ||= drift !== "";
     return [spec];

@@ -20,14 +20,16 @@ const PLAN_ID_CHARS = 12;
  * The content of secrets is left out. The id of the ingress network, which is random, keeps others from guessing the
  * rest: a plan's id may appear in a public log.
  */
-export function planIdOf({ stack, present, versions, services, prune }: Prepared): string {
+export function planIdOf({ stack, present, versions, services, pruned, plan }: Prepared): string {
   const parts = [
     [...present.networkNames].find(([, name]) => name === "ingress")?.[0],
     // Not their versions, which also change with the progress of a rollout.
     present.services.map(({ ID, Spec }) => [ID, Spec]),
     present.networks.map(({ Id }) => Id),
     stack.configs.map(({ data }) => Buffer.from(data).toString("base64")),
-    prune,
+    pruned.map(({ ID }) => ID),
+    plan.uploads,
+    plan.volumes.map(({ Name, Volume }) => [Name, Volume]),
     services.map(({ spec }) => withVersions(spec, versions)),
     stack.networks,
     [...versions],
@@ -105,12 +107,12 @@ export async function planStack(
       Running: places.get(service?.ID ?? "") ?? [],
     });
   }
-  const names = prepared.leftOver.map(serviceName);
   return {
     ID: planIdOf(prepared),
     Objects: [...objectChanges(prepared)],
     Services,
     Removed: removedBy(prepared).map(serviceName),
-    LeftOver: prepared.prune ? [] : names,
+    LeftOver: prepared.leftOver.map(serviceName),
+    Effects: prepared.plan.effects,
   };
 }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { containersIn, mapContainers, withContainer } from "../../contract/api/extra-containers.ts";
 import type { FieldChange } from "../../contract/api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
@@ -12,45 +13,44 @@ import {
   withImages,
   type RegistryLogins,
 } from "../calls/pin-image.ts";
+import { listVolumesIfAllowed } from "../calls/inventory.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import type { Work } from "../work.ts";
 import { findAbsorbed } from "./absorbed.ts";
 import { withCreatedPaths } from "./created-paths.ts";
 import { applyEdit, type StackEdit } from "./edit.ts";
-import { findVersions, withVersions } from "./file-versions.ts";
+import { findVersions, withVersions, type FileVersions } from "./file-versions.ts";
 import { hostAccessChange } from "./host-access.ts";
 import { withOfferedGpus } from "./keys.ts";
-import { checkMode } from "./mode.ts";
 import { inOrder } from "./order.ts";
 import { withRetries } from "./retries.ts";
-import { givenSites, withGivenSites } from "./sites.ts";
-import { readStackObjects } from "./stack-objects.ts";
+import { needsVolumes, planDeployment, type Plan, type Wishes } from "./planner/planner.ts";
+import { nameOf, sourcesOf, uploadableIn } from "./planner/storage.ts";
+import { withVolumeNames, volumeNamesOf } from "./planner/volume-names.ts";
+import { editConflict } from "./read-kept.ts";
+import { readDeployed, type Recorded } from "./record.ts";
+import type { StackObjects } from "./stack-objects.ts";
 import { validate } from "./validate.ts";
-import type { Prepared, PreparedService } from "./prepared.ts";
+import { REQUESTS_MAX, type Prepared, type PreparedService } from "./prepared.ts";
 import { STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 
 /** When to resolve image tags at the registry. */
 export type ResolveImage = "always" | "changed" | "never";
 
-export interface DeployOptions {
+export interface DeployOptions extends Wishes {
   /** @default "always" */
   readonly resolveImage?: ResolveImage | undefined;
   /** They are used to look digests up, and stored with the services for their nodes. @default none */
   readonly logins?: RegistryLogins | undefined;
-  /** Removes the services that the files no longer name. @default false */
-  readonly prune?: boolean | undefined;
-  /** Lets the stack enter or leave Compose mode. @default false */
-  readonly changesMode?: boolean | undefined;
   /** Whether the client has files at a path. An empty directory on a node would not replace them. @default it has none */
   readonly hasFiles?: ((path: string) => boolean) | undefined;
-  /** Sites beside those in the files, like `web=shop.example.com:8000`. @default those of the last deployment */
-  readonly https?: readonly string[] | undefined;
+  /** Those of the volumes that the client's machine has, from Compose. @default it has none */
+  readonly engineVolumes?: ((names: readonly string[]) => Promise<readonly string[]>) | undefined;
+  /** Called when the planner has decided, before the services are validated. @default nothing */
+  readonly onPlanned?: ((plan: Plan) => Promise<void>) | undefined;
   /** Deploys only the difference from the kept files. The API sets it for a request with `Base`. @default none */
   readonly edit?: StackEdit | undefined;
 }
-
-/** Requests about services that are sent at once. */
-export const REQUESTS_MAX = 8;
 
 /** The spec to write over `service`: values set by the swarm or by earlier deployments are preserved. */
 function specOver(
@@ -177,31 +177,84 @@ async function prepareService(
   return { name, spec, service, changes, access, headers, isUntouched: false };
 }
 
+interface Planned {
+  readonly plan: Plan;
+  readonly versions: FileVersions;
+  /** In an edit: the services that stay as they are. */
+  readonly untouched: ReadonlySet<string> | undefined;
+}
+
+/** Gathers the facts for the planner, and asks it. */
+async function makePlan(
+  work: Work,
+  loaded: Stack,
+  { present, recorded }: { readonly present: StackObjects; readonly recorded: Recorded },
+  options: DeployOptions,
+): Promise<Planned> {
+  const { edit, hasFiles } = options;
+  if (edit && edit.revision !== recorded.revision) throw editConflict(loaded.name);
+  const live = present.services.map(({ Spec }) => Spec);
+  const removed = recorded.record?.Removed ?? [];
+  const namesOf = (one: Stack) => volumeNamesOf(one, recorded.volumes, [...live, ...removed]);
+  const names = namesOf(loaded);
+  const located = withVolumeNames(loaded, names);
+  const base = edit?.base && withVolumeNames(edit.base, namesOf(edit.base));
+  const { stack, versions, untouched } = base
+    ? await applyEdit(work, located, { ...edit, base }, present)
+    : { stack: located, versions: await findVersions(work.api, loaded), untouched: undefined };
+  const inUse = sourcesOf(live);
+  const directories = stack.compose?.directories ?? [];
+  const filled = new Set(directories.map(({ path }) => path).filter((path) => hasFiles?.(path)));
+  const added = uploadableIn(stack).filter((volume) => !inUse.has(volume));
+  const engineVolumes = new Set(added.length > 0 ? await options.engineVolumes?.(added) : []);
+  const volumes = needsVolumes({ stack, live, removed })
+    ? await listVolumesIfAllowed(work.api, engineVolumes.size > 0)
+    : undefined;
+  const { services, volumes: recordedVolumes } = recorded;
+  const { networkNames } = present;
+  const state = { live, removed, services, recordedVolumes, networkNames, volumes };
+  const plan = planDeployment({ loaded, names, stack, ...state, filled, engineVolumes }, options);
+  if (!recorded.canStore && plan.volumes.some(({ Name, Volume }) => Name !== Volume))
+    work.onWarning(
+      "A manager before 0.6.0 cannot record that data is kept under a new name, so the next deployment asks again.",
+    );
+  const before = new Map(stack.services.map((spec) => [spec.Name, spec]));
+  const isAsEdited = (spec: ServiceSpec): boolean =>
+    Boolean(untouched?.has(nameOf(spec))) && isDeepStrictEqual(spec, before.get(spec.Name));
+  return {
+    plan,
+    versions,
+    untouched: untouched && new Set(plan.stack.services.filter(isAsEdited).map(nameOf)),
+  };
+}
+
 /**
- * Reads the stack's objects, resolves its images and has the managers validate every service. Writes nothing.
- * @throws SwarmError `invalid` with every error, each with its place in the files
+ * Reads the stack's objects, plans the deployment, resolves its images and has the managers validate every service. Writes nothing.
+ * @throws SwarmError `invalid` with every error, each with its place in the files; OpenQuestions
  */
 export async function prepare(
   work: Work,
   loaded: Stack,
   options: DeployOptions,
 ): Promise<Prepared> {
-  const present = await readStackObjects(work.api, loaded.name);
-  checkMode(loaded, present.services, options);
-  const { edit } = options;
-  const { stack, versions, untouched } = edit?.base
-    ? await applyEdit(work, loaded, { ...edit, base: edit.base }, present)
-    : { stack: loaded, versions: await findVersions(work.api, loaded), untouched: undefined };
+  const { present, recorded } = await readDeployed(work.api, loaded.name);
+  const { plan, versions, untouched } = await makePlan(
+    work,
+    loaded,
+    { present, recorded },
+    options,
+  );
+  const { stack } = plan;
+  for (const warning of plan.warnings) work.onWarning(warning);
+  await options.onPlanned?.(plan);
   const byName = new Map(present.services.map((service) => [service.Spec.Name, service]));
   const limit = new Limit(REQUESTS_MAX);
   const isCreated = (path: string): boolean =>
     Boolean(loaded.shortPaths?.has(path)) && !options.hasFiles?.(path);
-  const sites = givenSites(loaded, options.https ?? []);
   const compare = (spec: ServiceSpec): Promise<PreparedService> => {
     const live = byName.get(spec.Name);
     const wanted = withCreatedPaths(inDeployedMode(spec, live, loaded), live?.Spec, isCreated);
-    const served = withGivenSites(wanted, live?.Spec, sites.get(spec.Name ?? ""));
-    return prepareService(work, served, live, { present, versions, untouched }, options);
+    return prepareService(work, wanted, live, { present, versions, untouched }, options);
   };
   const ordered = inOrder(await withOfferedGpus(work.api, stack), (spec) => spec);
   const compared = await Promise.all(
@@ -212,11 +265,22 @@ export async function prepare(
   const wanted = new Set(services.map(({ name }) => name));
   const others = present.services.filter(({ Spec }) => !wanted.has(Spec.Name ?? ""));
   const joiners = new Set(findAbsorbed(others, loaded.services).map(({ service }) => service));
-  const leftOver = others.filter((service) => !joiners.has(service));
+  const unnamed = others.filter((service) => !joiners.has(service));
+  const leftOver = unnamed.filter(({ Spec }) => !plan.pruned.has(nameOf(Spec)));
+  const pruned = unnamed.filter(({ Spec }) => plan.pruned.has(nameOf(Spec)));
   // An edit that does not touch such a service leaves it as it was deployed.
   const absorbed = findAbsorbed([...joiners], stack.services);
-  const prune = options.prune === true;
-  const prepared = { stack, present, versions, services, leftOver, absorbed, prune };
+  const prepared = {
+    stack,
+    present,
+    recorded,
+    plan,
+    versions,
+    services,
+    leftOver,
+    pruned,
+    absorbed,
+  };
   await validate(work, prepared, limit);
   return prepared;
 }

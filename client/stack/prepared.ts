@@ -1,13 +1,17 @@
-import { mayHoldData } from "../../contract/bind-mount.ts";
 import { mapContainers, withContainer } from "../../contract/api/extra-containers.ts";
 import type { FieldChange, HostAccessChange } from "../../contract/api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
 import { entriesOf, NODE_NETWORKS } from "../../contract/api/host-access.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
-import { containerSpecs } from "../views/containers.ts";
 import type { Absorbed } from "./absorbed.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
+import type { Plan } from "./planner/planner.ts";
+import { sitesIn } from "./planner/settings.ts";
+import type { Recorded } from "./record.ts";
 import type { StackObjects } from "./stack-objects.ts";
+
+/** Requests about services that are sent at once. */
+export const REQUESTS_MAX = 8;
 
 export interface PreparedService {
   readonly name: string;
@@ -30,59 +34,42 @@ export interface PreparedService {
 export interface Prepared {
   readonly stack: Stack;
   readonly present: StackObjects;
+  readonly recorded: Recorded;
+  readonly plan: Plan;
   readonly versions: FileVersions;
   /** Each comes after those that it depends on. */
   readonly services: readonly PreparedService[];
-  /** The services that the files no longer name. */
+  /** The services that the files no longer name: those that stay, and those that are removed. */
   readonly leftOver: readonly Service[];
+  readonly pruned: readonly Service[];
   readonly absorbed: readonly Absorbed[];
-  readonly prune: boolean;
 }
 
-export function removedBy({ absorbed, leftOver, prune }: Prepared): readonly Service[] {
-  return [...absorbed.map(({ service }) => service), ...(prune ? leftOver : [])];
+export function removedBy({ absorbed, pruned }: Prepared): readonly Service[] {
+  return [...absorbed.map(({ service }) => service), ...pruned];
 }
 
 /** The ports that a spec publishes on every node, as `8080/tcp`. */
-export function ingressPorts({ EndpointSpec }: ServiceSpec): readonly string[] {
+function ingressPorts({ EndpointSpec }: ServiceSpec): readonly string[] {
   return (EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort, Protocol = "tcp", PublishMode }) =>
     PublishedPort && PublishMode !== "host" ? `${PublishedPort}/${Protocol}` : [],
   );
 }
 
-/** The other services of the stack that have a port of `spec` now. */
+/** What only one service can have: its ports and its sites. */
+export function claimsOf(spec: ServiceSpec): readonly string[] {
+  return [
+    ...ingressPorts(spec).map((port) => `port ${port}`),
+    ...sitesIn(spec).map((site) => `the site ${site}`),
+  ];
+}
+
+/** The other services of the stack that have a port or a site of `spec` now. */
 export function holdersOf(spec: ServiceSpec, { services }: StackObjects): readonly Service[] {
-  const ports = new Set(ingressPorts(spec));
-  if (ports.size === 0) return [];
+  const claims = new Set(claimsOf(spec));
+  if (claims.size === 0) return [];
   return services.filter(
-    ({ Spec }) => Spec.Name !== spec.Name && ingressPorts(Spec).some((port) => ports.has(port)),
-  );
-}
-
-function writtenSources(spec: ServiceSpec): readonly string[] {
-  return containerSpecs(spec)
-    .flatMap(({ Mounts = [] }) => Mounts)
-    .filter(
-      ({ Type = "bind", Source = "", Target = "", ReadOnly }) =>
-        !ReadOnly && (Type !== "bind" || mayHoldData(Source, Target)),
-    )
-    .flatMap(({ Source }) => Source || []);
-}
-
-/**
- * Those of the services to be `removed` that have to go before `specs` are written. They have a port of one, or write to
- * the same storage as a new one, whose task the managers then hold until theirs have stopped.
- */
-export function inTheWayOf(
-  specs: readonly ServiceSpec[],
-  removed: readonly Service[],
-  present: StackObjects,
-): readonly Service[] {
-  const holders = new Set(specs.flatMap((spec) => holdersOf(spec, present)).map(({ ID }) => ID));
-  const names = new Set(present.services.map(({ Spec }) => Spec.Name));
-  const sources = new Set(specs.filter(({ Name }) => !names.has(Name)).flatMap(writtenSources));
-  return removed.filter(
-    ({ ID, Spec }) => holders.has(ID) || writtenSources(Spec).some((source) => sources.has(source)),
+    ({ Spec }) => Spec.Name !== spec.Name && claimsOf(Spec).some((claim) => claims.has(claim)),
   );
 }
 
@@ -108,22 +95,24 @@ function withoutNewFiles(spec: ServiceSpec): ServiceSpec {
 }
 
 /**
- * The spec for validation before the deployment: without objects that do not exist yet, and without ports that another
- * service of the stack is about to give up.
+ * The spec for validation before the deployment: without objects that do not exist yet, and without what another
+ * service of the stack is about to give up. The leader checks those when it gets the whole deployment.
  */
 export function judgeable(plain: ServiceSpec, { present, versions }: Prepared): ServiceSpec {
   const { TaskTemplate, ...spec } = mapContainers(withVersions(plain, versions), withoutNewFiles);
   const { Networks = [], ...task } = TaskTemplate;
   const known = new Set([...NODE_NETWORKS, ...present.networkNames.values()]);
   const networks = Networks.filter(({ Target = "" }) => known.has(Target));
-  return withoutHeldPorts({ ...spec, TaskTemplate: { ...task, Networks: networks } }, present);
+  return withoutHeldClaims({ ...spec, TaskTemplate: { ...task, Networks: networks } }, present);
 }
 
-/** The spec without its published ports, if another service of the stack has one of them now. */
-export function withoutHeldPorts(spec: ServiceSpec, present: StackObjects): ServiceSpec {
+/** The spec without its published ports and its sites, if another service of the stack has one of them now. */
+export function withoutHeldClaims(spec: ServiceSpec, present: StackObjects): ServiceSpec {
   if (holdersOf(spec, present).length === 0) return spec;
   const { Labels, EndpointSpec: endpoint } = spec;
-  const labels = Object.entries(Labels ?? {}).filter(([key]) => !key.startsWith("skep.publish."));
+  const labels = Object.entries(Labels ?? {}).filter(
+    ([key]) => !/^skep\.(publish\.|https)/.test(key),
+  );
   const Ports = endpoint?.Ports?.map(({ PublishedPort: __, ...port }) => port);
   return { ...spec, Labels: Object.fromEntries(labels), EndpointSpec: { ...endpoint, Ports } };
 }

@@ -1,17 +1,15 @@
 /**
- * The record of what a stack was before its last deployment. It is a config of the stack, so that it has the stack's
- * owner and is removed with it. The specs stay in the revisions of their services, where no client can forge them.
+ * What a stack was before its last deployment, as JSON in its record. The specs stay in the revisions of their services, where
+ * no client can forge them.
  */
-import { STACK_FILES_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Revision } from "../../contract/api/skep-types.ts";
-import type { SecretOrConfig } from "../../contract/api/types.ts";
+import type { RecordedService, StackWriter } from "../../contract/api/stack-record-types.ts";
 import { onCode } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";
 import type { Snapshot } from "../progress/snapshot.ts";
 import { serviceName } from "../views/swarm.ts";
-import { versionOf } from "./file-versions.ts";
 import { readJson } from "./kept-files.ts";
 import { readSnapshots } from "./watch.ts";
 
@@ -34,8 +32,10 @@ export interface Earlier {
 /** This is a stored format. */
 export interface Previous {
   readonly Services: readonly Earlier[];
-  /** The config with the kept files; absent if there was none. */
-  readonly Files?: SecretOrConfig["Spec"] | undefined;
+  /** The JSON of the kept files, in base64; absent if there were none. */
+  readonly Files?: { readonly Data?: string | undefined } | undefined;
+  /** Where the services' settings came from. Absent if a version before 0.6.0 has written this. */
+  readonly Origins?: readonly RecordedService[] | undefined;
   /** How many failed deployments lie between it and the last one. */
   readonly Skipped: number;
   /** It has taken over specs from a record that somebody else wrote. */
@@ -49,35 +49,13 @@ export interface Live extends Snapshot {
   readonly spec: ServiceSpec;
 }
 
-const baseName = (stack: string): string => `${stack}.previous`;
-
-/** The configs with records, the newest first. There are several only after an interrupted deployment. */
-export function recordsIn(
-  stack: string,
-  configs: readonly SecretOrConfig[],
-): readonly SecretOrConfig[] {
-  const number = ({ Spec }: SecretOrConfig): number => versionOf(Spec.Name, baseName(stack)) ?? 0;
-  return configs.filter((one) => number(one) > 0).toSorted((a, b) => number(b) - number(a));
+export function previousText(previous: Previous): string {
+  return JSON.stringify({ Format: FORMAT, ...previous });
 }
 
-/** The config that follows `newest`. Its label hides it from viewers, and no version takes it for kept files. */
-export function nextRecord(
-  stack: string,
-  previous: Previous,
-  labels: Readonly<Record<string, string>>,
-  newest: SecretOrConfig | undefined,
-): SecretOrConfig["Spec"] {
-  const version = (versionOf(newest?.Spec.Name ?? "", baseName(stack)) ?? 0) + 1;
-  return {
-    Name: `${baseName(stack)}.${version}`,
-    Labels: { ...labels, [STACK_LABEL]: stack, [STACK_FILES_LABEL]: "previous" },
-    Data: Buffer.from(JSON.stringify({ Format: FORMAT, ...previous })).toString("base64"),
-  };
-}
-
-/** The record in a config; undefined if it is damaged or has a newer format. */
-export function parseRecord(config: SecretOrConfig): Previous | undefined {
-  const record = readJson<Previous & { readonly Format: number }>(config);
+/** Undefined if the text is damaged or has a newer format. */
+export function parsePrevious(text: string): Previous | undefined {
+  const record = readJson<Previous & { readonly Format: number }>(text);
   return record?.Format === FORMAT && Array.isArray(record.Services) ? record : undefined;
 }
 
@@ -115,18 +93,21 @@ export function isTouched({ ID, Revision, Spec }: Earlier): boolean {
 
 /**
  * Whether the caller may create services from the specs in a record without reviewing them. Every operator can write a
- * config, and must not get a service with the rights of an admin that way. The members of a team have equal rights.
+ * record, and must not get a service with the rights of an admin that way. The members of a team have equal rights.
  */
 export async function isTrusted(
   api: Api,
-  config: SecretOrConfig,
+  writer: StackWriter | undefined,
   { IsForeign }: Previous,
 ): Promise<boolean> {
   const caller = await send(api, "GET /skep/v1/whoami");
   if (caller.Label !== "") return true;
-  const query = { kind: "config", name: config.Spec.Name };
+  if (IsForeign || !writer) return false;
+  if (!writer.ConfigName) return writer.Person === caller.Name;
+  const query = { kind: "config", name: writer.ConfigName };
   const log = await send(api, "GET /skep/v1/changes", { query }).catch(onCode(null, "unavailable"));
-  if (!log) return false;
-  const creation = log.Changes.find(({ ID, Action }) => ID === config.ID && Action === "create");
-  return !IsForeign && creation?.Person === caller.Name;
+  const creation = log?.Changes.find(
+    ({ ID, Action }) => ID === writer.ConfigID && Action === "create",
+  );
+  return creation?.Person === caller.Name;
 }

@@ -1,34 +1,45 @@
 /** Returns a stack to what it was before its last deployment (docs/stacks.md, "Rolling back"). */
 import type { Service, ServiceRequest, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { ServicePlan } from "../../contract/api/skep-types.ts";
-import type { Deployed, ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
+import type {
+  Deployed,
+  PlanEffect,
+  ServiceChange,
+  StackPlan,
+} from "../../contract/api/stack-types.ts";
+import type { RecordedService } from "../../contract/api/stack-record-types.ts";
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
+import { listVolumesIfAllowed } from "../calls/inventory.ts";
 import { differs, isSameRelease } from "../calls/rollback-target.ts";
-import { createService, isJobSpec, planService } from "../calls/services.ts";
+import { isJobSpec, planService } from "../calls/services.ts";
 import { isPaused } from "../progress/snapshot.ts";
 import { jobTotal } from "../progress/tally.ts";
 import { extrasIn } from "../views/containers.ts";
 import { serviceChanges } from "../views/service-changes.ts";
-import { removeServices, writeUnlessEdited } from "./deploy.ts";
+import { announceRemovals } from "./announce.ts";
+import { commitStack, deploymentConflict } from "./commit.ts";
 import { hostAccessChange } from "./host-access.ts";
-import { restoreFiles } from "./kept-files.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { readPlaces } from "./plan.ts";
-import { holdersOf, inTheWayOf, withoutHeldPorts } from "./prepared.ts";
+import { effectsOf } from "./planner/effects.ts";
+import { formerNamesOf, noticesAfter } from "./planner/next-record.ts";
+import { findRenames } from "./planner/renames.ts";
+import { nameOf, sourcesOf } from "./planner/storage.ts";
+import { withoutHeldClaims } from "./prepared.ts";
 import {
   isTouched,
   isTrusted,
-  parseRecord,
+  parsePrevious,
   readLive,
-  recordsIn,
   specAt,
   type Earlier,
   type Live,
   type Previous,
 } from "./previous.ts";
-import { readKnownStack, type StackObjects } from "./stack-objects.ts";
+import { adoptedServices, readDeployed, type Recorded } from "./record.ts";
+import { mustExist, type StackObjects } from "./stack-objects.ts";
 import type { StackWork } from "./steps.ts";
 
 /** A service that goes back to a revision, or without `service` is created again. */
@@ -45,10 +56,14 @@ export interface Rollback {
   readonly stack: string;
   readonly previous: Previous;
   readonly present: StackObjects;
+  readonly recorded: Recorded;
   readonly returns: readonly Return[];
   readonly removed: readonly Service[];
   /** Why removed services do not come back, by their names. */
   readonly missing: ReadonlyMap<string, string>;
+  /** The former spec of each service that gets its earlier name back. */
+  readonly renames: ReadonlyMap<string, ServiceSpec>;
+  readonly effects: readonly PlanEffect[];
 }
 
 function refusal(stack: string, reasons: readonly string[], isForceable = false): SwarmError {
@@ -116,7 +131,7 @@ async function planReturn(
   if (!live && distrust) return distrust;
   const spec = live ? target : requestFor(target);
   try {
-    const tasks = await planService(api, live?.service, withoutHeldPorts(spec, present));
+    const tasks = await planService(api, live?.service, withoutHeldClaims(spec, present));
     return { name, spec, service: live?.service, revision, tasks };
   } catch (error) {
     if (!isSwarmError(error, "invalid", "exists", "not-found", "failed-precondition", "denied"))
@@ -142,22 +157,21 @@ export async function prepareRollback(
   stack: string,
   isForced: boolean,
 ): Promise<Rollback> {
-  const present = await readKnownStack(api, stack);
-  const [listed] = recordsIn(stack, present.configs);
-  if (!listed) throw refusal(stack, ["no earlier deployment of it is recorded"]);
-  const previous = parseRecord(listed);
+  const { present, recorded } = await readDeployed(api, stack);
+  mustExist(stack, present);
+  const { previousWriter: writer } = recorded;
+  if (recorded.previous === "") throw refusal(stack, ["no earlier deployment of it is recorded"]);
+  const previous = parsePrevious(recorded.previous);
   if (!previous)
-    throw refusal(stack, [
-      `config ${listed.Spec.Name} is damaged, or was written by a newer version`,
-    ]);
+    throw refusal(stack, ["its earlier deployment is damaged, or was written by a newer version"]);
   const live = await readLive(api, present.services);
   const entries = new Map(previous.Services.map((one) => [one.Name, one]));
   const distrust =
     isForced ||
     !previous.Services.some(({ Spec }) => Spec) ||
-    (await isTrusted(api, listed, previous))
+    (await isTrusted(api, writer, previous))
       ? undefined
-      : `somebody else has recorded its spec. Review it with "swarm config inspect --pretty ${listed.Spec.Name}", and add --force`;
+      : `somebody else has recorded its spec. Review it under Previous in "swarm stack inspect ${stack}", and add --force`;
   const returns: Return[] = [];
   const missing = new Map<string, string>();
   const obstacles: string[] = [];
@@ -183,27 +197,40 @@ export async function prepareRollback(
   );
   // Any operator can write a record, and claim in it that the deployment has added a service that was there before.
   const older = removed.filter(
-    ({ CreatedAt }) => Date.parse(CreatedAt) < Date.parse(listed.CreatedAt),
+    ({ CreatedAt }) => Date.parse(CreatedAt) < Date.parse(writer?.At ?? ""),
   );
-  if (older.length > 0 && !isForced && !(await isTrusted(api, listed, previous)))
+  if (older.length > 0 && !isForced && !(await isTrusted(api, writer, previous)))
     for (const { Spec } of older)
       doubts.push(
         `${Spec.Name} would be removed, but is older than the record that somebody else has made`,
       );
   if (doubts.length > 0 && !isForced) throw refusal(stack, doubts, true);
   await checkJobs(api, stack, returns);
-  const before = ({ spec }: Return): readonly string[] => [
-    ...holdersOf(spec, present).map(({ Spec }) => Spec.Name ?? ""),
-    ...neededBy(spec),
-  ];
-  return {
-    stack,
-    previous,
-    present,
-    returns: inOrder(returns, ({ spec }) => spec, before),
-    removed,
-    missing,
-  };
+  const ordered = inOrder(returns, ({ spec }) => spec);
+  const rollback = { stack, previous, present, recorded, returns: ordered, removed, missing };
+  return { ...rollback, ...(await planEffects(api, rollback)) };
+}
+
+/** What becomes of data, backups and sites. A rollback restores the specs as they were, so it has nothing to ask or to keep. */
+async function planEffects(
+  api: Api,
+  { present, returns, removed }: Pick<Rollback, "present" | "returns" | "removed">,
+): Promise<Pick<Rollback, "renames" | "effects">> {
+  const live = present.services.map(({ Spec }) => Spec);
+  const after = new Map(live.map((spec) => [nameOf(spec), spec]));
+  for (const { Spec } of removed) after.delete(nameOf(Spec));
+  for (const { name, spec } of returns) after.set(name, spec);
+  const wanted = [...after.values()];
+  const created = returns.flatMap(({ spec, service }) => (service ? [] : spec));
+  const renames = findRenames(
+    created,
+    removed.map(({ Spec }) => Spec),
+  );
+  const mounted = sourcesOf(wanted);
+  const isLeft = [...sourcesOf(live)].some((one) => !one.startsWith("/") && !mounted.has(one));
+  const volumes = isLeft ? await listVolumesIfAllowed(api, false) : undefined;
+  const change = { live, removed: [], wanted, staying: [], renames, volumes };
+  return { renames, effects: effectsOf({ ...change, isBesideFiles: () => false }) };
 }
 
 /** The tasks of a job that gets its earlier spec. */
@@ -219,7 +246,7 @@ const NO_RUN: ServicePlan = {
 /** A rollback in the form of a deployment's plan. */
 export async function rollbackPlan(
   api: Api,
-  { present, returns, removed }: Rollback,
+  { present, returns, removed, effects }: Rollback,
 ): Promise<StackPlan> {
   const { networkNames } = present;
   const places = await readPlaces(api, present.services);
@@ -241,48 +268,68 @@ export async function rollbackPlan(
     Services,
     Removed: removed.map(({ Spec }) => Spec.Name ?? ""),
     LeftOver: [],
+    Effects: effects,
   };
 }
 
-async function write(
-  { api, onStep, onWarning }: StackWork,
-  { name: Name, spec, service, revision }: Return,
-): Promise<Deployed> {
-  onStep({ Action: service ? "update" : "create", Kind: "service", Name, ID: service?.ID ?? "" });
-  const options = { rollback: revision, skipRun: isJobSpec(spec) || undefined };
-  const { ID, Warnings } = service
-    ? {
-        ID: service.ID,
-        Warnings: await writeUnlessEdited(api, service, spec, options),
-      }
-    : await createService(api, spec);
-  for (const warning of Warnings) onWarning(warning);
-  return { ID, Name, Changed: true };
+/** Where the services' settings come from after the rollback. A service remembers the names that it has had since. */
+function originsAfter(rollback: Rollback, files: string): readonly RecordedService[] {
+  const { previous, recorded, returns, renames } = rollback;
+  const now = new Map(recorded.services.map((one) => [one.Name, one]));
+  const earlier =
+    previous.Origins ??
+    adoptedServices(
+      returns.map(({ spec }) => spec),
+      files,
+    );
+  const all = new Map([...now, ...earlier.map((one) => [one.Name, one] as const)]);
+  return [...all.values()].map((one) => ({
+    ...one,
+    FormerNames: formerNamesOf(one.Name, renames.get(one.Name), now.has(one.Name) ? now : all),
+  }));
 }
 
-/** Carries out a rollback, and returns all services that the stack has afterwards. It does not wait for tasks. */
+/**
+ * Carries out a rollback, and returns all services that the stack has afterwards. It does not wait for tasks.
+ * @param isConfirmed whether a person has agreed to its effects
+ */
 export async function rollBackStack(
   work: StackWork,
-  { stack, previous, present, returns, removed }: Rollback,
+  rollback: Rollback,
+  isConfirmed = false,
 ): Promise<readonly Deployed[]> {
-  const first = inTheWayOf(
-    returns.map(({ spec }) => spec),
-    removed,
+  const { stack, previous, present, recorded, returns, removed, effects } = rollback;
+  announceRemovals(work, removed);
+  for (const { name: Name, service } of returns)
+    work.onStep({
+      Action: service ? "update" : "create",
+      Kind: "service",
+      Name,
+      ID: service?.ID ?? "",
+    });
+  const Files = Buffer.from(previous.Files?.Data ?? "", "base64").toString();
+  const { Notices = [], Folders } = recorded.record ?? {};
+  const ids = await commitStack(work, {
+    stack,
     present,
-  );
-  await removeServices(work, first);
-  const deployed = new Map<string, Deployed>(
-    present.services.map(({ ID, Spec: { Name = "" } }) => [ID, { ID, Name, Changed: false }]),
-  );
-  for (const one of returns) {
-    const written = await write(work, one);
-    deployed.set(written.ID, written);
-  }
-  await removeServices(
-    work,
-    removed.filter((service) => !first.includes(service)),
-  );
-  for (const { ID } of removed) deployed.delete(ID);
-  await restoreFiles(work, stack, previous.Files);
-  return [...deployed.values()];
+    recorded,
+    writes: returns,
+    removed,
+    record: {
+      Files,
+      Previous: recorded.previous,
+      Services: originsAfter(rollback, Files),
+      Volumes: recorded.volumes,
+      Notices: noticesAfter(Notices, { effects }, isConfirmed),
+      Folders,
+    },
+    isRelease: returns.length + removed.length > 0 || Files !== recorded.files,
+    conflict: deploymentConflict(stack),
+  });
+  const gone = new Set(removed.map(({ ID }) => ID));
+  const kept = present.services.filter(({ ID, Spec }) => !gone.has(ID) && !ids.has(nameOf(Spec)));
+  return [
+    ...kept.map(({ ID, Spec }) => ({ ID, Name: nameOf(Spec), Changed: false })),
+    ...[...ids].map(([Name, ID]) => ({ ID, Name, Changed: true })),
+  ];
 }

@@ -36,10 +36,18 @@ export async function readStackObjects(api: Api, name: string): Promise<StackObj
   return { services, networks, secrets, configs, networkNames: new Map([...listed, ...others]) };
 }
 
+/** Throws `not-found` unless the stack has some object. */
+export function mustExist(
+  name: string,
+  { services, networks, secrets, configs }: StackObjects,
+): void {
+  if ([services, networks, secrets, configs].every((list) => list.length === 0))
+    throw notFound("stack", name);
+}
+
 /** {@link readStackObjects} of a stack that must be there. Throws `not-found`. */
 export async function readKnownStack(api: Api, name: string): Promise<StackObjects> {
   const objects = await readStackObjects(api, name);
-  const { services, networks, secrets, configs } = objects;
-  if ([services, networks, secrets, configs].some((list) => list.length > 0)) return objects;
-  throw notFound("stack", name);
+  mustExist(name, objects);
+  return objects;
 }

@@ -6,22 +6,22 @@ import { readNetwork } from "../calls/networks.ts";
 import type { Work } from "../work.ts";
 import { serviceName } from "../views/swarm.ts";
 import { whyNotAbsorbed } from "./absorbed.ts";
-import { ingressPorts, judgeable, type Prepared } from "./prepared.ts";
+import { claimsOf, judgeable, type Prepared } from "./prepared.ts";
 import { send, ifFound } from "../api.ts";
 import { planService } from "../calls/services.ts";
 
 type Refuse = (kind: string, name: string, why: string) => void;
 
-function checkPorts({ services, leftOver, prune }: Prepared, refuse: Refuse): void {
+function checkClaims({ services, leftOver }: Prepared, refuse: Refuse): void {
   const holders = new Map<string, string>();
-  for (const { Spec } of prune ? [] : leftOver)
-    for (const port of ingressPorts(Spec))
-      holders.set(port, `${Spec.Name}, which is not in the files: prune it`);
+  for (const { Spec } of leftOver)
+    for (const claim of claimsOf(Spec))
+      holders.set(claim, `${Spec.Name}, which is not in the files: prune it`);
   for (const { name, spec } of services)
-    for (const port of new Set(ingressPorts(spec))) {
-      const holder = holders.get(port);
-      if (holder === undefined) holders.set(port, name);
-      else refuse("service", name, `port ${port} is already published by ${holder}`);
+    for (const claim of new Set(claimsOf(spec))) {
+      const holder = holders.get(claim);
+      if (holder === undefined) holders.set(claim, name);
+      else refuse("service", name, `${claim} is already published by ${holder}`);
     }
 }
 
@@ -86,7 +86,7 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
       if (isExternal && versions.get(`${kind}s/${name}`)?.ID === "") refuse(kind, name, missing);
   for (const { name } of stack.networks.filter(({ isExternal }) => isExternal))
     if (!(await ifFound(readNetwork(api, name)))) refuse("network", name, missing);
-  checkPorts(prepared, refuse);
+  checkClaims(prepared, refuse);
   for (const one of prepared.absorbed) {
     const why = whyNotAbsorbed(one);
     if (why) refuse("service", serviceName(one.service), why);

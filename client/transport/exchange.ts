@@ -90,6 +90,8 @@ async function exchange(
     method: call.method,
     path: pathOf(call),
     headers: {
+      // Managers tell clients before 0.6.0 by its absence.
+      "User-Agent": "swarm",
       ...(body === "" ? {} : { "Content-Type": "application/json" }),
       ...(call.method === "GET" ? {} : { "Content-Length": String(Buffer.byteLength(body)) }),
       ...(endpoint.team && { [TEAM_HEADER]: encodeURIComponent(endpoint.team) }),

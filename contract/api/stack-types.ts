@@ -22,6 +22,11 @@ export interface StackRequest {
   readonly AllowPrivileged?: boolean;
   /** Removes the services that the files no longer have. */
   readonly Prune?: boolean;
+  /**
+   * What happens where the files give a mount other storage than it has, by the name of the present volume, or `*` for all:
+   * `keep` goes on with that volume, and `leave` uses what the files name. In Compose mode, such a deployment is refused without an answer.
+   */
+  readonly Data?: Labels;
   /** When to query the registry for an image's digest; `always` by default, and `changed` with the `Base` of kept files. */
   readonly ResolveImage?: "always" | "changed" | "never";
   /** The ID of a plan. Nothing is deployed if the plan has changed since. */
@@ -124,6 +129,20 @@ export interface ServiceChange {
   readonly Running: ServicePlan["Placements"];
 }
 
+/** What a deployment does to data, to backups, to a site, or to a service that the files no longer have. */
+export interface PlanEffect {
+  readonly Kind: "data" | "backups" | "site" | "service";
+  readonly Action: "keep" | "create" | "copy-in" | "hand-over" | "leave-behind" | "end";
+  /** The service that has it afterwards, or else the one that had it. */
+  readonly Service: string;
+  /** The volume or path, the schedule, or the site's name and path. */
+  readonly Subject: string;
+  /** A sentence about it. */
+  readonly Text: string;
+  /** `routine` is only shown in a plan, `notable` is always said, and `risky` needs a yes on a terminal. */
+  readonly Weight: "routine" | "notable" | "risky";
+}
+
 /** What deploying a stack would do. */
 export interface StackPlan {
   /** Changes whenever the files or the specs of the stack's objects change. */
@@ -133,6 +152,8 @@ export interface StackPlan {
   /** Names of the services that the files no longer have: those that would be removed, and those that would stay. */
   readonly Removed: readonly string[];
   readonly LeftOver: readonly string[];
+  /** Absent in the answers of managers before 0.6.0. */
+  readonly Effects?: readonly PlanEffect[];
 }
 
 /** A request that is about to be sent for a stack. */

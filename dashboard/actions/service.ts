@@ -231,6 +231,9 @@ export function rollBackStack(name: string): Action {
             : []),
         ]),
         ...plan.Removed.map((service) => `${service} is removed.`),
+        ...(plan.Effects ?? []).flatMap(({ Weight, Text }) =>
+          Weight === "routine" ? [] : `${Text}.`,
+        ),
         ...missing,
       ];
     },

@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { hostAccessLines } from "../../client/stack/host-access.ts";
+import { effectLines } from "../../client/views/plan-effects.ts";
 import { extraChanges, shortImage } from "../../client/views/service-changes.ts";
 import { withUnits } from "../../client/views/spec-changes.ts";
 import { counted } from "../../lib/counted.ts";
@@ -65,7 +66,7 @@ export function PlanDiff({ plan }: { readonly plan: StackPlan }): JSX.Element {
       text,
     ]),
     ...plan.Removed.map((name): Line => ["-", `service ${name}`]),
-    ...plan.LeftOver.map((name): Line => ["", `service ${name} is not in the files, and stays`]),
+    ...effectLines(plan).map(([mark, text]): Line => [mark === "!" ? "-" : mark, text]),
   ];
   if (lines.length === 0) return <p>Nothing would change but the stored files.</p>;
   return <DiffLines lines={lines} />;

@@ -214,7 +214,12 @@ export function StackEditorScreen({ name }: { readonly name: string }): JSX.Elem
               <footer>
                 <button
                   type="button"
-                  class={plan.Removed.length > 0 ? "primary danger" : "primary"}
+                  class={
+                    plan.Removed.length > 0 ||
+                    plan.Effects?.some(({ Weight }) => Weight === "risky")
+                      ? "primary danger"
+                      : "primary"
+                  }
                   disabled={isBusy}
                   onClick={() => carryOut(plan)}
                 >

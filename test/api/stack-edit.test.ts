@@ -12,7 +12,7 @@ import { loadStack } from "../../client/compose/load.ts";
 import { withImageLabels } from "../../client/compose/service.ts";
 import { containerSpecs } from "../../client/views/containers.ts";
 import { deployStack } from "../../client/stack/deploy.ts";
-import { readKeptStack } from "../../client/stack/kept-files.ts";
+import { readKeptStack } from "../../client/stack/read-kept.ts";
 import { planIdOf } from "../../client/stack/plan.ts";
 import { prepare } from "../../client/stack/prepare.ts";
 import { readStackObjects } from "../../client/stack/stack-objects.ts";
@@ -138,6 +138,7 @@ describe("an edit of a stack's kept files", () => {
       Profiles: [],
       AllowPrivileged: false,
       Prune: true,
+      Data: {},
       ResolveImage: "",
       Planned: "",
       RegistryAuths: [],
@@ -169,12 +170,12 @@ describe("an edit of a stack's kept files", () => {
       specs: services.map(({ Spec, PreviousSpec }) => [Spec, PreviousSpec]),
       secrets,
       configs,
+      files: await record(),
     };
   }
 
   async function record(): Promise<string> {
-    const { Revision: id } = await readKeptStack(api, name);
-    return atob((await send(api, "GET /configs/:id", { id })).Spec.Data!);
+    return (await send(api, "GET /skep/v1/stacks/:name", { name })).Record!.Files!;
   }
 
   async function assertOnlyNoteChanges(fields?: Fields) {
@@ -324,6 +325,7 @@ secrets: { pw: { file: secrets/pw.txt } }`);
     await send(api, "POST /secrets/create", {
       body: { Name: `${name}_password.2`, Labels, Data: btoa("new") },
     });
+    assert.match((await edit()).Warnings.join(), /_password\.2 is newer/);
     assert.match((await assertOnlyNoteChanges()).join(), /_password\.2 is newer/);
   });
 
@@ -390,13 +392,10 @@ secrets: { pw: { file: secrets/pw.txt } }`);
     api = {
       ...rig.admin,
       request: (call) =>
-        call.path.endsWith("/update") ? Promise.reject(new Error("cut")) : rig.admin.request(call),
+        call.path.endsWith("/commit") ? Promise.reject(new Error("cut")) : rig.admin.request(call),
     };
     await assert.rejects(edit("note: one", "note: two"), /cut/);
-    // The record for a rollback stays, because the deployment may have changed some services.
-    const { configs, ...after } = await state();
-    const others = configs.filter(({ Spec }) => Spec.Name !== `${name}.previous.1`);
-    assert.deepEqual({ ...after, configs: others }, before);
+    assert.deepEqual(await state(), before);
   });
 
   it("has a plan that depends on the specs of services, but not on their progress", async () => {

@@ -12,6 +12,7 @@ const UNSET = {
   Profiles: [],
   AllowPrivileged: false,
   Prune: false,
+  Data: {},
   ResolveImage: "",
   Planned: "",
   Base: "",

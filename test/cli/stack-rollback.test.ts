@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { send, type Api, type Call } from "../../client/api.ts";
+import { send, type Call } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
 import { systemClock } from "../../lib/clock.ts";
@@ -10,6 +10,7 @@ import { eventually } from "../fakes/eventually.ts";
 import { aNode } from "../fakes/objects.ts";
 import { openReleaseRig, QUICK, type ReleaseRig } from "./release-rig.ts";
 
+const PREVIOUS_LABELS = { "com.docker.stack.namespace": "app", "skep.stack-files": "previous" };
 const AT_ONCE = "rollback_config: { monitor: 50ms }";
 const BACK = "update_config: { monitor: 50ms, failure_action: rollback }";
 const service = (name: string, tag: number, more = "", deploy = QUICK) =>
@@ -33,16 +34,6 @@ describe("swarm stack rollback", function () {
       .toSorted()
       .join(" ");
   const kept = async () => (await rig.swarm("stack cat app")).replace("services:\n", "");
-
-  /** The API of a client that is killed before its write number `last`. */
-  function cutOff(last: number): Api {
-    let writes = 0;
-    const request = <T>(call: Call): Promise<T> =>
-      call.method !== "GET" && ++writes >= last
-        ? Promise.reject(new Error("killed"))
-        : rig.admin.request<T>(call);
-    return { ...rig.admin, request };
-  }
 
   it("changes nothing while another manager could not store that a job is skipped", async () => {
     const file = (tag: number) => service("db", tag) + job("migrate", tag);
@@ -189,7 +180,11 @@ describe("swarm stack rollback", function () {
 
   it("gives an admin's rights to a recorded spec only after a review", async () => {
     await rig.deploy(job("seed", 1) + service("web", 1));
-    await rig.deploy(service("web", 1), 0, "--prune");
+    const Files = [{ Path: "c", Data: btoa(`services:\n${service("web", 1)}`) }];
+    await send(await rig.as("operator"), "POST /skep/v1/stacks/:name", {
+      name: "app",
+      body: { Files, ComposeFiles: ["c"], Prune: true, ResolveImage: "never" },
+    });
     rig.runs();
     assert.match(await rig.swarm("stack rollback app", 1), /somebody else has recorded its spec/);
     assert.equal(await images(), "web:1");
@@ -203,10 +198,20 @@ describe("swarm stack rollback", function () {
     const { Token } = await send(rig.admin, "POST /skep/v1/tokens", { body });
     const record = { Format: 1, Skipped: 0, Services: [{ Name: "app_db", Deployed: 1 }] };
     const Data = Buffer.from(JSON.stringify(record)).toString("base64");
-    const Labels = { "com.docker.stack.namespace": "app" };
-    await send(rig.clientWith(Token), "POST /configs/create", {
-      body: { Name: "app.previous.9", Labels, Data },
+    const other = rig.clientWith(Token);
+    const { Record } = await send(other, "GET /skep/v1/stacks/:name", { name: "app" });
+    await send(other, "POST /skep/v1/stacks/:name/commit", {
+      name: "app",
+      body: { Version: Record!.Version, Record: { Previous: atob(Data) } },
     });
+    assert.match(await rig.swarm("stack rollback app", 1), /app_db would be removed, but is older/);
+    // Nor does an admin vouch for the config of an earlier version by taking it over.
+    await send(other, "POST /configs/create", {
+      body: { Name: "app.previous.9", Labels: PREVIOUS_LABELS, Data: btoa(`${atob(Data)} `) },
+    });
+    assert.match(await rig.swarm("stack rollback app", 1), /app_db would be removed, but is older/);
+    await rig.deploy(service("db", 1));
+    assert.equal(await rig.swarm("config ls -q"), "");
     assert.match(await rig.swarm("stack rollback app", 1), /app_db would be removed, but is older/);
     assert.equal(await images(), "db:1");
   });
@@ -224,18 +229,21 @@ describe("swarm stack rollback", function () {
     );
   });
 
-  it("can be repeated after a kill before any of its writes", async () => {
+  it("is one write, so a kill leaves either release", async () => {
     const file = (tag: number) => service("a", tag) + service("b", tag);
     await rig.deploy(file(1));
-    for (let last = 1; last <= 5; last++) {
-      await rig.deploy(file(2) + service("c", 1), 0, "-d");
-      const { signal } = new AbortController();
-      const work = { api: cutOff(last), clock: systemClock, signal, onStep() {}, onWarning() {} };
-      const rollback = await prepareRollback(rig.admin, "app", false);
-      await assert.rejects(rollBackStack(work, rollback), /killed/);
-      await rig.swarm("stack rollback -d app");
-      assert.deepEqual([await images(), await kept()], ["a:1 b:1", file(1)]);
-    }
+    await rig.deploy(file(2) + service("c", 1), 0, "-d");
+    const writes = new Set<string>();
+    const request = <T>(call: Call): Promise<T> => {
+      if (call.method !== "GET") writes.add(call.path);
+      return rig.admin.request<T>(call);
+    };
+    const { signal } = new AbortController();
+    const api = { ...rig.admin, request };
+    const work = { api, clock: systemClock, signal, onStep() {}, onWarning() {} };
+    await rollBackStack(work, await prepareRollback(rig.admin, "app", false));
+    assert.deepEqual([...writes], ["/skep/v1/stacks/app/commit"]);
+    assert.deepEqual([await images(), await kept()], ["a:1 b:1", file(1)]);
   });
 
   it("goes on if the swarm itself changes a service just before it is written", async () => {
@@ -243,7 +251,7 @@ describe("swarm stack rollback", function () {
     await rig.deploy(service("a", 2));
     let changes = 0;
     const request = async <T>(call: Call): Promise<T> => {
-      if (call.path.endsWith("/update") && call.path.includes("services") && changes++ === 0)
+      if (call.path.endsWith("/commit") && changes++ === 0)
         await rig.cluster.store.update((tx) =>
           tx.update("service", { ...tx.view.service.resolve("app_a"), updateStatus: null }),
         );
@@ -259,8 +267,11 @@ describe("swarm stack rollback", function () {
 
   it("refuses a record of a newer format", async () => {
     await rig.deploy(service("web", 1), 0, "-d");
-    const Labels = { "com.docker.stack.namespace": "app" };
-    const body = { Name: "app.previous.1", Labels, Data: btoa('{"Format":2,"Services":[]}') };
+    const body = {
+      Name: "app.previous.1",
+      Labels: PREVIOUS_LABELS,
+      Data: btoa('{"Format":2,"Services":[]}'),
+    };
     await send(rig.admin, "POST /configs/create", { body });
     assert.match(await rig.swarm("stack rollback app", 1), /written by a newer version/);
   });

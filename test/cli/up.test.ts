@@ -6,7 +6,6 @@ import { send } from "../../client/api.ts";
 import { openTeamCluster, type TeamCluster } from "../api/team-cluster.ts";
 import { runSwarm } from "./harness.ts";
 import { contextPaths } from "../../cli/data/node-build.ts";
-import { readKeptStack } from "../../client/stack/kept-files.ts";
 import { createdPaths } from "../../contract/api/labels.ts";
 import { isWanted, stateOf } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
@@ -208,12 +207,9 @@ describe("swarm up", function () {
 
   it("keeps its files in format 3", async () => {
     await succeeds(`${UP} -p golden -f`);
-    const { Revision: id } = await readKeptStack(swarm.admin, "golden");
-    const { Spec } = await send(swarm.admin, "GET /configs/:id", { id });
+    const { Record } = await send(swarm.admin, "GET /skep/v1/stacks/:name", { name: "golden" });
     const kept = JSON.parse(
-      atob(Spec.Data!)
-        .replaceAll(folder, "/srv/shop")
-        .replaceAll(/"([UG]ID)":\d+/g, '"$1":0'),
+      Record!.Files!.replaceAll(folder, "/srv/shop").replaceAll(/"([UG]ID)":\d+/g, '"$1":0'),
     );
     assert.deepEqual(kept, JSON.parse(fs.readFileSync(GOLDEN, "utf8")));
   });
@@ -238,7 +234,7 @@ describe("swarm up", function () {
 
   it("takes no service away from its data", async () => {
     await succeeds("stack deploy -d --resolve-image never bound -c");
-    assert.match((await run(`${UP} -p bound --yes -f`)).err, /instead of its data in .*\/data,/);
+    assert.match((await run(`${UP} -p bound --yes -f`)).err, /instead of its data in .*\/data\./);
     write("compose.yaml", 'services: { db: { image: "db:1", volumes: ["./data/db:/data"] } }');
     await succeeds(`${UP} -p nested -f`);
     write(
@@ -247,7 +243,7 @@ describe("swarm up", function () {
     );
     assert.match(
       (await run(`${UP} -p nested -f`)).err,
-      /instead of its data in nested_dir\.data\.db/,
+      /instead of its data in the volume nested_dir\.data\.db/,
     );
   });
 

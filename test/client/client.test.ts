@@ -142,19 +142,16 @@ secrets: { key: { environment: KEY } }`;
       Variables: ["KEY"],
       Paths: [],
     };
-    const Revision = (await configs()).find(({ Spec }) => Spec.Name === "app.compose.2")?.ID;
+    const { Record } = await client.send("GET /skep/v1/stacks/:name", { name: "app" });
+    const Revision = `2-${Date.parse(Record!.Releases[1]!.At)}`;
     assert.deepEqual(await client.api.request({ method: "GET", path }), {
       Files,
       Revision,
       Inputs,
       Warnings: [],
     });
-    assert.deepEqual((await configs()).map(({ Spec }) => Spec.Name).toSorted(), [
-      "app.compose.2",
-      "app.previous.1",
-    ]);
-    await client.removeStack("app");
     assert.deepEqual(await configs(), []);
+    await client.removeStack("app");
     await assert.rejects(client.stackFiles("app"), { code: "not-found" });
   });
 
@@ -166,7 +163,7 @@ secrets: { key: { environment: KEY } }`;
       "{ key: { <<: { content: hidden } } }",
     ]) {
       await client.deployStack(await load(`${web}\nsecrets: ${secrets}`), NEVER);
-      assert.deepEqual(await client.api.request({ method: "GET", path: "/configs" }), []);
+      await assert.rejects(client.stackFiles("app"), { code: "not-found" });
     }
   });
 

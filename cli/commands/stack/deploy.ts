@@ -27,6 +27,10 @@ export function addReadingFlags(command: SwarmCommand): SwarmCommand {
 
 export function addApplyFlags(command: SwarmCommand): SwarmCommand {
   return command.addOptions(
+    listFlag(
+      "data",
+      "Where a mount would get another volume: keep its data, or leave it behind. As keep, leave or VOLUME=ANSWER",
+    ),
     boolFlag("d,detach", "Exit immediately instead of waiting for the services to run"),
     boolFlag("plan", "Show what would change, and change nothing"),
     textFlag(

@@ -1,6 +1,7 @@
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { addStackConfig, addStackDeploy, addStackDiff } from "./deploy.ts";
+import { addStackInspect } from "./inspect.ts";
 import { addStackLs } from "./ls.ts";
 import { addStackCat, addStackLogs, addStackPs, addStackServices } from "./show.ts";
 import { addStackRm } from "./rm.ts";
@@ -11,6 +12,7 @@ export function addStackCommands(stack: SwarmCommand, context: Context): void {
   addStackConfig(stack, context);
   addStackDeploy(stack, context);
   addStackDiff(stack, context);
+  addStackInspect(stack, context);
   addStackLogs(stack, context);
   addStackLs(stack, context);
   addStackPs(stack, context);

@@ -4,6 +4,7 @@ import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { printable } from "../../render/printable.ts";
+import { confirmEffects } from "../../stack/answers.ts";
 import { isEmpty, planText } from "../../stack/plan-text.ts";
 import { stackWorkOf } from "../../stack/stack-work.ts";
 import { watchStack } from "../../stack/watch-stack.ts";
@@ -12,6 +13,7 @@ interface Flags {
   readonly detach?: boolean;
   readonly force?: boolean;
   readonly plan?: boolean;
+  readonly yes?: boolean;
 }
 
 export function addStackRollback(parent: SwarmCommand, context: Context): void {
@@ -23,6 +25,7 @@ export function addStackRollback(parent: SwarmCommand, context: Context): void {
       boolFlag("d,detach", "Exit immediately instead of waiting for the services to run"),
       boolFlag("force", "Also undo later changes, stop jobs, or return to a failed release"),
       boolFlag("plan", "Show what would change, and change nothing"),
+      boolFlag("y,yes", "Do not ask before data is left behind, or backups or a site end"),
     );
   command.action(async (name: string, flags: Flags) => {
     const { out, err } = context;
@@ -40,7 +43,8 @@ export function addStackRollback(parent: SwarmCommand, context: Context): void {
     for (const [service, why] of missing)
       err.write(`${printable(`Service ${service} does not come back: ${why}`)}\n`);
     if (flags.plan) return out.write("Nothing was changed.\n");
-    const deployed = await rollBackStack(stackWorkOf(api, context), rollback);
+    const isConfirmed = await confirmEffects(rollback.effects, flags, context);
+    const deployed = await rollBackStack(stackWorkOf(api, context), rollback, isConfirmed);
     if (!flags.detach) await watchStack(api, deployed, context, { isRollback: true });
     if (missing.size > 0)
       throw failedPrecondition(

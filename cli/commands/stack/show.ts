@@ -1,6 +1,6 @@
 /** The commands that show a part of a deployed stack. */
 import { listServices } from "../../../client/calls/services.ts";
-import { readKeptFiles } from "../../../client/stack/kept-files.ts";
+import { readKeptFiles } from "../../../client/stack/read-kept.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { readKnownStack, stackFilters } from "../../../client/stack/stack-objects.ts";

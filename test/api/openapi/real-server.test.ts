@@ -300,6 +300,12 @@ describe("the OpenAPI document and a real swarmd", () => {
     await call("POST /skep/v1/stacks/:name/plan", { ref, body: stackOf("2") });
     await call("POST /skep/v1/stacks/:name", { ref, body: stackOf("2") });
     assertFilled((await call("GET /skep/v1/stacks/:name/files", { ref })).Files);
+    assertFilled(await call("GET /skep/v1/stacks"));
+    const { Record } = await call("GET /skep/v1/stacks/:name", { ref });
+    await call("POST /skep/v1/stacks/:name/commit", {
+      ref,
+      body: { Version: Record!.Version, Record: Record! },
+    });
     await until("the update is in progress", () => call("POST /skep/v1/services/:id/pause", web));
     await call("POST /skep/v1/services/:id/continue", web);
     await call("POST /skep/v1/services/:id/abort", web);

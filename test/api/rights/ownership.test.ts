@@ -8,7 +8,7 @@ import { ownerOf } from "../../../model/owner.ts";
 import { make } from "../../../proto/codec.ts";
 import { openTeamCluster, type TeamCluster } from "../team-cluster.ts";
 import { serviceOf } from "./trials.ts";
-import { readKeptFiles } from "../../../client/stack/kept-files.ts";
+import { readKeptFiles } from "../../../client/stack/read-kept.ts";
 
 const COMPOSE = `
 services:
@@ -61,7 +61,7 @@ describe("the objects of teams", () => {
   const specOf = (name: string) => swarm.cluster.store.view.service.resolve(name).spec!;
   /** The owners of all objects whose names begin with `prefix`. */
   const owners = (prefix: string): string[] =>
-    (["service", "network", "secret", "config"] as const).flatMap((kind) =>
+    (["service", "network", "secret", "config", "stack"] as const).flatMap((kind) =>
       [...swarm.cluster.store.view[kind].all()]
         .filter(({ spec }) => spec?.annotations?.name.startsWith(prefix))
         .map(({ spec }) => ownerOf(spec)),
@@ -379,7 +379,8 @@ describe("the objects of teams", () => {
 
   it("withhold the stack's files from viewers", async () => {
     for (const viewer of [await swarm.as("viewer", "red"), await swarm.as("viewer")]) {
-      await assert.rejects(send(viewer, "GET /configs/:id", { id: "shop.compose.1" }), DENIED);
+      await assert.rejects(send(viewer, "GET /skep/v1/stacks/:name", { name: "shop" }), DENIED);
+      assert.doesNotMatch(JSON.stringify(await send(viewer, "GET /skep/v1/stacks")), /"Files"/);
       await assert.rejects(readKeptFiles(viewer, "shop"), DENIED);
       const configs = await send(viewer, "GET /configs", {
         query: { filters: { name: ["shop"] } },

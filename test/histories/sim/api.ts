@@ -31,9 +31,16 @@ function throwAsReceived(error: unknown): never {
 }
 
 /** The API as a user of the manager's socket has it, without streams. */
-export function apiOf({ control, clock }: SimManager, signal: AbortSignal): Api {
+export function apiOf({ control, clock, leader }: SimManager, signal: AbortSignal): Api {
   const node = { localState: () => ({ nodeId: MANAGER, clusterId: CLUSTER_ID }) };
-  const modules = { control: () => control, node, clock, log: silentLog } as unknown as ApiModules;
+  const taskAccess = () => leader.serving?.taskAccess;
+  const modules = {
+    control: () => control,
+    taskAccess,
+    node,
+    clock,
+    log: silentLog,
+  } as unknown as ApiModules;
   const request = async ({ method, path, query = {}, body = {} }: Call): Promise<unknown> => {
     signal.throwIfAborted();
     const verb = `${method} ${path}`;
@@ -46,7 +53,7 @@ export function apiOf({ control, clock }: SimManager, signal: AbortSignal): Api 
       query: new URLSearchParams(
         given.map(([key, value]): [string, string] => [key, String(value)]),
       ),
-      headers: {},
+      headers: { "user-agent": "swarm" },
       body: JsonObject.parse(JSON.stringify(body)),
       verb,
       person: LOCAL,

@@ -1,20 +1,17 @@
-/** Records what a rollback returns to, before a deployment writes its first service. */
-import { send } from "../api.ts";
+/** Determines what a rollback of a deployment returns to. */
+import type { Api } from "../api.ts";
 import { differs, isSameRelease } from "../calls/rollback-target.ts";
 import { isJobSpec } from "../calls/services.ts";
 import { isPaused } from "../progress/snapshot.ts";
 import { tally } from "../progress/tally.ts";
 import { serviceName } from "../views/swarm.ts";
-import type { Work } from "../work.ts";
-import { commonLabels, filesIn, orWarn, removeConfigs } from "./kept-files.ts";
 import { removedBy, type Prepared } from "./prepared.ts";
 import {
   isTouched,
   isTrusted,
-  nextRecord,
-  parseRecord,
+  parsePrevious,
+  previousText,
   readLive,
-  recordsIn,
   specAt,
   type Earlier,
   type Live,
@@ -76,11 +73,11 @@ function entryOf(
  * The record for a deployment with `actions`. If it continues or repairs the last one, which has failed or was cut off,
  * the record still describes the stack before that.
  */
-function nextPrevious(
+function previousOf(
   actions: ReadonlyMap<string, Action>,
   live: ReadonlyMap<string, Live>,
   last: Previous | undefined,
-  Files: Previous["Files"],
+  now: Pick<Previous, "Files" | "Origins">,
 ): Previous {
   const touched = last?.Services.filter(isTouched) ?? [];
   const isRepair = touched.some((one) => {
@@ -96,44 +93,39 @@ function nextPrevious(
   const Services = [...new Set([...live.keys(), ...actions.keys(), ...byName.keys()])].map((name) =>
     entryOf(name, actions.get(name), live.get(name), byName.get(name)),
   );
-  if (!last || !isRepair) return { Services, Files, Skipped: 0 };
+  if (!last || !isRepair) return { Services, ...now, Skipped: 0 };
   const IsForeign = carried.some(({ Spec }) => Spec);
   return {
     Services,
     Files: last.Files,
+    Origins: last.Origins,
     Skipped: carried.length > 0 ? last.Skipped + 1 : 0,
     IsForeign,
   };
 }
 
 /**
- * Writes the record, unless the deployment changes no service or is the first.
- * If the swarm refuses the record, the stack has none. Returns the record that applies afterwards.
+ * The record that applies after the deployment, and its text. That is the present one if no service changes, and empty for the
+ * first deployment.
  */
-export async function recordPrevious(
-  work: Work,
+export async function nextPrevious(
+  api: Api,
   prepared: Prepared,
-): Promise<Previous | undefined> {
-  const { api } = work;
-  const { stack, present, services } = prepared;
+): Promise<{ readonly previous: Previous | undefined; readonly text: string }> {
+  const { present, services, recorded } = prepared;
   const actions = new Map<string, Action>();
   for (const { name, service, changes } of services)
     if (!service || changes.length > 0) actions.set(name, "write");
   for (const service of removedBy(prepared)) actions.set(serviceName(service), "remove");
-  const records = recordsIn(stack.name, present.configs);
-  const [newest] = records;
-  const last = newest && parseRecord(newest);
-  if (actions.size === 0) return last;
-  const [files] = filesIn(present.configs);
-  const next = nextPrevious(actions, await readLive(api, present.services), last, files?.Spec);
-  const IsForeign = next.IsForeign && newest && last && !(await isTrusted(api, newest, last));
-  const body = nextRecord(stack.name, { ...next, IsForeign }, commonLabels(stack), newest);
-  if (present.services.length > 0)
-    await orWarn(
-      work,
-      send(api, "POST /configs/create", { body }),
-      "This deployment cannot be rolled back as a whole",
-    );
-  await removeConfigs(work, records);
-  return next;
+  const last = parsePrevious(recorded.previous);
+  if (actions.size === 0) return { previous: last, text: recorded.previous };
+  if (present.services.length === 0) return { previous: undefined, text: "" };
+  const Files = recorded.files
+    ? { Data: Buffer.from(recorded.files).toString("base64") }
+    : undefined;
+  const live = await readLive(api, present.services);
+  const next = previousOf(actions, live, last, { Files, Origins: recorded.services });
+  const IsForeign =
+    next.IsForeign && last && !(await isTrusted(api, recorded.previousWriter, last));
+  return { previous: next, text: previousText({ ...next, IsForeign }) };
 }

@@ -1,0 +1,62 @@
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
+import type { StackNotice } from "../../contract/api/stack-record-types.ts";
+import { shellWord } from "../../lib/words.ts";
+import { aboutService, CLUSTER, type Check } from "./check.ts";
+
+type Words = Pick<KnownFinding, "Code" | "Cause" | "Evidence" | "Next">;
+
+function wordsFor(stack: string, { Kind, Subject = "", Service }: StackNotice): Words {
+  const service = shellWord(Service);
+  switch (Kind) {
+    case "data": {
+      const isPath = Subject.startsWith("/");
+      return {
+        Code: "stack-left-data",
+        Cause: `stack ${stack} has left the data of ${Service} behind`,
+        Evidence: `no service of the stack mounts ${isPath ? "" : "the volume "}${Subject} any more. To use it again, undo that edit and deploy${isPath ? "" : '. If it is not needed, "swarm volume rm" deletes it'}`,
+        Next: isPath ? `swarm stack inspect ${shellWord(stack)}` : "swarm volume ls",
+      };
+    }
+    case "backups":
+      return {
+        Code: "stack-ended-backups",
+        Cause: `a deployment of stack ${stack} has ended the backups of ${Service}`,
+        Evidence: `their schedule was ${Subject}. To go on, set skep.backup.schedule in the service's deploy.labels, and deploy`,
+        Next: "swarm volume backups",
+      };
+    case "site":
+      return {
+        Code: "stack-ended-site",
+        Cause: `a deployment of stack ${stack} has ended the site ${Subject}`,
+        Evidence: `${Service} had it. To serve it again, set skep.https in a service's deploy.labels, and deploy`,
+        Next: "swarm proxy ls",
+      };
+    case "service":
+      return {
+        Code: "service-not-in-files",
+        Cause: `service ${Service} is not in the files of stack ${stack}`,
+        Evidence: "it keeps running as it was last deployed. A deployment with --prune removes it",
+        Next: `swarm service ps ${service}`,
+      };
+  }
+}
+
+/** Repeats what deployments have left behind or ended. What nobody has agreed to is a warning. */
+export const stackNotices: Check = ({ stacks = [], services = [] }) => {
+  const findings = stacks.flatMap(({ Name, Notices = [] }) =>
+    Notices.flatMap((notice): readonly KnownFinding[] => {
+      const { Kind, IsConfirmed, Service } = notice;
+      if (IsConfirmed && (Kind === "backups" || Kind === "site")) return [];
+      const words = wordsFor(Name, notice);
+      const service = services.find(({ Spec }) => Spec.Name === Service);
+      // Stacks that are deployed from several files in turn always have such services.
+      const isWarning = !IsConfirmed && Kind !== "service";
+      const Evidence = isWarning
+        ? `${words.Evidence}. If that is intended, deploy once with --yes`
+        : words.Evidence;
+      const Subject = service ? aboutService(service) : CLUSTER;
+      return [{ ...words, Evidence, Level: isWarning ? "warning" : "note", Subject }];
+    }),
+  );
+  return { well: "", findings };
+};

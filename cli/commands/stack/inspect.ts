@@ -1,0 +1,56 @@
+import { readJson } from "../../../client/stack/kept-files.ts";
+import { isSetting } from "../../../client/stack/planner/settings.ts";
+import { nameOf, usesOf } from "../../../client/stack/planner/storage.ts";
+import { readDeployed } from "../../../client/stack/record.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { Context } from "../../context.ts";
+
+function serviceJson(spec: ServiceSpec): object {
+  const settings = Object.entries(spec.Labels ?? {}).filter(([label]) => isSetting(label));
+  return {
+    Name: spec.Name,
+    Image: spec.TaskTemplate.ContainerSpec?.Image,
+    Settings: Object.fromEntries(settings),
+    Storage: usesOf(spec).map(({ target, source, subpath }) => ({
+      Target: target,
+      Source: source,
+      ...(subpath && { Subpath: subpath }),
+    })),
+  };
+}
+
+/** `swarm stack inspect`: the record, with each service's image, sites, backup settings and storage. `stack cat` has the files. */
+export function addStackInspect(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("inspect")
+    .description("Show what the swarm has recorded about a stack, also about a removed one")
+    .argument("STACK");
+  command.action(async (name: string) => {
+    const { present, recorded } = await readDeployed(await apiOf(command, context), name);
+    const { record, services, previous } = recorded;
+    if (!record)
+      throw new SwarmError(
+        "not-found",
+        `stack ${name} has no record. It gets one when swarm deploys it and all managers are 0.6.0 or later. Next: swarm stack ls`,
+      );
+    const { Name, IsCompose, Releases, Volumes, Notices, Removed = [] } = record;
+    const origins = new Map(services.map((one) => [one.Name, one]));
+    const shown = (spec: ServiceSpec): object => ({
+      ...serviceJson(spec),
+      ...origins.get(nameOf(spec)),
+    });
+    const json = {
+      Name,
+      IsCompose,
+      Releases,
+      Services: present.services.map(({ Spec }) => shown(Spec)),
+      Removed: Removed.map(shown),
+      Volumes,
+      Notices,
+      Previous: readJson<{ readonly Services?: unknown }>(previous)?.Services,
+    };
+    context.out.write(`${JSON.stringify(json, null, 2)}\n`);
+  });
+}

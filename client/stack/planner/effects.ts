@@ -1,0 +1,167 @@
+/** Compares a stack before and after a deployment or a rollback, and says what becomes of its data, backups and sites. */
+import type { NodeVolume } from "../../../contract/api/data-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { PlanEffect } from "../../../contract/api/stack-types.ts";
+import { HTTPS_LABEL } from "../../../contract/options/sites.ts";
+import { entriesOf } from "../../../contract/api/host-access.ts";
+import { shellWord } from "../../../lib/words.ts";
+import { localVolumes } from "../../views/volumes.ts";
+import { BACKUP_LABEL, sitesIn } from "./settings.ts";
+import { contentOf, mayHaveData, nameOf, sourcesOf, storageText, writesOf } from "./storage.ts";
+
+export interface Change {
+  /** The deployed services, and the removed ones that this brings back or replaces. */
+  readonly live: readonly ServiceSpec[];
+  readonly removed: readonly ServiceSpec[];
+  /** The services that are written or stay as they are, and the left-over ones that stay too. */
+  readonly wanted: readonly ServiceSpec[];
+  readonly staying: readonly ServiceSpec[];
+  /** The former spec of each renamed service, by its new name. */
+  readonly renames: ReadonlyMap<string, ServiceSpec>;
+  readonly volumes: readonly NodeVolume[] | undefined;
+  /** The labels of each wanted service that do not come from the files. */
+  readonly isBesideFiles: (service: string, label: string) => boolean;
+}
+
+type Effect = (Service: string, Subject: string, Text: string) => PlanEffect;
+
+const effect =
+  (Kind: PlanEffect["Kind"], Action: PlanEffect["Action"], Weight: PlanEffect["Weight"]): Effect =>
+  (Service, Subject, Text) => ({ Kind, Action, Service, Subject, Text, Weight });
+
+export const copyIn = (Weight: PlanEffect["Weight"]): Effect => effect("data", "copy-in", Weight);
+
+/** The effect of keeping the data of `volume` where the files now lead to `name`. */
+export function keptUnder(service: string, name: string, volume: string): PlanEffect {
+  const text = `${service} goes on with its data in the volume ${volume}, which from now on stands for ${name}`;
+  return effect("data", "hand-over", "notable")(service, volume, text);
+}
+
+/** The first service for each key. */
+function holdersOf(
+  specs: readonly ServiceSpec[],
+  keysOf: (spec: ServiceSpec) => readonly string[],
+): ReadonlyMap<string, ServiceSpec> {
+  const holders = new Map<string, ServiceSpec>();
+  for (const spec of specs)
+    for (const key of keysOf(spec)) if (!holders.has(key)) holders.set(key, spec);
+  return holders;
+}
+
+const writtenBy = (spec: ServiceSpec): readonly string[] =>
+  writesOf(spec).map(({ source }) => source);
+
+function* dataEffects(change: Change): Iterable<PlanEffect> {
+  const { live, removed, wanted, staying, renames, volumes } = change;
+  const before = holdersOf([...live, ...removed], writtenBy);
+  const remaining = new Set([...wanted, ...staying].map(nameOf));
+  const heirs = new Map<string, PlanEffect>();
+  for (const [name, former] of renames)
+    for (const source of remaining.has(nameOf(former)) ? [] : writtenBy(former)) {
+      const text = `${name} takes over ${storageText(source)} once ${nameOf(former)} has stopped`;
+      heirs.set(`${name} ${source}`, effect("data", "hand-over", "notable")(name, source, text));
+    }
+  const handed = wanted.flatMap((spec) =>
+    [...new Set(writtenBy(spec))].flatMap((source) => heirs.get(`${nameOf(spec)} ${source}`) ?? []),
+  );
+  yield* handed;
+  for (const [source, spec] of holdersOf(wanted, writtenBy)) {
+    if (handed.some(({ Subject }) => Subject === source)) continue;
+    const name = nameOf(spec);
+    const content = contentOf(source, volumes);
+    if (before.has(source) || content === "data")
+      yield effect("data", "keep", "routine")(name, source, `${name} keeps ${storageText(source)}`);
+    else if (content === "missing") {
+      const text = `${name} gets the new volume ${source}`;
+      yield effect("data", "create", "routine")(name, source, text);
+    }
+  }
+  const mounted = sourcesOf([...wanted, ...staying]);
+  for (const [source, spec] of before) {
+    if (mounted.has(source) || !mayHaveData(contentOf(source, volumes), live.includes(spec)))
+      continue;
+    const text = `The data of ${nameOf(spec)} stays behind in ${storageText(source)}, which the stack no longer uses`;
+    yield effect("data", "leave-behind", "risky")(nameOf(spec), source, text);
+  }
+}
+
+const scheduleOf = ({ Labels }: ServiceSpec): string => Labels?.[BACKUP_LABEL] ?? "";
+
+function* backupEffects(change: Change): Iterable<PlanEffect> {
+  const { live, removed, wanted, staying, renames, isBesideFiles } = change;
+  const after = new Map([...wanted, ...staying].map((spec) => [nameOf(spec), spec]));
+  const successors = new Map([...renames].map(([name, former]) => [nameOf(former), name]));
+  const savers = holdersOf([...after.values()].filter(scheduleOf), localVolumes);
+  for (const spec of [...live, ...removed].filter(scheduleOf)) {
+    const name = nameOf(spec);
+    const next = after.get(name) ?? after.get(successors.get(name) ?? "");
+    const others = localVolumes(spec).map((volume) => savers.get(volume));
+    const saver = next && scheduleOf(next) ? next : others.every(Boolean) ? others[0] : undefined;
+    if (!saver) {
+      const text = `The backups of ${name} (${scheduleOf(spec)}) end. Those that were made stay`;
+      yield effect("backups", "end", "risky")(nameOf(next ?? spec), scheduleOf(spec), text);
+      continue;
+    }
+    const [heir, schedule] = [nameOf(saver), scheduleOf(saver)];
+    const isBeside = isBesideFiles(heir, BACKUP_LABEL);
+    if (heir !== name) {
+      const text = `${heir} takes over the backups of ${name} (${schedule})`;
+      yield effect("backups", "hand-over", "notable")(heir, schedule, text);
+    } else {
+      const text = `${name} keeps its backups (${schedule})${isBeside ? ", which are not in the files" : ""}`;
+      yield effect("backups", "keep", isBeside ? "notable" : "routine")(name, schedule, text);
+    }
+  }
+  const had = new Set([...live, ...removed].filter(scheduleOf).map(nameOf));
+  for (const spec of wanted.filter(scheduleOf)) {
+    const [name, schedule] = [nameOf(spec), scheduleOf(spec)];
+    if (!had.has(name) && !had.has(nameOf(renames.get(name) ?? spec)))
+      yield effect("backups", "create", "routine")(
+        name,
+        schedule,
+        `${name} gets backups (${schedule})`,
+      );
+  }
+}
+
+function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<PlanEffect> {
+  const before = holdersOf([...live, ...removed], sitesIn);
+  const after = holdersOf([...wanted, ...staying], sitesIn);
+  for (const [site, spec] of after) {
+    const name = nameOf(spec);
+    const former = before.get(site);
+    if (!former)
+      yield effect("site", "create", "routine")(name, site, `${name} gets the site ${site}`);
+    else if (nameOf(former) !== name) {
+      const text = `${name} takes over the site ${site} from ${nameOf(former)}`;
+      yield effect("site", "hand-over", "notable")(name, site, text);
+    } else if (live.includes(former))
+      yield effect("site", "keep", "routine")(name, site, `${name} keeps the site ${site}`);
+    else yield effect("site", "keep", "notable")(name, site, `${name} gets its site ${site} back`);
+  }
+  for (const [site, spec] of before) {
+    if (after.has(site)) continue;
+    const entry = entriesOf(spec.Labels?.[HTTPS_LABEL])[sitesIn(spec).indexOf(site)];
+    const text = `The site ${site} of ${nameOf(spec)} ends. To go on serving it, give a service the label ${HTTPS_LABEL}=${shellWord(entry ?? site)}`;
+    yield effect("site", "end", "risky")(nameOf(spec), site, text);
+  }
+}
+
+function* leftOverEffects({ staying, renames }: Change): Iterable<PlanEffect> {
+  const successors = new Map([...renames].map(([name, former]) => [nameOf(former), name]));
+  for (const spec of staying) {
+    const name = nameOf(spec);
+    const sites = sitesIn(spec).join(", ");
+    const heir = successors.get(name);
+    const site =
+      sites && `, and ${heir ? `hands its site to ${heir}` : "ends its site"} (${sites})`;
+    const text = `service ${name} is not in the files; --prune removes it${site}`;
+    yield effect("service", "leave-behind", "notable")(name, name, text);
+  }
+}
+
+export function effectsOf(change: Change): readonly PlanEffect[] {
+  return [dataEffects, backupEffects, siteEffects, leftOverEffects].flatMap((find) => [
+    ...find(change),
+  ]);
+}

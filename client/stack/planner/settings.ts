@@ -1,0 +1,156 @@
+/**
+ * Sites and backup schedules can be set beside the files: with `swarm up --https`, or with `swarm service update` as the doctor
+ * suggests. A deployment keeps those, and ends only what the files had and no longer have.
+ */
+import type { Labels } from "../../../contract/api/base-types.ts";
+import { containersIn } from "../../../contract/api/extra-containers.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { entriesOf } from "../../../contract/api/host-access.ts";
+import { HTTPS_LABEL, SITES } from "../../../contract/options/sites.ts";
+import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
+import { invalid } from "../../../lib/errors.ts";
+import { isJobSpec } from "../../calls/services.ts";
+import type { Stack } from "../../compose/load.ts";
+import { serviceNameOf } from "../../compose/objects.ts";
+import { localVolumes } from "../../views/volumes.ts";
+import { hostAccessChange } from "../host-access.ts";
+import { usesOf } from "./storage.ts";
+
+/** A copy of `skep.https`, if that came from the command line. The `swarm` of 0.5.0 keeps a site by it. */
+export const GIVEN_SITES_LABEL = "com.docker.stack.https";
+
+export const BACKUP_LABEL = "skep.backup.schedule";
+const NO_BACKUP_LABEL = "skep.backup.none";
+const COMMAND_LABELS = ["skep.backup.command", "skep.backup.check"];
+
+const isSiteLabel = (label: string): boolean => /^skep\.https(\.|$)/.test(label);
+const isBackupLabel = (label: string): boolean => label.startsWith("skep.backup.");
+
+/** Whether a label can be set beside the files. */
+export function isSetting(label: string): boolean {
+  return isSiteLabel(label) || isBackupLabel(label);
+}
+
+/** `shop.example.com/api` for `shop.example.com/api:8000`. */
+const siteOf = (entry: string): string => entry.toLowerCase().replace(/\/?:\d+$/, "");
+
+/** The names and paths at which the service is served. */
+export function sitesIn({ Labels }: ServiceSpec): readonly string[] {
+  return entriesOf(Labels?.[HTTPS_LABEL]).map(siteOf);
+}
+
+/** Reads entries like `web=shop.example.com:8000`. Returns the label for each service by its name; empty removes its sites. */
+export function givenSites(
+  { name, services }: Stack,
+  entries: readonly string[],
+): ReadonlyMap<string, string> {
+  const given = new Map<string, string>();
+  for (const entry of entries) {
+    const [, key = "", text = ""] = /^([^=]+)=(.*)$/.exec(entry) ?? [];
+    const spec = services.find(({ Name }) => Name === serviceNameOf(name, key));
+    if (!spec?.Name)
+      throw invalid(
+        `--https ${entry} names no service of the file: write it like web=shop.example.com:8000`,
+      );
+    if (spec.Labels?.[HTTPS_LABEL])
+      throw invalid(
+        `service ${key} has ${HTTPS_LABEL} in its file: change that instead of --https`,
+      );
+    const sites = [given.get(spec.Name), text].filter(Boolean).join(",");
+    given.set(spec.Name, sites && SITES.format(SITES.parse(sites)));
+  }
+  return given;
+}
+
+/** An earlier spec of a service, and those of its labels that came from the files. */
+export interface Source {
+  readonly spec: ServiceSpec;
+  readonly written: readonly string[];
+}
+
+function besideFiles({ spec, written }: Source, isMeant: (label: string) => boolean): Labels {
+  const labels = Object.entries(spec.Labels ?? {});
+  return Object.fromEntries(labels.filter(([key]) => isMeant(key) && !written.includes(key)));
+}
+
+/** `labels` without the `carried` ones whose main label has ended. */
+function withoutOrphans(labels: Labels, carried: Labels): Labels {
+  const isOrphan = (label: string): boolean => {
+    const { needs } = SERVICE_OPTIONS[label] ?? {};
+    return needs !== undefined && (!labels[needs] || isOrphan(needs));
+  };
+  const kept = Object.entries(labels).filter(([key]) => !(key in carried && isOrphan(key)));
+  return Object.fromEntries(kept);
+}
+
+function siteLabels(source: Source, { claimed, isCompose }: Surroundings): Labels {
+  const wasGiven = source.spec.Labels?.[GIVEN_SITES_LABEL] !== undefined;
+  if (!isCompose && !wasGiven) return {};
+  const { [HTTPS_LABEL]: all, ...others } = besideFiles(source, isSiteLabel);
+  const sites = entriesOf(all)
+    .filter((entry) => !claimed.has(siteOf(entry)))
+    .join(",");
+  if (sites === "") return others;
+  return { ...others, [HTTPS_LABEL]: sites, ...(wasGiven && { [GIVEN_SITES_LABEL]: sites }) };
+}
+
+/** An operator may have set a command for the earlier spec. It must not run with what only an admin can give to the new one. */
+function gainsAccess(before: ServiceSpec, spec: ServiceSpec, networkNames: Names): boolean {
+  const powersOf = (one: ServiceSpec): readonly string[] => [
+    ...usesOf(one).flatMap(({ isBind, source, isWritten }) =>
+      isBind ? `${source} ${isWritten}` : [],
+    ),
+    ...[...containersIn(one).values()].flatMap(
+      ({ TaskTemplate }) => TaskTemplate.ContainerSpec?.CapabilityAdd ?? [],
+    ),
+  ];
+  const had = new Set(powersOf(before));
+  const gained = hostAccessChange(before, spec, networkNames)?.Gained ?? [];
+  return gained.length > 0 || powersOf(spec).some((power) => !had.has(power));
+}
+
+function backupLabels(spec: ServiceSpec, source: Source, around: Surroundings): Labels {
+  if (!around.isCompose || isJobSpec(spec) || localVolumes(spec).length === 0) return {};
+  const { [NO_BACKUP_LABEL]: none, ...labels } = besideFiles(source, isBackupLabel);
+  const hasCommand = COMMAND_LABELS.some((label) => labels[label] && !spec.Labels?.[label]);
+  if (hasCommand && gainsAccess(source.spec, spec, around.networkNames)) return {};
+  // What the files say about having backups at all wins.
+  if (spec.Labels?.[NO_BACKUP_LABEL] === "true") return {};
+  return none && !spec.Labels?.[BACKUP_LABEL] ? { ...labels, [NO_BACKUP_LABEL]: none } : labels;
+}
+
+type Names = ReadonlyMap<string, string>;
+
+export interface Surroundings {
+  readonly isCompose: boolean;
+  /** The sites that the files or the command line give to some service. */
+  readonly claimed: ReadonlySet<string>;
+  readonly networkNames: Names;
+}
+
+export function withGivenSites(spec: ServiceSpec, given: string | undefined): ServiceSpec {
+  if (!given) return spec;
+  return { ...spec, Labels: { ...spec.Labels, [HTTPS_LABEL]: given, [GIVEN_SITES_LABEL]: given } };
+}
+
+/**
+ * `spec` with the sites and backup settings that its `sources` had beside the files. The files win, and then the first source.
+ * @param hasOwnSites whether the command line has said which sites it has, even none
+ */
+export function withKeptSettings(
+  spec: ServiceSpec,
+  sources: readonly Source[],
+  hasOwnSites: boolean,
+  around: Surroundings,
+): ServiceSpec {
+  const isSettled = hasOwnSites || isJobSpec(spec) || Boolean(spec.Labels?.[HTTPS_LABEL]);
+  const carried = sources.toReversed().reduce<Labels>((labels, source) => {
+    const { [HTTPS_LABEL]: _, [GIVEN_SITES_LABEL]: __, ...options } = siteLabels(source, around);
+    const sites = isSettled ? options : siteLabels(source, around);
+    return { ...labels, ...sites, ...backupLabels(spec, source, around) };
+  }, {});
+  const added = Object.entries(carried).filter(([key]) => spec.Labels?.[key] === undefined);
+  if (added.length === 0) return spec;
+  const own = Object.fromEntries(added);
+  return { ...spec, Labels: withoutOrphans({ ...spec.Labels, ...own }, own) };
+}

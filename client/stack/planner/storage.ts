@@ -1,0 +1,101 @@
+/** The storage behind the mounts of a service, as far as its spec shows. */
+import type { NodeVolume } from "../../../contract/api/data-types.ts";
+import { containersIn } from "../../../contract/api/extra-containers.ts";
+import type { Mount, ServiceSpec } from "../../../contract/api/service-types.ts";
+import { cleanPath, writesData } from "../../../contract/bind-mount.ts";
+import { isLocalVolumeMount } from "../../../contract/local-volume.ts";
+import { mountsIn } from "../../compose/keys/edit.ts";
+import type { Stack } from "../../compose/load.ts";
+
+/** A mount of a named volume, or of a path of the node. */
+export interface Use {
+  /** The container and the target. It identifies the mount from one release to the next. */
+  readonly place: string;
+  readonly target: string;
+  readonly isBind: boolean;
+  /** The volume or the path. Only a path begins with a slash. It may be a template. */
+  readonly source: string;
+  readonly subpath: string;
+  readonly isWritten: boolean;
+}
+
+const SERVICE_NAME = /\{\{ *\.Service\.Name *\}\}/g;
+const ACTION = /\{\{.*?\}\}/;
+
+const known = new WeakMap<ServiceSpec, readonly Use[]>();
+
+export const nameOf = ({ Name = "" }: ServiceSpec): string => Name;
+
+/** The volume or path of a mount of `spec`, in one spelling. */
+export function sourceOf({ Source = "" }: Mount, spec: ServiceSpec): string {
+  return cleanPath(Source).replace(SERVICE_NAME, () => nameOf(spec));
+}
+
+export function usesOf(spec: ServiceSpec): readonly Use[] {
+  const uses =
+    known.get(spec) ??
+    [...containersIn(spec)].flatMap(([container, { TaskTemplate }]) =>
+      (TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap((mount): readonly Use[] => {
+        const { Type = "bind", Source = "", Target = "", VolumeOptions } = mount;
+        const isBind = Type === "bind";
+        const isInMemory = VolumeOptions?.DriverConfig?.Options?.["type"] === "tmpfs";
+        if (Source === "" || isInMemory || !(isBind || Type === "volume" || Type === "cluster"))
+          return [];
+        const target = cleanPath(Target);
+        const source = sourceOf(mount, spec);
+        const subpath = VolumeOptions?.Subpath ?? "";
+        const isWritten = writesData(mount, spec.Labels);
+        return [{ place: `${container} ${target}`, target, isBind, source, subpath, isWritten }];
+      }),
+    );
+  known.set(spec, uses);
+  return uses;
+}
+
+export function writesOf(spec: ServiceSpec): readonly Use[] {
+  return usesOf(spec).filter(({ isWritten }) => isWritten);
+}
+
+export function sourcesOf(specs: readonly ServiceSpec[]): ReadonlySet<string> {
+  return new Set(specs.flatMap(usesOf).map(({ source }) => source));
+}
+
+/** `the volume shop_data`, or a path. */
+export function storageText(source: string): string {
+  return source.startsWith("/") ? source : `the volume ${source}`;
+}
+
+/** What the swarm has in a volume. `unknown` if the volumes were not listed, and for a path of a node. */
+export type Content = "data" | "empty" | "missing" | "unknown";
+
+/** Only the text before the first action of a template and after its last is compared. */
+export function isNamedBy(source: string, name: string): boolean {
+  const parts = source.split(ACTION);
+  if (parts.length === 1) return source === name;
+  return name.startsWith(parts[0] ?? "") && name.endsWith(parts.at(-1) ?? "");
+}
+
+/** A copy counts as empty only if its node has just said so. */
+export function contentOf(source: string, volumes: readonly NodeVolume[] | undefined): Content {
+  if (!volumes || source.startsWith("/")) return "unknown";
+  const copies = volumes.filter(({ Name }) => isNamedBy(source, Name));
+  if (copies.length === 0) return "missing";
+  return copies.every(({ IsEmpty, IsReachable }) => IsEmpty && IsReachable) ? "empty" : "data";
+}
+
+/**
+ * Whether storage that a service has written to may have data. A deployed service may have written to a volume that no node
+ * has reported yet, while the volume of a removed one may have been deleted.
+ */
+export function mayHaveData(content: Content, isDeployed: boolean): boolean {
+  return content !== "empty" && (isDeployed || content !== "missing");
+}
+
+/** The named volumes of a project that Compose may have left on the client's machine. */
+export function uploadableIn({ services, compose }: Stack): readonly string[] {
+  const directories = new Set(compose?.directories.map(({ volume }) => volume));
+  const names = (compose ? services.flatMap(mountsIn) : [])
+    .filter((mount) => isLocalVolumeMount(mount) && !mount.VolumeOptions?.DriverConfig?.Options)
+    .map(({ Source = "" }) => Source);
+  return [...new Set(names)].filter((name) => !directories.has(name));
+}

@@ -1,0 +1,303 @@
+import assert from "node:assert/strict";
+import { send, type Api, type Call } from "../../client/api.ts";
+import { listServices } from "../../client/calls/services.ts";
+import { loadStack } from "../../client/compose/load.ts";
+import { deployStack, type PlannedOptions } from "../../client/stack/deploy.ts";
+import { readKeptFiles } from "../../client/stack/read-kept.ts";
+import { removeStack } from "../../client/stack/remove.ts";
+import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
+import { stackFilters } from "../../client/stack/stack-objects.ts";
+import { WRITES_MAX, type StackWrite } from "../../contract/api/stack-record-types.ts";
+import { linked } from "../../lib/abort.ts";
+import { systemClock } from "../../lib/clock.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { make } from "../../proto/codec.ts";
+import { eventually } from "../fakes/eventually.ts";
+import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
+
+const DENIED = { code: "denied" };
+const service = (name: string, tag: number, more = "") =>
+  `  ${name}: { image: "${name}:${tag}", deploy: { replicas: 0 }, ${more} }\n`;
+const specOf = (Name: string, stack = "app", task: object = {}) => ({
+  Name,
+  Labels: { "com.docker.stack.namespace": stack },
+  TaskTemplate: { ContainerSpec: { Image: "x:1", ...task } },
+});
+
+describe("a deployment that is stored as a whole", function () {
+  this.timeout(60_000);
+  let swarm: TeamCluster;
+  let warnings: string[];
+
+  beforeEach(async () => {
+    swarm = await openTeamCluster();
+    warnings = [];
+  });
+  afterEach(() => swarm.close());
+
+  const workOf = (api: Api) => ({
+    api,
+    clock: systemClock,
+    signal: linked(new AbortController().signal).signal,
+    onStep() {},
+    onWarning: (text: string) => void warnings.push(text),
+  });
+  function deploy(services: string, api = swarm.admin, options: PlannedOptions = {}) {
+    const files = [{ path: "c", bytes: Buffer.from(`services:\n${services}`) }];
+    const around = {
+      stack: "app",
+      variables: {},
+      directory: "/p",
+      profiles: [],
+      readFile: () => undefined,
+    };
+    return deployStack(workOf(api), loadStack(files, around), {
+      resolveImage: "never",
+      ...options,
+    });
+  }
+  const services = () => listServices(swarm.admin, stackFilters("app"), false);
+  const images = async () =>
+    (await services())
+      .map(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Image ?? "")
+      .toSorted()
+      .join(" ");
+  const kept = async (api = swarm.admin) =>
+    atob((await readKeptFiles(api, "app"))[0]!.Data).replace("services:\n", "");
+  const recordOf = async (api = swarm.admin) =>
+    (await send(api, "GET /skep/v1/stacks/:name", { name: "app" })).Record;
+  const commit = async (api: Api, Writes: readonly StackWrite[]) =>
+    send(api, "POST /skep/v1/stacks/:name/commit", {
+      name: "app",
+      body: { Version: (await recordOf(api))?.Version ?? 0, Record: {}, Writes },
+    });
+  const intercepting = (before: (call: Call) => Promise<unknown> | void): Api => ({
+    ...swarm.admin,
+    request: async <T>(call: Call): Promise<T> => {
+      await before(call);
+      return swarm.admin.request<T>(call);
+    },
+  });
+  /** The API of a manager before 0.6.0. */
+  const olderManager = () =>
+    intercepting(({ path }) => {
+      if (path.startsWith("/skep/v1/stacks")) throw new SwarmError("not-found", "page not found");
+    });
+  const configNames = async () =>
+    (await send(swarm.admin, "GET /configs")).map(({ Spec }) => Spec.Name).toSorted();
+
+  it("leaves the old release or the new one, wherever its client is killed", async () => {
+    const file = (tag: number) =>
+      `${service("a", tag, "configs: [c]")}${service(`b${tag}`, tag)}configs: { c: { content: v${tag} } }\n`;
+    const seen = new Set<string>();
+    for (let last = 1, isKilled = true; isKilled; last++) {
+      await deploy(file(1), swarm.admin, { prune: true });
+      let writes = 0;
+      const api = intercepting(({ method }) => {
+        if (method !== "GET" && ++writes >= last) throw new Error("killed");
+      });
+      isKilled = await deploy(file(2), api, { prune: true }).then(
+        () => false,
+        (error: Error) => (assert.equal(error.message, "killed"), true),
+      );
+      seen.add(`${await images()} ${await kept()}`);
+    }
+    assert.deepEqual([...seen], [`a:1 b1:1 ${file(1)}`, `a:2 b2:2 ${file(2)}`]);
+  });
+
+  it("never mixes with another one, even if they change different services", async () => {
+    await deploy(service("a", 1) + service("b", 1));
+    const other = () => deploy(service("a", 1) + service("b", 1) + service("c", 3)).then(() => {});
+    await assert.rejects(
+      deploy(service("a", 2) + service("b", 2), swarm.admin, { beforeWrites: other }),
+      /changed by something else/,
+    );
+    assert.equal(await images(), "a:1 b:1 c:3");
+  });
+
+  it("changes nothing if the leader refuses one service", async () => {
+    await deploy(service("a", 1) + service("b", 1));
+    const body = {
+      ...specOf("other", "other"),
+      EndpointSpec: { Ports: [{ TargetPort: 1, PublishedPort: 8080 }] },
+    };
+    const beforeWrites = () => send(swarm.admin, "POST /services/create", { body }).then(() => {});
+    await assert.rejects(
+      deploy(service("a", 2) + service("b", 2, 'ports: ["8080:80"]'), swarm.admin, {
+        beforeWrites,
+      }),
+      /service app_b: port '8080' is already in use/,
+    );
+    assert.equal(await images(), "a:1 b:1");
+  });
+
+  it("lets two services exchange their ports", async () => {
+    const file = (a: number, b: number) =>
+      service("a", 1, `ports: ["${a}:80"]`) + service("b", 1, `ports: ["${b}:80"]`);
+    const allocated = (wanted: string) =>
+      eventually(`the ports are ${wanted}`, async () => {
+        const all = (await services()).map(
+          ({ Spec, Endpoint }) => `${Spec.Name}:${Endpoint?.Ports?.[0]?.PublishedPort}`,
+        );
+        return all.toSorted().join() === wanted;
+      });
+    await deploy(file(81, 82));
+    await allocated("app_a:81,app_b:82");
+    await deploy(file(82, 81));
+    await allocated("app_a:82,app_b:81");
+    await rollBackStack(workOf(swarm.admin), await prepareRollback(swarm.admin, "app", false));
+    await allocated("app_a:81,app_b:82");
+  });
+
+  it("keeps all leases if the store refuses it halfway", async () => {
+    await deploy(service("a", 1, 'ports: ["81:80"]') + service("b", 1, 'ports: ["82:80"]'));
+    const { store } = swarm.cluster;
+    const portsOf = (name: string) => store.view.service.resolve(name).spec!.endpoint;
+    const refused = store.update((tx) => {
+      const [a, b] = [tx.view.service.resolve("app_a"), tx.view.service.resolve("app_b")];
+      tx.update("service", {
+        ...a,
+        endpoint: null,
+        spec: { ...a.spec!, endpoint: portsOf("app_b") },
+      });
+      tx.create("stack", make("Stack", { id: "app" }));
+      tx.update("service", b);
+    });
+    await assert.rejects(refused, { code: "exists" });
+    for (const name of ["app_a", "app_b"]) {
+      const spec = make("ServiceSpec", {
+        annotations: { name: "new", labels: {} },
+        endpoint: portsOf(name),
+      });
+      assert.match(
+        store.view.refusal("service", make("Service", { id: "new", spec }))!.message,
+        /already held/,
+      );
+    }
+  });
+
+  it("counts a quota by its end state", async () => {
+    const red = await swarm.as("operator", "red");
+    await send(swarm.admin, "POST /skep/v1/teams/:name/quota", {
+      name: "red",
+      body: { tasks: "2" },
+    });
+    const create = (name: string): StackWrite => ({ Action: "create", Spec: specOf(name) });
+    await assert.rejects(commit(red, ["app_a", "app_b", "app_c"].map(create)), /quota/);
+    await commit(red, ["app_a", "app_b"].map(create));
+    const { ID, Version } = (await services())[0]!;
+    await commit(red, [create("app_c"), { Action: "remove", ID, Version: Version.Index }]);
+    assert.equal((await services()).length, 2);
+  });
+
+  it("has the checks of each of its writes", async () => {
+    const [red, blue, operator] = [
+      await swarm.as("operator", "red"),
+      await swarm.as("operator", "blue"),
+      await swarm.as("operator"),
+    ];
+    await deploy(service("a", 1), red);
+    const { ID, Version, Spec } = (await services())[0]!;
+    const root = specOf("app_root", "app", {
+      Mounts: [{ Type: "bind", Source: "/", Target: "/host" }],
+    });
+    for (const api of [red, operator])
+      await assert.rejects(commit(api, [{ Action: "create", Spec: root }]), DENIED);
+    for (const Action of ["update", "remove"] as const)
+      await assert.rejects(commit(blue, [{ Action, ID, Version: Version.Index, Spec }]), DENIED);
+    await assert.rejects(commit(blue, [{ Action: "create", Spec: specOf("app_b") }]), DENIED);
+    await assert.rejects(commit(await swarm.as("viewer"), []), DENIED);
+    await assert.rejects(
+      commit(red, [{ Action: "create", Spec: specOf("x", "other") }]),
+      /is not in stack app/,
+    );
+    assert.equal((await commit(blue, [])).IsRecorded, false);
+    assert.deepEqual(
+      [await recordOf(blue), await send(blue, "GET /skep/v1/stacks")],
+      [undefined, []],
+    );
+    assert.deepEqual([await images(), await kept(red)], ["a:1", service("a", 1)]);
+  });
+
+  it("keeps the record of a removed stack from another team for as long as it leads to data", async () => {
+    const [red, blue] = [await swarm.as("operator", "red"), await swarm.as("operator", "blue")];
+    await deploy(
+      `${service("a", 1, 'volumes: ["rows:/r"], environment: [PW=private]')}volumes: { rows: }`,
+      red,
+    );
+    const copy = make("VolumeCopy", {
+      id: "n/docker/app_rows",
+      runtime: "docker",
+      name: "app_rows",
+    });
+    await swarm.cluster.store.update((tx) => tx.create("volumeCopy", copy));
+    await removeStack(workOf(red), "app", true);
+    await deploy(service("b", 1), blue);
+    assert.match(warnings.join(), /services or data of another owner/);
+    await deploy(service("b", 2), blue);
+    await removeStack(workOf(blue), "app", true);
+    assert.deepEqual(
+      (await recordOf(red))?.Removed?.map(({ Name }) => Name),
+      ["app_a"],
+    );
+    await swarm.cluster.store.update((tx) =>
+      tx.remove("volumeCopy", tx.view.volumeCopy.get(copy.id)!),
+    );
+    await deploy(service("b", 1), blue);
+    assert.doesNotMatch(JSON.stringify(await recordOf(blue)), /private/);
+    assert.equal(await recordOf(red), undefined);
+  });
+
+  it("uses no volume of another stack because a record says so", async () => {
+    const file = `${service("a", 1, 'volumes: ["rows:/r"]')}volumes: { rows: }`;
+    await deploy(file);
+    const Record = { Volumes: [{ Name: "app_rows", Volume: "bank_rows" }] };
+    const body = { Version: (await recordOf())!.Version, Record };
+    await send(swarm.admin, "POST /skep/v1/stacks/:name/commit", { name: "app", body });
+    await deploy(file);
+    assert.equal(
+      (await services())[0]!.Spec.TaskTemplate.ContainerSpec!.Mounts![0]!.Source,
+      "app_rows",
+    );
+  });
+
+  it("is written in parts if it is too large, and says so", async () => {
+    const file = Array.from({ length: WRITES_MAX + 1 }, (_, at) => service(`s${at}`, 1)).join("");
+    assert.equal((await deploy(file)).filter(({ ID }) => ID !== "").length, WRITES_MAX + 1);
+    assert.match(warnings.join(), /too large to be stored at once/);
+    assert.equal(await kept(), file);
+  });
+
+  it("takes over the configs of an earlier version, which older managers still get", async () => {
+    for (const tag of [1, 2]) await deploy(service("a", tag), olderManager());
+    assert.deepEqual(
+      [await configNames(), await recordOf()],
+      [["app.compose.2", "app.previous.1"], undefined],
+    );
+    assert.deepEqual(
+      (await deploy(service("a", 2))).map(({ Changed }) => Changed),
+      [false],
+    );
+    assert.deepEqual(await configNames(), []);
+    await rollBackStack(workOf(swarm.admin), await prepareRollback(swarm.admin, "app", false));
+    assert.deepEqual([await images(), await kept()], ["a:1", service("a", 1)]);
+  });
+
+  it("shows its record to clients before 0.6.0 as configs, which they can replace and remove", async () => {
+    const red = await swarm.as("operator", "red");
+    for (const tag of [1, 2]) await deploy(service("a", tag), red);
+    const older: Api = {
+      ...red,
+      request: (call) =>
+        call.path.startsWith("/skep/v1/stacks")
+          ? Promise.reject(new SwarmError("not-found", "they do not know the route"))
+          : red.request({ ...call, headers: { ...call.headers, "User-Agent": "" } }),
+    };
+    assert.equal(await kept(older), service("a", 2));
+    await rollBackStack(workOf(older), await prepareRollback(older, "app", false));
+    assert.deepEqual([await images(), await kept(red), warnings], ["a:1", service("a", 1), []]);
+    await deploy(service("a", 3), red);
+    await removeStack(workOf(older), "app", true);
+    assert.deepEqual([await configNames(), await recordOf()], [[], undefined]);
+  });
+});

@@ -1,0 +1,299 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { join } from "node:path";
+import { eventually } from "../fakes/eventually.ts";
+import { answering, openProjectRig, type ProjectRig } from "./project-rig.ts";
+
+const SCHEDULE = "skep.backup.schedule";
+const SITE = "skep.https";
+const db = (name = "db", source = "./data", more = "") =>
+  `  ${name}: { image: "pg:1", volumes: ["${source}:/data"], ${more} }\n`;
+const web = (name = "web", more = "") => `  ${name}: { image: "app:1", command: serve, ${more} }\n`;
+const labelled = (labels: string) => `deploy: { labels: { ${labels} } }`;
+const NIGHTLY = `${SCHEDULE}: "0 3 * * *", skep.backup.stop: "true"`;
+
+describe("an edit of a project", function () {
+  this.timeout(30_000);
+  let rig: ProjectRig;
+
+  beforeEach(async () => (rig = await openProjectRig()));
+  afterEach(() => rig.close());
+
+  const backUp = (service = "shop_db") =>
+    rig.swarm(
+      `service update -d --label-add '${SCHEDULE}=0 3 * * *' --label-add skep.backup.stop=true ${service}`,
+    );
+  const names = async () =>
+    (await rig.specs())
+      .map(({ Name = "" }) => Name)
+      .toSorted()
+      .join(" ");
+
+  describe("that renames a service", () => {
+    it("never gives its data a second writer, and hands over its backups", async () => {
+      await rig.up(db());
+      await backUp();
+      assert.match(await rig.up(db("postgres"), "", 1), /shop_db is not in the files.*add --prune/);
+      await rig.up(db("postgres"), "", 130, answering("n"));
+      assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
+      const said = await rig.up(db("postgres"), "", 0, answering("y"));
+      assert.match(
+        said,
+        /shop_postgres takes over the volume shop_dir.data once shop_db has stopped/,
+      );
+      assert.equal(await rig.mounts(), "shop_postgres:shop_dir.data");
+      assert.equal(await rig.labels(SCHEDULE), "shop_postgres=0 3 * * *");
+      assert.equal(await rig.labels("com.docker.stack.former-name"), "shop_postgres=shop_db");
+      // A rollback passes over a release that has not run.
+      await eventually("it runs", async () =>
+        /Running/.test(await rig.swarm("service ps shop_postgres --format {{.CurrentState}}")),
+      );
+      await rig.up(db("pg"), "--yes");
+      assert.equal(await rig.labels("com.docker.stack.former-name"), "shop_pg=shop_db");
+      assert.match(await rig.up(db("pg"), "--plan"), /Nothing would change/);
+      await rig.swarm("stack rollback -d --force shop");
+      assert.equal(await rig.labels(SCHEDULE), "shop_postgres=0 3 * * *");
+      assert.deepEqual(await rig.findings(), []);
+    });
+
+    it("removes no service with --yes that may be another one", async () => {
+      const two = (a: string, b: string) => db(a) + db(b);
+      await rig.up(two("a", "b"));
+      assert.match(
+        await rig.up(two("c", "d"), "--yes", 1),
+        /shop_a is not in the files\. It writes/,
+      );
+      await rig.up(two("c", "d"), "--remove-orphans");
+      assert.equal(await names(), "shop_c shop_d");
+    });
+
+    it("keeps a volume without a name, and gives a later namesake another", async () => {
+      const unnamed = (name: string, image = "pg") =>
+        `  ${name}: { image: ${image}, volumes: [/data] }\n`;
+      await rig.up(unnamed("db"));
+      const volume = (await rig.mounts()).replace("shop_db:", "");
+      assert.match(await rig.up(unnamed("pg"), "--prune", 1), /=keep/);
+      assert.match(await rig.up(unnamed("pg"), "--data keep", 1), /add --prune/);
+      await rig.up(unnamed("pg"), "--data keep --prune");
+      await rig.up(unnamed("pg") + unnamed("db", "redis"));
+      assert.equal(
+        await rig.mounts(),
+        `shop_db:${volume.replace(".{{", "-2.{{")} shop_pg:${volume}`,
+      );
+      assert.equal(
+        await rig.labels("com.docker.stack.former-name"),
+        "shop_db=shop_db-2 shop_pg=shop_db",
+      );
+      assert.match(
+        await rig.up(unnamed("pg") + unnamed("db", "redis"), "--plan"),
+        /Nothing would change/,
+      );
+    });
+
+    it("hands over its site when the former service goes, also if that is later", async () => {
+      await rig.up(web(), "--https web=shop.test:80");
+      assert.match(
+        await rig.up(web("front")),
+        /shop_web is not in the files.*hands its site to shop_front/,
+      );
+      assert.equal(await rig.labels(SITE), "shop_web=shop.test:80");
+      assert.deepEqual(await rig.findings(), ["note service-not-in-files"]);
+      assert.match(
+        await rig.up(web("front"), "--prune"),
+        /shop_front takes over the site shop.test/,
+      );
+      assert.equal(await rig.labels(SITE), "shop_front=shop.test:80");
+      await rig.up(web("www"), "--prune");
+      assert.equal(await rig.labels(SITE), "shop_www=shop.test:80");
+      assert.deepEqual(await rig.findings(), []);
+    });
+  });
+
+  describe("that gives a mount another volume", () => {
+    beforeEach(async () => {
+      await rig.up(db());
+      await rig.fill("shop_dir.data");
+    });
+
+    it("is refused in a script, whatever --yes says, and remembers the answer", async () => {
+      const refusal = await rig.up(db("db", "./pgdata"), "--yes", 1);
+      assert.match(refusal, /--data shop_dir.data=keep.*--data shop_dir.data=leave/);
+      assert.match(
+        await rig.up(db("db", "./pgdata"), "--data shop_dir.data=keep"),
+        /pgdata is the volume shop_dir.data/,
+      );
+      await rig.up(db("db", "./pgdata"));
+      // That is what an older swarm command would send.
+      const switched = "service update -d --mount-add source=shop_dir.pgdata,target=/data shop_db";
+      assert.match(await rig.swarm(switched, 1), /keeps that data in the volume shop_dir.data/);
+      await rig.swarm("stack rm shop");
+      await rig.up(db("db", "./pgdata") + "  cache: { image: redis, volumes: ['./data:/cache'] }");
+      assert.equal(await rig.mounts(), "shop_cache:shop_dir.data-2 shop_db:shop_dir.data");
+    });
+
+    it("asks on a terminal, and lets the doctor name what is left behind", async () => {
+      const named = `${db("db", "rows")}volumes: { rows: }`;
+      await rig.up(named, "", 130, answering(""));
+      assert.match(
+        await rig.up(named, "", 0, answering("leave")),
+        /stays behind in the volume shop_dir.data/,
+      );
+      assert.equal(await rig.mounts(), "shop_db:shop_rows");
+      assert.deepEqual(await rig.findings(), ["note stack-left-data"]);
+      // The earlier volume has missed the writes since.
+      await rig.up(db(), "", 1);
+      await rig.up(db(), "--data leave");
+      assert.deepEqual([await rig.mounts(), await rig.findings()], ["shop_db:shop_dir.data", []]);
+    });
+
+    it("is noticed after stack rm too, and together with a new name", async () => {
+      await rig.swarm("stack rm shop");
+      assert.match(
+        await rig.up(db("postgres", "./pgdata"), "", 1),
+        /instead of its data in the volume shop_dir.data/,
+      );
+      await rig.up(db("postgres", "./pgdata"), "--data keep");
+      assert.equal(await rig.mounts(), "shop_postgres:shop_dir.data");
+    });
+
+    it("needs no answer for a volume that the user has filled", async () => {
+      await rig.fill("shop_restored");
+      await rig.up(`${db("db", "restored")}volumes: { restored: }`);
+      assert.deepEqual(await rig.findings(), ["warning stack-left-data"]);
+    });
+
+    it("can keep a directory inside the volume, but not one around it", async () => {
+      const inner = db("db", "./data/db");
+      await rig.up(`${inner}  all: { image: tool, volumes: ["./data:/all"] }`, "", 1);
+      await rig.up(`${inner}  all: { image: tool, volumes: ["./data:/all"] }`, "--data keep", 1);
+      await rig.up(`${inner}  all: { image: tool, volumes: ["./data:/all"] }`, "--data leave");
+      await rig.up(inner, "--prune --data keep");
+      await rig.up(inner);
+      assert.equal(await rig.mounts(), "shop_db:shop_dir.data:db");
+    });
+
+    it("is no edit if the Compose file has moved away from the same directory", async () => {
+      rig.file = "shop/deploy/compose.yaml";
+      assert.match(
+        await rig.up(db("db", "../data"), "", 1),
+        /stack shop has the data of \.\.\/data.*-p shop/,
+      );
+      await rig.up(db("db", "../data"), "-p shop");
+      assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
+    });
+
+    it("starts no second stack from a renamed folder, but deploys a fresh clone and staging", async () => {
+      fs.renameSync(join(rig.root, "shop"), join(rig.root, "store"));
+      rig.file = "store/compose.yaml";
+      assert.match(await rig.up(db(), "--yes", 1), /was deployed as stack shop.*name: shop/);
+      await rig.up(db(), "-p staging");
+      rig.file = "clone/shop/compose.yaml";
+      assert.match(await rig.up(db()), /shop_db has not changed/);
+      assert.equal(await rig.mounts(), "shop_db:shop_dir.data staging_db:staging_dir.data");
+    });
+
+    it("only warns outside Compose mode, where volumes change as they do with Docker", async () => {
+      const deploy = (volume: string) => {
+        rig.write("plain.yaml", `services:\n${db("db", volume)}volumes: { ${volume}: }`);
+        return rig.swarm(`stack deploy -d --resolve-image never -c ${rig.root}/plain.yaml plain`);
+      };
+      await deploy("one");
+      await rig.fill("plain_one");
+      assert.match(await deploy("two"), /stays behind in the volume plain_one/);
+      assert.deepEqual(await rig.findings(), ["warning stack-left-data"]);
+    });
+  });
+
+  describe("keeps what was set beside the file", () => {
+    it("through deployments, stack rm, and the removal of a service", async () => {
+      await rig.up(db() + web(), "--https web=shop.test:80");
+      await backUp();
+      const settings = async () => [await rig.labels(SCHEDULE), await rig.labels(SITE)];
+      const both = ["shop_db=0 3 * * *", "shop_web=shop.test:80"];
+      assert.match(await rig.up(db() + web()), /shop_db keeps its backups/);
+      assert.deepEqual(await settings(), both);
+      assert.match(await rig.swarm("stack rm shop"), /nothing is served at shop.test/);
+      assert.match(await rig.swarm("stack inspect shop"), /"Removed"[^]*shop.test:80/);
+      assert.match(await rig.up(db() + web()), /shop_web gets its site shop.test back/);
+      assert.deepEqual(await settings(), both);
+      await rig.swarm("service rm shop_db");
+      await rig.up(db() + web());
+      assert.deepEqual(await settings(), both);
+      await rig.swarm(
+        `service update -d --label-rm ${SCHEDULE} --label-rm skep.backup.stop shop_db`,
+      );
+      assert.match(
+        await rig.up(db() + web(), "--https web="),
+        /The site shop.test of shop_web ends/,
+      );
+      assert.deepEqual(await settings(), ["", ""]);
+    });
+
+    it("but ends what the file no longer has, with a yes on a terminal or a finding", async () => {
+      await rig.up(
+        db("db", "./data", labelled(NIGHTLY)) + web("web", labelled(`${SITE}: "shop.test:80"`)),
+      );
+      await rig.swarm("service update -d --label-add skep.backup.keep=30 shop_db");
+      assert.match(
+        await rig.up(db() + web(), "--plan"),
+        /! The backups of shop_db.*\n! The site shop.test/,
+      );
+      await rig.up(db() + web(), "", 130, answering("n"));
+      assert.equal(await rig.labels(SCHEDULE), "shop_db=0 3 * * *");
+      assert.match(await rig.up(db() + web()), /The backups of shop_db \(0 3 \* \* \*\) end/);
+      await rig.up(db() + web());
+      assert.deepEqual(await rig.findings(), [
+        "warning stack-ended-backups",
+        "warning stack-ended-site",
+      ]);
+      await backUp();
+      assert.deepEqual(await rig.findings(), ["warning stack-ended-site"]);
+      await rig.up(db() + web(), "--yes");
+      assert.deepEqual(await rig.findings(), []);
+    });
+
+    it("unless a command of it would run with more rights", async () => {
+      await rig.up(db());
+      await backUp();
+      await rig.swarm("service update -d --label-add skep.backup.command=id shop_db");
+      assert.match(
+        await rig.up(db("db", "./data", "privileged: true")),
+        /The backups of shop_db .* end/,
+      );
+      assert.equal(await rig.labels("skep.backup.command"), "");
+    });
+  });
+
+  it("moves a site to another service, by flag or by label", async () => {
+    const front = (more = "") => `  front: { image: nginx, ${more} }\n`;
+    await rig.up(web(), "--https web=shop.test:80");
+    await rig.up(web() + front(), "--https front=shop.test:81");
+    assert.equal(await rig.labels(SITE), "shop_front=shop.test:81");
+    await rig.up(web("web", labelled(`${SITE}: "shop.test:80"`)) + front());
+    assert.equal(await rig.labels(SITE), "shop_web=shop.test:80");
+    await rig.swarm("stack rollback -d shop");
+    assert.equal(await rig.labels(SITE), "shop_front=shop.test:81");
+  });
+
+  it("asks before it uploads a volume of this machine", async () => {
+    rig.write("bin/docker", '#!/bin/sh\n[ "$1" != volume ] || echo shop_rows', 0o755);
+    const env = { PATH: join(rig.root, "bin") };
+    const file = `${db("db", "rows")}volumes: { rows: }`;
+    const said = await rig.up(file, "", 130, { ...answering("n"), env });
+    assert.match(said, /The volume shop_rows of this machine is copied into the swarm/);
+    assert.equal(await names(), "");
+    assert.doesNotMatch(await rig.up(file, "--data shop_rows=leave", 0, { env }), /copied/);
+  });
+
+  it("stops first once a service gets data, unless the file has chosen the order", async () => {
+    await rig.up(web() + web("own", "deploy: { update_config: { order: start-first } }"));
+    const mount = (name: string) =>
+      rig.swarm(`service update -d --mount-add source=rows,target=/r ${name}`);
+    assert.match(await mount("shop_web"), /its old task stops before the new one starts/);
+    await mount("shop_own");
+    const orders = (await rig.specs()).map(
+      ({ Name, UpdateConfig }) => `${Name} ${UpdateConfig?.Order}`,
+    );
+    assert.deepEqual(orders.toSorted(), ["shop_own start-first", "shop_web stop-first"]);
+  });
+});

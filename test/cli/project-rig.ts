@@ -1,0 +1,106 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { send } from "../../client/api.ts";
+import { listServices } from "../../client/calls/services.ts";
+import { mountsIn } from "../../client/compose/keys/edit.ts";
+import { splitWords } from "../../lib/words.ts";
+import { make } from "../../proto/codec.ts";
+import { openTeamCluster } from "../api/team-cluster.ts";
+import { runSwarm, type World } from "./harness.ts";
+
+/** A cluster in this process, with the proxy, and a folder `shop` from which `swarm up` deploys to it. */
+export async function openProjectRig() {
+  const teams = await openTeamCluster();
+  const { cluster, admin } = teams;
+  const root = fs.mkdtempSync(join(tmpdir(), "skep-project-"));
+  const files: Record<string, string> = {};
+  cluster.volumes = [];
+
+  async function swarm(line: string, expected = 0, world: World = {}): Promise<string> {
+    const env = { SWARM_HOST: cluster.server.addresses[0]!, ...world.env };
+    const { status, out, err } = await runSwarm(splitWords(line), undefined, {
+      ...world,
+      env,
+      files,
+    });
+    assert.equal(status, expected, `${line}\n${out}${err}`);
+    return out + err;
+  }
+  function write(name: string, content: string, mode = 0o644): void {
+    const path = join(root, name);
+    fs.mkdirSync(dirname(path), { recursive: true });
+    fs.writeFileSync(path, content, { mode });
+    files[path] = content;
+  }
+  const specs = async () =>
+    (await listServices(admin, { label: ["com.docker.stack.namespace"] }, false)).map(
+      ({ Spec }) => Spec,
+    );
+  await swarm("proxy enable -d --own-ca");
+
+  const rig = {
+    ...teams,
+    root,
+    swarm,
+    write,
+    specs,
+    file: "shop/compose.yaml",
+    /** Deploys a file whose text goes on from its key `services`. */
+    up(services: string, flags = "", expected = 0, world: World = {}): Promise<string> {
+      write(rig.file, `services:\n${services}\n`);
+      return swarm(
+        `up -d --resolve-image never -f ${join(root, rig.file)} ${flags}`,
+        expected,
+        world,
+      );
+    },
+    /** `service:source` for each mount, sorted. */
+    async mounts(): Promise<string> {
+      const all = (await specs()).flatMap((spec) =>
+        mountsIn(spec).map(({ Source, VolumeOptions }) =>
+          [spec.Name, Source, VolumeOptions?.Subpath].filter(Boolean).join(":"),
+        ),
+      );
+      return all.toSorted().join(" ");
+    },
+    /** `service=value` for each service with the label, sorted. */
+    async labels(label: string): Promise<string> {
+      const all = (await specs()).flatMap(({ Name, Labels }) =>
+        Labels?.[label] ? `${Name}=${Labels[label]}` : [],
+      );
+      return all.toSorted().join(" ");
+    },
+    /** Lets a node report a volume with files. */
+    async fill(name: string, service = ""): Promise<void> {
+      const volume = make("VolumeName", { runtime: "docker", name });
+      const claims = service ? [make("VolumeClaim", { service, slot: 1 })] : [];
+      const record = make("VolumeCopy", {
+        id: `node/docker/${name}`,
+        ...volume,
+        claims,
+        isPresent: true,
+      });
+      cluster.volumes = [...cluster.volumes!, make("NodeVolume", { volume, record })];
+      await cluster.store.update((tx) => tx.create("volumeCopy", record));
+    },
+    /** `level code` of the doctor's findings about stacks. */
+    async findings(): Promise<readonly string[]> {
+      const { Findings } = await send(admin, "GET /skep/v1/health");
+      return Findings.filter(({ Code }) => /^stack-|not-in-files/.test(Code ?? "")).map(
+        ({ Level, Code }) => `${Level} ${Code}`,
+      );
+    },
+    async close(): Promise<void> {
+      await teams.close();
+      fs.rmSync(root, { recursive: true });
+    },
+  };
+  return rig;
+}
+
+export type ProjectRig = Awaited<ReturnType<typeof openProjectRig>>;
+
+/** A terminal whose user gives this answer to every question. */
+export const answering = (answer: string): World => ({ answer, terminal: { isInputTTY: true } });
