@@ -19,6 +19,7 @@ import { Operations } from "./node-storage/backups/operations.ts";
 import { handlerOf } from "./node-storage/backups/requests.ts";
 import { runDrillSchedules } from "./node-storage/backups/drill-schedule.ts";
 import { runBackupSchedules } from "./node-storage/backups/schedule.ts";
+import { runStackExpiry } from "./node-storage/forget-stacks.ts";
 import { Leases } from "./node-storage/leases.ts";
 import { NodeCalls } from "./node-storage/node-calls.ts";
 import { runOffsiteSchedule } from "./node-storage/offsite/schedule.ts";
@@ -225,6 +226,7 @@ export class Leader implements StandbyApi {
       volumeBackups: (inner) => runBackupSchedules(operations, data, inner),
       offsiteCopies: (inner) => runOffsiteSchedule(operations, data, inner),
       drills: (inner) => runDrillSchedules(operations, data, inner),
+      stackRecords: (inner) => runStackExpiry(data, inner),
       keptImages: (inner) => work.keepImages(inner),
       gates: (inner) => runGates({ ...modules, nodeId, taskAccess }, inner),
       proxies: (inner) => runProxyUpdates({ ...modules, nodeId, taskAccess }, inner),

@@ -2,6 +2,10 @@
 import { parseBackupId, parseSetId } from "../../contract/backup-id.ts";
 import type { VolumeBackup } from "../../contract/api/data-types.ts";
 import { completeAmong, setOf } from "../../model/backup-sets.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { namesOf } from "../../model/former-names.ts";
+import { labelOf } from "../../model/owner.ts";
+import { readRecords } from "./stack-records.ts";
 import { make } from "../../proto/codec.ts";
 import type { StoredBackup } from "../../proto/generated.ts";
 import { badRequest } from "../request-error.ts";
@@ -54,8 +58,10 @@ export const volumeBackupRoutes = {
     if (body.Set !== "") {
       const wanted = make("GetServiceRequest", { ref: id });
       const { service } = await request.control().getService(wanted, request.call);
+      const stackName = labelOf(service?.spec, STACK_LABEL);
+      const [stack] = stackName ? (await readRecords(request, stackName)).stacks : [];
       if (
-        set?.service !== service?.spec?.annotations?.name ||
+        !(service && set && namesOf(service, stack).includes(set.service)) ||
         !Number(set?.slot) ||
         body.At !== "" ||
         (body.Slot > 0 && body.Slot !== Number(set?.slot))

@@ -131,6 +131,18 @@ describe("a deployment that is stored as a whole", function () {
     assert.equal(await images(), "a:1 b:1");
   });
 
+  it("removes no service whose volumes are being restored", async () => {
+    await deploy(service("a", 1));
+    const holds = [make("SlotHold", { slot: 1, isPinned: true })];
+    await swarm.cluster.store.update((tx) =>
+      tx.update("service", { ...tx.view.service.resolve("app_a"), holds }),
+    );
+    await assert.rejects(
+      deploy(service("b", 1), swarm.admin, { prune: true }),
+      /an operation on its data holds it/,
+    );
+  });
+
   it("lets two services exchange their ports", async () => {
     const file = (a: number, b: number) =>
       service("a", 1, `ports: ["${a}:80"]`) + service("b", 1, `ports: ["${b}:80"]`);

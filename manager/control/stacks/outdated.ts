@@ -2,28 +2,14 @@
 import { cleanPath } from "../../../contract/bind-mount.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { sitesOf } from "../../../model/sites.ts";
-import { holdsData } from "../../../model/volume-copies.ts";
-import { mayExpandTo, volumeSources } from "../../../model/volume-mounts.ts";
 import { allOf } from "../../../model/workload.ts";
 import type { Stack, StackNotice } from "../../../proto/generated.ts";
+import { hasData } from "../../store/stack-data.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { servicesOf } from "./record.ts";
 
 /** How long the doctor repeats a notice whose end the swarm cannot see. */
 const NOTICE_MS = 7 * 24 * 3_600_000;
-
-/** Whether some node has data in a volume with this name, which may be a template. */
-function hasData({ volumeCopy }: StoreView, source: string): boolean {
-  const copies = source.includes("{{")
-    ? [...volumeCopy.all()].filter(({ name }) => mayExpandTo(source, name))
-    : [...volumeCopy.named(source)].filter(({ name }) => name === source);
-  return copies.some(holdsData);
-}
-
-/** Whether a volume of a removed service is still there. */
-export function leavesData(view: StoreView, { removed }: Stack): boolean {
-  return removed.some(({ task }) => volumeSources(task).some((name) => hasData(view, name)));
-}
 
 export function withoutOutdated(view: StoreView, stack: Stack, nowMs: number): Stack {
   const { spec } = stack;

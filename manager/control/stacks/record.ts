@@ -37,20 +37,24 @@ function annotationsOf(name: string, services: readonly Service[]): Annotations 
   return { name, labels: Object.fromEntries(common) };
 }
 
-/** Whether a later deployment has to know that the service existed. */
-function isMemorable(spec: ServiceSpec): boolean {
-  return storageOf(spec.task).isWritable || Boolean(spec.https?.sites.length);
+/** Whether a later deployment has to know that the service existed. Its image may have declared a volume. */
+function isMemorable(view: StoreView, spec: ServiceSpec): boolean {
+  const hasCopies = view.volumeCopy.by("service", nameOf({ spec })).size > 0;
+  return hasCopies || storageOf(spec.task).isWritable || Boolean(spec.https?.sites.length);
 }
 
 /** The specs of removed services after `gone` are removed too. The newest is kept whatever its size. */
 function removedAfter(
+  view: StoreView,
   earlier: readonly ServiceSpec[],
   gone: readonly Service[],
 ): readonly ServiceSpec[] {
   const names = new Set(gone.map(nameOf));
   const all = [
     ...earlier.filter((spec) => !names.has(nameOf({ spec }))),
-    ...gone.flatMap(({ spec }) => redactServiceSpec(spec) ?? []).filter(isMemorable),
+    ...gone
+      .flatMap(({ spec }) => redactServiceSpec(spec) ?? [])
+      .filter((spec) => isMemorable(view, spec)),
   ];
   const kept: ServiceSpec[] = [];
   let bytes = 0;
@@ -85,7 +89,11 @@ function writerOf({ spec, configs, person, timeMs }: Deployment): StackWriter {
 }
 
 /** The record after a deployment. */
-export function deployedRecord(before: Stack | undefined, deployment: Deployment): Stack {
+export function deployedRecord(
+  view: StoreView,
+  before: Stack | undefined,
+  deployment: Deployment,
+): Stack {
   const { name, spec, services, gone, isRelease, person, timeMs } = deployment;
   const stack = before ?? make("Stack", { id: name });
   const images = [...new Set(services.flatMap((one) => imagesOf(one.spec?.task)))].toSorted();
@@ -108,7 +116,9 @@ export function deployedRecord(before: Stack | undefined, deployment: Deployment
     },
     releases:
       isRelease || !before ? [...stack.releases, release].slice(-RELEASES_MAX) : stack.releases,
-    removed: removedAfter(stack.removed, gone).filter((one) => !back.has(nameOf({ spec: one }))),
+    removed: removedAfter(view, stack.removed, gone).filter(
+      (one) => !back.has(nameOf({ spec: one })),
+    ),
     ...(spec.previous !== stack.spec?.previous && { previousWriter: writerOf(deployment) }),
   };
 }
@@ -137,7 +147,11 @@ export function noteRemoval(tx: Transaction, service: Service): void {
   const annotations = annotationsOf(name, services);
   const before =
     stored ?? make("Stack", { id: name, spec: make("StackSpec", { annotations, isCompose }) });
-  const removed = removedAfter(before.removed, mayRemember(before, service) ? [service] : []);
+  const removed = removedAfter(
+    tx.view,
+    before.removed,
+    mayRemember(before, service) ? [service] : [],
+  );
   const isLast = services.length === 1;
   if (removed.length === 0 && (isLast || !stored)) {
     if (stored) tx.remove("stack", stored);

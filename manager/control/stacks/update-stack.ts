@@ -1,7 +1,7 @@
 /** Stores a deployment as a whole: the services of a stack and its record change in one transaction, or not at all. */
 import { STACK_FILES_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { RECORD_TEXT_BYTES_MAX, WRITES_MAX } from "../../../contract/api/stack-record-types.ts";
-import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { DOCKER_TEXTS } from "../../../model/docker-texts.ts";
 import { labelOf, nameOf, type Annotated } from "../../../model/owner.ts";
 import type { Call } from "../../../proto/call.ts";
@@ -12,6 +12,7 @@ import type {
   UpdateStackRequest,
   UpdateStackResponse,
 } from "../../../proto/generated.ts";
+import { leavesData } from "../../store/stack-data.ts";
 import { versionOf } from "../../store/table.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
@@ -28,7 +29,7 @@ import {
   type Draft,
 } from "../service-writes.ts";
 import { passingPorts, viewAtEnd, type EndState } from "./end-state.ts";
-import { leavesData, withoutOutdated } from "./outdated.ts";
+import { withoutOutdated } from "./outdated.ts";
 import { deployedRecord, servicesOf } from "./record.ts";
 
 /** Whether a caller who is limited to `label` may access the object. */
@@ -77,6 +78,11 @@ function stepOf(modules: ControlModules, view: StoreView, write: StackWrite): St
   if (write.write === "update")
     return about(nameOf(stored), () => updateDraft(view, write.update, modules.clock.now()));
   checkVersion(stored, write.remove.version);
+  // Its holds would end with it, and a successor could start on volumes that are half moved or half restored.
+  if (stored.holds.some(({ isReleased }) => !isReleased))
+    throw failedPrecondition(
+      `service ${nameOf(stored)} cannot be removed while an operation on its data holds it, so nothing was deployed. Next: swarm volume operations`,
+    );
   return { gone: stored };
 }
 
@@ -116,7 +122,7 @@ function writeRecord(
   );
   for (const config of configs) tx.remove("config", config);
   const deployment = { name, spec, services, gone, configs, isRelease, person, timeMs };
-  const record = deployedRecord(isForeign ? undefined : stored, deployment);
+  const record = deployedRecord(view, isForeign ? undefined : stored, deployment);
   if (stored) tx.update("stack", { ...record, meta: stored.meta });
   else tx.create("stack", record);
   return true;

@@ -19,6 +19,7 @@ import type {
 import type { DataModules } from "../modules.ts";
 import { TEXT_CHARS_MAX, type Attempt } from "./attempt.ts";
 import { readCatalog, type Catalog } from "./catalog.ts";
+import { underAllNames } from "./former-names.ts";
 import { runCheck } from "./drill-check.ts";
 import { drillStatusOf, noteDrill } from "./drill-status.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
@@ -50,7 +51,9 @@ class Drill {
   async make(): Promise<Result> {
     const { signal, report } = this.#attempt;
     if (this.#replicas.length === 0) throw failedPrecondition("none of its replicas has a volume");
-    const catalog = await readCatalog(this.#modules, nameOf(this.#service), signal);
+    const catalog = await underAllNames(this.#modules, this.#service, (name) =>
+      readCatalog(this.#modules, name, signal),
+    );
     const passedSets: string[] = [];
     const errors: unknown[] = [];
     for (const own of this.#replicas)

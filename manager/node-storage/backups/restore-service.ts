@@ -12,7 +12,9 @@ import type {
   Service,
   StoredBackup,
   Task,
+  VolumeName,
 } from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
 import { putHolds, releaseHolds } from "../holds.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { LeaseSet } from "../leases.ts";
@@ -30,6 +32,7 @@ import { mustOwnAlone } from "../team-scope.ts";
 import type { Attempt } from "./attempt.ts";
 import { findBackups } from "./catalog.ts";
 import { fillFromSets } from "./fill-set.ts";
+import { underAllNames } from "./former-names.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
 import { commitIncoming, noteRestore, refreshRecords } from "./restore.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
@@ -72,21 +75,26 @@ function filesFor(
   own: ReplicaVolumes,
   service: Service,
   which: RestoreOperation,
-  all: readonly StoredBackup[],
+  { all, view }: { readonly all: readonly StoredBackup[]; readonly view: StoreView },
 ): Candidates {
-  const isMeant = (file: StoredBackup, volume: string): boolean => {
+  const isMeant = (file: StoredBackup, volume: VolumeName): boolean => {
     const name = parseBackupId(file.id);
+    // What was saved under a former name may be another service's by now.
+    const isOwn =
+      name?.service === nameOf(service) ||
+      (file.dataId !== "" &&
+        file.dataId === view.volumeCopy.get(copyId(own.nodeId, volume))?.dataId);
     // Before sets, the volumes of a replica were saved one after the other, so none has the exact time of another.
     const isInTime =
       which.isExact && file.setVolumes.length > 0
         ? madeAtMs(file) === which.latestMs
         : madeAtMs(file) <= which.latestMs;
-    return name?.slot === own.place && name.volume === volume && isInTime;
+    return isOwn && name?.slot === own.place && name.volume === volume.name && isInTime;
   };
   const candidates: Candidates = new Map(
     own.volumes.map((volume) => [
       { nodeId: own.nodeId, volume },
-      all.filter((file) => isMeant(file, volume.name)),
+      all.filter((file) => isMeant(file, volume)),
     ]),
   );
   const chosen = chooseFiles(candidates);
@@ -193,10 +201,15 @@ export async function restoreService(
   if (replicas.length === 0) return await giveUp(meant, modules);
   // 1. Choose the sets and check. A refusal here has changed nothing.
   mustBePinnable(replicas, modules);
-  const { backups, unasked } = await findBackups(modules, subject, client.signal);
+  const { backups, unasked } = await underAllNames(modules, service, (name) =>
+    findBackups(modules, name, client.signal),
+  );
   for (const { reason } of unasked) warn(`There may be other backups, but ${reason}.`);
   const all = newestFirst(completeAmong(backups), clock.now());
-  const sets = replicas.map((own) => ({ own, files: filesFor(own, service, which, all) }));
+  const sets = replicas.map((own) => ({
+    own,
+    files: filesFor(own, service, which, { all, view: store.view }),
+  }));
   const volumes = sets.flatMap(({ files }) => [...files.keys()]);
   const users = (): readonly Task[] => [...new Set(volumes.flatMap((to) => tasksOn(modules, to)))];
   for (const to of volumes) mustOwnAlone(modules, to);
