@@ -84,6 +84,8 @@ export type ErrorReason =
   | "node-is-manager"
   | "node-not-down"
   | "quota-exceeded"
+  /** Another service has the site, or the swarm has no proxy. */
+  | "site-unavailable"
   /** The request, or its transaction, exceeds a limit of size. Smaller parts of it may succeed. */
   | "too-large"
   /** The server, or its leader, does not know the route or the kind of request. */

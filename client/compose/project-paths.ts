@@ -8,7 +8,9 @@ import { BYTES_LIMITS } from "../../contract/api/object-rules.ts";
 import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
 import { isProcess, mountsIn } from "./keys/edit.ts";
 import { digestOf } from "./name-digest.ts";
-import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { entriesOf } from "../../contract/api/host-access.ts";
+import { isDeclaredData } from "../../contract/bind-mount.ts";
+import { DATA_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import type { StackFile } from "./objects.ts";
 import type { Place, Problems } from "./problems.ts";
 
@@ -264,6 +266,23 @@ class Relocation {
   }
 }
 
+/** A directory that was declared to be data and has become a volume needs no declaration, which only bind mounts may have. */
+function withoutRelocatedData(given: ServiceSpec, spec: ServiceSpec): ServiceSpec {
+  const { [DATA_LABEL]: declared, ...others } = spec.Labels ?? {};
+  if (!declared) return spec;
+  const has = (one: ServiceSpec, type: string, target: string): boolean =>
+    mountsIn(one).some(
+      ({ Type, Target = "" }) => Type === type && isDeclaredData(Target, [target]),
+    );
+  const kept = entriesOf(declared).filter(
+    (one) => !(has(given, "bind", one) && has(spec, "volume", one)),
+  );
+  return {
+    ...spec,
+    Labels: kept.length > 0 ? { ...others, [DATA_LABEL]: kept.join(",") } : others,
+  };
+}
+
 /** Replaces the relative bind mounts of containers. A process runs among its node's files, so it keeps them. */
 export function relocatePaths(specs: readonly ServiceSpec[], context: PathContext): Relocated {
   const relocation = new Relocation(
@@ -272,7 +291,12 @@ export function relocatePaths(specs: readonly ServiceSpec[], context: PathContex
   );
   for (const spec of specs.filter((one) => !isProcess(one))) relocation.checkReplicas(spec);
   const services = specs.map((spec) =>
-    isProcess(spec) ? spec : mapContainers(spec, (one) => relocation.container(one)),
+    isProcess(spec)
+      ? spec
+      : withoutRelocatedData(
+          spec,
+          mapContainers(spec, (one) => relocation.container(one)),
+        ),
   );
   return {
     services,

@@ -17,6 +17,8 @@ import { stackFilters, type StackObjects } from "./stack-objects.ts";
 import { writeInSteps, type Write } from "./write-in-steps.ts";
 
 const ATTEMPTS_MAX = 8;
+/** The services, and the volumes, that a record describes. */
+const ENTRIES_MAX = 1_000;
 /** What a manager reads of a request, less a margin. */
 const BODY_BYTES_MAX = 4_000_000;
 
@@ -44,7 +46,16 @@ export function deploymentConflict(stack: string): SwarmError {
   );
 }
 
-/** The record without texts that are too large for it. */
+/** Those entries that cannot be derived again come first. */
+function fewest<T>(entries: readonly T[] = [], isNeeded: (entry: T) => unknown): readonly T[] {
+  if (entries.length <= ENTRIES_MAX) return entries;
+  return [...entries.filter(isNeeded), ...entries.filter((one) => !isNeeded(one))].slice(
+    0,
+    ENTRIES_MAX,
+  );
+}
+
+/** The record within what one request can hold. */
 function bounded({ onWarning }: Work, record: StackRecordSpec): StackRecordSpec {
   const fitting = (text = "", effect: string): string => {
     if (Buffer.byteLength(text) <= RECORD_TEXT_BYTES_MAX) return text;
@@ -53,6 +64,8 @@ function bounded({ onWarning }: Work, record: StackRecordSpec): StackRecordSpec 
   };
   return {
     ...record,
+    Services: fewest(record.Services, (one) => one.Written?.length || one.FormerNames?.length),
+    Volumes: fewest(record.Volumes, ({ Name, Volume }) => Name !== Volume),
     Files: fitting(record.Files, "The Compose files are not kept with the stack"),
     Previous: fitting(record.Previous, "This deployment cannot be rolled back as a whole"),
   };

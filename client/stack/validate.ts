@@ -1,4 +1,5 @@
 import { checkQuota } from "../../contract/api/quotas.ts";
+import { HTTPS_LABEL } from "../../contract/options/sites.ts";
 import { Problems } from "../compose/problems.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import type { Limit } from "../../lib/limit.ts";
@@ -98,6 +99,7 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
       return limit.run(() => planService(api, service, body, true), signal);
     }),
   );
+  const written = new Map(prepared.plan.services.map(({ Name, Written }) => [Name, Written]));
   for (const [at, result] of results.entries()) {
     // Docker's own swarm mode does not have the route.
     if (result.status === "fulfilled" || isSwarmError(result.reason, "not-found")) continue;
@@ -106,7 +108,15 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
       throw new SwarmError("denied", `service ${services[at]?.name}: ${error.message}`);
     // Only these errors are caused by the Compose files.
     if (!isSwarmError(error, "invalid", "exists", "failed-precondition")) throw error;
-    refuse("service", services[at]?.name ?? "", error.message);
+    const { name = "", spec, service } = services[at] ?? {};
+    const isKept =
+      !service && spec?.Labels?.[HTTPS_LABEL] && !written.get(name)?.includes(HTTPS_LABEL);
+    const key = name.slice(stack.name.length + 1);
+    const hint =
+      isKept && error.details.reason === "site-unavailable"
+        ? `. To deploy it without its site, add --https ${key}=`
+        : "";
+    refuse("service", name, error.message + hint);
   }
   await checkNames(work, prepared, refuse);
   await checkNewNetworks(work, prepared, refuse);

@@ -13,12 +13,15 @@ import { duplicate } from "./validate/check.ts";
 
 const SITES_MAX = 50;
 
+const UNAVAILABLE = { details: { reason: "site-unavailable" } } as const;
+
 /** `spec` with what its sites need. Throws `failed-precondition` if it has any, and the swarm has no proxy. */
 export function behindProxy(view: StoreView, spec: ServiceSpec): ServiceSpec {
   const proxy = proxyOf(view);
   if (spec.https?.sites.length && !proxy)
     throw failedPrecondition(
       "skep.https needs the swarm's proxy. Next, as an admin: swarm proxy enable",
+      UNAVAILABLE,
     );
   return withSiteParts(spec, proxy?.networkId ?? "");
 }
@@ -57,12 +60,14 @@ function checkClaims(view: StoreView, spec: ServiceSpec, selfId: string): void {
   if (foreign)
     throw failedPrecondition(
       `the name ${foreign.name} has another owner, and all its paths must have the same. An admin sees it in swarm proxy ls`,
+      UNAVAILABLE,
     );
   for (const site of sitesOf(spec)) {
     const other = holdersOf(site.name).find((one) => one.id !== selfId && hasSite(one.spec, site));
     if (other)
       throw failedPrecondition(
         `service ${other.spec?.annotations?.name} is served at ${site.name}${site.path} already`,
+        UNAVAILABLE,
       );
   }
 }

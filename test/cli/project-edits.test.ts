@@ -275,6 +275,20 @@ describe("an edit of a project", function () {
     assert.equal(await rig.labels(SITE), "shop_front=shop.test:81");
   });
 
+  it("says how to do without a remembered site that another stack has taken", async () => {
+    await rig.up(web(), "--https web=shop.test:80");
+    await rig.swarm("stack rm shop");
+    await rig.up(web(), "-p other --https web=shop.test:80");
+    assert.match(await rig.up(web(), "", 1), /is served at shop.test already.*add --https web=$/m);
+    await rig.up(web(), "--https web=");
+  });
+
+  it("accepts a directory that is declared to be data and becomes a volume", async () => {
+    const volumes = 'volumes: ["./logs:/kafka/logs", "/srv/logs:/other/logs"]';
+    await rig.up(web("kafka", `${volumes}, ${labelled('skep.data: "/kafka/logs,/other/logs"')}`));
+    assert.equal(await rig.labels("skep.data"), "shop_kafka=/other/logs");
+  });
+
   it("asks before it uploads a volume of this machine", async () => {
     rig.write("bin/docker", '#!/bin/sh\n[ "$1" != volume ] || echo shop_rows', 0o755);
     const env = { PATH: join(rig.root, "bin") };
