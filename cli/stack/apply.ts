@@ -1,5 +1,6 @@
 import { send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
+import { announceEffects } from "../../client/stack/announce.ts";
 import { deployStack } from "../../client/stack/deploy.ts";
 import { planStack } from "../../client/stack/plan.ts";
 import { changesMode } from "../../client/stack/planner/mode.ts";
@@ -131,6 +132,8 @@ export async function applyStack(
       planned,
       folder: folderOf(stack),
       beforeWrites: async (prepared) => {
+        // That plan was shown by another command, whose output the reader of this one may not have.
+        if (flags.planned !== undefined) announceEffects(work, prepared.plan.effects);
         // Whoever has just chosen to leave data behind is not asked about it again.
         const open = prepared.plan.effects.filter(
           ({ Action, Subject }) =>

@@ -90,6 +90,12 @@ describe("an edit of a project", function () {
       );
     });
 
+    it("names the former service also when the plan was shown by another command", async () => {
+      await rig.up(web());
+      const [, id] = /--planned (\w+)/.exec(await rig.up(web("front"), "--plan"))!;
+      assert.match(await rig.up(web("front"), `--planned ${id}`), /shop_web is not in the files/);
+    });
+
     it("hands over its site when the former service goes, also if that is later", async () => {
       await rig.up(web(), "--https web=shop.test:80");
       assert.match(
