@@ -8,10 +8,13 @@ import { run, SWARM, THIS_BUILD, type Run, type SwarmProcess } from "../system/s
 
 const HANDOVERS_MAX = 10;
 
-/** Which `swarm` command runs: that of 0.4.0, or this build's. */
+/** Which `swarm` command runs: that of the release, or this build's. */
 export type Client = "old" | "new";
 
-/** A swarm that begins with unmodified 0.4.0. Nodes called m… are managers, and each of the others has one `seat`. */
+/** The releases that have `--timeout-factor`. */
+type Release = "0.4.0" | "0.5.0";
+
+/** A swarm that begins with an unmodified release. Nodes called m… are managers, and each of the others has one `seat`. */
 export class MixedSwarm {
   readonly cluster: SystemCluster;
 
@@ -34,9 +37,9 @@ export class MixedSwarm {
     return this.file(`srv-${node}`);
   }
 
-  async form(names: readonly string[]): Promise<void> {
+  async form(release: Release, names: readonly string[]): Promise<void> {
     const { cluster } = this;
-    buildRelease("0.4.0", this.file("0.4.0"));
+    buildRelease(release, this.file("release"));
     fs.mkdirSync(this.nodeDirectory);
     for (const name of names) {
       const isManager = name.startsWith("m");
@@ -49,7 +52,7 @@ export class MixedSwarm {
         ...(isManager ? [] : ["--generic-resource", "seat=1"]),
       ];
       const node = cluster.place(name, flags, { address: OWN_ADDRESS, prefix });
-      node.build = { ...THIS_BUILD, swarmd: this.file("0.4.0/dist/node/main.js") };
+      node.build = { ...THIS_BUILD, swarmd: this.file("release/dist/node/main.js") };
       node.start();
       await cluster.answering(node);
       if (cluster.nodes.length === 1) await cluster.init(node);
@@ -60,7 +63,7 @@ export class MixedSwarm {
 
   /** Runs a command against the node. `line` is split at spaces, and `more` is not. */
   attempt(client: Client, node: string, line: string, ...more: readonly string[]): Promise<Run> {
-    const program = client === "old" ? this.file("0.4.0/dist/cli/main.js") : SWARM;
+    const program = client === "old" ? this.file("release/dist/cli/main.js") : SWARM;
     const host = `unix://${this.cluster.node(node).socket}`;
     return run(process.execPath, [program, "--host", host, ...line.split(" "), ...more]);
   }
@@ -123,8 +126,8 @@ export class MixedSwarm {
 }
 
 /** Gives a suite a {@link MixedSwarm} with these nodes. Needs root. */
-export function useMixedSwarm(names: readonly string[]): MixedSwarm {
+export function useMixedSwarm(release: Release, names: readonly string[]): MixedSwarm {
   const mixed = new MixedSwarm(useCluster(0, 0));
-  before(() => mixed.form(names));
+  before(() => mixed.form(release, names));
   return mixed;
 }

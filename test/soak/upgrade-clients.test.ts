@@ -14,7 +14,7 @@ const NEW_SETTINGS = [
 
 describe("the commands of 0.4.0 and of this version, with the other's swarmd", function () {
   this.timeout(900_000);
-  const mixed = useMixedSwarm(["m1", "m2", "m3", "w1"]);
+  const mixed = useMixedSwarm("0.4.0", ["m1", "m2", "m3", "w1"]);
   const { cluster } = mixed;
   let stacks = 0;
 

@@ -25,7 +25,7 @@ wait
 
 describe("a swarm of 0.4.0, which is upgraded node by node", function () {
   this.timeout(900_000);
-  const mixed = useMixedSwarm(NODES);
+  const mixed = useMixedSwarm("0.4.0", NODES);
   const { cluster } = mixed;
   const { signal } = new AbortController();
   let client: Client = "old";

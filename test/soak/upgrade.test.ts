@@ -19,6 +19,7 @@ const RELEASES: readonly Release[] = [
   { version: "0.2.0", flags: THIS_BUILD.flags },
   { version: "0.3.0", flags: THIS_BUILD.flags },
   { version: "0.4.0", flags: THIS_BUILD.flags, hasTimeoutFactor: true },
+  { version: "0.5.0", flags: THIS_BUILD.flags, hasTimeoutFactor: true },
 ];
 
 /** How often a cluster is upgraded and downgraded again. */

@@ -11,6 +11,7 @@ export const RELEASE_COMMITS = {
   "0.2.0": "9c69cb05",
   "0.3.0": "80a75dd0",
   "0.4.0": "fecc2f1f",
+  "0.5.0": "77811e8f",
 } as const;
 
 /** Releases before 0.4.0 have no `--timeout-factor`, so this edits their source to multiply the leader's grace periods. */

@@ -1,0 +1,241 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+import { runDocker } from "../docker/docker-cli.ts";
+import { until } from "../system/cluster.ts";
+import { useMixedSwarm, type Client } from "./mixed-swarm.ts";
+
+const SCHEDULE = "0 3 1 1 *";
+
+describe("the projects and the command of 0.5.0, while its swarm is upgraded", function () {
+  this.timeout(900_000);
+  const mixed = useMixedSwarm("0.5.0", ["m1", "m2", "m3"]);
+  const { cluster } = mixed;
+  let stacks = 0;
+
+  const swarm = (client: Client, line: string, ...more: readonly string[]): Promise<string> =>
+    mixed.swarm(client, "m1", line, ...more);
+  const fileOf = (stack: string): string => mixed.file(stack, "compose.yaml");
+  const servicesOf = (stack: string): readonly string[] =>
+    ["db", "web", "front"].map((one) => `${stack}_${one}`);
+
+  /** Writes a project with a volume and a secret. Both the Compose file and the secret have the release. */
+  function write(stack: string, release: number): void {
+    const service = (more: object, labels: object = {}): object => ({
+      image: "process",
+      command: "sleep 100000",
+      networks: ["host"],
+      ...more,
+      deploy: {
+        labels: { "skep.runtime": "process", ...labels },
+        update_config: { monitor: "1s" },
+      },
+    });
+    const backups = { "skep.backup.schedule": SCHEDULE, "skep.backup.stop": "true" };
+    const services = {
+      db: service({ volumes: [`data:${mixed.nodeDirectory}`] }, backups),
+      web: service({ secrets: ["conf"], environment: [`RELEASE=${release}`] }),
+      front: service({ networks: ["default"] }),
+    };
+    fs.mkdirSync(mixed.file(stack), { recursive: true });
+    fs.writeFileSync(mixed.file(stack, "web.conf"), `conf ${release}\n`);
+    fs.writeFileSync(
+      fileOf(stack),
+      JSON.stringify({
+        services,
+        volumes: { data: {} },
+        secrets: { conf: { file: "web.conf" } },
+        networks: { host: { external: true } },
+      }),
+    );
+  }
+
+  /** These nodes have no engine and no overlays, so the tasks of the proxy and of `front`, which has the site, stay pending. */
+  async function up(client: Client, stack: string, ...flags: readonly string[]): Promise<void> {
+    await swarm(client, `up --detach --file ${fileOf(stack)}`, ...flags);
+    await settled(stack);
+  }
+
+  async function settled(stack: string): Promise<void> {
+    for (const name of [`${stack}_db`, `${stack}_web`]) {
+      const state = `service inspect ${name}`;
+      await until(
+        `${name} is updated`,
+        async () => !/updating|started/.test(await swarm("new", state)),
+      );
+      await cluster.running(name, 1);
+    }
+  }
+
+  async function rollBack(client: Client, stack: string): Promise<void> {
+    await swarm(client, `stack rollback --detach ${stack}`);
+    await settled(stack);
+  }
+
+  /** Deploys the releases 1 and 2. Only the first is given the site, and a row is written in between. */
+  async function deployTwice(client: Client, stack: string): Promise<void> {
+    write(stack, 1);
+    await up(client, stack, `--https=front=${stack}.example.com:8000`);
+    await swarm(client, `service exec ${stack}_db sh -c`, `echo row >>${rows()}`);
+    write(stack, 2);
+    await up(client, stack);
+  }
+
+  const rows = (): string => path.join(mixed.nodeDirectory, "rows");
+
+  /** Checks what runs, the data, the site, the schedule, and the files that each version's command shows. */
+  async function assertRuns(stack: string, release: number): Promise<void> {
+    const shown = 'echo $RELEASE; cat "$SKEP_SECRETS_DIR"/*';
+    assert.equal(
+      await swarm("new", `service exec ${stack}_web sh -c`, shown),
+      `${release}\nconf ${release}\n`,
+    );
+    assert.equal(await swarm("new", `service exec ${stack}_db cat ${rows()}`), "row\n");
+    const labels = await swarm(
+      "new",
+      "service inspect --format",
+      "{{json .Spec.Labels}}",
+      ...servicesOf(stack),
+    );
+    assert.ok(labels.includes(`"skep.https":"${stack}.example.com:8000"`), labels);
+    assert.ok(labels.includes(`"skep.backup.schedule":"${SCHEDULE}"`), labels);
+    for (const client of ["old", "new"] as const)
+      assert.match(await swarm(client, `stack cat ${stack}`), new RegExp(`RELEASE=${release}`));
+  }
+
+  /** The specs of the stack's services, and all their tasks. */
+  async function stateOf(stack: string): Promise<unknown> {
+    const read = async (name: string): Promise<unknown> => ({
+      spec: (await cluster.service(name)).Spec,
+      tasks: (await cluster.tasks(name))
+        .map(({ ID, DesiredState }) => `${ID} ${DesiredState}`)
+        .toSorted(),
+    });
+    return Promise.all(servicesOf(stack).map(read));
+  }
+
+  async function assertUnchangedBy(client: Client, stack: string): Promise<void> {
+    const before = await stateOf(stack);
+    await up(client, stack);
+    assert.deepEqual(await stateOf(stack), before);
+  }
+
+  async function assertRemovedBy(client: Client, stack: string): Promise<void> {
+    await swarm(client, `stack rm ${stack}`);
+    for (const kind of ["service", "secret", "config"])
+      assert.equal(await swarm(client, `${kind} ls -q --filter name=${stack}`), "");
+    assert.ok(!(await swarm(client, "stack ls")).includes(stack));
+  }
+
+  before(async () => {
+    await swarm("old", "proxy enable --own-ca --detach");
+    for (const stack of ["shop", "blog", "wiki"]) await deployTwice("old", stack);
+  });
+
+  function itDeploysWithoutRecords(): void {
+    it("changes nothing in a project of 0.5.0", () => assertUnchangedBy("new", "wiki"));
+
+    it("deploys, rolls back and removes a project, which the old command can deploy too", async () => {
+      const stack = `app${++stacks}`;
+      await deployTwice("new", stack);
+      await assertUnchangedBy("old", stack);
+      await rollBack("new", stack);
+      await assertRuns(stack, 1);
+      await assertRemovedBy("new", stack);
+    });
+  }
+
+  describe("the new command, with 0.5.0", itDeploysWithoutRecords);
+
+  describe("the new command, with a new manager and an old leader", () => {
+    before(async () => {
+      await mixed.upgrade("m1");
+      await mixed.upgrade("m3");
+      await mixed.lead("m2");
+    });
+    itDeploysWithoutRecords();
+  });
+
+  describe("the new command, with a new leader and an old manager", () => {
+    before(() => mixed.lead("m1"));
+    itDeploysWithoutRecords();
+  });
+
+  describe("with new managers", () => {
+    before(async () => {
+      await mixed.upgrade("m2");
+      const m1 = cluster.node("m1");
+      const canStore = async (): Promise<boolean> =>
+        (await m1.get<{ CanStore: boolean }>("/skep/v1/stacks/shop")).CanStore;
+      await until("the managers can store records", canStore);
+    });
+
+    it("swarm up adopts a project of 0.5.0 without a change, and it can be rolled back", async () => {
+      await assertUnchangedBy("new", "shop");
+      assert.equal(await swarm("new", "config ls -q --filter name=shop"), "");
+      await assertUnchangedBy("new", "shop");
+      await assertRuns("shop", 2);
+      await rollBack("new", "shop");
+      await assertRuns("shop", 1);
+    });
+
+    it("a project of 0.5.0 is rolled back before any deployment", async () => {
+      await rollBack("new", "blog");
+      await assertRuns("blog", 1);
+    });
+
+    it("the old command rolls back a project that the new one has adopted", async () => {
+      await assertUnchangedBy("new", "wiki");
+      await rollBack("old", "wiki");
+      await assertRuns("wiki", 1);
+    });
+
+    it("the commands take turns on one project", async () => {
+      await deployTwice("new", "both");
+      await assertUnchangedBy("old", "both");
+      await rollBack("old", "both");
+      await assertRuns("both", 1);
+      write("both", 3);
+      await up("old", "both");
+      await assertRuns("both", 3);
+      await assertUnchangedBy("new", "both");
+      await rollBack("new", "both");
+      await assertRuns("both", 1);
+    });
+
+    it("the old command removes a project, and the new one brings back its data and site", async () => {
+      await assertRemovedBy("old", "both");
+      await up("new", "both");
+      await assertRuns("both", 3);
+    });
+
+    it("docker stack lists, updates and removes a stack that has a record", async () => {
+      const docker = (line: string): Promise<string> =>
+        runDocker(`unix://${cluster.node("m1").socket}`, line.split(" "));
+      const deployment = (release: number): string => {
+        const web = {
+          image: "process",
+          command: "sleep 100000",
+          networks: ["host"],
+          environment: [`RELEASE=${release}`],
+          deploy: { labels: { "skep.runtime": "process" } },
+        };
+        const file = mixed.file("stack.yaml");
+        const stack = { version: "3.8", services: { web }, networks: { host: { external: true } } };
+        fs.writeFileSync(file, JSON.stringify(stack));
+        return `stack deploy --detach=false --resolve-image never -c ${file} plain`;
+      };
+      const release = (): Promise<string> =>
+        swarm("new", "service exec plain_web printenv RELEASE");
+      await swarm("new", deployment(1));
+      assert.match(await docker("stack ls"), /^plain +1\b/m);
+      await docker(deployment(2));
+      assert.equal(await release(), "2\n");
+      await swarm("new", deployment(3));
+      assert.equal(await release(), "3\n");
+      await docker("stack rm plain shop");
+      assert.doesNotMatch(await docker("stack ls"), /plain|shop/);
+      assert.doesNotMatch(await swarm("new", "stack ls"), /plain|shop/);
+    });
+  });
+});
