@@ -7,6 +7,7 @@ import type { Call } from "../proto/call.ts";
 import type { Leadership, StandbyApi, WatchLeadershipRequest } from "../proto/generated.ts";
 import type { RaftNode } from "../raft/index.ts";
 import { runGates } from "./gates/gates.ts";
+import { runHandovers } from "./handovers.ts";
 import type { MetricReader } from "./metric/ask-metric.ts";
 import { runAllocator } from "./allocator/allocator.ts";
 import { withHistory } from "./usage/meter.ts";
@@ -230,6 +231,7 @@ export class Leader implements StandbyApi {
       keptImages: (inner) => work.keepImages(inner),
       gates: (inner) => runGates({ ...modules, nodeId, taskAccess }, inner),
       proxies: (inner) => runProxyUpdates({ ...modules, nodeId, taskAccess }, inner),
+      handovers: (inner) => runHandovers(modules, inner),
       certificates: (inner) => runCertificates({ ...modules, openAuthority, callName }, inner),
       roles: (inner) => runRoles(modules, inner),
       volumes: (inner) => runVolumes({ ...modules, drivers: modules.csi }, inner),

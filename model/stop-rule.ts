@@ -79,6 +79,13 @@ export interface Start {
 /** A slot's number, or its node in a global service. */
 export type SlotId = number | string;
 
+/** Why an update must not stop a task that still serves a site or port for another service. */
+export interface HandoverHold {
+  readonly reason: string;
+  /** Whether that service may be waiting for this very update. */
+  readonly isCircular: boolean;
+}
+
 export interface RuleContext extends DataContext {
   readonly volumes: VolumeLookup;
   /** Why no task of the service may start yet; empty if they may. */
@@ -89,6 +96,7 @@ export interface RuleContext extends DataContext {
   readonly available: () => ReadonlySet<SlotId>;
   /** The tasks of removed services that may still write to the storage of `task`. */
   readonly formerWriters: (task: Task) => readonly Task[];
+  readonly handoverHold: (task: Task) => HandoverHold | undefined;
   /** Whether some running task {@link isUnconfirmed}. Called only for stops that have to wait, or have had to. */
   readonly hasUnconfirmed: () => boolean;
 }
@@ -235,8 +243,12 @@ function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
   }
   // Only a running task is worth keeping, and a loss is not a choice that waiting could change.
   if (cause === "loss" || stateOf(task) !== TaskState.RUNNING) return undefined;
+  const isSucceeded = successor !== undefined && serves(successor, ctx.node);
+  const hold = cause === "update" ? ctx.handoverHold(task) : undefined;
+  // In a circle, a successor that needs this stop to start would wait for itself.
+  if (hold && (isSucceeded || !hold.isCircular)) return wait("stay-available", hold.reason);
   // A successor that serves has taken over, so nothing is lost.
-  if (successor && serves(successor, ctx.node)) return undefined;
+  if (isSucceeded) return undefined;
   // Rebalancing is never worth a gap, so it moves only tasks that may overlap.
   if (cause === "rebalance")
     return startsFirst(ctx.service, cause, task)

@@ -1843,6 +1843,11 @@ export const descriptor = JSON.parse(`{
         "canStore": {
          "type": "bool",
          "id": 2
+        },
+        "handovers": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
         }
        }
       },
@@ -8533,6 +8538,67 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "Passage": {
+       "oneofs": {
+        "entrance": {
+         "oneof": [
+          "site",
+          "port"
+         ]
+        }
+       },
+       "fields": {
+        "site": {
+         "type": "Site",
+         "id": 20
+        },
+        "port": {
+         "type": "PortConfig",
+         "id": 21
+        },
+        "receiverId": {
+         "type": "string",
+         "id": 22
+        },
+        "beganAtMs": {
+         "type": "int64",
+         "id": 23
+        },
+        "switchedAtMs": {
+         "type": "int64",
+         "id": 24
+        }
+       }
+      },
+      "Handover": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 20
+        },
+        "meta": {
+         "type": "Meta",
+         "id": 21
+        },
+        "annotations": {
+         "type": "Annotations",
+         "id": 22
+        },
+        "virtualIp": {
+         "type": "VirtualIp",
+         "id": 23
+        },
+        "clientPolicy": {
+         "type": "ClientPolicy",
+         "id": 24
+        },
+        "passages": {
+         "rule": "repeated",
+         "type": "Passage",
+         "id": 25
+        }
+       }
+      },
       "StoreObject": {
        "oneofs": {
         "object": {
@@ -8560,7 +8626,8 @@ export const descriptor = JSON.parse(`{
           "offsite",
           "proxy",
           "siteCertificate",
-          "stack"
+          "stack",
+          "handover"
          ]
         }
        },
@@ -8660,6 +8727,10 @@ export const descriptor = JSON.parse(`{
         "stack": {
          "type": "Stack",
          "id": 900
+        },
+        "handover": {
+         "type": "Handover",
+         "id": 920
         }
        }
       },

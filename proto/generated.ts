@@ -1214,6 +1214,8 @@ export interface ListStacksResponse {
   readonly stacks: readonly Stack[];
   /** Whether all managers can store such records. */
   readonly canStore: boolean;
+  /** For the stack that was named: a sentence for each site and port that its former service still serves. */
+  readonly handovers: readonly string[];
 }
 
 /** One change of a stack's service. */
@@ -3827,10 +3829,31 @@ export interface StackWriter {
   readonly configName: string;
 }
 
+/** A site or an ingress port that still leads to the service which a deployment has taken it from. */
+export type Passage = {
+  readonly receiverId: string;
+  readonly beganAtMs: number;
+  /** When new connections stopped going to the giver; 0 while they still do. */
+  readonly switchedAtMs: number;
+} & ({ readonly entrance: "site"; readonly site: Site } | { readonly entrance: "port"; readonly port: PortConfig } | { readonly entrance?: undefined });
+
+/** Keeps the old tasks of a service, and their way in, until the receivers of its sites and ports are ready. Control begins it with a deployment, and manager/handovers.ts takes it from there. */
+export interface Handover {
+  /** That of the giver, which may have been removed. */
+  readonly id: string;
+  readonly meta: Meta | null;
+  /** The giver's name, stack and team. */
+  readonly annotations: Annotations | null;
+  /** The giver's address on the proxy's network. Null if it hands over no site. */
+  readonly virtualIp: VirtualIp | null;
+  readonly clientPolicy: ClientPolicy | null;
+  readonly passages: readonly Passage[];
+}
+
 /** One object of any kind. */
 export type StoreObject = {
 
-} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object: "team"; readonly team: Team } | { readonly object: "roleBinding"; readonly roleBinding: RoleBinding } | { readonly object: "accessToken"; readonly accessToken: AccessToken } | { readonly object: "identityProvider"; readonly identityProvider: IdentityProvider } | { readonly object: "directory"; readonly directory: Directory } | { readonly object: "dataOperation"; readonly dataOperation: DataOperation } | { readonly object: "offsite"; readonly offsite: Offsite } | { readonly object: "proxy"; readonly proxy: Proxy } | { readonly object: "siteCertificate"; readonly siteCertificate: SiteCertificate } | { readonly object: "stack"; readonly stack: Stack } | { readonly object?: undefined });
+} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object: "team"; readonly team: Team } | { readonly object: "roleBinding"; readonly roleBinding: RoleBinding } | { readonly object: "accessToken"; readonly accessToken: AccessToken } | { readonly object: "identityProvider"; readonly identityProvider: IdentityProvider } | { readonly object: "directory"; readonly directory: Directory } | { readonly object: "dataOperation"; readonly dataOperation: DataOperation } | { readonly object: "offsite"; readonly offsite: Offsite } | { readonly object: "proxy"; readonly proxy: Proxy } | { readonly object: "siteCertificate"; readonly siteCertificate: SiteCertificate } | { readonly object: "stack"; readonly stack: Stack } | { readonly object: "handover"; readonly handover: Handover } | { readonly object?: undefined });
 
 /** One change. CREATE contains the whole new object (its meta is filled when it is applied); UPDATE contains the whole object, or only the fields that differ from the stored one; REMOVE contains only the kind and the id. */
 export interface StoreChange {
@@ -5858,6 +5881,8 @@ export interface Messages {
   StackRelease: StackRelease;
   Stack: Stack;
   StackWriter: StackWriter;
+  Passage: Passage;
+  Handover: Handover;
   StoreObject: StoreObject;
   StoreChange: StoreChange;
   StoreTransaction: StoreTransaction;

@@ -12,6 +12,8 @@ const REMEDIES: Readonly<Record<string, string>> = {
     "point the name at the nodes, and open their port 80. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
   "site-port-closed":
     "open port 80 of that node in your firewall, and see whether it has a proxy: swarm service ps skep-proxy",
+  "site-handover":
+    "if the new service does not get ready, fix it and deploy again, or: swarm stack rollback",
   "site-certificate-failed": "fix the cause. To try again at once: swarm proxy enable",
   "site-certificate-expiring":
     "if it is your own, give the service a secret with a new one. Otherwise see the leader's clock and log",
@@ -20,20 +22,21 @@ const REMEDIES: Readonly<Record<string, string>> = {
 function stateOf({ isServed, lacksOnlyTask, problem }: SiteState): Site["State"] {
   if (isServed) return problem ? "warning" : "ready";
   if (lacksOnlyTask) return "down";
-  return problem ? "failing" : "pending";
+  return problem && problem.code !== "site-handover" ? "failing" : "pending";
 }
 
 export function siteJson(site: SiteState): Site {
   const { problem } = site;
   const State = stateOf(site);
-  const awaited = site.lacksOnlyTask ? "a ready task" : "its certificate";
+  const isPassing = problem?.code === "site-handover" && site.isServed;
+  const awaited = site.lacksOnlyTask || isPassing ? "a ready task" : "its certificate";
   return {
     URL: `https://${site.name}${site.path}`,
     ServiceID: site.serviceId,
     ServiceName: site.serviceName,
     Port: some(site.port),
     State,
-    WaitsFor: State === "pending" || State === "down" ? awaited : undefined,
+    WaitsFor: State === "pending" || State === "down" || isPassing ? awaited : undefined,
     ExpiresAt: timeOf(site.expiresAtMs),
     Problem: problem
       ? { Code: problem.code, Text: problem.text, Next: REMEDIES[problem.code] ?? "" }

@@ -9,6 +9,7 @@ import { JsonObject } from "../json-object.ts";
 import { badRequest } from "../request-error.ts";
 import type { Decoded } from "../route-input.ts";
 import { json, type Handlers } from "../route.ts";
+import { some } from "../translate/common.ts";
 import { readStackSpec, stackRecordJson, stackSummaryJson } from "../translate/stack-record.ts";
 import { findService, readCreate, readUpdate } from "./services.ts";
 
@@ -68,8 +69,12 @@ export const stackRecordRoutes = {
     json((await readRecords(request)).stacks.map(stackSummaryJson)),
 
   "GET /skep/v1/stacks/:name": async (request, { name }) => {
-    const { stacks, canStore } = await readRecords(request, name);
-    return json({ Record: stacks[0] && stackRecordJson(stacks[0]), CanStore: canStore });
+    const { stacks, canStore, handovers } = await readRecords(request, name);
+    return json({
+      Record: stacks[0] && stackRecordJson(stacks[0]),
+      CanStore: canStore,
+      Handovers: some(handovers),
+    });
   },
 
   "POST /skep/v1/stacks/:name/commit": async (request, { name, body }) => {

@@ -157,7 +157,7 @@ async function watch(
   deployed: readonly Deployed[],
   context: Context,
 ): Promise<void> {
-  await watchStack(api, deployed, context, { wayBack: () => wayBack(api, name) });
+  await watchStack(api, deployed, context, { stack: name, wayBack: () => wayBack(api, name) });
   if (compose) await noteImageVolumes(api, name, context);
   await watchSites(api, name, context);
 }

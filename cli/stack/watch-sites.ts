@@ -39,7 +39,7 @@ export async function watchSites(
       `${URL} ${State}${WaitsFor ? `, it waits for ${WaitsFor}` : ""}${printable(problem)}\n`,
     );
   }
-  if (sites.every(({ State }) => State === "ready" || State === "warning")) return;
+  if (!sites.some((site) => isPending(site) || site.State === "failing")) return;
   err.write(
     "The services run, but not all sites are served yet. The swarm keeps trying: swarm proxy ls\n",
   );

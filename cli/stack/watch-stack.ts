@@ -1,4 +1,4 @@
-import type { Api } from "../../client/api.ts";
+import { send, type Api } from "../../client/api.ts";
 import { isJobSpec } from "../../client/calls/services.ts";
 import { STEPS_TOTAL, type ProgressLine } from "../../client/progress/snapshot.ts";
 import type { ProgressView } from "../../client/progress/step.ts";
@@ -7,6 +7,7 @@ import { waitForStack } from "../../client/stack/watch.ts";
 import { outdatedWarning } from "../../client/views/outdated-volumes.ts";
 import { releaseText } from "../../client/views/rollout.ts";
 import { byName } from "../../lib/by-name.ts";
+import { onCode } from "../../lib/errors.ts";
 import type { Deployed } from "../../contract/api/stack-types.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
@@ -22,6 +23,8 @@ const EXIT_FAILED = 1;
 interface StackWatch {
   /** Whether the user asked for a rollback. @default false */
   readonly isRollback?: boolean;
+  /** The stack, if the services are one. @default they are not */
+  readonly stack?: string;
   /** Gives a line that is printed unless all services run. */
   readonly wayBack?: () => Promise<string | undefined>;
 }
@@ -34,7 +37,7 @@ export async function watchStack(
   api: Api,
   deployed: readonly Deployed[],
   context: Context,
-  { isRollback = false, wayBack }: StackWatch = {},
+  { isRollback = false, stack, wayBack }: StackWatch = {},
 ): Promise<void> {
   const told = new Set<string>();
   const changed = new Set(deployed.flatMap(({ Name, Changed }) => (Changed ? Name : [])));
@@ -52,13 +55,22 @@ export async function watchStack(
     for (const { state, service, reason } of services)
       if (state === "failed" && service)
         display.print(await failureAdvice(api, service.ID, reason, false));
-    const hint = services.some(({ state }) => state !== "running") && (await wayBack?.());
+    const hasFailed = services.some(({ state }) => state !== "running");
+    const served = hasFailed && stack ? await stillServed(api, stack) : [];
+    if (served.length > 0) display.print(served);
+    const hint = hasFailed && (await wayBack?.());
     if (hint) display.print([hint]);
     end(services, context);
   } catch (error) {
     if (!context.signal.aborted) throw error;
     context.err.write('\nThe deployment continues. "swarm stack ps" shows its state.\n');
   }
+}
+
+/** Says which sites and ports the services that had them before still serve. Managers before 0.6.0 lack the route. */
+async function stillServed(api: Api, name: string): Promise<readonly string[]> {
+  const found = await send(api, "GET /skep/v1/stacks/:name", { name }).catch(onCode(undefined));
+  return (found?.Handovers ?? []).map((text) => `${text}.`);
 }
 
 function end(services: readonly ServiceProgress[], { out, err }: Context): void {

@@ -74,6 +74,7 @@ export type FindingCode =
   | "service-needs-admin"
   | "proxy-failing"
   | "site-dns-wrong"
+  | "site-handover"
   | "site-port-closed"
   | "site-certificate-failed"
   | "site-certificate-expiring"

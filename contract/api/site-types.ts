@@ -38,7 +38,7 @@ export interface Site {
   readonly Port?: number;
   /** `ready`: it is served. `warning`: it is, but has a problem. `failing`: it is not, because of one. `down`: its service has no ready task, so visitors get an error. `pending`: it waits for its certificate. */
   readonly State: "ready" | "warning" | "failing" | "down" | "pending";
-  /** While it is pending or down. */
+  /** While it is pending or down, or the service that had it before still serves it. */
   readonly WaitsFor?: "a ready task" | "its certificate";
   readonly ExpiresAt?: string;
   readonly Problem?: SiteProblem;

@@ -101,6 +101,8 @@ export interface FoundStack {
   readonly Record?: StackRecord;
   /** Whether all managers can store records. */
   readonly CanStore: boolean;
+  /** A sentence for each site and port that the service which had it before still serves. */
+  readonly Handovers?: readonly string[];
 }
 
 /** One change of a service, with the rights and checks of Docker's route for it. */

@@ -36,11 +36,15 @@ export function holdingOfNode({ id, attachments }: Node): Holding {
   return { owner: `node/${id}`, kind: "node", nodeId: id, addresses: addressesOf(attachments) };
 }
 
-export function holdingOfService({ id, endpoint }: Service): Holding {
-  const addresses = (endpoint?.virtualIps ?? []).map(({ networkId, addr }) => ({
-    networkId,
-    cidr: addr,
-  }));
+/** A giver keeps its address on the proxy's network until its hand-over ends, even if it was removed. */
+export function holdingOfService(
+  { id, endpoint }: Pick<Service, "id" | "endpoint">,
+  view: StoreView,
+): Holding {
+  const own = endpoint?.virtualIps ?? [];
+  const kept = view.handover.get(id)?.virtualIp;
+  const all = kept && !own.some(({ addr }) => addr === kept.addr) ? [...own, kept] : own;
+  const addresses = all.map(({ networkId, addr }) => ({ networkId, cidr: addr }));
   return { owner: `service/${id}`, kind: "service", nodeId: "", addresses };
 }
 
@@ -56,8 +60,7 @@ export function holdingNow(owner: string, view: StoreView): Holding {
     const node = view.node.get(id);
     return node ? holdingOfNode(node) : nothing;
   }
-  const service = view.service.get(id);
-  return service ? holdingOfService(service) : nothing;
+  return holdingOfService(view.service.get(id) ?? { id, endpoint: null }, view);
 }
 
 /**
@@ -79,7 +82,8 @@ export class AddressBook {
     const book = new AddressBook();
     for (const network of view.network.all()) book.putNetwork(network);
     for (const node of view.node.all()) book.putNode(node);
-    for (const service of view.service.all()) book.put(holdingOfService(service));
+    for (const service of view.service.all()) book.put(holdingOfService(service, view));
+    for (const { id } of view.handover.all()) book.put(holdingNow(`service/${id}`, view));
     for (const task of view.task.all()) {
       if (task.networks.length === 0) continue;
       book.put(holdingOfTask(task));

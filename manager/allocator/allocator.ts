@@ -9,12 +9,13 @@ import {
 } from "../../proto/generated.ts";
 import { DOCKER_TEXTS } from "../../model/docker-texts.ts";
 import { hasAddresses, isAllocated } from "../../model/endpoint.ts";
+import { openPorts } from "../../model/handover.ts";
 import { isOverlay, usesIngress } from "../../model/overlay.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import { heldNetworks } from "../store/schema.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { holdingOfService, holdingOfTask } from "./address-book.ts";
+import { holdingNow, holdingOfService, holdingOfTask } from "./address-book.ts";
 import { Ledger } from "./ledger.ts";
 import { NodeAllocator } from "./node-allocator.ts";
 import { planEndpoint, planTask, type PlanState } from "./plan-addresses.ts";
@@ -40,7 +41,7 @@ export const RECLAIM_PERIOD_MS = 600_000;
  * records only serve to find free ports and addresses quickly.
  */
 class Allocator implements Controller {
-  readonly kinds = ["network", "service", "task", "node"] as const;
+  readonly kinds = ["network", "service", "task", "node", "handover"] as const;
   readonly #modules: WithStore<"clock" | "log">;
   readonly #ports = new PortSpace();
   readonly #ledger: Ledger;
@@ -65,6 +66,7 @@ class Allocator implements Controller {
     this.#ledger.init(view);
     for (const network of view.network.all()) this.#markNetwork(network);
     for (const service of view.service.all()) this.#markService(service);
+    for (const { id } of view.handover.all()) this.#handoverChanged(id);
     for (const task of view.task.all())
       if (this.#isUnallocated(task, view)) this.#tasks.add(task.id);
     this.#reclaimAtMs = this.#modules.clock.monotonic() + RECLAIM_PERIOD_MS;
@@ -83,7 +85,7 @@ class Allocator implements Controller {
     } else if (event.kind === "network") {
       if (isGone) this.#networkRemoved(event.object);
       else this.#markNetwork(event.object);
-    }
+    } else if (event.kind === "handover") this.#handoverChanged(event.object.id);
   }
 
   async act(signal: AbortSignal): Promise<number | undefined> {
@@ -118,7 +120,7 @@ class Allocator implements Controller {
 
   #markService(service: Service): void {
     this.#ports.hold(service);
-    this.#ledger.book.put(holdingOfService(service));
+    this.#ledger.book.put(holdingOfService(service, this.#modules.store.view));
     this.#nodes.notePublisher(service.id, usesIngress(service.spec?.endpoint));
     const hasOld = (service.endpoint?.virtualIps.length ?? 0) > 0;
     if (hasOld || hasAddresses(service.spec) || !isAllocated(service))
@@ -127,10 +129,16 @@ class Allocator implements Controller {
 
   #serviceRemoved({ id }: Service): void {
     this.#ports.release(id);
-    this.#ledger.book.remove(`service/${id}`);
+    this.#ledger.book.put(holdingNow(`service/${id}`, this.#modules.store.view));
     this.#blocked.delete(id);
     this.#nodes.notePublisher(id, false);
     this.#markWaiting(id);
+  }
+
+  #handoverChanged(id: string): void {
+    const { view } = this.#modules.store;
+    this.#ledger.book.put(holdingNow(`service/${id}`, view));
+    this.#nodes.notePublisher(`handover/${id}`, openPorts(view.handover.get(id)).length > 0);
   }
 
   /** Marks the tasks that wait for a service or network. */
@@ -210,7 +218,7 @@ class Allocator implements Controller {
         if ("reason" in endpoint) return endpoint.reason;
         if (endpoint === service.endpoint) return undefined;
         const allocated = { ...service, endpoint };
-        this.#ledger.draft(holdingOfService(allocated));
+        this.#ledger.draft(holdingOfService(allocated, tx.view));
         tx.update("service", allocated);
         return undefined;
       }, signal);

@@ -119,8 +119,11 @@ export function planEndpoint(service: Service, state: PlanState): Endpoint | Ref
   const virtualIps: VirtualIp[] = [];
   const hasVirtual = spec.mode === EndpointSpecMode.VIP;
   const task = service.spec?.task ?? null;
+  // A giver that gets a site back does so at the address that the proxies still use.
+  const kept = state.view.handover.get(service.id)?.virtualIp ?? [];
+  const known = (service.endpoint?.virtualIps ?? []).concat(kept);
   for (const { network } of hasVirtual ? overlaysOf(state.view, task, usesIngress(spec)) : []) {
-    const before = service.endpoint?.virtualIps.find(({ networkId }) => networkId === network.id);
+    const before = known.find(({ networkId }) => networkId === network.id);
     const holder = { owner: `service/${service.id}`, kind: "service", nodeId: "" } as const;
     const addr = before?.addr || pick(state, { network, config: INGRESS }, holder);
     if (typeof addr !== "string") return addr;

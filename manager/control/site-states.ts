@@ -1,16 +1,41 @@
 /** Whether each site is served, and what is wrong with it. */
+import { claims, entranceText, HANDOVER_MS_MAX } from "../../model/handover.ts";
 import { nameOf, ownerOf } from "../../model/owner.ts";
 import { isBehindProxy } from "../../model/sites.ts";
 import { serves } from "../../model/task-state.ts";
-import type { Service, SiteProblem, SiteState, Task } from "../../proto/generated.ts";
+import type {
+  Handover,
+  Passage,
+  Service,
+  SiteProblem,
+  SiteState,
+  Task,
+} from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { hostsOf, proxyOf, type EnabledProxy, type Host } from "../store/site-lookup.ts";
+import {
+  hostsOf,
+  proxyOf,
+  type EnabledProxy,
+  type Host,
+  type Route,
+} from "../store/site-lookup.ts";
 
 /** From then on, a user has to replace their own certificate. */
 const OWN_WARNING_MS = 14 * 24 * 3_600_000;
 
 const timeText = (ms: number): string =>
   `${new Date(ms).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+
+/** Says who still serves a site or port, and for how long. */
+export function handoverText(view: StoreView, handover: Handover, passage: Passage): string {
+  const receiver = view.service.get(passage.receiverId);
+  const end = timeText(passage.beganAtMs + HANDOVER_MS_MAX);
+  const until =
+    receiver && claims(receiver.spec, passage)
+      ? `${nameOf(receiver)} is ready, and at most until ${end}`
+      : `${end}, and then by no service`;
+  return `${entranceText(passage)} is served by the old tasks of ${handover.annotations?.name} until ${until}`;
+}
 
 function servingTasks(view: StoreView, serviceId: string): readonly Task[] {
   return [...view.task.by("service", serviceId)].filter((task) =>
@@ -56,6 +81,12 @@ function problemOf(
   return isLate ? { code: "site-certificate-expiring", text: expiry } : null;
 }
 
+function handoverProblem(view: StoreView, { giver }: Route): SiteProblem | null {
+  return giver
+    ? { code: "site-handover", text: handoverText(view, giver.handover, giver.passage) }
+    : null;
+}
+
 /** The sites of a team, or with an empty name all. */
 export function siteStates(view: StoreView, team: string, nowMs: number): readonly SiteState[] {
   const proxy = proxyOf(view);
@@ -69,16 +100,22 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
     const routes = host.routes.filter(
       ({ service }) => team === "" || ownerOf(service.spec) === team,
     );
-    return routes.toReversed().map(({ name, path, port, service }) => ({
-      name,
-      path,
-      port,
-      serviceId: service.id,
-      serviceName: nameOf(service),
-      isServed: isLoaded && isAnswered(view, service),
-      lacksOnlyTask: isLoaded && !isAnswered(view, service),
-      expiresAtMs,
-      problem,
-    }));
+    return routes.toReversed().map((route) => {
+      const { name, path, port, service, giver } = route;
+      const hasTask = giver
+        ? servingTasks(view, giver.handover.id).length > 0
+        : isAnswered(view, service);
+      return {
+        name,
+        path,
+        port,
+        serviceId: service.id,
+        serviceName: nameOf(service),
+        isServed: isLoaded && hasTask,
+        lacksOnlyTask: isLoaded && !hasTask,
+        expiresAtMs,
+        problem: problem ?? handoverProblem(view, route),
+      };
+    });
   });
 }

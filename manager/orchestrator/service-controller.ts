@@ -3,6 +3,7 @@ import { Timeline } from "../../lib/timeline.ts";
 import type { NodeLookup } from "../../model/task-state.ts";
 import { ChangeKind, type Service, type Task, type VolumeCopy } from "../../proto/generated.ts";
 import type { Controller, WithStore } from "../store/controller.ts";
+import { passageOf } from "../store/handover-lookup.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { STOPS_FIRST_FIELD } from "../store/unstorable.ts";
@@ -60,7 +61,7 @@ interface Triggers {
 
 /** Runs the plans of one service mode: decides which services to plan when, and writes the changes. */
 export class ServiceController implements Controller {
-  readonly kinds = ["service", "task", "node", "cluster", "volumeCopy"] as const;
+  readonly kinds = ["service", "task", "node", "cluster", "volumeCopy", "handover"] as const;
   readonly #mode: ServiceMode;
   readonly #modules: WithStore;
   readonly #dirty = new WorkQueue<true>();
@@ -94,6 +95,8 @@ export class ServiceController implements Controller {
       this.#markNode(event);
     } else if (event.kind === "volumeCopy") {
       this.#markWaiting(event.object);
+    } else if (event.kind === "handover") {
+      this.#markGiver(event.object.id);
     } else if (event.kind === "cluster" && event.object.spec !== event.old?.spec) {
       // The grace periods may have changed.
       for (const service of this.#modules.store.view.service.all()) this.#markOwned(service);
@@ -169,7 +172,8 @@ export class ServiceController implements Controller {
     draft.clearTriggers();
     draft.widenFor(tasks.size);
     if (!service || service.pendingDelete) {
-      planRemoval(tasks, draft);
+      const unneeded = [...tasks].filter((task) => !passageOf(view, task));
+      planRemoval(unneeded, draft);
       if (service && tasks.size === 0) draft.removeService(service);
     } else {
       const canPrepare = !this.#modules.store.heldBack.has(STOPS_FIRST_FIELD);
@@ -219,6 +223,8 @@ export class ServiceController implements Controller {
     if (isTaskChange(event, true, this.#node))
       this.#markDependents(task.serviceAnnotations?.name ?? "");
     const service = this.#modules.store.view.service.get(task.serviceId);
+    if (!service && this.#modules.store.view.handover.get(task.serviceId))
+      this.#markGiver(task.serviceId);
     if (!service || !this.#owns(service)) return;
     const awaitsRunning = this.#triggers.get(service.id)?.awaitsRunning ?? false;
     if (isTaskChange(event, awaitsRunning, this.#node)) this.#markAfterRest(service.id);
@@ -229,6 +235,7 @@ export class ServiceController implements Controller {
     const { view } = this.#modules.store;
     for (const task of view.task.by("node", event.object.id)) {
       this.#tables.get(task.serviceId)?.review(task);
+      if (view.handover.get(task.serviceId)) this.#markGiver(task.serviceId);
       this.#markDependents(task.serviceAnnotations?.name ?? "");
       if (!this.#mode.perNode) this.#markOwned(view.service.get(task.serviceId));
     }
@@ -243,6 +250,12 @@ export class ServiceController implements Controller {
     if (this.#triggers.size === 0) return;
     for (const { id } of volumeLookupOf(this.#modules.store.view).mounting(copy))
       if (this.#triggers.has(id)) this.#markAfterRest(id);
+  }
+
+  /** A removed service has no mode any more, so its tasks are strays. */
+  #markGiver(id: string): void {
+    const service = this.#modules.store.view.service.get(id);
+    if (service ? this.#owns(service) : this.#mode.endsStrays) this.#dirty.add(id, true);
   }
 
   #markOwned(service: Service | undefined): void {

@@ -87,7 +87,7 @@ function liveProxies(view: StoreView): readonly Task[] {
 }
 
 class ProxyUpdates implements Controller {
-  readonly kinds = ["proxy", "service", "siteCertificate", "task", "node"] as const;
+  readonly kinds = ["proxy", "service", "siteCertificate", "task", "node", "handover"] as const;
   readonly #modules: UpdateModules;
   readonly #scope: Scope;
   readonly #limit = new Limit(AT_ONCE_MAX);

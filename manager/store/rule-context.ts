@@ -7,6 +7,7 @@ import {
   type SlotId,
 } from "../../model/stop-rule.ts";
 import type { Node, Service, Task } from "../../proto/generated.ts";
+import { handoverHoldOn } from "./handover-lookup.ts";
 import type { StoreView } from "./tables.ts";
 import { volumeLookupOf } from "./volume-lookup.ts";
 import { ownerInName } from "../../contract/image-volume.ts";
@@ -75,6 +76,7 @@ export function ruleContextOf(
       ...overlappingKeys(task.spec).flatMap(formerWritersOf),
       ...formerImageUsers(task),
     ],
+    handoverHold: (task) => handoverHoldOn(view, task),
     hasUnconfirmed: () => (hasUnconfirmed ??= !running().every(isConfirmed)),
     noteDown: (slot) => void down.push(slot),
   };

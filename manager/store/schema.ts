@@ -10,6 +10,7 @@ import {
   PublishMode,
   TaskState,
   type Extension,
+  type Handover,
   type JoinToken,
   type Network,
   type NetworkAttachment,
@@ -247,6 +248,7 @@ export const SCHEMAS = {
   },
   siteCertificate: { nameOf: ({ id }: SiteCertificate) => id, uniqueName: false, indexes: {} },
   stack: { nameOf: ({ id }: Stack) => id, uniqueName: false, indexes: {} },
+  handover: { nameOf: ({ id }: Handover) => id, uniqueName: false, indexes: {} },
   team: named,
   roleBinding: {
     nameOf: ({ spec }: RoleBinding) => `${spec?.grant?.team || "*"}/${spec?.subject}`,

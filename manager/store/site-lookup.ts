@@ -1,7 +1,9 @@
 /** What the proxies should serve, read from the store. */
 import { createHash } from "node:crypto";
+import { isOpen } from "../../model/handover.ts";
 import { sitesOf } from "../../model/sites.ts";
-import type { Proxy, ProxySpec, Service, Site } from "../../proto/generated.ts";
+import { make } from "../../proto/codec.ts";
+import type { Handover, Passage, Proxy, ProxySpec, Service, Site } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import { ownCertificate, type Keyed } from "./own-certificate.ts";
 
@@ -12,6 +14,8 @@ export interface Route extends Site {
   readonly service: Service;
   /** The service's virtual address on the proxy's network; empty until it has one. */
   readonly address: string;
+  /** Set while the address and the port are still those of the service that had the site before. */
+  readonly giver?: { readonly handover: Handover; readonly passage: Passage };
 }
 
 /** One DNS name. */
@@ -47,14 +51,35 @@ function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
   return { name, routes, certificate, isOwn: own !== undefined, digest };
 }
 
+/** Leads the sites that are being handed over to their givers. */
+function leadToGivers(view: StoreView, byName: Map<string, Route[]>): void {
+  for (const handover of view.handover.all())
+    for (const passage of handover.passages) {
+      if (passage.entrance !== "site" || !isOpen(passage)) continue;
+      const { site } = passage;
+      const routes = byName.get(site.name) ?? [];
+      const claimed = routes.find(({ path }) => path === site.path);
+      // After a failed receiver was rolled back, no service has the site.
+      const spec = make("ServiceSpec", { annotations: handover.annotations });
+      const service = claimed?.service ?? make("Service", { id: handover.id, spec });
+      const [address = ""] = handover.virtualIp?.addr.split("/") ?? [];
+      const route = { ...site, service, address, giver: { handover, passage } };
+      byName.set(site.name, [...routes.filter((one) => one !== claimed), route]);
+    }
+}
+
 /** Sorted, so that every leader writes the same configuration. Caddy then has nothing to reload. */
 export function hostsOf(view: StoreView, { networkId }: Proxy): readonly Host[] {
   const byName = new Map<string, Route[]>();
   for (const service of view.service.by("network", networkId)) {
-    const given = service.endpoint?.virtualIps.find((one) => one.networkId === networkId);
+    // A giver that gets its site back has its address again a moment later.
+    const given =
+      service.endpoint?.virtualIps.find((one) => one.networkId === networkId) ??
+      view.handover.get(service.id)?.virtualIp;
     const [address = ""] = given?.addr.split("/") ?? [];
     for (const site of sitesOf(service.spec))
       byName.set(site.name, [...(byName.get(site.name) ?? []), { ...site, service, address }]);
   }
+  leadToGivers(view, byName);
   return [...byName.keys()].toSorted().map((name) => hostOf(view, name, byName.get(name) ?? []));
 }

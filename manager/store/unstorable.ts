@@ -31,6 +31,9 @@ export const LACKS_ROOM_FIELD: FieldKey = "Task.651";
 /** `StoreObject.stack`. While it is held back, clients deploy service by service, and keep a stack's files in configs. */
 export const STACK_FIELD: FieldKey = "StoreObject.900";
 
+/** `StoreObject.handover`. While it is held back, a site or port changes hands at once. */
+export const HANDOVER_FIELD: FieldKey = "StoreObject.920";
+
 /**
  * Fields that managers write into users' objects: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,
  * `Task.traceparent`, `Service.load_scale`, `Service.volume_access`, `Node.is_drain_forced`. They are left out, never refused.

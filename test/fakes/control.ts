@@ -466,7 +466,11 @@ export class FakeControl implements Partial<ControlApi> {
   getProxy: ControlApi["getProxy"] = async () => ({ proxy: null, sites: [] });
   getOffsite: ControlApi["getOffsite"] = async () => ({ offsite: null });
   listDataOperations: ControlApi["listDataOperations"] = async () => ({ operations: [] });
-  listStacks: ControlApi["listStacks"] = async () => ({ stacks: [], canStore: false });
+  listStacks: ControlApi["listStacks"] = async () => ({
+    stacks: [],
+    canStore: false,
+    handovers: [],
+  });
 
   listKeptImages: ControlApi["listKeptImages"] = async () => ({ images: [] });
   listReceivers: ControlApi["listReceivers"] = async () => ({ receivers: [] });

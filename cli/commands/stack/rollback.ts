@@ -45,7 +45,7 @@ export function addStackRollback(parent: SwarmCommand, context: Context): void {
     if (flags.plan) return out.write("Nothing was changed.\n");
     const isConfirmed = await confirmEffects(rollback.effects, flags, context);
     const deployed = await rollBackStack(stackWorkOf(api, context), rollback, isConfirmed);
-    if (!flags.detach) await watchStack(api, deployed, context, { isRollback: true });
+    if (!flags.detach) await watchStack(api, deployed, context, { isRollback: true, stack: name });
     if (missing.size > 0)
       throw failedPrecondition(
         `stack ${name} was rolled back without ${[...missing.keys()].join(", ")}: deploy the earlier files with "swarm stack deploy" to create what is missing`,

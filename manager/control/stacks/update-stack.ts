@@ -12,11 +12,13 @@ import type {
   UpdateStackRequest,
   UpdateStackResponse,
 } from "../../../proto/generated.ts";
+import { handoverTexts } from "./handover-texts.ts";
+import { beginHandovers } from "./handovers.ts";
 import { leavesData } from "../../store/stack-data.ts";
 import { versionOf } from "../../store/table.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
-import { STACK_FIELD } from "../../store/unstorable.ts";
+import { HANDOVER_FIELD, STACK_FIELD } from "../../store/unstorable.ts";
 import { checkVersion, readView, type ControlModules, type Rpc } from "../context.ts";
 import { splitOwnerWarnings } from "../data-access.ts";
 import { hasLabel } from "../filter.ts";
@@ -49,6 +51,7 @@ export const listStacks: Rpc<"listStacks"> = async (
     stacks: all
       .filter((stack) => isWithin(label, stack))
       .map((stack) => withoutOutdated(view, stack, nowMs)),
+    handovers: handoverTexts(view, name, (receiver) => isWithin(label, receiver)),
     canStore: !modules.store.heldBack.has(STACK_FIELD),
   };
 };
@@ -159,6 +162,8 @@ function deploy(
     const writer = { modules, call, view: viewAtEnd(view, end, draft.service.id) };
     return about(nameOf(draft.service), () => writeDraft(tx, draft, writer));
   });
+  if (!modules.store.heldBack.has(HANDOVER_FIELD))
+    beginHandovers(tx, viewAtEnd(view, end), name, modules.clock.now());
   const origin = { end, person: call.caller.person ?? "", timeMs: modules.clock.now() };
   return {
     serviceIds: steps.map((step) => subjectOf(step).id),

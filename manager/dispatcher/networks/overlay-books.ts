@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { COMPOSE_LABEL } from "../../../contract/api/labels.ts";
+import { openPorts } from "../../../model/handover.ts";
 import { labelOf } from "../../../model/owner.ts";
 import { isLost } from "../../../model/task-state.ts";
 import {
@@ -52,6 +53,8 @@ export class OverlayBooks {
   readonly #books = new Map<string, OverlayBook>();
   /** Services with ports in ingress mode, which every node answers. */
   readonly #published = new Set<string>();
+  /** Givers with ports that still lead to them. */
+  readonly #giving = new Set<string>();
   readonly #networks = new Set<string>();
   readonly #nodes = new Set<string>();
   /** Nodes whose state changed, which affects all of their tasks. */
@@ -69,6 +72,7 @@ export class OverlayBooks {
   constructor(view: StoreView) {
     for (const service of view.service.all())
       if (isPublished(service)) this.#published.add(service.id);
+    for (const one of view.handover.all()) if (openPorts(one).length > 0) this.#giving.add(one.id);
     for (const node of view.node.all()) if (isDoubtful(node)) this.#doubtful.add(node.id);
     this.#findIngress(view);
   }
@@ -89,6 +93,8 @@ export class OverlayBooks {
         return this.#markNode(event);
       case "service":
         return this.#markService(event);
+      case "handover":
+        return this.#markHandover(event);
       case "network":
         this.#networks.add(event.object.id);
         return;
@@ -126,7 +132,7 @@ export class OverlayBooks {
    */
   usedBy(node: Node): readonly string[] {
     const ids = node.attachments.map(({ networkId }) => networkId);
-    const isExtra = this.#published.size > 0 && this.#ingressId !== "";
+    const isExtra = this.#published.size + this.#giving.size > 0 && this.#ingressId !== "";
     return isExtra && !ids.includes(this.#ingressId) ? [...ids, this.#ingressId] : ids;
   }
 
@@ -148,6 +154,7 @@ export class OverlayBooks {
     for (const service of view.service.all())
       if (networksOf(service).includes(networkId) || (network.ingress && isPublished(service)))
         book.mark("service", service.id);
+    for (const { id } of view.handover.all()) book.mark("service", id);
     for (const task of view.task.by("network", networkId)) book.mark("task", task.id);
     return book;
   }
@@ -219,6 +226,19 @@ export class OverlayBooks {
     if (isNow) this.#published.add(object.id);
     if (isNow || wasPublished) this.#books.get(this.#ingressId)?.mark("service", object.id);
     if (wasInUse !== this.#published.size > 0) this.#isForAll = true;
+  }
+
+  /** The giver and the receivers are marked together, so that a port moves in one update. */
+  #markHandover({ change, object, old }: Event<"handover">): void {
+    const { id } = object;
+    const ingress = this.#books.get(this.#ingressId);
+    for (const one of [object, old])
+      this.#books.get(one?.virtualIp?.networkId ?? "")?.mark("service", id);
+    const wasGiving = this.#giving.delete(id);
+    if (change !== ChangeKind.REMOVE && openPorts(object).length > 0) this.#giving.add(id);
+    if (!wasGiving && !this.#giving.has(id)) return;
+    for (const serviceId of [id, ...this.#published]) ingress?.mark("service", serviceId);
+    if (this.#published.size === 0) this.#isForAll = true;
   }
 
   #markOn(attachments: Task["networks"], kind: ItemKind, id: string): void {

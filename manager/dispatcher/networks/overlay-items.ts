@@ -5,6 +5,7 @@ import {
   NodeState,
   PublishMode,
   TaskState,
+  type Handover,
   type Node,
   type Network,
   type OverlayNetwork,
@@ -20,6 +21,8 @@ import {
 } from "../../../proto/generated.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { parseSubnet } from "../../../lib/subnet.ts";
+import { portKey } from "../../../model/endpoint.ts";
+import { openPorts } from "../../../model/handover.ts";
 import { currentShare } from "../../../model/release.ts";
 import { countsConnections, holdsClients } from "../../../model/scale.ts";
 import { taskName } from "../../../model/task-name.ts";
@@ -107,7 +110,9 @@ export function itemOf(
     }
     case "service": {
       const service = view.service.get(id);
-      const found = service && serviceOn(network, service, view);
+      const own = service ? serviceOn(network, service, view) : null;
+      const handover = view.handover.get(id);
+      const found = handover ? giverOn(network, handover, own) : own;
       return found ? { item: kind, service: found } : null;
     }
   }
@@ -246,12 +251,29 @@ export function isBesideMesh(task: Task): boolean {
   );
 }
 
-/** The ports of the service that every node answers. */
+/** The ports of the service that every node answers. Those that still lead to their giver are left out. */
 function meshPorts({ id, endpoint }: Service, view: StoreView): readonly PortConfig[] {
   const ports = ingressPorts(endpoint?.ports);
   if (ports.length === 0) return NO_PORTS;
   for (const task of view.task.by("service", id)) if (isBesideMesh(task)) return NO_PORTS;
-  return ports;
+  if (view.handover.size === 0) return ports;
+  const passing = new Set([...view.handover.all()].flatMap(openPorts).map(portKey));
+  return ports.filter((port) => !passing.has(portKey(port)));
+}
+
+/** A giver's item `own`, with the address and the ports that still lead to it. Nodes see an ordinary service. */
+function giverOn(
+  network: OverlayNetwork,
+  handover: Handover,
+  own: OverlayService | null,
+): OverlayService | null {
+  const { id: serviceId, virtualIp, clientPolicy } = handover;
+  const item = own ?? make("OverlayService", { serviceId, name: serviceId, clientPolicy });
+  const ports = network.ingress ? openPorts(handover) : NO_PORTS;
+  if (ports.length > 0) return { ...item, ports: [...item.ports, ...ports] };
+  if (virtualIp?.networkId !== network.id) return own;
+  const { addr, ipv6 } = virtualIp;
+  return { ...item, name: serviceId, virtualIp: hostOf(addr), virtualIpv6: hostOf(ipv6) };
 }
 
 function serviceOn(

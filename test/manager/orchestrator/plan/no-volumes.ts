@@ -27,6 +27,7 @@ export const noVolumes = (service: Service) => ({
   available: () => new Set<number>(),
   noteDown: () => {},
   formerWriters: () => [],
+  handoverHold: () => undefined,
   hasUnconfirmed: () => false,
   canPrepareFirst: true,
 });

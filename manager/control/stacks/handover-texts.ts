@@ -1,0 +1,21 @@
+/** Tells users which of a stack's sites and ports are still served by the services that had them before. */
+import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import { isOpen } from "../../../model/handover.ts";
+import { labelOf } from "../../../model/owner.ts";
+import type { Service } from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
+import { handoverText } from "../site-states.ts";
+
+export function handoverTexts(
+  view: StoreView,
+  stack: string,
+  mayRead: (receiver: Service) => boolean,
+): readonly string[] {
+  const ofStack = [...view.handover.all()].filter((one) => labelOf(one, STACK_LABEL) === stack);
+  return ofStack.flatMap((handover) =>
+    handover.passages.filter(isOpen).flatMap((passage) => {
+      const receiver = view.service.get(passage.receiverId);
+      return receiver && mayRead(receiver) ? handoverText(view, handover, passage) : [];
+    }),
+  );
+}
