@@ -6,6 +6,7 @@ import { planStack } from "../../client/stack/plan.ts";
 import { changesMode } from "../../client/stack/planner/mode.ts";
 import type { DeployOptions, ResolveImage } from "../../client/stack/prepare.ts";
 import { prepareRollback } from "../../client/stack/rollback.ts";
+import { folderOf } from "../../client/stack/same-folder.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { STICKY, unpinnedVolumes, waitsForVolumes } from "../../client/views/volumes.ts";
 import type { Stack } from "../../client/compose/load.ts";
@@ -24,7 +25,7 @@ import {
 } from "./data-directories.ts";
 import { isEmpty, planText } from "./plan-text.ts";
 import { stackWorkOf } from "./stack-work.ts";
-import { folderOf } from "./same-folder.ts";
+import { identityOf } from "./folder-identity.ts";
 import { watchSites } from "./watch-sites.ts";
 import { watchStack } from "./watch-stack.ts";
 import { confirmImageVolumes, noteImageVolumes } from "./image-volumes.ts";
@@ -130,7 +131,7 @@ export async function applyStack(
       ...options,
       ...given,
       planned,
-      folder: folderOf(stack),
+      folder: folderOf(stack, identityOf),
       beforeWrites: async (prepared) => {
         // That plan was shown by another command, whose output the reader of this one may not have.
         if (flags.planned !== undefined) announceEffects(work, prepared.plan.effects);

@@ -2,12 +2,13 @@ import type { Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import type { Stack } from "../../client/compose/load.ts";
 import { isInComposeMode } from "../../client/stack/planner/mode.ts";
+import { folderOf, mustBeNewProject } from "../../client/stack/same-folder.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import type { Building } from "./build-stack.ts";
+import { identityOf } from "./folder-identity.ts";
 import { readStack, type StackSource } from "./read-stack.ts";
-import { folderOf, mustBeNewProject } from "./same-folder.ts";
 
 async function composeStacks(api: Api): Promise<ReadonlySet<string>> {
   const services = await listServices(api, { label: [`${COMPOSE_LABEL}=true`] }, false);
@@ -32,8 +33,8 @@ export async function openStack(
     .catch(() => undefined);
   const stack = await readStack(name, source, context, { remembered });
   const api = await opening;
-  const folder = folderOf(stack);
-  if (folder && name === "") await mustBeNewProject(api, stack, folder);
+  const folder = folderOf(stack, identityOf);
+  if (folder && name === "") await mustBeNewProject(api, stack, folder, identityOf);
   if (building !== "all" && !stack.builds?.length) return { api, stack };
   const { buildStack } = await import("./build-stack.ts");
   return { api, stack: await buildStack(api, stack, building, context) };

@@ -2,28 +2,22 @@
  * A project has the name of its folder. If the folder is renamed, or the Compose file moves into another one, the next deployment
  * would be a second stack, with empty volumes or the folder's old files.
  */
-import { createHash } from "node:crypto";
-import { statSync } from "node:fs";
-import { hostname } from "node:os";
 import { basename, relative } from "node:path";
-import { send, type Api } from "../../client/api.ts";
-import type { Stack } from "../../client/compose/load.ts";
-import { projectName } from "../../client/compose/source-files.ts";
+import { send, type Api } from "../api.ts";
+import type { Stack } from "../compose/load.ts";
+import { projectName } from "../compose/source-files.ts";
 import type { StackFolder, StackRecord } from "../../contract/api/stack-record-types.ts";
-import { tryOr } from "../../lib/errno.ts";
 import { failedPrecondition, onCode } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 
-/** Inodes are used again, so only one with a time of birth identifies a folder. Empty without that. */
-function identityOf(path: string): string {
-  const { ino, birthtimeNs } = tryOr(() => statSync(path, { bigint: true }), undefined) ?? {};
-  if (!birthtimeNs) return "";
-  const parts = [hostname(), ino, birthtimeNs].join();
-  return createHash("sha256").update(parts).digest("hex").slice(0, 16);
-}
+/** What identifies the folder at a path, also after it is renamed. Empty if there is none, or that cannot be told. */
+type IdentityOf = (path: string) => string;
 
 /** The folder that has given a project its name; undefined if it has another. */
-export function folderOf({ name, compose, inputs }: Stack): StackFolder | undefined {
+export function folderOf(
+  { name, compose, inputs }: Stack,
+  identityOf: IdentityOf,
+): StackFolder | undefined {
   const Path = inputs?.Directory;
   if (!compose || !Path || projectName(basename(Path)) !== name) return undefined;
   const Identity = identityOf(Path);
@@ -31,7 +25,12 @@ export function folderOf({ name, compose, inputs }: Stack): StackFolder | undefi
 }
 
 /** Why `stack` seems to be the project that `other` was deployed from; empty if it does not. */
-function evidenceFor(stack: Stack, folder: StackFolder, other: StackRecord): string {
+function evidenceFor(
+  stack: Stack,
+  folder: StackFolder,
+  other: StackRecord,
+  identityOf: IdentityOf,
+): string {
   const { Folders = [], Volumes = [], Services = [] } = other;
   const renamed = Folders.find(({ Identity }) => Identity === folder.Identity);
   if (renamed) return `this folder was ${renamed.Path} when it was deployed as stack ${other.Name}`;
@@ -59,11 +58,16 @@ function evidenceFor(stack: Stack, folder: StackFolder, other: StackRecord): str
  * Before the first deployment of a stack that is named after `folder`.
  * @throws SwarmError `failed-precondition` if its data is in a stack of another name
  */
-export async function mustBeNewProject(api: Api, stack: Stack, folder: StackFolder): Promise<void> {
+export async function mustBeNewProject(
+  api: Api,
+  stack: Stack,
+  folder: StackFolder,
+  identityOf: IdentityOf,
+): Promise<void> {
   const records = await send(api, "GET /skep/v1/stacks").catch(onCode([], "not-found"));
   if (records.some(({ Name }) => Name === stack.name)) return;
   for (const other of records.filter(({ Volumes }) => Volumes?.length)) {
-    const evidence = evidenceFor(stack, folder, other);
+    const evidence = evidenceFor(stack, folder, other, identityOf);
     if (evidence === "") continue;
     throw failedPrecondition(
       `${evidence}. The new stack ${stack.name} would start without that stack's data, so nothing was deployed. ` +
