@@ -10,7 +10,7 @@ import type { Work } from "../work.ts";
 import { withVersions } from "./file-versions.ts";
 import { newKeyWarnings } from "./keys.ts";
 import { prepare, type DeployOptions } from "./prepare.ts";
-import { judgeable, removedBy, type Prepared } from "./prepared.ts";
+import { judgeable, namesakeOf, removedBy, type Prepared } from "./prepared.ts";
 import { listTasks } from "../calls/tasks.ts";
 import { planService } from "../calls/services.ts";
 
@@ -20,14 +20,22 @@ const PLAN_ID_CHARS = 12;
  * The content of secrets is left out. The id of the ingress network, which is random, keeps others from guessing the
  * rest: a plan's id may appear in a public log.
  */
-export function planIdOf({ stack, present, versions, services, pruned, plan }: Prepared): string {
+export function planIdOf({
+  stack,
+  present,
+  versions,
+  services,
+  pruned,
+  replaced,
+  plan,
+}: Prepared): string {
   const parts = [
     [...present.networkNames].find(([, name]) => name === "ingress")?.[0],
     // Not their versions, which also change with the progress of a rollout.
     present.services.map(({ ID, Spec }) => [ID, Spec]),
     present.networks.map(({ Id }) => Id),
     stack.configs.map(({ data }) => Buffer.from(data).toString("base64")),
-    pruned.map(({ ID }) => ID),
+    [...pruned, ...replaced].map(({ ID }) => ID),
     plan.uploads,
     plan.volumes.map(({ Name, Volume }) => [Name, Volume]),
     services.map(({ spec }) => withVersions(spec, versions)),
@@ -93,9 +101,10 @@ export async function planStack(
   for (const warning of newKeyWarnings(prepared)) work.onWarning(warning);
   const places = await readPlaces(api, prepared.present.services);
   const Services: ServiceChange[] = [];
-  for (const { name, spec, service, changes, access, retry } of prepared.services) {
+  for (const one of prepared.services) {
+    const { name, spec, service, changes, access, retry } = one;
     if (service && changes.length === 0 && !retry) continue;
-    const Tasks = await planService(api, service, judgeable(spec, prepared));
+    const Tasks = await planService(api, namesakeOf(one, prepared), judgeable(spec, prepared));
     Services.push({
       Action: service ? "update" : "create",
       Name: name,

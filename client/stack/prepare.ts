@@ -14,6 +14,8 @@ import {
   type RegistryLogins,
 } from "../calls/pin-image.ts";
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
+import { listTasks } from "../calls/tasks.ts";
+import { hasEnded } from "../progress/snapshot.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import type { Work } from "../work.ts";
 import { findAbsorbed } from "./absorbed.ts";
@@ -25,6 +27,7 @@ import { withOfferedGpus } from "./keys.ts";
 import { inOrder } from "./order.ts";
 import { withRetries } from "./retries.ts";
 import { needsVolumes, planDeployment, type Plan, type Wishes } from "./planner/planner.ts";
+import { mayPassStorage } from "./planner/replacements.ts";
 import { nameOf, sourcesOf, uploadableIn } from "./planner/storage.ts";
 import { withVolumeNames, volumeNamesOf } from "./planner/volume-names.ts";
 import { editConflict } from "./read-kept.ts";
@@ -184,6 +187,19 @@ interface Planned {
   readonly untouched: ReadonlySet<string> | undefined;
 }
 
+/** The specs of the tasks that have not ended. */
+async function readLagging(
+  { api }: Work,
+  { services }: StackObjects,
+): Promise<readonly ServiceSpec[]> {
+  const specs = new Map(services.map(({ ID, Spec }) => [ID, Spec]));
+  const tasks = await listTasks(api, { service: [...specs.keys()] });
+  return tasks.flatMap((task) => {
+    const spec = specs.get(task.ServiceID ?? "");
+    return spec && !hasEnded(task) ? { ...spec, TaskTemplate: task.Spec } : [];
+  });
+}
+
 /** Gathers the facts for the planner, and asks it. */
 async function makePlan(
   work: Work,
@@ -212,7 +228,8 @@ async function makePlan(
     : undefined;
   const { services, volumes: recordedVolumes } = recorded;
   const { networkNames } = present;
-  const state = { live, removed, services, recordedVolumes, networkNames, volumes };
+  const lagging = mayPassStorage(live, stack.services) ? await readLagging(work, present) : [];
+  const state = { live, lagging, removed, services, recordedVolumes, networkNames, volumes };
   const plan = planDeployment({ loaded, names, stack, ...state, filled, engineVolumes }, options);
   if (!recorded.canStore && plan.volumes.some(({ Name, Volume }) => Name !== Volume))
     work.onWarning(
@@ -220,7 +237,9 @@ async function makePlan(
     );
   const before = new Map(stack.services.map((spec) => [spec.Name, spec]));
   const isAsEdited = (spec: ServiceSpec): boolean =>
-    Boolean(untouched?.has(nameOf(spec))) && isDeepStrictEqual(spec, before.get(spec.Name));
+    Boolean(untouched?.has(nameOf(spec))) &&
+    !plan.replaced.has(nameOf(spec)) &&
+    isDeepStrictEqual(spec, before.get(spec.Name));
   return {
     plan,
     versions,
@@ -247,7 +266,9 @@ export async function prepare(
   const { stack } = plan;
   for (const warning of plan.warnings) work.onWarning(warning);
   await options.onPlanned?.(plan);
-  const byName = new Map(present.services.map((service) => [service.Spec.Name, service]));
+  const isReplaced = ({ Spec }: Service): boolean => plan.replaced.has(nameOf(Spec));
+  const continued = present.services.filter((service) => !isReplaced(service));
+  const byName = new Map(continued.map((service) => [service.Spec.Name, service]));
   const limit = new Limit(REQUESTS_MAX);
   const isCreated = (path: string): boolean =>
     Boolean(loaded.shortPaths?.has(path)) && !options.hasFiles?.(path);
@@ -279,6 +300,7 @@ export async function prepare(
     services,
     leftOver,
     pruned,
+    replaced: present.services.filter(isReplaced),
     absorbed,
   };
   await validate(work, prepared, limit);

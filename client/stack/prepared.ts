@@ -2,9 +2,11 @@ import { mapContainers, withContainer } from "../../contract/api/extra-container
 import type { FieldChange, HostAccessChange } from "../../contract/api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
 import { entriesOf, NODE_NETWORKS } from "../../contract/api/host-access.ts";
+import { DEPENDS_LABEL } from "../../contract/api/labels.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Absorbed } from "./absorbed.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
+import { neededBy } from "./order.ts";
 import type { Plan } from "./planner/planner.ts";
 import { sitesIn } from "./planner/settings.ts";
 import type { Recorded } from "./record.ts";
@@ -42,11 +44,21 @@ export interface Prepared {
   /** The services that the files no longer name: those that stay, and those that are removed. */
   readonly leftOver: readonly Service[];
   readonly pruned: readonly Service[];
+  /** They are removed, and a new service gets their name. */
+  readonly replaced: readonly Service[];
   readonly absorbed: readonly Absorbed[];
 }
 
-export function removedBy({ absorbed, pruned }: Prepared): readonly Service[] {
-  return [...absorbed.map(({ service }) => service), ...pruned];
+export function removedBy({ absorbed, pruned, replaced }: Prepared): readonly Service[] {
+  return [...absorbed.map(({ service }) => service), ...pruned, ...replaced];
+}
+
+/** The service that has the name until the deployment is stored. The managers would refuse a new one beside it. */
+export function namesakeOf(
+  { name, service }: PreparedService,
+  { replaced }: Prepared,
+): Service | undefined {
+  return service ?? replaced.find(({ Spec }) => Spec.Name === name);
 }
 
 /** The ports that a spec publishes on every node, as `8080/tcp`. */
@@ -94,6 +106,16 @@ function withoutNewFiles(spec: ServiceSpec): ServiceSpec {
   return { ...existing, Labels };
 }
 
+/** The spec without its dependencies, if one of them waits for it now. The deployment may turn that round. */
+function withoutTurnedDependencies(spec: ServiceSpec, { services }: StackObjects): ServiceSpec {
+  const needs = new Map(services.map(({ Spec }) => [Spec.Name, neededBy(Spec)]));
+  const reached = new Set(neededBy(spec));
+  for (const name of reached) for (const next of needs.get(name) ?? []) reached.add(next);
+  if (!reached.has(spec.Name ?? "")) return spec;
+  const { [DEPENDS_LABEL]: _, ...Labels } = spec.Labels ?? {};
+  return { ...spec, Labels };
+}
+
 /**
  * The spec for validation before the deployment: without objects that do not exist yet, and without what another
  * service of the stack is about to give up. The leader checks those when it gets the whole deployment.
@@ -103,7 +125,8 @@ export function judgeable(plain: ServiceSpec, { present, versions }: Prepared): 
   const { Networks = [], ...task } = TaskTemplate;
   const known = new Set([...NODE_NETWORKS, ...present.networkNames.values()]);
   const networks = Networks.filter(({ Target = "" }) => known.has(Target));
-  return withoutHeldClaims({ ...spec, TaskTemplate: { ...task, Networks: networks } }, present);
+  const joined = { ...spec, TaskTemplate: { ...task, Networks: networks } };
+  return withoutHeldClaims(withoutTurnedDependencies(joined, present), present);
 }
 
 /** The spec without its published ports and its sites, if another service of the stack has one of them now. */

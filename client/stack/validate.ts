@@ -7,7 +7,7 @@ import { readNetwork } from "../calls/networks.ts";
 import type { Work } from "../work.ts";
 import { serviceName } from "../views/swarm.ts";
 import { whyNotAbsorbed } from "./absorbed.ts";
-import { claimsOf, judgeable, type Prepared } from "./prepared.ts";
+import { claimsOf, judgeable, namesakeOf, type Prepared } from "./prepared.ts";
 import { send, ifFound } from "../api.ts";
 import { planService } from "../calls/services.ts";
 
@@ -93,10 +93,10 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
     if (why) refuse("service", serviceName(one.service), why);
   }
   const results = await Promise.allSettled(
-    services.map(async ({ spec, service, isUntouched }) => {
-      if (isUntouched) return undefined;
-      const body = judgeable(spec, prepared);
-      return limit.run(() => planService(api, service, body, true), signal);
+    services.map(async (one) => {
+      if (one.isUntouched) return undefined;
+      const body = judgeable(one.spec, prepared);
+      return limit.run(() => planService(api, namesakeOf(one, prepared), body, true), signal);
     }),
   );
   const written = new Map(prepared.plan.services.map(({ Name, Written }) => [Name, Written]));

@@ -32,7 +32,7 @@ export interface Write {
 }
 
 /**
- * Those of the services to be `removed` that have to go before `specs` are written. They have a port or a site of one, or write
+ * Those of the services to be `removed` that have to go before `specs` are written. They have the name, a port or a site of one, or write
  * to its storage, in which case the managers hold its task until theirs have stopped.
  */
 export function inTheWayOf(
@@ -45,8 +45,12 @@ export function inTheWayOf(
   const sourcesOf = (spec: ServiceSpec): readonly string[] =>
     writesOf(spec).map(({ source }) => source);
   const sources = new Set(specs.filter((spec) => !names.has(nameOf(spec))).flatMap(sourcesOf));
+  const written = new Set(specs.map(nameOf));
   return removed.filter(
-    ({ ID, Spec }) => holders.has(ID) || sourcesOf(Spec).some((source) => sources.has(source)),
+    ({ ID, Spec }) =>
+      holders.has(ID) ||
+      written.has(nameOf(Spec)) ||
+      sourcesOf(Spec).some((source) => sources.has(source)),
   );
 }
 

@@ -115,6 +115,65 @@ describe("an edit of a project", function () {
     });
   });
 
+  describe("that gives storage to a service beside its writer", () => {
+    const idOf = (name: string) => rig.swarm(`service inspect --format {{.ID}} ${name}`);
+    const files = (name: string, more = "") => `  ${name}: { image: files, ${more} }\n`;
+    const mount = 'volumes: ["./data:/data"]';
+
+    it("replaces the service that gives it up, which could otherwise roll back to it", async () => {
+      await rig.up(web("web", mount) + files("files"));
+      const [webId, filesId] = [await idOf("shop_web"), await idOf("shop_files")];
+      const passed = web() + files("files", mount);
+      const told = /shop_files takes over the volume shop_dir.data once shop_web has stopped/;
+      assert.match(await rig.up(passed, "--plan"), told);
+      assert.match(await rig.up(passed), told);
+      assert.notEqual(await idOf("shop_web"), webId);
+      assert.equal(await idOf("shop_files"), filesId);
+      assert.match(
+        await rig.swarm("stack rollback -d --force shop", 1),
+        /deploy the earlier files/,
+      );
+      assert.match(await rig.up(passed, "--plan"), /Nothing would change/);
+    });
+
+    it("only updates one that leaves storage which others go on sharing", async () => {
+      await rig.up(web("web", mount) + files("a", mount) + files("b"));
+      const id = await idOf("shop_web");
+      await rig.up(web() + files("a", mount) + files("b", mount));
+      assert.equal(await idOf("shop_web"), id);
+    });
+
+    it("lets data, backups and a site follow two services that exchange their names", async () => {
+      await rig.up(db("a") + web("b", "depends_on: [a]"), "--https b=shop.test:80");
+      await backUp("shop_a");
+      const id = await idOf("shop_a");
+      const said = await rig.up(db("b") + web("a", "depends_on: [b]"));
+      assert.match(said, /shop_b takes over the backups of shop_a/);
+      assert.notEqual(await idOf("shop_a"), id);
+      assert.equal(await rig.labels(SCHEDULE), "shop_b=0 3 * * *");
+      assert.equal(await rig.labels(SITE), "shop_a=shop.test:80");
+      assert.deepEqual(await rig.findings(), []);
+    });
+  });
+
+  it("does not mistake a service for the one that had its name before", async () => {
+    await rig.up(db() + web(), "--https web=shop.test:80");
+    await rig.up(db("pg") + web(), "--prune");
+    await rig.up(db("pg") + web("db"), "--prune");
+    assert.match(await rig.up(db("pg"), "--prune"), /The site shop.test of shop_db ends/);
+    assert.equal(await rig.labels(SITE), "");
+    await rig.up(db("pg") + web("db"));
+    assert.equal(await rig.labels(SITE), "shop_db=shop.test:80");
+  });
+
+  it("may turn a dependency round, but not close a cycle", async () => {
+    const after = (name: string) => `depends_on: { ${name}: { condition: service_healthy } }`;
+    await rig.up(web("a", after("b")) + web("b"));
+    await rig.up(web("a") + web("b", after("a")));
+    assert.equal(await rig.labels("skep.depends-on"), "shop_b=shop_a:healthy");
+    assert.match(await rig.up(web("a", after("b")) + web("b", after("a")), "", 1), /each other/);
+  });
+
   describe("that gives a mount another volume", () => {
     beforeEach(async () => {
       await rig.up(db());

@@ -18,6 +18,8 @@ export interface Change {
   readonly staying: readonly ServiceSpec[];
   /** The former spec of each renamed service, by its new name. */
   readonly renames: ReadonlyMap<string, ServiceSpec>;
+  /** Those of `live` and `removed` whose names go to other services. @default none */
+  readonly displaced?: ReadonlySet<ServiceSpec>;
   readonly volumes: readonly NodeVolume[] | undefined;
   /** The labels of each wanted service that do not come from the files. */
   readonly isBesideFiles: (service: string, label: string) => boolean;
@@ -52,12 +54,14 @@ const writtenBy = (spec: ServiceSpec): readonly string[] =>
   writesOf(spec).map(({ source }) => source);
 
 function* dataEffects(change: Change): Iterable<PlanEffect> {
-  const { live, removed, wanted, staying, renames, volumes } = change;
+  const { live, removed, wanted, staying, renames, displaced, volumes } = change;
   const before = holdersOf([...live, ...removed], writtenBy);
   const remaining = new Set([...wanted, ...staying].map(nameOf));
   const heirs = new Map<string, PlanEffect>();
   for (const [name, former] of renames)
-    for (const source of remaining.has(nameOf(former)) ? [] : writtenBy(former)) {
+    for (const source of remaining.has(nameOf(former)) && !displaced?.has(former)
+      ? []
+      : writtenBy(former)) {
       const text = `${name} takes over ${storageText(source)} once ${nameOf(former)} has stopped`;
       heirs.set(`${name} ${source}`, effect("data", "hand-over", "notable")(name, source, text));
     }
@@ -88,13 +92,14 @@ function* dataEffects(change: Change): Iterable<PlanEffect> {
 const scheduleOf = ({ Labels }: ServiceSpec): string => Labels?.[BACKUP_LABEL] ?? "";
 
 function* backupEffects(change: Change): Iterable<PlanEffect> {
-  const { live, removed, wanted, staying, renames, isBesideFiles } = change;
+  const { live, removed, wanted, staying, renames, displaced, isBesideFiles } = change;
   const after = new Map([...wanted, ...staying].map((spec) => [nameOf(spec), spec]));
   const successors = new Map([...renames].map(([name, former]) => [nameOf(former), name]));
   const savers = holdersOf([...after.values()].filter(scheduleOf), localVolumes);
   for (const spec of [...live, ...removed].filter(scheduleOf)) {
     const name = nameOf(spec);
-    const next = after.get(name) ?? after.get(successors.get(name) ?? "");
+    const own = displaced?.has(spec) ? undefined : after.get(name);
+    const next = own ?? after.get(successors.get(name) ?? "");
     const others = localVolumes(spec).map((volume) => savers.get(volume));
     const saver = next && scheduleOf(next) ? next : others.every(Boolean) ? others[0] : undefined;
     if (!saver) {

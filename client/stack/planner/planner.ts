@@ -18,7 +18,8 @@ import {
   type DataAnswer,
   type DataQuestion,
 } from "./questions.ts";
-import { findRenames } from "./renames.ts";
+import { findSuccession, programOf, type Succession } from "./renames.ts";
+import { findPassings } from "./replacements.ts";
 import {
   givenSites,
   isSetting,
@@ -52,6 +53,8 @@ export interface Facts {
   /** `loaded` with those volumes. After an edit, its services also have what was changed outside the files. */
   readonly stack: Stack;
   readonly live: readonly ServiceSpec[];
+  /** The specs of the tasks that may still run; empty unless storage may pass from one service to another. */
+  readonly lagging: readonly ServiceSpec[];
   /** From the stack's record. */
   readonly removed: readonly ServiceSpec[];
   readonly services: readonly RecordedService[];
@@ -69,6 +72,8 @@ export interface Plan {
   readonly stack: Stack;
   /** The names of the services that the files no longer have, and that are removed. Those that become sidecars are not among them. */
   readonly pruned: ReadonlySet<string>;
+  /** The names of the deployed services that are removed and created again. */
+  readonly replaced: ReadonlySet<string>;
   /** The volumes of the client's machine to copy into the swarm. */
   readonly uploads: readonly string[];
   readonly effects: readonly PlanEffect[];
@@ -101,7 +106,7 @@ export function needsVolumes({
 }
 
 /** Who is who, before and after. */
-interface Cast {
+interface Cast extends Succession {
   readonly live: ReadonlyMap<string, ServiceSpec>;
   /** The deployed services, and the removed ones whose names are free. */
   readonly earlier: ReadonlyMap<string, ServiceSpec>;
@@ -109,8 +114,8 @@ interface Cast {
   readonly leftOver: readonly ServiceSpec[];
   /** Whether the files have the service, but not in an active profile. */
   readonly isInactive: (spec: ServiceSpec) => boolean;
-  /** The former spec of each new service that continues one. */
-  readonly renames: ReadonlyMap<string, ServiceSpec>;
+  /** `earlier` without the displaced ones. */
+  readonly namesakes: ReadonlyMap<string, ServiceSpec>;
 }
 
 function castOf({ loaded, stack, live, removed }: Facts): Cast {
@@ -126,16 +131,15 @@ function castOf({ loaded, stack, live, removed }: Facts): Cast {
   const isInactive = (spec: ServiceSpec): boolean => loaded.profiles?.has(nameOf(spec)) ?? false;
   const unnamed = others.filter((spec) => !absorbed.has(spec));
   const deployed = byName(live);
-  const added = stack.services.filter((spec) => !earlier.has(nameOf(spec)));
+  const gone = unnamed.filter((spec) => !isInactive(spec));
+  const succession = findSuccession(stack.services, earlier, gone);
   return {
     live: deployed,
     earlier,
     leftOver: unnamed.filter((spec) => deployed.has(nameOf(spec))),
     isInactive,
-    renames: findRenames(
-      added,
-      unnamed.filter((spec) => !isInactive(spec)),
-    ),
+    ...succession,
+    namesakes: byName([...earlier.values()].filter((spec) => !succession.displaced.has(spec))),
   };
 }
 
@@ -153,9 +157,9 @@ export function answerFor(source: string, { data = {} }: Wishes): DataAnswer | u
   return Object.hasOwn(data, source) ? data[source] : data[ALL_VOLUMES];
 }
 
-function answerData(facts: Facts, { live, earlier, renames }: Cast, wishes: Wishes): Answered {
+function answerData(facts: Facts, { live, namesakes, renames }: Cast, wishes: Wishes): Answered {
   const { stack, volumes } = facts;
-  const predecessors = new Map([...earlier, ...renames]);
+  const predecessors = new Map([...namesakes, ...renames]);
   const usedBefore = new Set(facts.recordedVolumes.map(({ Volume }) => Volume));
   const questions = dataQuestions(stack, { predecessors, live, volumes, usedBefore });
   // Other stacks switch volumes as they do with Docker. So does a removed one that was told to return outside Compose mode.
@@ -191,7 +195,7 @@ function withFormerName(
 /** The services with what their predecessors hand on to them. `isGone` tells which services are not there afterwards. */
 function inherit(
   facts: Facts,
-  { earlier }: Cast,
+  { earlier, namesakes, displaced }: Cast,
   { stack, renames, https }: { stack: Stack; renames: Cast["renames"]; https: readonly string[] },
   isGone: (spec: ServiceSpec) => boolean,
 ): readonly ServiceSpec[] {
@@ -204,10 +208,12 @@ function inherit(
   const specs = stack.services.map((spec) => withGivenSites(spec, given.get(nameOf(spec))));
   const claimed = new Set(specs.flatMap(sitesIn));
   const around = { isCompose: Boolean(stack.compose), claimed, networkNames: facts.networkNames };
-  const withFirstName = [...earlier.values()].filter(({ Labels }) => Labels?.[FORMER_NAME_LABEL]);
+  const withFirstName = [...earlier.values()].filter(
+    (spec) => spec.Labels?.[FORMER_NAME_LABEL] ?? displaced.has(spec),
+  );
   return specs.map((spec) => {
     const name = nameOf(spec);
-    const own = earlier.get(name);
+    const own = namesakes.get(name);
     const former = renames.get(name);
     const ended = former && isGone(former) ? [former] : [];
     const sources = [...(own ? [own] : []), ...ended].map(sourceOf);
@@ -216,14 +222,20 @@ function inherit(
   });
 }
 
-/** The renames of earlier deployments that had left the former service running. */
-function unfinishedRenames({ services, stack }: Facts, { earlier }: Cast): Cast["renames"] {
+/** The renames of earlier deployments that had left the former service running. Its name may have gone to another one since. */
+function unfinishedRenames(
+  { services, stack }: Facts,
+  { earlier, namesakes, renames }: Cast,
+): Cast["renames"] {
   const wanted = byName(stack.services);
+  const continued = new Set(renames.values());
   return new Map(
     services.flatMap(({ Name, FormerNames = [] }) => {
       const name = FormerNames.at(-1) ?? "";
-      const former = wanted.has(Name) && !wanted.has(name) && earlier.get(name);
-      return former ? [[Name, former] as const] : [];
+      const own = wanted.has(Name) && namesakes.get(Name);
+      const former = !wanted.has(name) && earlier.get(name);
+      if (!own || !former || continued.has(former)) return [];
+      return programOf(former) === programOf(own) ? [[Name, former] as const] : [];
     }),
   );
 }
@@ -287,7 +299,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const stack = withVolumeNames(facts.stack, kept);
   // A service that stays beside one with fresh data was not renamed.
   const isApart = (name: string, former: ServiceSpec): boolean =>
-    fresh.has(name) && !prune && cast.live.has(nameOf(former));
+    fresh.has(name) && !prune && cast.leftOver.includes(former);
   const renamed = new Map([...cast.renames].filter(([name, former]) => !isApart(name, former)));
 
   // Which services have to go? An answer that is still open may well be to keep the data, so that is assumed.
@@ -306,6 +318,11 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     throw new OpenQuestions(stack.name, [...open, ...unanswered]);
   const pruned = new Set(prune ? cast.leftOver.map(nameOf) : writers.map((one) => one.leftOver));
   const staying = cast.leftOver.filter((spec) => !pruned.has(nameOf(spec)));
+  const displaced = live.filter((spec) => cast.displaced.has(spec)).map(nameOf);
+  const passings = findPassings(live, facts.lagging, stack.services).filter(
+    ({ from }) => !displaced.includes(from),
+  );
+  const replaced = new Set([...displaced, ...passings.map(({ from }) => from)]);
 
   // What goes on, and what does not?
   const renames = new Map([...unfinishedRenames(facts, cast), ...renamed]);
@@ -316,16 +333,20 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     (spec) => !cast.live.has(nameOf(spec)) && (live.length === 0 || continued.has(nameOf(spec))),
   );
   const copies = copiesOf(facts, stack, wishes);
+  const told = [...copies, ...passings.map(({ effect }) => effect)];
   const others = effectsOf({
     live,
     removed: [...removed, ...forgottenServices(facts)],
     wanted,
     staying,
     renames,
+    displaced: cast.displaced,
     volumes,
     isBesideFiles: (name, label) => inFiles.get(name)?.Labels?.[label] === undefined,
   }).filter(
-    (one) => one.Action !== "create" || !copies.some(({ Subject }) => Subject === one.Subject),
+    (one) =>
+      !(one.Action === "create" || one.Action === "keep") ||
+      !told.some(({ Subject }) => Subject === one.Subject),
   );
 
   // What does the next deployment have to know?
@@ -348,10 +369,11 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   return {
     stack: { ...stack, services: wanted },
     pruned,
+    replaced,
     uploads: copies.flatMap(({ Weight, Subject }) => (Weight === "risky" ? Subject : [])),
     effects: [
       ...[...kept].map(([name, { Volume }]) => keptUnder(userOf(stack, Volume), name, Volume)),
-      ...copies,
+      ...told,
       ...others,
     ],
     answered: new Set([...asked].filter((source) => answerFor(source, wishes) === "leave")),

@@ -14,14 +14,26 @@ function repositoryOf(spec: ServiceSpec): string {
   return repository === built ? "" : repository;
 }
 
-function programOf(spec: ServiceSpec): string {
+export function programOf(spec: ServiceSpec): string {
   const { Command = [], Args = [] } = spec.TaskTemplate.ContainerSpec ?? {};
   return JSON.stringify([repositoryOf(spec), Command, Args]);
 }
 
-/** The signs that two specs are of one service, the strongest first. Two specs show a sign if they share one of its keys. */
-const SIGNS: readonly ((spec: ServiceSpec) => readonly string[])[] = [
-  (spec) => writesOf(spec).map(({ place, source }) => `${programOf(spec)} ${place} ${source}`),
+/** A sign that two specs are of one service. They show it if they share one of its keys. */
+type Sign = (spec: ServiceSpec) => readonly string[];
+
+const sameProgramAndData: Sign = (spec) =>
+  writesOf(spec).map(({ place, source }) => `${programOf(spec)} ${place} ${source}`);
+
+/** Only these outweigh a name that has stayed in the files. */
+const STRONG_SIGNS: readonly Sign[] = [
+  sameProgramAndData,
+  (spec) => writesOf(spec).map(({ place }) => `${programOf(spec)} ${place}`),
+];
+
+/** The strongest first. */
+const SIGNS: readonly Sign[] = [
+  sameProgramAndData,
   (spec) => writesOf(spec).map(({ place, source }) => `${place} ${source}`),
   (spec) => [programOf(spec)],
   (spec) => writesOf(spec).map(({ source }) => source),
@@ -36,9 +48,10 @@ const SIGNS: readonly ((spec: ServiceSpec) => readonly string[])[] = [
 export function findRenames(
   added: readonly ServiceSpec[],
   gone: readonly ServiceSpec[],
+  signs: readonly Sign[] = SIGNS,
 ): ReadonlyMap<string, ServiceSpec> {
   const renames = new Map<string, ServiceSpec>();
-  for (const keysOf of gone.length > 0 ? SIGNS : []) {
+  for (const keysOf of gone.length > 0 ? signs : []) {
     const paired = new Set(renames.values());
     const entries = (specs: readonly ServiceSpec[]) =>
       specs.flatMap((spec) => [...new Set(keysOf(spec))].map((key) => ({ key, spec })));
@@ -55,4 +68,45 @@ export function findRenames(
     }
   }
   return renames;
+}
+
+export interface Succession {
+  /** The former spec by the new name. */
+  readonly renames: ReadonlyMap<string, ServiceSpec>;
+  /** The earlier specs whose names now belong to other services, as when two services exchange their names. */
+  readonly displaced: ReadonlySet<ServiceSpec>;
+}
+
+/**
+ * Like {@link findRenames}, but a name that stays in the files may have gone to another service too.
+ * @param earlier the deployed and removed services by name
+ * @param gone those of them whose names the files no longer have
+ */
+export function findSuccession(
+  wanted: readonly ServiceSpec[],
+  earlier: ReadonlyMap<string, ServiceSpec>,
+  gone: readonly ServiceSpec[],
+): Succession {
+  const added = wanted.filter((spec) => !earlier.has(nameOf(spec)));
+  const changed = wanted.flatMap((spec) => {
+    const old = earlier.get(nameOf(spec));
+    return old && programOf(old) !== programOf(spec) ? { spec, old } : [];
+  });
+  const olds = changed.map(({ old }) => old);
+  const news = [...added, ...changed.map(({ spec }) => spec)];
+  const moves = new Map(
+    [...findRenames(news, [...gone, ...olds], STRONG_SIGNS)].filter(
+      ([name, former]) => earlier.has(name) || olds.includes(former),
+    ),
+  );
+  const moved = new Set(moves.values());
+  const parted = changed.filter(({ spec, old }) => moves.has(nameOf(spec)) || moved.has(old));
+  const others = findRenames(
+    [...added, ...parted.map(({ spec }) => spec)].filter((spec) => !moves.has(nameOf(spec))),
+    [...gone, ...parted.map(({ old }) => old)].filter((spec) => !moved.has(spec)),
+  );
+  return {
+    renames: new Map([...moves, ...others]),
+    displaced: new Set(parted.map(({ old }) => old)),
+  };
 }

@@ -10,6 +10,7 @@ import type {
   Service,
   ServiceSpec,
   Stack,
+  StackService,
   StackSpec,
   StackWriter,
 } from "../../../proto/generated.ts";
@@ -66,6 +67,16 @@ function removedAfter(
   return kept.reverse();
 }
 
+/** The image without its version, and the command. */
+function programOf(spec: ServiceSpec | null): string {
+  const {
+    image = "",
+    command,
+    args,
+  } = spec?.task?.runtime === "container" ? spec.task.container : {};
+  return JSON.stringify([image.replace(/(?::[^/@]*)?(?:@.*)?$/, ""), command, args]);
+}
+
 export interface Deployment {
   readonly name: string;
   readonly spec: StackSpec;
@@ -99,12 +110,18 @@ export function deployedRecord(
   const images = [...new Set(services.flatMap((one) => imagesOf(one.spec?.task)))].toSorted();
   const release = { number: (stack.releases.at(-1)?.number ?? 0) + 1, timeMs, person, images };
   // A service that is back, under its name or another, has taken over what its entry remembered.
-  const back = new Set([
-    ...services.map(nameOf),
-    ...spec.services.flatMap((one) =>
-      services.some((live) => nameOf(live) === one.name) ? one.formerNames : [],
-    ),
-  ]);
+  const live = new Map(services.map((one) => [nameOf(one), one]));
+  const known = new Map(stack.spec?.services.map((one) => [one.name, one.formerNames]));
+  const isBack = (removed: ServiceSpec): boolean => {
+    const former = nameOf({ spec: removed });
+    const isHeir = (one: StackService): boolean => {
+      const heir = live.get(one.name);
+      if (!heir || !one.formerNames.includes(former)) return false;
+      // A name that it gave up earlier may have gone to another service since.
+      return !known.get(one.name)?.includes(former) || programOf(heir.spec) === programOf(removed);
+    };
+    return live.has(former) || spec.services.some(isHeir);
+  };
   const notices = spec.notices.map((one) => ({ ...one, timeMs: one.timeMs || timeMs }));
   return {
     ...stack,
@@ -116,9 +133,7 @@ export function deployedRecord(
     },
     releases:
       isRelease || !before ? [...stack.releases, release].slice(-RELEASES_MAX) : stack.releases,
-    removed: removedAfter(view, stack.removed, gone).filter(
-      (one) => !back.has(nameOf({ spec: one })),
-    ),
+    removed: removedAfter(view, stack.removed, gone).filter((one) => !isBack(one)),
     ...(spec.previous !== stack.spec?.previous && { previousWriter: writerOf(deployment) }),
   };
 }
