@@ -3,12 +3,19 @@ import fc from "fast-check";
 import type { Tally } from "../histories/history.ts";
 import { Violation } from "../sim/violation.ts";
 import { BACKUP_FAULTS, BACKUP_OPERATIONS } from "./backups.ts";
+import { EDITS, type EditName } from "./edits.ts";
 import { BESIDE_GOING_BACK, GOING_BACK } from "./going-back.ts";
-import { History, type Setup, type Step } from "./history.ts";
+import { History, type Setup, type Step, type StepName } from "./history.ts";
 import { FAULTS, OPERATIONS } from "./operations.ts";
+import { ProjectHistory } from "./project-history.ts";
 import { goesBack, hasBackups, SHAPES, type ShapeName } from "./shapes.ts";
 
 const STEPS_MAX = 10;
+/** A step of a project changes several services, and takes about twice the time to simulate. */
+const PROJECT_STEPS_MAX = 7;
+
+export type AnySetup = Setup<ShapeName | "project">;
+export type AnyStep = Step<StepName | EditName>;
 
 /** The names in a table. */
 export function namesIn<T extends object>(table: T): (keyof T)[] {
@@ -55,10 +62,23 @@ const goingBackSteps: fc.Arbitrary<Step> = fc.record({
   ...choices,
 });
 
-function listsFor({ shape }: Setup, onlyGoingBack: boolean): fc.Arbitrary<Step[]> {
+const projectSteps: fc.Arbitrary<AnyStep> = fc.record({
+  name: fc.oneof(
+    { arbitrary: fc.constantFrom(...namesIn(EDITS)), weight: 4 },
+    { arbitrary: fc.constantFrom(...namesIn(OPERATIONS)), weight: 2 },
+    { arbitrary: fc.constantFrom(...namesIn(FAULTS)), weight: 1 },
+  ),
+  ...choices,
+});
+
+function listsFor({ shape }: AnySetup, onlyGoingBack: boolean): fc.Arbitrary<AnyStep[]> {
+  if (shape === "project")
+    return fc
+      .array(projectSteps, { minLength: 1, maxLength: PROJECT_STEPS_MAX, size: "max" })
+      .filter((list) => list.some(({ name }) => name in EDITS));
   const listOf = (steps: fc.Arbitrary<Step>): fc.Arbitrary<Step[]> =>
     fc.array(steps, { minLength: 1, maxLength: STEPS_MAX, size: "max" });
-  if (hasBackups(shape)) return listOf(fc.oneof(usualSteps, backupSteps));
+  if (hasBackups(SHAPES[shape])) return listOf(fc.oneof(usualSteps, backupSteps));
   if (!goesBack(shape)) return listOf(usualSteps);
   return onlyGoingBack
     ? listOf(goingBackSteps)
@@ -66,8 +86,16 @@ function listsFor({ shape }: Setup, onlyGoingBack: boolean): fc.Arbitrary<Step[]
 }
 
 /** Runs one history. @throws Violation with its log */
-export async function play(setup: Setup, list: readonly Step[], tally: Tally): Promise<History> {
-  const history = new History(setup, tally);
+export async function play(
+  setup: AnySetup,
+  list: readonly AnyStep[],
+  tally: Tally,
+): Promise<History> {
+  const { shape } = setup;
+  const history =
+    shape === "project"
+      ? new ProjectHistory(setup, tally)
+      : new History(setup, SHAPES[shape], tally);
   try {
     await history.run(list);
   } catch (error) {
@@ -82,8 +110,8 @@ export async function play(setup: Setup, list: readonly Step[], tally: Tally): P
 export interface Exploration {
   readonly histories: number;
   readonly seed: number;
-  /** @default all */
-  readonly shapes?: readonly ShapeName[];
+  /** @default all but the project, whose histories have edits */
+  readonly shapes?: readonly AnySetup["shape"][];
   /** @default true */
   readonly shrinks?: boolean;
   /** Whether every history has steps of going-back.ts to choose from. @default half of those whose shape can */
@@ -95,8 +123,10 @@ export async function explore(
   { histories, seed, shapes = namesIn(SHAPES), shrinks = true, onlyGoingBack = false }: Exploration,
   tally: Tally,
 ): Promise<void> {
-  const setups: fc.Arbitrary<Setup> = fc.record({
-    shape: fc.constantFrom(...shapes.filter((one) => !onlyGoingBack || goesBack(one))),
+  const setups: fc.Arbitrary<AnySetup> = fc.record({
+    shape: fc.constantFrom(
+      ...shapes.filter((one) => !onlyGoingBack || (one !== "project" && goesBack(one))),
+    ),
     policy: fc.constantFrom("wait", "start-empty"),
     seed: fc.nat(),
   });

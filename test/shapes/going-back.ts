@@ -10,7 +10,7 @@ import { outage, type Action } from "./operations.ts";
 /** After a longer one, the default policy may have started its replicas elsewhere. */
 const LONG_OUTAGE_MS = 15_000;
 
-const ASKS_USER = /its volume was deleted|which copy is current|on different nodes/;
+export const ASKS_USER = /its volume was deleted|which copy is current|on different nodes/;
 
 /** A backup of the state, and a snapshot of each machine, from one moment. */
 export interface Snapshot {

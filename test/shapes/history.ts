@@ -12,6 +12,7 @@ import {
   fateOf,
   Machines,
   qualityOf,
+  roleOf,
   serves,
   serviceOf,
   type Program,
@@ -20,7 +21,7 @@ import {
 import { deployment, FAULTS, OPERATIONS, type Choices, type Command } from "./operations.ts";
 import { nameOf, Oracle } from "./oracle.ts";
 import { Sets } from "./sets.ts";
-import { hasBackups, SHAPES, STACK, type Shape, type ShapeName } from "./shapes.ts";
+import { hasBackups, STACK, type Shape, type ShapeName } from "./shapes.ts";
 
 /** How long the swarm may take to converge. It is less than an update's deadline, which would end a hanging one. */
 const CONVERGENCE_MAX_MS = 300_000;
@@ -38,15 +39,15 @@ const ACTIONS = { ...OPERATIONS, ...BACKUP_OPERATIONS, ...GOING_BACK, ...ALL_FAU
 
 export type StepName = keyof typeof ACTIONS;
 
-export interface Setup {
-  readonly shape: ShapeName;
+export interface Setup<Name = ShapeName> {
+  readonly shape: Name;
   readonly policy: "wait" | "start-empty";
   /** Makes the simulation's delays and ids differ. */
   readonly seed: number;
 }
 
-export interface Step extends Choices {
-  readonly name: StepName;
+export interface Step<Name = StepName> extends Choices {
+  readonly name: Name;
   /** The time until the next step. An operation also waits until the previous one's command has returned. */
   readonly pauseMs: number | "until calm";
 }
@@ -64,7 +65,7 @@ interface Goal {
 function goalOf({ Spec, UpdateStatus }: Service): Goal {
   const release = Spec.TaskTemplate.ContainerSpec?.Image?.split(":")[1] ?? "";
   return {
-    service: Spec.Name?.replace(`${STACK}_`, "") ?? "",
+    service: roleOf(Spec.Name, Spec.TaskTemplate.ContainerSpec?.Env),
     release,
     replicas: Spec.Mode?.Replicated?.Replicas ?? 0,
     status: UpdateStatus ? `${UpdateStatus.State}: ${UpdateStatus.Message}` : "",
@@ -96,9 +97,9 @@ export class History {
   hangs = 0;
   /** Whether the last interruption has come after a restore's point of no return. */
   hadToFinishRestore = false;
-  readonly #setup: Setup;
-  readonly #tally: Tally;
-  readonly #machines = new Machines(() => this.cluster.nodes);
+  readonly #setup: Setup<string>;
+  protected readonly tally: Tally;
+  protected readonly machines = new Machines(() => this.cluster.nodes);
   readonly #background: Promise<void>[] = [];
   readonly #startMs: number;
   /** Whether a fault or a bad release may have paused an update. */
@@ -107,13 +108,12 @@ export class History {
   /** Called for each write of the leader, and each request to a node. */
   #onMoment: (() => void) | undefined;
 
-  constructor(setup: Setup, tally: Tally) {
-    const shape: Shape = SHAPES[setup.shape];
+  constructor(setup: Setup<string>, shape: Shape, tally: Tally) {
     this.shape = shape;
     this.main = Object.keys(shape.services)[0]!;
     this.replicas = shape.services[this.main]!.replicas[0];
     this.#setup = setup;
-    this.#tally = tally;
+    this.tally = tally;
     this.cluster = new SimCluster(setup, {
       onChange: () => this.#look(),
       onRequest: () => {
@@ -124,14 +124,14 @@ export class History {
       commandHangs: () => this.hangs > 0,
       fateOf: (task, random) =>
         fateOf(task, random, !shape.services[serviceOf(task)]?.awaitsMigration),
-      hostPathsOf: (nodeId) => this.#machines.hostPathsOf(nodeId),
+      hostPathsOf: (nodeId) => this.machines.hostPathsOf(nodeId),
     });
     this.#startMs = this.cluster.nowMs;
     this.sets = new Sets(shape, this.cluster, (line) => this.log(line));
     this.oracle = new Oracle({
       shape,
       waits: setup.policy === "wait",
-      machines: this.#machines,
+      machines: this.machines,
       sets: this.sets,
       nowMs: () => this.cluster.nowMs,
       log: (line) => this.log(line),
@@ -143,11 +143,9 @@ export class History {
   }
 
   /** @throws Violation */
-  run(steps: readonly Step[]): Promise<void> {
+  run(steps: readonly Step<string>[]): Promise<void> {
     return this.cluster.drive(async () => {
-      await this.#release();
-      for (const [service, { saves }] of Object.entries(this.shape.services))
-        if (saves) demand(await backUp(this, service), "no-backup", () => "nothing has gone wrong");
+      await this.begin();
       let command: Promise<unknown> = Promise.resolve();
       for (const step of steps) {
         const snapshot = takeSnapshot(this);
@@ -161,13 +159,40 @@ export class History {
         else await this.cluster.sleep(step.pauseMs);
       }
       await command;
-      await this.#heal();
+      await Promise.all(this.#background);
+      while (this.drained.length > 0) await OPERATIONS.activate(this);
+      await this.heal();
     });
+  }
+
+  /** The name of the deployed service with that role. */
+  nameOf(role: string): string {
+    return `${STACK}_${role}`;
+  }
+
+  protected async begin(): Promise<void> {
+    await this.release();
+    for (const [service, { saves }] of Object.entries(this.shape.services))
+      if (saves) demand(await backUp(this, service), "no-backup", () => "nothing has gone wrong");
+  }
+
+  protected act(name: string, choices: Choices): Promise<boolean> {
+    return ACTIONS[name as StepName](this, choices);
+  }
+
+  /** Decides for a replica that waits for its user. Returns whether there was one. */
+  protected async chooseData(): Promise<boolean> {
+    return this.#hasGoneBack && (await chooseCopies(this));
+  }
+
+  protected look(): void {
+    this.sets.look();
+    this.oracle.look();
   }
 
   /** One of the programs that `fits`. */
   program(pick: number, fits: (program: Program) => boolean): Program | undefined {
-    const all = this.#machines.programs().filter(fits);
+    const all = this.machines.programs().filter(fits);
     return all[pick % all.length];
   }
 
@@ -221,7 +246,7 @@ export class History {
       if (moments++ !== moment) return;
       // The caller is the leader itself, which cannot be ended in the middle of a function.
       fault = this.cluster.sleep(0).then(() => this.#take({ ...rest, name }));
-      this.#tally.add("interruption");
+      this.tally.add("interruption");
     };
     const isDone = await work();
     this.#onMoment = undefined;
@@ -247,22 +272,21 @@ export class History {
     return this.rewriting(release, deployment(STACK, this.shape.compose, variables));
   }
 
-  async #take(step: Omit<Step, "pauseMs">): Promise<void> {
+  async #take(step: Omit<Step<string>, "pauseMs">): Promise<void> {
     this.log(step.name);
     this.#hasGoneBack ||= step.name in GOING_BACK;
     this.#hadTrouble ||=
       this.#hasGoneBack ||
       step.name in ALL_FAULTS ||
       ["reboot", "volume recover"].includes(step.name);
-    const isDone = await ACTIONS[step.name](this, step);
-    this.#tally.add(`${this.#setup.shape}: ${step.name}${isDone ? "" : " refused"}`);
+    const isDone = await this.act(step.name, step);
+    this.tally.add(`${this.#setup.shape}: ${step.name}${isDone ? "" : " refused"}`);
   }
 
   /** It is called from within agents, which would take a violation for the failure of a task. */
   #look(): void {
     try {
-      this.sets.look();
-      this.oracle.look();
+      this.look();
     } catch (error) {
       this.cluster.fail(error);
     }
@@ -271,29 +295,27 @@ export class History {
   /** Waits until the swarm has converged. Replicas may wait for a drained node, so that gets a fixed time. */
   async #untilCalm(): Promise<void> {
     await Promise.all(this.#background);
-    await (this.drained.length > 0 ? this.cluster.sleep(DRAIN_MS) : this.#converge());
+    await (this.drained.length > 0 ? this.cluster.sleep(DRAIN_MS) : this.converge());
   }
 
   /** Deploys a good release while nothing is wrong. */
-  async #release(): Promise<void> {
+  protected async release(): Promise<void> {
     // A deployment fails if the swarm rolls a service back at that very moment, and tells the user to try again.
     const isTaken = (await this.deploy("good")) || (await this.deploy("good"));
-    const isDone = isTaken && (await this.#converge());
+    const isDone = isTaken && (await this.converge());
     demand(isDone, "not-converged", () => "a good release was refused or paused");
   }
 
-  /** Ends the faults and the drains. Then the swarm must converge, and a good release must end any paused update. */
-  async #heal(): Promise<void> {
-    await Promise.all(this.#background);
-    while (this.drained.length > 0) await OPERATIONS.activate(this);
-    if (hasBackups(this.#setup.shape)) await this.#finishRestores();
-    const isWhole = await this.#converge();
+  /** After the faults and the drains, the swarm must converge, and a good release must end any paused update. */
+  protected async heal(): Promise<void> {
+    if (hasBackups(this.shape)) await this.#finishRestores();
+    const isWhole = await this.converge();
     if (!isWhole) {
       demand(this.#hadTrouble, "paused-without-cause", () => "nothing has gone wrong");
       this.log("the user repairs the stack");
-      await this.#release();
+      await this.release();
     }
-    if (hasBackups(this.#setup.shape)) await this.#demandBackups();
+    if (hasBackups(this.shape)) await this.#demandBackups();
     this.oracle.audit();
     await this.#demandFindings();
   }
@@ -330,8 +352,8 @@ export class History {
       const awaited = [...this.sets.overdue(dueMs), ...open.map(({ Subject }) => Subject)];
       return awaited.length > 0 ? `${awaited.join()}: ${JSON.stringify(operations)}` : "";
     });
-    await this.#converge();
-    for (const { Phase } of await this.#operations()) this.#tally.add(`operation ${Phase}`);
+    await this.converge();
+    for (const { Phase } of await this.#operations()) this.tally.add(`operation ${Phase}`);
   }
 
   #operations(): Promise<readonly DataOperation[]> {
@@ -342,14 +364,14 @@ export class History {
    * Waits until every update has ended, and the machines run what that promises. Skep is asked only what it has accepted
    * from the user, and whether it is still at work. Returns false if an update is paused, or a bad release is left.
    */
-  async #converge(): Promise<boolean> {
+  protected async converge(): Promise<boolean> {
     const untilMs = this.cluster.nowMs + CONVERGENCE_MAX_MS;
     for (let calmLooks = 0; ;) {
       await this.cluster.sleep(LOOK_MS);
       const all = await send(this.cluster.client().api, "GET /services");
       const goals = all.map(goalOf).filter(({ service }) => service in this.shape.services);
       const problem = goals.map((goal) => this.#shortfall(goal)).find(Boolean);
-      if (problem && this.#hasGoneBack && (await chooseCopies(this))) this.#tally.add("choice");
+      if (problem && (await this.chooseData())) this.tally.add("choice");
       calmLooks = problem ? 0 : calmLooks + 1;
       if (calmLooks === CALM_LOOKS) return goals.every(({ isSound }) => isSound);
       demand(!problem || this.cluster.nowMs < untilMs, "not-converged", () => problem!);
@@ -358,7 +380,7 @@ export class History {
 
   #shortfall({ service, release, replicas, status, isSound }: Goal): string | undefined {
     if (/^(?:updating|rollback_started)/.test(status)) return `${service} is still ${status}`;
-    const running = this.#machines
+    const running = this.machines
       .programs()
       .filter((one) => one.service === service && one.body.running);
     const good = running.filter((one) => serves(one) && qualityOf(one.release) === "good");
@@ -373,7 +395,7 @@ export class History {
 
   /** The doctor has to name each replica that runs without some of its rows. */
   async #demandFindings(): Promise<void> {
-    const bereft = this.#machines
+    const bereft = this.machines
       .programs()
       .filter((one) => serves(one) && this.oracle.lacksRows(one));
     for (let waitedMs = 0; bereft.length > 0; waitedMs += LOOK_MS) {
@@ -384,7 +406,7 @@ export class History {
       );
       const text = JSON.stringify(findings.filter(({ Level }) => Level !== "note"));
       const unnamed = bereft.find(({ replica }) => !text.includes(replica));
-      if (!unnamed) return this.#tally.add("finding names missing rows");
+      if (!unnamed) return this.tally.add("finding names missing rows");
       demand(
         waitedMs < FINDING_MAX_MS,
         "no-finding",

@@ -55,6 +55,7 @@ export interface Storage {
   /** The same for all programs that see the same files. */
   readonly place: string;
   readonly source: string;
+  readonly target: string;
   readonly isShared: boolean;
   /** The map that has its rows under `source`. */
   readonly disk: Map<string, readonly number[]>;
@@ -64,7 +65,7 @@ export interface Storage {
 export interface Program {
   readonly body: Body;
   readonly node: SimNode;
-  /** The service's name in the Compose file. */
+  /** See {@link roleOf}. */
   readonly service: string;
   /** `SERVICE.SLOT` */
   readonly replica: string;
@@ -72,9 +73,15 @@ export interface Program {
   readonly storages: readonly Storage[];
 }
 
-/** The service's name in the Compose file. */
-export function serviceOf({ serviceAnnotations }: Task): string {
-  return serviceAnnotations?.name.replace(`${STACK}_`, "") ?? "";
+/** A service's name in its shape. One that edits may rename has it in the variable `ROLE`. */
+export function roleOf(name = "", variables: readonly string[] = []): string {
+  const role = variables.find((one) => one.startsWith("ROLE="));
+  return role?.replace("ROLE=", "") ?? name.replace(`${STACK}_`, "");
+}
+
+/** See {@link roleOf}. */
+export function serviceOf({ serviceAnnotations, spec }: Task): string {
+  return roleOf(serviceAnnotations?.name, spec?.runtime === "container" ? spec.container.env : []);
 }
 
 /** Whether the program answers requests. */
@@ -142,7 +149,7 @@ export class Machines {
       const owner = isShared ? SHARE : node.id;
       const isVolume = mount.type === MountType.VOLUME && !isShared;
       const disk = isVolume ? node.disk.volumes : this.#disk(owner);
-      return { place: `${owner}:${source}`, source, isShared, disk };
+      return { place: `${owner}:${source}`, source, target: mount.target, isShared, disk };
     });
     const service = serviceOf(task);
     const replica = `${service}.${task.slot}`;

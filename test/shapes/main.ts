@@ -1,10 +1,9 @@
-/** `npm run shapes -- [--count N] [--shape WORD] [--going-back] [--no-shrink] [--replay JSON]`: histories of the seed in `SKEP_SEED`. */
+/** `npm run shapes -- [--count N] [--shape WORD] [--going-back] [--edits] [--no-shrink] [--replay JSON]`: histories of the seed in `SKEP_SEED`. */
 import { parseArgs } from "node:util";
 import { Tally } from "../histories/history.ts";
 import { SEED } from "../seed.ts";
 import { Violation } from "../sim/violation.ts";
-import { explore, namesIn, play } from "./explore.ts";
-import type { Setup, Step } from "./history.ts";
+import { explore, namesIn, play, type AnySetup, type AnyStep } from "./explore.ts";
 import { SHAPES } from "./shapes.ts";
 
 const { values } = parseArgs({
@@ -12,11 +11,14 @@ const { values } = parseArgs({
     count: { type: "string", default: "200" },
     shape: { type: "string", default: "" },
     "going-back": { type: "boolean", default: false },
+    edits: { type: "boolean", default: false },
     "no-shrink": { type: "boolean" },
     replay: { type: "string" },
   },
 });
-const shapes = namesIn(SHAPES).filter((name) => name.includes(values.shape));
+const shapes = values.edits
+  ? (["project"] as const)
+  : namesIn(SHAPES).filter((name) => name.includes(values.shape));
 const tally = new Tally();
 try {
   const options = {
@@ -25,7 +27,7 @@ try {
     shapes,
     onlyGoingBack: values["going-back"],
   };
-  if (values.replay) await play(...(JSON.parse(values.replay) as [Setup, Step[]]), tally);
+  if (values.replay) await play(...(JSON.parse(values.replay) as [AnySetup, AnyStep[]]), tally);
   else await explore({ ...options, shrinks: !values["no-shrink"] }, tally);
   process.stdout.write(`${tally.toString()}\n`);
 } catch (error) {

@@ -136,7 +136,7 @@ export const OPERATIONS = {
 
   "service rollback": (history) =>
     history.rewriting("", async ({ api }) => {
-      const service = await readService(api, `${STACK}_${history.main}`);
+      const service = await readService(api, history.nameOf(history.main));
       // As in Docker, a second rollback would return to the release that the user has just given up, and at full speed.
       if (service.UpdateStatus?.State?.startsWith("rollback")) return;
       await writeService(api, service, service.Spec, {
@@ -151,7 +151,7 @@ export const OPERATIONS = {
     history.replicas = replicas;
     history.wasScaled = true;
     return history.rewriting(`to ${replicas}`, (work) =>
-      editService(work.api, `${STACK}_${history.main}`, (spec) => scaled(spec, replicas), work),
+      editService(work.api, history.nameOf(history.main), (spec) => scaled(spec, replicas), work),
     );
   },
 
@@ -160,7 +160,7 @@ export const OPERATIONS = {
     return history.command("", (work) =>
       editService(
         work.api,
-        `${STACK}_${history.main}`,
+        history.nameOf(history.main),
         ({ TaskTemplate: task, ...spec }) => ({
           ...spec,
           TaskTemplate: { ...task, ForceUpdate: (task.ForceUpdate ?? 0) + 1 },
@@ -209,7 +209,7 @@ export const OPERATIONS = {
     const program = history.program(pick, serves);
     if (!program) return false;
     const { service, body, node, storages } = program;
-    const move = make("MoveWork", { service: `${STACK}_${service}`, slot: body.task.slot });
+    const move = make("MoveWork", { service: history.nameOf(service), slot: body.task.slot });
     const isLeaving = storages.some(({ source, isShared }) => !isShared && source.startsWith("/"));
     const end = isLeaving ? history.oracle.begin(node.id, "vacated") : undefined;
     return history

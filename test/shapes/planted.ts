@@ -1,4 +1,4 @@
-/** Faults that Skep 0.4.0 had, put back into a copy of the manager. The histories must find each. */
+/** Faults that earlier versions had, put back into a copy of the code. The histories must find each. */
 import type { PlantedBug } from "../histories/planted.ts";
 import { managerMutant } from "../sim/mutants/mutant.ts";
 
@@ -105,6 +105,67 @@ export const PLANTED_BUGS: readonly (PlantedBug & { readonly shape: string })[] 
         "      made.push(set);",
         "      await set.expireOlder();",
       ],
+    ),
+  },
+];
+
+const PLANNER = "../client/stack/planner/planner.ts";
+const SETTINGS = "../client/stack/planner/settings.ts";
+const BINDING = "../model/volume-binding.ts";
+
+/** Faults that Skep 0.5.0 had when a project was edited. The histories with edits must find each. */
+export const PLANTED_IN_EDITS: readonly PlantedBug[] = [
+  {
+    invariants: ["two-writers"],
+    mutant: managerMutant(
+      ["rename-overlaps", "a renamed service runs beside the old one"],
+      [PLANNER, "prune ? [] : cast.leftOver.filter((spec) => !cast.isInactive(spec)),", "[],"],
+    ),
+  },
+  {
+    invariants: ["rows-hidden"],
+    mutant: managerMutant(
+      ["directory-switched", "a service starts empty after its directory or volume was renamed"],
+      [PLANNER, "(!answer && !mustAnswer)", "!answer"],
+    ),
+  },
+  {
+    invariants: ["rows-hidden", "two-writers"],
+    mutant: managerMutant(
+      ["second-stack", "a moved file or a renamed folder starts a second, empty stack"],
+      ["../client/stack/same-folder.ts", 'if (evidence === "") continue;', "continue;"],
+    ),
+  },
+  {
+    invariants: ["backups-ended"],
+    mutant: managerMutant(
+      ["schedule-dropped", "a deployment removes a backup schedule that was set beside the file"],
+      [SETTINGS, ", ...backupLabels(spec, source, around) };", " };"],
+    ),
+  },
+  {
+    invariants: ["site-ended"],
+    mutant: managerMutant(
+      ["site-dropped", "a site ends with a rename or with stack rm"],
+      [
+        PLANNER,
+        "withKeptSettings(spec, sources, given.has(name), around)",
+        "withKeptSettings(spec, sources, given.has(name) || !facts.live.includes(own!), around)",
+      ],
+    ),
+  },
+  {
+    invariants: ["rows-hidden"],
+    mutant: managerMutant(
+      ["migration-starts-empty", "a migration gets a second, empty copy of a shared volume"],
+      [BINDING, " : !startsEmpty;", " : false;"],
+    ),
+  },
+  {
+    invariants: ["rows-hidden"],
+    mutant: managerMutant(
+      ["empty-after-node-rm", "a service starts empty after its node was removed"],
+      [BINDING, "? Boolean(stickyVolumes || sharedDirectories) :", "? false :"],
     ),
   },
 ];

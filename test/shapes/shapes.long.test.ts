@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { Tally } from "../histories/history.ts";
 import { SEED } from "../seed.ts";
 import { BACKUP_FAULTS, BACKUP_OPERATIONS } from "./backups.ts";
+import { EDITS } from "./edits.ts";
 import { explore, namesIn } from "./explore.ts";
 import { interruptAt } from "./moments.ts";
 import { FAULTS, OPERATIONS } from "./operations.ts";
@@ -10,6 +11,9 @@ import { hasBackups, SHAPES } from "./shapes.ts";
 const HISTORIES = Number(process.env["SKEP_SHAPE_HISTORIES"] ?? 300);
 /** The rarest pair of a shape and a step that succeeds is about three times as frequent as this. */
 const HISTORIES_PER_PAIR_MAX = 500;
+
+/** The rarest edit that succeeds is about three times as frequent as this. */
+const HISTORIES_PER_EDIT_MAX = 50;
 
 const INTERRUPTIONS = [
   "the leader steps down",
@@ -32,13 +36,21 @@ describe("shapes and operations, with faults", function () {
       namesIn({
         ...OPERATIONS,
         ...FAULTS,
-        ...(hasBackups(shape) && { ...BACKUP_OPERATIONS, ...BACKUP_FAULTS }),
+        ...(hasBackups(SHAPES[shape]) && { ...BACKUP_OPERATIONS, ...BACKUP_FAULTS }),
       }).map((name) => {
         const isRefused = SHAPES[shape].refuses.some((one) => one === name);
         return [`${shape}: ${name}${isRefused ? " refused" : ""}`, least] as const;
       }),
     );
     assert.deepEqual(tally.rarerThan([["history", HISTORIES], ...pairs]), []);
+  });
+
+  it(`keep a project's data, backups and site in ${HISTORIES} histories with edits`, async () => {
+    const tally = new Tally();
+    await explore({ histories: HISTORIES, seed: SEED, shapes: ["project"] }, tally);
+    const least = Math.floor(HISTORIES / HISTORIES_PER_EDIT_MAX);
+    const edits = namesIn(EDITS).map((name) => [`project: ${name}`, least] as const);
+    assert.deepEqual(tally.rarerThan([["history", HISTORIES], ...edits]), []);
   });
 
   for (const operation of ["service backup", "service restore", "volume recover"] as const)

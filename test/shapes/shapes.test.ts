@@ -3,16 +3,18 @@ import { Tally } from "../histories/history.ts";
 import { SEED } from "../seed.ts";
 import { patched, sourceOf } from "../sim/mutants/workshop.ts";
 import { BACKUP_OPERATIONS } from "./backups.ts";
+import { EDITS } from "./edits.ts";
 import { explore, namesIn, play } from "./explore.ts";
 import { FOUND } from "./found.ts";
 import { GOING_BACK } from "./going-back.ts";
-import type { Step, StepName } from "./history.ts";
+import type { Step } from "./history.ts";
 import { OPERATIONS, type OperationName } from "./operations.ts";
-import { PLANTED_BUGS } from "./planted.ts";
+import { PLANTED_BUGS, PLANTED_IN_EDITS } from "./planted.ts";
 import { hasBackups, SHAPES } from "./shapes.ts";
 
 /** shapes.long.test.ts runs more. */
 const HISTORIES = 3;
+const HISTORIES_WITH_EDITS = 2;
 
 /** What returns the application to its usual state after an operation, so that the next one finds it whole. */
 const UNDONE_BY: Partial<Record<OperationName, OperationName>> = {
@@ -24,7 +26,7 @@ const UNDONE_BY: Partial<Record<OperationName, OperationName>> = {
   "drain with --force": "activate",
 };
 
-function calmStep(name: StepName): Step {
+function calmStep<Name extends string>(name: Name): Step<Name> {
   return { name, pick: 0, lastsMs: 5_000, pauseMs: "until calm" };
 }
 
@@ -35,7 +37,7 @@ const TOUR = namesIn(OPERATIONS)
   .map(calmStep);
 
 describe("shapes and operations", () => {
-  for (const shape of namesIn(SHAPES).filter((one) => !hasBackups(one)))
+  for (const shape of namesIn(SHAPES).filter((one) => !hasBackups(SHAPES[one])))
     it(`keep their promises in every operation, for the shape: ${shape}`, async () => {
       const tally = new Tally();
       await play({ shape, policy: "wait", seed: 1 }, TOUR, tally);
@@ -102,7 +104,24 @@ describe("shapes and operations", () => {
     assert.deepEqual(tally.rarerThan([["history", HISTORIES]]), []);
   });
 
-  for (const { mutant } of PLANTED_BUGS)
+  it("keep a project's data, backups and site through every edit", async () => {
+    const tally = new Tally();
+    const names = namesIn(EDITS);
+    // Each edit is a person's, and comes while the last one is still being rolled out.
+    const steps = names.map((name) => ({ ...calmStep(name), pick: 1, pauseMs: 6_000 }));
+    await play({ shape: "project", policy: "start-empty", seed: 1 }, steps, tally);
+    const answers = ["data", "writer", "name"].map((one) => `answer: ${one}`);
+    const expected = [...names.map((name) => `project: ${name}`), ...answers];
+    assert.deepEqual(tally.rarerThan(expected.map((one) => [one, 1])), []);
+  });
+
+  it(`keep them in ${HISTORIES_WITH_EDITS} random histories with edits and faults`, async () => {
+    const tally = new Tally();
+    await explore({ histories: HISTORIES_WITH_EDITS, seed: SEED, shapes: ["project"] }, tally);
+    assert.deepEqual(tally.rarerThan([["history", HISTORIES_WITH_EDITS]]), []);
+  });
+
+  for (const { mutant } of [...PLANTED_BUGS, ...PLANTED_IN_EDITS])
     it(`can apply the planted bug ${mutant.name} to the current code`, () => {
       for (const { file } of mutant.patches)
         assert.notEqual(patched(sourceOf(mutant, file), mutant, file), sourceOf(mutant, file));

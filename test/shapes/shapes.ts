@@ -194,11 +194,11 @@ volumes:
 export type ShapeName = keyof typeof SHAPES;
 
 /** Whether the shape also goes through the operations and faults in backups.ts. */
-export function hasBackups(name: ShapeName): boolean {
-  return Object.values<Role>(SHAPES[name].services).some(({ saves }) => saves);
+export function hasBackups({ services }: Shape): boolean {
+  return Object.values(services).some(({ saves }) => saves);
 }
 
 /** Whether the shape also goes through the operations in going-back.ts. Only named volumes have generations. */
 export function goesBack(name: ShapeName): boolean {
-  return /^volumes:(?![^]*type: nfs)/m.test(SHAPES[name].compose) && !hasBackups(name);
+  return /^volumes:(?![^]*type: nfs)/m.test(SHAPES[name].compose) && !hasBackups(SHAPES[name]);
 }

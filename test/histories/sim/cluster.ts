@@ -1,6 +1,8 @@
 /** A manager and three workers in one thread and in virtual time. A run depends only on its seed and on what is done to it. */
+import { generateKeyPairSync } from "node:crypto";
 import { abortable, linked, onAbort } from "../../../lib/abort.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { newId } from "../../../lib/ids.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import type { BootstrapObject } from "../../../manager/control/bootstrap.ts";
@@ -217,6 +219,34 @@ export class SimCluster {
     await this.#manager.store.update((tx) => tx.create("node", { ...like, id }));
     this.nodes.push(this.#newNode({ id, hostname }));
     return { id, hostname };
+  }
+
+  /** Lets services have sites. No proxy runs, so the leader orders no certificate and calls no name. */
+  async enableProxy(): Promise<void> {
+    const annotations = make("Annotations", { name: "skep-proxy" });
+    const spec = make("NetworkSpec", { annotations, driver: make("Driver", { name: "overlay" }) });
+    const network = make("Network", { id: newId(this.#random), spec });
+    const idle = make("ServiceSpec", {
+      annotations,
+      task: make("TaskSpec", {}),
+      mode: "replicated",
+      replicated: { replicas: 0 },
+    });
+    const service = make("Service", { id: newId(this.#random), spec: idle });
+    const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+    const accountKey = String(privateKey.export({ type: "pkcs8", format: "pem" }));
+    const proxy = {
+      accountKey,
+      id: newId(this.#random),
+      networkId: network.id,
+      serviceId: service.id,
+      spec: make("ProxySpec", {}),
+    };
+    await this.#manager.store.update((tx) => {
+      tx.create("network", network);
+      tx.create("service", service);
+      tx.create("proxy", make("Proxy", proxy));
+    });
   }
 
   node(nodeId: string): SimNode {

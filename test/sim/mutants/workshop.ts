@@ -20,13 +20,14 @@ const COPIED = [
   "raft",
   "manager",
   "model",
+  "client",
   "test/fakes",
   "test/histories",
   "test/seed.ts",
   "test/shapes",
   "test/sim",
 ];
-const CODE = ["lib", "contract", "proto", "ca", "worker", "api", "client", "health"];
+const CODE = ["lib", "contract", "proto", "ca", "worker", "api", "health"];
 const SHARED = [...CODE, "node_modules", "package.json", "tsconfig.json"];
 
 /** A copy of the repository with a mutant in it. */
