@@ -187,17 +187,19 @@ interface Planned {
   readonly untouched: ReadonlySet<string> | undefined;
 }
 
-/** The specs of the tasks that have not ended. */
+/** The specs of the tasks that have not ended, and those that an update may still roll back to. */
 async function readLagging(
   { api }: Work,
   { services }: StackObjects,
 ): Promise<readonly ServiceSpec[]> {
   const specs = new Map(services.map(({ ID, Spec }) => [ID, Spec]));
   const tasks = await listTasks(api, { service: [...specs.keys()] });
-  return tasks.flatMap((task) => {
+  const running = tasks.flatMap((task) => {
     const spec = specs.get(task.ServiceID ?? "");
     return spec && !hasEnded(task) ? { ...spec, TaskTemplate: task.Spec } : [];
   });
+  const updating = services.filter(({ UpdateStatus }) => UpdateStatus?.State === "updating");
+  return [...running, ...updating.flatMap(({ PreviousSpec }) => PreviousSpec ?? [])];
 }
 
 /** Gathers the facts for the planner, and asks it. */

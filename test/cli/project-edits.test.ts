@@ -136,6 +136,19 @@ describe("an edit of a project", function () {
       assert.match(await rig.up(passed, "--plan"), /Nothing would change/);
     });
 
+    it("replaces one whose update has dropped the mount, and may still be rolled back", async () => {
+      const states = () => rig.swarm("service ps shop_web --format {{.CurrentState}}");
+      await rig.up(web("web", mount));
+      await eventually("it runs", async () => /Running/.test(await states()));
+      const watched = web("web", "deploy: { update_config: { monitor: 1h, order: stop-first } }");
+      await rig.up(watched);
+      await eventually("the old task has ended", async () => /Shutdown/.test(await states()));
+      assert.match(
+        await rig.up(watched + files("files", mount)),
+        /shop_web is removed and created/,
+      );
+    });
+
     it("only updates one that leaves storage which others go on sharing", async () => {
       await rig.up(web("web", mount) + files("a", mount) + files("b"));
       const id = await idOf("shop_web");

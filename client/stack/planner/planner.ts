@@ -53,7 +53,7 @@ export interface Facts {
   /** `loaded` with those volumes. After an edit, its services also have what was changed outside the files. */
   readonly stack: Stack;
   readonly live: readonly ServiceSpec[];
-  /** The specs of the tasks that may still run; empty unless storage may pass from one service to another. */
+  /** The specs that tasks have or may return to; empty unless storage may pass from one service to another. */
   readonly lagging: readonly ServiceSpec[];
   /** From the stack's record. */
   readonly removed: readonly ServiceSpec[];

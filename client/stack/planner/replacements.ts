@@ -43,7 +43,7 @@ function writesAlone(spec: ServiceSpec, source: string): boolean {
 
 /**
  * One effect for each storage that passes from a deployed service to another, with the service that gives it up.
- * @param lagging the specs of tasks that may still run, which differ from `live` during an update
+ * @param lagging the specs that tasks have or may return to, which differ from `live` during an update
  */
 export function findPassings(
   live: readonly ServiceSpec[],
