@@ -1,21 +1,16 @@
 import assert from "node:assert/strict";
-import fs from "node:fs";
-import path from "node:path";
 import { blocksOf, blockWith } from "../../docs/blocks.ts";
 import { assertHasExcerpt } from "../../docs/example.ts";
 import { LAN, untilPrints } from "../../docs/setting.ts";
-import { addRsync, makePostgresTar, postgresProgram } from "../../lab/data-lab.ts";
-import { addCaddy, missingForHttps, startPebble } from "../../lab/https.ts";
+import { missingForHttps } from "../../lab/https.ts";
 import type { Machine } from "../../lab/machine.ts";
 import { buildServerPackage } from "../../lab/server-package.ts";
 import { useSite } from "../../lab/site.ts";
-import { allowSsh } from "../../lab/ssh.ts";
+import { DOMAIN, setUpTeam } from "../../lab/team.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { until } from "../../system/until.ts";
 
 const PAGE = "docs/tutorial.md";
-const NAME = "shop.example.com";
-const CERTIFICATE_S = 86_400;
 /** How long the swarm may take to get over the loss or the return of a machine. */
 const SETTLE_MS = 120_000;
 
@@ -29,16 +24,6 @@ const APT = `#!/bin/sh -e
 shift
 while [ "\${1#-}" = "$1" ]; do tar -xPf /root/packages/$1; shift; done
 `;
-
-const IMPORT_BUSYBOX = `set -e; cd "$(mktemp -d)"; mkdir bin; cp /usr/bin/busybox bin
-  for applet in sh mkdir httpd; do ln -s busybox bin/$applet; done
-  tar -c . | docker import - busybox`;
-
-/** Does what the entrypoint of the official image does. */
-const DATABASE = `data=/var/lib/postgresql/data
-echo nobody:x:65534:65534::/:/bin/sh >>/etc/passwd; chmod 1777 /tmp; chown nobody $data; chmod 700 $data
-[ -e $data/PG_VERSION ] || su nobody -s /bin/sh -c "${postgresProgram("initdb")} -N -A trust -U postgres $data"
-exec su nobody -s /bin/sh -c "exec ${postgresProgram("postgres")} -D $data -k /tmp"`;
 
 describe("docs/tutorial.md, from a laptop on three machines without Docker", function () {
   this.timeout(600_000);
@@ -73,7 +58,7 @@ describe("docs/tutorial.md, from a laptop on three machines without Docker", fun
 
   async function assertServedBy(machines: readonly Machine[]): Promise<void> {
     for (const { address } of machines) {
-      const curl = `curl -fsS -m 5 --connect-to ::${address}: https://${NAME}`;
+      const curl = `curl -fsS -m 5 --connect-to ::${address}: https://${DOMAIN}`;
       await untilPrints(laptop(), curl, /^Hello from the shop$/, SETTLE_MS);
     }
   }
@@ -85,37 +70,17 @@ describe("docs/tutorial.md, from a laptop on three machines without Docker", fun
       answer,
     );
 
-  async function equip(node: Machine, postgres: string): Promise<void> {
-    node.disk.resize(3_000);
-    await addRsync(node);
-    await addCaddy(node, site().dir);
-    await node.run(IMPORT_BUSYBOX);
-    await node.copy([postgres]);
-    const settings = `-c 'STOPSIGNAL SIGINT' -c 'CMD ["sh", "-e", "/start"]'`;
-    node.write("/root/start", DATABASE);
-    await node.run(`tar -rf image.tar start && docker import ${settings} image.tar postgres:17`);
+  async function uninstall(node: Machine): Promise<void> {
     await node.run(UNINSTALL);
     node.write("/usr/local/bin/apt", APT);
     await node.run("chmod +x /usr/local/bin/apt");
   }
 
   before(async () => {
-    for (const name of ["machine1", "machine2", "machine3", "laptop"]) await site().add(name);
-    await allowSsh(site(), site().machines);
-    await Promise.all(site().machines.map((one) => one.boot()));
-    const dir = fs.mkdtempSync(path.join(site().dir, "postgres-"));
-    const postgres = await makePostgresTar(dir, [postgresProgram("psql")]);
-    await Promise.all(nodes().map((node) => equip(node, postgres)));
-    const records = nodes().map(({ address }) => `${address} ${NAME}\n`);
-    for (const one of site().machines) fs.appendFileSync(one.file("/etc/hosts"), records.join(""));
-
-    await laptop().run("systemctl stop docker.socket docker.service; mkdir shop");
+    ({ acmeFlags } = await setUpTeam(site(), 3));
+    await Promise.all(nodes().map(uninstall));
+    await laptop().run("mkdir shop");
     await laptop().copy([buildServerPackage(site().dir, "deb")], "/root/shop");
-    const pebble = await startPebble(laptop(), laptop().address, CERTIFICATE_S);
-    laptop().write("/root/acme.crt", pebble.ca);
-    laptop().write("/root/root.crt", pebble.root);
-    laptop().write("/root/.curlrc", "cacert = /root/root.crt\nsilent\nshow-error\n");
-    acmeFlags = `--acme-directory ${pebble.directory} --acme-ca /root/acme.crt`;
   });
 
   it("has the commands that README.md shows", () => {

@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { until } from "../../../../system/until.ts";
+import type { Story } from "../story.ts";
+
+/** How long the managers may take to give a node up. */
+const NOTICE_MS = 180_000;
+
+/** The database's machine is gone for good. Needs three machines. */
+export function lostNode(story: Story): void {
+  describe("a lost node", () => {
+    it("follows the doctor, and gets back all that the backups have", async () => {
+      const { site, nodes, laptop } = story.team;
+      await story.assertAllIsWell(story.scheduled);
+      await story.assertDataIsWhole();
+      const lost = site.machine(story.postgres.homes()[0] ?? "");
+      const uploads =
+        "swarm service ps --filter desired-state=running --format '{{.Node}}' shop_worker";
+      const hasUploads = (await story.type(uploads)).trim() === lost.name;
+      await lost.powerOff();
+      const other = nodes.find((node) => node !== lost);
+      await story.type(`swarm context create other --host ssh://root@${other?.address}`);
+      await story.type("swarm context use other");
+
+      const recover = `swarm volume recover ${lost.name}`;
+      const isAdvised = async (): Promise<boolean> =>
+        (await laptop.try("sleep 2; swarm doctor")).out.includes(recover);
+      await until("the doctor advises a recovery", isAdvised, NOTICE_MS);
+      await story.attempt("swarm doctor");
+      assert.deepEqual(story.postgres.homes(), [], "the database waits for its data");
+      story.customer.giveUp("rows", story.backedUp);
+      if (hasUploads) story.customer.giveUp("files", story.backedUp);
+      await story.type(recover);
+      await story.assertDataIsWhole();
+
+      await story.attempt("swarm doctor");
+      await story.type(`swarm node demote ${lost.name} && swarm node rm ${lost.name}`);
+      await story.type(story.up);
+      await story.assertAllIsWell(story.scheduled);
+      await story.attempt("swarm doctor");
+    });
+  });
+}

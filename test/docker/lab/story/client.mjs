@@ -1,0 +1,36 @@
+// client.mjs NAME CA ADDRESS…: posts numbered rows and files to the site, at each address in turn, until its input ends.
+// Prints "rows N" or "files N" for each that the site has acknowledged.
+import { once } from "node:events";
+import fs from "node:fs";
+import https from "node:https";
+import { setTimeout } from "node:timers/promises";
+
+const PAUSE_MS = 500;
+const ANSWER_MS = 5_000;
+
+const [name, caFile, ...addresses] = process.argv.slice(2);
+const site = { servername: name, headers: { Host: name }, ca: fs.readFileSync(caFile) };
+
+async function isStored(kind, n) {
+  const request = https.request({
+    ...site,
+    host: addresses[n % addresses.length],
+    method: "POST",
+    path: `/cgi-bin/${kind}?${n}`,
+    timeout: ANSWER_MS,
+  });
+  request.on("timeout", () => request.destroy()).on("error", () => {});
+  const [reply] = await once(request.end(`upload ${n}\n`), "response");
+  return reply.statusCode === 200 && (await reply.toArray()).join("") === "stored\n";
+}
+
+process.stdin.on("end", () => process.exit()).resume();
+// It does not wait for answers, so a machine that is off does not slow it down.
+for (let n = 1; ; n++) {
+  for (const kind of ["rows", "files"])
+    isStored(kind, n).then(
+      (isAcknowledged) => isAcknowledged && console.log(`${kind} ${n}`),
+      () => {},
+    );
+  await setTimeout(PAUSE_MS);
+}

@@ -1,0 +1,6 @@
+import { backups } from "./chapters/backups.ts";
+import { edits } from "./chapters/edits.ts";
+import { upgrade } from "./chapters/upgrade.ts";
+import { tell } from "./story.ts";
+
+tell("a shop on one machine", 1, [upgrade, backups, edits]);
