@@ -53,10 +53,19 @@ function lateness(service: Service, schedule: Schedule, nowMs: number): string {
     : "";
 }
 
+/**
+ * Whether the backup of that time is off-site. A repository that is a path may be on the same disk. If a copy began while the
+ * backup ran, another follows at once, and its failure has a finding of its own.
+ */
+function isOffsite(madeAt: string | undefined, offsite: Facts["offsite"]): boolean {
+  const { Repository = "", CopiedAt = "" } = offsite ?? {};
+  return /^(?!local:)\w+:/.test(Repository) && Date.parse(CopiedAt) >= Date.parse(madeAt ?? "");
+}
+
 function findingsOf(
   service: Service,
   operations: readonly DataOperation[],
-  nowMs: number,
+  { nowMs, offsite }: Facts,
 ): readonly KnownFinding[] {
   const { Error: error, LastSuccessAt, Warning, NotCopied } = service.BackupStatus ?? {};
   const name = serviceName(service);
@@ -93,7 +102,7 @@ function findingsOf(
     ...found(
       "volume-backup-not-copied",
       `the last backup of service ${name} is only on the same machine as its volume`,
-      NotCopied,
+      isOffsite(LastSuccessAt, offsite) ? undefined : NotCopied,
       "swarm node ls",
     ),
     ...found(
@@ -185,11 +194,11 @@ function unsaved(services: readonly Service[]): readonly KnownFinding[] {
 
 /** Finds volumes whose backups are missing, have failed, hang, or would be lost with them. */
 export const backups: Check = (facts) => {
-  const { services = [], operations = [], nowMs } = facts;
+  const { services = [], operations = [] } = facts;
   const byService = groupBy(operations, ({ ServiceID }) => ServiceID);
   const ofServices = services.flatMap((service) => {
     const own = byService.get(service.ID) ?? [];
-    return [...findingsOf(service, own, nowMs), ...halfRestored(service, own)];
+    return [...findingsOf(service, own, facts), ...halfRestored(service, own)];
   });
   return { well: "", findings: [...ofServices, ...slowSteps(facts), ...unsaved(services)] };
 };

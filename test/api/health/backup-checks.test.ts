@@ -34,6 +34,24 @@ describe("the findings about scheduled backups", () => {
       "volume-backup-warning",
     ]);
   });
+
+  it("count an off-site copy as another machine, once it has the last backup", () => {
+    const BackupStatus = { TriedAt: at(HOUR), LastSuccessAt: at(HOUR), NotCopied: "alone" };
+    const services = [service("db", { BackupStatus })];
+    const isAlone = (Repository: string, CopiedAt?: string): boolean => {
+      const facts = {
+        ...swarm({ services }),
+        offsite: { Repository, SetAt: at(3 * HOUR), CopiedAt },
+      };
+      return findingsIn(facts).some(({ Code }) => Code === "volume-backup-not-copied");
+    };
+    const remote = "sftp:backups.example.com:/skep";
+    assert.equal(isAlone(remote, at(MINUTE)), false);
+    assert.equal(isAlone(remote, at(2 * HOUR)), true);
+    assert.equal(isAlone(remote), true);
+    for (const path of ["/srv/skep", "local:/srv/skep"])
+      assert.equal(isAlone(path, at(MINUTE)), true);
+  });
 });
 
 function operation(Kind: string, Phase: string, more: Partial<DataOperation> = {}): DataOperation {
