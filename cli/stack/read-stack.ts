@@ -4,7 +4,7 @@ import { readStackFiles } from "../../client/stack/load.ts";
 import type { Stack } from "../../client/compose/load.ts";
 import { readDotEnv } from "../../client/compose/dot-env.ts";
 import { Problems, problemText } from "../../client/compose/problems.ts";
-import { projectName } from "../../client/compose/source-files.ts";
+import { FILE_NAMES, projectName } from "../../client/compose/source-files.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import type { Context } from "../context.ts";
@@ -21,8 +21,6 @@ export interface StackSource {
   readonly envFile?: readonly string[];
 }
 
-/** Names that are looked for when none is given, in the order of the Compose specification. */
-const FILE_NAMES = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 const OVERRIDE_NAMES = ["compose", "docker-compose"].flatMap((stem) => [
   `${stem}.override.yml`,
   `${stem}.override.yaml`,

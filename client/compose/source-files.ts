@@ -67,6 +67,14 @@ interface Extended {
   readonly length: number;
 }
 
+/** Names that are looked for when none is given, in the order of the Compose specification. */
+export const FILE_NAMES = [
+  "compose.yaml",
+  "compose.yml",
+  "docker-compose.yaml",
+  "docker-compose.yml",
+];
+
 const INCLUDES_MAX = 100;
 /** Gives the name of the stack, as in Compose. */
 const NAME_VARIABLE = "COMPOSE_PROJECT_NAME";

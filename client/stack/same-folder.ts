@@ -2,15 +2,15 @@
  * A project has the name of its folder. If the folder is renamed, or the Compose file moves into another one, the next deployment
  * would be a second stack, with empty volumes or the folder's old files.
  */
-import { basename, relative } from "node:path";
+import { basename, join, relative } from "node:path";
 import { send, type Api } from "../api.ts";
 import type { Stack } from "../compose/load.ts";
-import { projectName } from "../compose/source-files.ts";
+import { FILE_NAMES, projectName } from "../compose/source-files.ts";
 import type { StackFolder, StackRecord } from "../../contract/api/stack-record-types.ts";
 import { failedPrecondition, onCode } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 
-/** What identifies the folder at a path, also after it is renamed. Empty if there is none, or that cannot be told. */
+/** What identifies the folder or file at a path, also after it is renamed. Empty if there is none, or that cannot be told. */
 type IdentityOf = (path: string) => string;
 
 /** The folder that has given a project its name; undefined if it has another. */
@@ -40,17 +40,19 @@ function evidenceFor(
     Volumes.some(({ Path }) => Path === path),
   );
   if (shared) return `stack ${other.Name} has the data of ${shared.shown}`;
-  const keysOf = (name: string, services: readonly { readonly Name?: string }[]): string =>
-    services
-      .map(({ Name = "" }) => Name.slice(name.length))
-      .toSorted()
-      .join();
-  const isMoved =
-    [relative(here.Path, folder.Path), relative(folder.Path, here.Path)].some(
-      (path) => !path.startsWith(".."),
-    ) && keysOf(stack.name, stack.services) === keysOf(other.Name, Services);
-  return isMoved
-    ? `stack ${other.Name} was deployed from ${here.Path}, with the same services`
+  const isNested = [relative(here.Path, folder.Path), relative(folder.Path, here.Path)].some(
+    (path) => !path.startsWith(".."),
+  );
+  if (!isNested) return "";
+  const keysOf = (name: string, services: readonly { readonly Name?: string }[]): string[] =>
+    services.map(({ Name = "" }) => Name.slice(name.length)).toSorted();
+  const [own, others] = [keysOf(stack.name, stack.services), keysOf(other.Name, Services)];
+  const deployed = `stack ${other.Name} was deployed from ${here.Path}`;
+  if (own.join() === others.join()) return `${deployed}, with the same services`;
+  // A project inside another one may have some of its services too, but then both have a file.
+  const isLeft = FILE_NAMES.every((name) => identityOf(join(here.Path, name)) === "");
+  return isLeft && own.some((key) => others.includes(key))
+    ? `${deployed}, which has no Compose file now, with some of these services`
     : "";
 }
 

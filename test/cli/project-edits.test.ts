@@ -260,6 +260,14 @@ describe("an edit of a project", function () {
       assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
     });
 
+    it("notices a moved file that was edited too, but not a project inside another", async () => {
+      const edited = `${db("db", "rows")}${web()}volumes: { rows: }`;
+      rig.file = "shop/tests/compose.yaml";
+      await rig.up(edited, "--plan");
+      fs.rmSync(join(rig.root, "shop/compose.yaml"));
+      assert.match(await rig.up(edited, "", 1), /no Compose file now.*-p shop/);
+    });
+
     it("starts no second stack from a renamed folder, but deploys a fresh clone and staging", async () => {
       fs.renameSync(join(rig.root, "shop"), join(rig.root, "store"));
       rig.file = "store/compose.yaml";
