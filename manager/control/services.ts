@@ -29,6 +29,7 @@ import {
   writeRemoval,
   type Draft,
 } from "./service-writes.ts";
+import { withFormerName } from "./stacks/former-name.ts";
 import { withSafeOrder } from "./stacks/inferred-order.ts";
 import { checkKeptVolumes } from "./stacks/kept-volumes.ts";
 import { noteRemoval } from "./stacks/record.ts";
@@ -62,7 +63,7 @@ async function writeOne(
   const { store } = modules;
   let notes: readonly string[] = [];
   const write = (tx: Transaction): Service => {
-    const draft = withSafeOrder(tx.view, draftIn(tx.view));
+    const draft = withFormerName(tx.view, withSafeOrder(tx.view, draftIn(tx.view)));
     checkKeptVolumes(tx.view, draft);
     notes = draft.warnings ?? [];
     return writeDraft(tx, draft, { modules, call, view: tx.view });

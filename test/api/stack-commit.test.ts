@@ -7,6 +7,7 @@ import { readKeptFiles } from "../../client/stack/read-kept.ts";
 import { removeStack } from "../../client/stack/remove.ts";
 import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { WRITES_MAX, type StackWrite } from "../../contract/api/stack-record-types.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
@@ -263,14 +264,34 @@ describe("a deployment that is stored as a whole", function () {
   it("uses no volume of another stack because a record says so", async () => {
     const file = `${service("a", 1, 'volumes: ["rows:/r"]')}volumes: { rows: }`;
     await deploy(file);
-    const Record = { Volumes: [{ Name: "app_rows", Volume: "bank_rows" }] };
-    const body = { Version: (await recordOf())!.Version, Record };
-    await send(swarm.admin, "POST /skep/v1/stacks/:name/commit", { name: "app", body });
-    await deploy(file);
-    assert.equal(
-      (await services())[0]!.Spec.TaskTemplate.ContainerSpec!.Mounts![0]!.Source,
-      "app_rows",
+    for (const Volume of ["bank_rows", "app_bank_rows"]) {
+      const copy = make("VolumeCopy", {
+        id: `n/docker/${Volume}`,
+        runtime: "docker",
+        name: Volume,
+      });
+      await swarm.cluster.store.update((tx) => tx.create("volumeCopy", copy));
+      const Record = { Volumes: [{ Name: "app_rows", Volume }] };
+      const body = { Version: (await recordOf())!.Version, Record };
+      await send(swarm.admin, "POST /skep/v1/stacks/:name/commit", { name: "app", body });
+      await deploy(file, swarm.admin, { data: { "*": "leave" } });
+      assert.equal(
+        (await services())[0]!.Spec.TaskTemplate.ContainerSpec!.Mounts![0]!.Source,
+        "app_rows",
+      );
+    }
+  });
+
+  it("shows a team that gets the stack no removed service of another owner", async () => {
+    const [red, blue] = [await swarm.as("operator", "red"), await swarm.as("operator", "blue")];
+    await deploy(
+      `${service("a", 1, 'volumes: ["rows:/r"], environment: [PW=private]')}volumes: { rows: }`,
+      red,
     );
+    await removeStack(workOf(red), "app", true);
+    await deploy(`  b: { image: b, deploy: { labels: { ${TEAM_LABEL}: blue } } }`);
+    const record = await recordOf(blue);
+    assert.deepEqual([record?.Name, record?.Removed ?? []], ["app", []]);
   });
 
   it("is written in parts if it is too large, and says so", async () => {

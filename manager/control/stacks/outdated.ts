@@ -1,5 +1,7 @@
 /** What in a stack's record no longer holds. Readers do not get it, so the next deployment drops it. */
 import { cleanPath } from "../../../contract/bind-mount.ts";
+import { isImageVolume, ownerInName } from "../../../contract/image-volume.ts";
+import { imageOwnerOf } from "../../../model/image-volumes.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { sitesOf } from "../../../model/sites.ts";
 import { allOf } from "../../../model/workload.ts";
@@ -25,6 +27,9 @@ export function withoutOutdated(view: StoreView, stack: Stack, nowMs: number): S
     const isRecent = nowMs - timeMs < NOTICE_MS;
     if (kind === "service") return byName.has(service);
     if (kind === "backups") return isRecent && !byName.get(service)?.spec?.volumeBackup;
+    // If a service has the volumes of that image again, it is for the check of volumes to say that it runs without one.
+    if (kind === "data" && isImageVolume(subject))
+      return hasData(view, subject) && !services.map(imageOwnerOf).includes(ownerInName(subject));
     if (kind === "data")
       return !mounted.has(subject) && (subject.startsWith("/") ? isRecent : hasData(view, subject));
     const served = [...view.service.by("site", subject.replace(/\/.*/, ""))].flatMap((one) =>

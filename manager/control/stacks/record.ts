@@ -1,8 +1,14 @@
 /** The parts of a stack's record that only the leader writes: who may access it, its releases, and its removed services. */
-import { COMPOSE_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
+import {
+  COMPOSE_LABEL,
+  IMAGE_LABEL,
+  STACK_LABEL,
+  TEAM_LABEL,
+} from "../../../contract/api/labels.ts";
 import { imagesOf } from "../../../model/containers.ts";
 import { labelOf, nameOf, ownerOf } from "../../../model/owner.ts";
 import { storageOf } from "../../../model/task-storage.ts";
+import { allOf } from "../../../model/workload.ts";
 import { codec, make } from "../../../proto/codec.ts";
 import type {
   Annotations,
@@ -67,20 +73,24 @@ function removedAfter(
   return kept.reverse();
 }
 
-/** The image without its version, and the command. */
+/** The image without its version, and the command. Like the planner, it leaves out a built image, which has its service's name. */
 function programOf(spec: ServiceSpec | null): string {
   const {
     image = "",
     command,
     args,
   } = spec?.task?.runtime === "container" ? spec.task.container : {};
-  return JSON.stringify([image.replace(/(?::[^/@]*)?(?:@.*)?$/, ""), command, args]);
+  const repository = (labelOf(spec, IMAGE_LABEL) || image).replace(/(?::[^/@]*)?(?:@.*)?$/, "");
+  const stack = labelOf(spec, STACK_LABEL);
+  const built = `${stack}-${nameOf({ spec }).slice(stack.length + 1)}`.toLowerCase();
+  return JSON.stringify([repository === built ? "" : repository, command, args]);
 }
 
 export interface Deployment {
   readonly name: string;
   readonly spec: StackSpec;
-  /** The stack's services afterwards, and those that it removes. */
+  /** The stack's services before and afterwards, and those that it removes. */
+  readonly present: readonly Service[];
   readonly services: readonly Service[];
   readonly gone: readonly Service[];
   /** The configs of an earlier version that the record replaces. */
@@ -97,6 +107,24 @@ function writerOf({ spec, configs, person, timeMs }: Deployment): StackWriter {
   if (!config) return make("StackWriter", { timeMs, person });
   const origin = { configId: config.id, configName: nameOf(config) };
   return make("StackWriter", { timeMs: config.meta?.createdAtMs ?? 0, ...origin });
+}
+
+/**
+ * An entry leads later deployments to its volume, also those of an admin. So it is stored only for a volume that the stack
+ * was allowed to mount: the name of another stack may begin like this one's.
+ */
+function ownVolumes(before: Stack, { spec, present, services }: Deployment): StackSpec["volumes"] {
+  const own = new Set([
+    ...(before.spec?.volumes.map(({ volume, name, path }) =>
+      name !== volume || path ? volume : "",
+    ) ?? []),
+    ...[...present, ...services].flatMap((one) =>
+      allOf(one.spec?.task, "mounts").map(({ source }) => source),
+    ),
+  ]);
+  return spec.volumes.filter(
+    ({ name, volume, path }) => own.has(volume) || (name === volume && !path),
+  );
 }
 
 /** The record after a deployment. */
@@ -123,17 +151,24 @@ export function deployedRecord(
     return live.has(former) || spec.services.some(isHeir);
   };
   const notices = spec.notices.map((one) => ({ ...one, timeMs: one.timeMs || timeMs }));
+  const annotations = annotationsOf(name, services);
+  // A team that gets the stack must not read the specs of another owner.
+  const team = annotations.labels[TEAM_LABEL];
+  const isReadable = (removed: ServiceSpec): boolean => !team || ownerOf(removed) === team;
   return {
     ...stack,
     spec: {
       ...spec,
-      annotations: annotationsOf(name, services),
+      annotations,
+      volumes: ownVolumes(stack, deployment),
       isCompose: services.some(isInComposeMode),
       notices,
     },
     releases:
       isRelease || !before ? [...stack.releases, release].slice(-RELEASES_MAX) : stack.releases,
-    removed: removedAfter(view, stack.removed, gone).filter((one) => !isBack(one)),
+    removed: removedAfter(view, stack.removed, gone).filter(
+      (one) => !isBack(one) && isReadable(one),
+    ),
     ...(spec.previous !== stack.spec?.previous && { previousWriter: writerOf(deployment) }),
   };
 }
@@ -145,6 +180,17 @@ function mayRemember({ spec }: Stack, service: Service): boolean {
     ownerOf(spec) === ownerOf(service.spec) &&
     labels.every(([key, value]) => labelOf(service.spec, key) === value)
   );
+}
+
+/** The record without the labels that one of its own services has lost since its deployment. That leaves it fewer readers. */
+function narrowedTo(stack: Stack, service: Service): Stack {
+  const { spec } = stack;
+  if (!spec?.services.some(({ name }) => name === nameOf(service))) return stack;
+  const labels = Object.entries(spec.annotations?.labels ?? {}).filter(
+    ([key, value]) => key === TEAM_LABEL || labelOf(service.spec, key) === value,
+  );
+  const annotations = { name: stack.id, labels: Object.fromEntries(labels) };
+  return { ...stack, spec: { ...spec, annotations } };
 }
 
 /**
@@ -160,15 +206,17 @@ export function noteRemoval(tx: Transaction, service: Service): void {
   if (!stored && !isCompose) return;
   const services = servicesOf(tx.view, name);
   const annotations = annotationsOf(name, services);
-  const before =
-    stored ?? make("Stack", { id: name, spec: make("StackSpec", { annotations, isCompose }) });
+  const before = stored
+    ? narrowedTo(stored, service)
+    : make("Stack", { id: name, spec: make("StackSpec", { annotations, isCompose }) });
   const removed = removedAfter(
     tx.view,
     before.removed,
     mayRemember(before, service) ? [service] : [],
   );
   const isLast = services.length === 1;
-  if (removed.length === 0 && (isLast || !stored)) {
+  const hasNames = before.spec?.volumes.some((one) => one.name !== one.volume);
+  if (removed.length === 0 && !hasNames && (isLast || !stored)) {
     if (stored) tx.remove("stack", stored);
     return;
   }

@@ -124,7 +124,7 @@ function writeRecord(
       view.service.by("config", config.id).size === 0,
   );
   for (const config of configs) tx.remove("config", config);
-  const deployment = { name, spec, services, gone, configs, isRelease, person, timeMs };
+  const deployment = { name, spec, present, services, gone, configs, isRelease, person, timeMs };
   const record = deployedRecord(view, isForeign ? undefined : stored, deployment);
   if (stored) tx.update("stack", { ...record, meta: stored.meta });
   else tx.create("stack", record);

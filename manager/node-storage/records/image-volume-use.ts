@@ -50,9 +50,10 @@ function noteStart(task: Task, name: string, draft: CopyDraft, { nowMs, newId }:
   const others = [
     ...stored.flatMap((one) => draft.get(placeOf(one)) ?? []),
     ...draft.claimedBy(replica),
-  ].filter(
-    (one) => task.slot > 0 && one.name === name && one.id !== copy.id && one.claims.length > 0,
-  );
+  ]
+    .filter((one) => task.slot > 0 && one.name === name && one.id !== copy.id)
+    // A copy with that name may belong to another stack, whose name begins like this one's.
+    .filter((one) => one.owner === owner && one.claims.length > 0);
   for (const other of others) draft.put(claimed(other, true));
   const wasGivenUp = isOutdated(copy) || copy.claims.some(({ hasLeft }) => hasLeft);
   const hasGoneBack = copy.hasGoneBack || (wasGivenUp && !copy.isEmpty && others.length > 0);

@@ -1,4 +1,6 @@
 /** Which node a replica prefers because the volumes of its image are there. */
+import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import { labelOf } from "../../../model/owner.ts";
 import { imageOwnerOf, unrecordedImageVolumes } from "../../../model/image-volumes.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { isStandIn } from "../../../model/task-state.ts";
@@ -18,8 +20,9 @@ export function imageVolumeNodeOf(
   const owner = imageOwnerOf(ctx.service);
   if (owner === "") return "";
   const last = newestOf(tasks, (task) => hasStarted(task) && !isStandIn(task));
+  const stack = labelOf(ctx.service.spec, STACK_LABEL);
   const current = [...ctx.volumes.imageCopies(`${owner}.${slot}`)].filter(
-    (copy) => activeClaims(copy).length > 0 && !isDeleted(copy),
+    (copy) => copy.owner === stack && activeClaims(copy).length > 0 && !isDeleted(copy),
   );
   const home = last && unrecordedImageVolumes(last).length > 0 ? last : lastUsed(current);
   const host = ctx.node(home?.nodeId ?? "");
