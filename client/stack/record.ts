@@ -3,6 +3,7 @@
  * since: that is in configs, and the next deployment takes it over.
  */
 import { resolve } from "node:path/posix";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import {
   ORDER_FIELDS,
@@ -22,6 +23,7 @@ import { isInComposeMode } from "./planner/mode.ts";
 import { GIVEN_SITES_LABEL, isSetting } from "./planner/settings.ts";
 import { sourcesOf } from "./planner/storage.ts";
 import { readStackObjects, type StackObjects } from "./stack-objects.ts";
+import { writtenIn } from "./written-settings.ts";
 
 export interface Recorded {
   /** Undefined if the stack has none. */
@@ -39,27 +41,24 @@ export interface Recorded {
   readonly volumes: readonly RecordedVolume[];
 }
 
-/**
- * Earlier versions did not record which settings came from the files, so the kept files are searched for their labels. If
- * that errs, the plan says that a setting is kept or ends, and nothing happens unnoticed.
- */
+/** The entries for services that an earlier version has deployed from the kept `files`. */
 export function adoptedServices(
   specs: readonly ServiceSpec[],
   files: string,
 ): readonly RecordedService[] {
   if (specs.length === 0) return [];
   const { Files = [], Inputs } = parseKept(files) ?? {};
-  const text = [
-    ...Files.map(({ Data }) => Buffer.from(Data, "base64").toString()),
-    ...Object.values(Inputs?.Texts ?? {}),
-  ].join("\n");
-  const Inferred = text.includes("start-first") ? [] : Object.values(ORDER_FIELDS);
+  const texts = Files.map(({ Data }) => Buffer.from(Data, "base64").toString());
+  const others = Object.values(Inputs?.Texts ?? {});
+  const isInFiles = writtenIn(texts, others);
+  const isOrderChosen = [...texts, ...others].some((text) => text.includes("start-first"));
+  const Inferred = isOrderChosen ? [] : Object.values(ORDER_FIELDS);
   return specs.map((spec) => {
     const { Name = "", Labels } = spec;
     const isWritten = (label: string): boolean =>
       isSetting(label) &&
       !(label === HTTPS_LABEL && Labels?.[GIVEN_SITES_LABEL]) &&
-      text.includes(label);
+      isInFiles(Name.slice(`${Labels?.[STACK_LABEL]}_`.length), label);
     const Written = Object.keys(Labels ?? {}).filter(isWritten);
     return { Name, Written, Inferred: isInComposeMode(spec) ? Inferred : [] };
   });
