@@ -1,11 +1,23 @@
 import type { JSX } from "preact";
 import type { KeptFile } from "../../contract/api/stack-types.ts";
+import type { Field } from "../actions/action.ts";
 import { base64Of } from "../core/text.ts";
 import { FormField } from "../ui/field.tsx";
 import type { Draft } from "./draft.ts";
 
 /** A manager's size limit for the files of one stack. */
 const FILES_BYTES_MAX = 1 << 20;
+
+const DATA_FIELD: Field = {
+  name: "data",
+  label: "If a mount gets other storage (--data)",
+  isOptional: true,
+  choices: [
+    ["", "Tell me"],
+    ["keep", "Keep its data"],
+    ["leave", "Leave its data behind"],
+  ],
+};
 
 /** The files that the user has chosen. Throws if they are too large. */
 export async function chosenFiles({ files }: HTMLInputElement): Promise<readonly KeptFile[]> {
@@ -105,6 +117,11 @@ export function DraftOptions(props: {
       )}
       {text("profiles", "Profiles", "separated by commas")}
       {check("prune", "Remove services that are not in the files")}
+      <FormField
+        field={DATA_FIELD}
+        value={draft.data ?? ""}
+        onChange={(data) => onChange({ data })}
+      />
       {check(
         "allowPrivileged",
         "Allow privileged, devices and other access to nodes (--allow-privileged)",

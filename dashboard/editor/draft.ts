@@ -29,6 +29,8 @@ export interface Draft {
   /** The base directory of relative paths. */
   readonly directory: string;
   readonly prune: boolean;
+  /** The answer for mounts that get other storage: `keep`, `leave`, or none. */
+  readonly data?: string;
   readonly allowPrivileged: boolean;
   readonly revert: boolean;
   /** Whether all digests are looked up again. */
@@ -127,6 +129,7 @@ function bodyOf(draft: Draft): BodyOf<"POST /skep/v1/stacks/:name"> {
     Profiles: wordsOf(draft.profiles),
     Directory: draft.directory,
     Prune: draft.prune,
+    ...(draft.data && { Data: { "*": draft.data } }),
     AllowPrivileged: draft.allowPrivileged,
     Base: base.Revision,
     Revert: draft.revert,
@@ -167,6 +170,7 @@ export function deployLine(draft: Draft): string {
     ...draft.files.flatMap(({ path }) => ["-c", path]),
     ...wordsOf(draft.profiles).flatMap((profile) => ["--profile", profile]),
     ...(draft.prune ? ["--prune"] : []),
+    ...(draft.data ? ["--data", draft.data] : []),
     ...(draft.allowPrivileged ? ["--allow-privileged"] : []),
   ];
   return swarmLine("stack deploy", ...flags, draft.name);
