@@ -32,12 +32,14 @@ export function answersIn(flags: {
 
 const declined = (): Error => cancelled("nothing was deployed");
 
-async function askAboutData({ kept }: DataQuestion, context: Context): Promise<DataAnswer> {
+async function askAboutData({ kept, to }: DataQuestion, context: Context): Promise<DataAnswer> {
   if (!kept) {
     if (await confirm("Leave that data behind?", "--data leave", context)) return "leave";
     throw declined();
   }
-  const prompt = "Keep using that data, or leave it behind? [keep/leave] ";
+  const prompt = to.isBind
+    ? "Have you moved that data there to keep it, or do you leave it behind? [keep/leave] "
+    : "Keep using that data, or leave it behind? [keep/leave] ";
   const answer = (await context.ask(prompt, context.signal)).trim().toLowerCase();
   const chosen = (["keep", "leave"] as const).find((one) => answer && one.startsWith(answer));
   if (!chosen) throw declined();

@@ -144,7 +144,8 @@ export async function applyStack(
         if (stack.compose) await confirmImageVolumes(api, prepared, flags, context);
         await copyDirectories(api, prepared, given, context);
         await copyEngineVolumes(api, prepared, context);
-        return isConfirmed;
+        if (flags.yes) return "all";
+        return isConfirmed ? "plan" : "none";
       },
     });
   const [deployed] = await withAnswers(answers, context, deploy);

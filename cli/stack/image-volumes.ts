@@ -1,6 +1,6 @@
 /**
  * Nodes keep the volumes that only an image declares. This is for the cases in which a new task still starts without such
- * files: a node or a manager is older than 0.6.0, or the file now mounts something else at that path.
+ * files: a node or a manager is older than 0.6.0.
  */
 import { send, type Api } from "../../client/api.ts";
 import { listTasks } from "../../client/calls/tasks.ts";
@@ -10,11 +10,9 @@ import { cancelled } from "../../lib/abort.ts";
 import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
-import { IMAGE_PATH_LABEL, imageVolumeOwner, ownerInName } from "../../contract/image-volume.ts";
-import { cleanPath } from "../../contract/bind-mount.ts";
-import { containerSpecs } from "../../client/views/containers.ts";
+import { imageVolumeOwner, ownerInName } from "../../contract/image-volume.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
-import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import { nodeVersion } from "../../client/views/node-versions.ts";
 import type { Node } from "../../contract/api/types.ts";
 
@@ -51,33 +49,10 @@ function unknownToManagers(
     }));
 }
 
-/** The warnings about files that the mounts of `spec` would hide from the service. */
-function hiddenBy(
-  spec: ServiceSpec,
-  service: Service,
-  volumes: readonly NodeVolume[],
-): readonly string[] {
-  const targetsOf = (one: ServiceSpec): readonly string[] =>
-    containerSpecs(one).flatMap(({ Mounts = [] }) =>
-      Mounts.map(({ Target = "" }) => cleanPath(Target)),
-    );
-  const added = targetsOf(spec).filter((path) => !targetsOf(service.Spec).includes(path));
-  return keptBy(service, volumes)
-    .filter(({ Labels, IsEmpty }) => !IsEmpty && added.includes(Labels[IMAGE_PATH_LABEL] ?? ""))
-    .map(
-      ({ Name, Labels }) =>
-        `${spec.Name} starts without its present files: the files at ${Labels[IMAGE_PATH_LABEL]} stay in volume ${Name}. Next: swarm doctor`,
-    );
-}
-
-/** The volumes at risk, and all that the nodes have listed. */
-async function imageVolumes(
-  api: Api,
-  stack: string,
-): Promise<readonly [readonly ImageVolume[], readonly NodeVolume[]]> {
+async function imageVolumes(api: Api, stack: string): Promise<readonly ImageVolume[]> {
   const wanted = await listTasks(api, { ...stackFilters(stack), "desired-state": ["running"] });
   const tasks = wanted.filter(({ Status }) => Status.State === "running");
-  if (tasks.length === 0) return [[], []];
+  if (tasks.length === 0) return [];
   const { Volumes, SkippedNodes } = await send(api, "GET /skep/v1/volumes");
   const services = await send(api, "GET /services", { query: { filters: stackFilters(stack) } });
   const nodes = SkippedNodes.length > 0 ? await send(api, "GET /nodes") : [];
@@ -97,7 +72,7 @@ async function imageVolumes(
         return { serviceId, hasData: !IsEmpty, advice };
       });
   });
-  return [[...anonymous, ...services.flatMap((one) => unknownToManagers(one, Volumes))], Volumes];
+  return [...anonymous, ...services.flatMap((one) => unknownToManagers(one, Volumes))];
 }
 
 function warn(texts: readonly string[], { err }: Context): void {
@@ -106,7 +81,7 @@ function warn(texts: readonly string[], { err }: Context): void {
 
 /** Only advice, so it never fails a deployment that has succeeded. */
 export async function noteImageVolumes(api: Api, stack: string, context: Context): Promise<void> {
-  const [risky = []] = await imageVolumes(api, stack).catch(() => []);
+  const risky = await imageVolumes(api, stack).catch(() => []);
   warn(
     risky.map(({ advice }) => advice),
     context,
@@ -116,19 +91,18 @@ export async function noteImageVolumes(api: Api, stack: string, context: Context
 /** Asks before a deployment changes a service whose files the swarm is too old to keep. */
 export async function confirmImageVolumes(
   api: Api,
-  { stack, services }: Prepared,
+  { stack, services, plan, pruned, replaced }: Prepared,
   { yes }: { readonly yes?: boolean },
   context: Context,
 ): Promise<void> {
-  const changed = services.flatMap(({ service, changes }) =>
-    service && changes.length > 0 ? service.ID : [],
-  );
+  const formerNames = new Set(plan.services.flatMap(({ FormerNames = [] }) => FormerNames));
+  const changed = [
+    ...services.flatMap(({ service, changes }) => (service && changes.length > 0 ? service : [])),
+    ...pruned.filter(({ Spec }) => formerNames.has(Spec.Name ?? "")),
+    ...replaced,
+  ].map(({ ID }) => ID);
   if (changed.length === 0) return;
-  const [risky, listed] = await imageVolumes(api, stack.name);
-  warn(
-    services.flatMap(({ spec, service }) => (service ? hiddenBy(spec, service, listed) : [])),
-    context,
-  );
+  const risky = await imageVolumes(api, stack.name);
   const lost = risky.filter(({ serviceId, hasData }) => hasData && changed.includes(serviceId));
   if (lost.length === 0) return;
   warn(

@@ -12,7 +12,7 @@ import { keptText } from "./kept-files.ts";
 import { newKeyWarnings } from "./keys.ts";
 import { nextPrevious } from "./next-previous.ts";
 import { planIdOf } from "./plan.ts";
-import { noticesAfter } from "./planner/next-record.ts";
+import { noticesAfter, type Consent } from "./planner/next-record.ts";
 import { prepare, type DeployOptions } from "./prepare.ts";
 import { removedBy, type Prepared, type PreparedService } from "./prepared.ts";
 import { editConflict } from "./read-kept.ts";
@@ -24,8 +24,8 @@ const FOLDERS_MAX = 10;
 export interface PlannedOptions extends DeployOptions {
   /** The id of a plan. Nothing is deployed if the plan has changed since. @default any plan */
   readonly planned?: string | undefined;
-  /** Called once everything is found valid, before the first write. Returns whether a person has agreed to the plan. @default nothing */
-  readonly beforeWrites?: (prepared: Prepared) => Promise<boolean | void>;
+  /** Called once everything is found valid, before the first write. Returns what a person has agreed to. @default nothing */
+  readonly beforeWrites?: (prepared: Prepared) => Promise<Consent | void>;
   /** The folder that has given the stack its name. @default none has */
   readonly folder?: StackFolder | undefined;
 }
@@ -58,7 +58,8 @@ export async function deployStack(
     for (const warning of newKeyWarnings(prepared)) work.onWarning(warning);
     announceEffects(work, prepared.plan.effects);
   }
-  const isConfirmed = (await options.beforeWrites?.(prepared)) === true || planned !== undefined;
+  const consent =
+    (await options.beforeWrites?.(prepared)) ?? (planned === undefined ? "none" : "plan");
 
   // Networks and the versions of secrets and configs come first. Nothing uses them until the commit.
   await createNetworks(work, prepared);
@@ -88,7 +89,7 @@ export async function deployStack(
       }),
     removed,
     record: {
-      ...recordOf(prepared, options.folder, isConfirmed),
+      ...recordOf(prepared, options.folder, consent),
       Files: isRelease ? Files : recorded.files,
       Previous,
     },
@@ -118,13 +119,13 @@ export async function deployStack(
 function recordOf(
   { plan, recorded: { record } }: Prepared,
   folder: StackFolder | undefined,
-  isConfirmed: boolean,
+  consent: Consent,
 ): StackRecordSpec {
   const others = record?.Folders?.filter(({ Identity }) => Identity !== folder?.Identity) ?? [];
   return {
     Services: plan.services,
     Volumes: plan.volumes,
-    Notices: noticesAfter(record?.Notices ?? [], plan, isConfirmed),
+    Notices: noticesAfter(record?.Notices ?? [], plan, consent),
     Folders: [...others, ...(folder ? [folder] : [])].slice(-FOLDERS_MAX),
   };
 }

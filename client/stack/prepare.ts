@@ -273,7 +273,9 @@ export async function prepare(
   const byName = new Map(continued.map((service) => [service.Spec.Name, service]));
   const limit = new Limit(REQUESTS_MAX);
   const isCreated = (path: string): boolean =>
-    Boolean(loaded.shortPaths?.has(path)) && !options.hasFiles?.(path);
+    Boolean(loaded.shortPaths?.has(path)) &&
+    !options.hasFiles?.(path) &&
+    !plan.movedPaths.has(path);
   const compare = (spec: ServiceSpec): Promise<PreparedService> => {
     const live = byName.get(spec.Name);
     const wanted = withCreatedPaths(inDeployedMode(spec, live, loaded), live?.Spec, isCreated);

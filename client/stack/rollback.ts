@@ -320,7 +320,7 @@ export async function rollBackStack(
       Previous: recorded.previous,
       Services: originsAfter(rollback, Files),
       Volumes: recorded.volumes,
-      Notices: noticesAfter(Notices, { effects }, isConfirmed),
+      Notices: noticesAfter(Notices, { effects }, isConfirmed ? "plan" : "none"),
       Folders,
     },
     isRelease: returns.length + removed.length > 0 || Files !== recorded.files,

@@ -4,11 +4,15 @@
  */
 import { basename, join, relative } from "node:path";
 import { send, type Api } from "../api.ts";
+import { listVolumesIfAllowed } from "../calls/inventory.ts";
+import { listServices } from "../calls/services.ts";
 import type { Stack } from "../compose/load.ts";
 import { FILE_NAMES, projectName } from "../compose/source-files.ts";
 import type { StackFolder, StackRecord } from "../../contract/api/stack-record-types.ts";
 import { failedPrecondition, onCode } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
+import { imageUsesOf, writesOf } from "./planner/storage.ts";
+import { stackFilters } from "./stack-objects.ts";
 
 /** What identifies the folder or file at a path, also after it is renamed. Empty if there is none, or that cannot be told. */
 type IdentityOf = (path: string) => string;
@@ -56,6 +60,19 @@ function evidenceFor(
     : "";
 }
 
+/** Whether a stack has data in volumes, also those of its images, or in directories of the nodes. */
+async function hasData(
+  api: Api,
+  { Name, Volumes = [], Removed = [] }: StackRecord,
+): Promise<boolean> {
+  if (Volumes.length > 0) return true;
+  const live = await listServices(api, stackFilters(Name), false);
+  const specs = [...live.map(({ Spec }) => Spec), ...Removed];
+  if (specs.some((spec) => writesOf(spec).length > 0)) return true;
+  const volumes = await listVolumesIfAllowed(api, false);
+  return specs.some((spec) => imageUsesOf(spec, volumes).length > 0);
+}
+
 /**
  * Before the first deployment of a stack that is named after `folder`.
  * @throws SwarmError `failed-precondition` if its data is in a stack of another name
@@ -68,9 +85,10 @@ export async function mustBeNewProject(
 ): Promise<void> {
   const records = await send(api, "GET /skep/v1/stacks").catch(onCode([], "not-found"));
   if (records.some(({ Name }) => Name === stack.name)) return;
-  for (const other of records.filter(({ Volumes }) => Volumes?.length)) {
+  for (const other of records) {
     const evidence = evidenceFor(stack, folder, other, identityOf);
     if (evidence === "") continue;
+    if (!(await hasData(api, other))) continue;
     throw failedPrecondition(
       `${evidence}. The new stack ${stack.name} would start without that stack's data, so nothing was deployed. ` +
         `To go on with the data, write "name: ${other.Name}" into the Compose file, or add -p ${shellWord(other.Name)}. ` +

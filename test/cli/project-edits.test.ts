@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { join } from "node:path";
+import { CREATE_PATHS_LABEL, FORMER_NAME_LABEL } from "../../contract/api/labels.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { answering, openProjectRig, type ProjectRig } from "./project-rig.ts";
 
@@ -156,6 +157,22 @@ describe("an edit of a project", function () {
       assert.equal(await idOf("shop_web"), id);
     });
 
+    it("takes no service for another while it keeps its name and its data", async () => {
+      await rig.up(db() + web("web", 'volumes: ["./up:/up"]'), "--https web=shop.test:80");
+      await backUp();
+      const ids = async () => [await idOf("shop_db"), await idOf("shop_web")];
+      const before = await ids();
+      await rig.up(
+        db("db", "./data", "command: -c x") +
+          db("replica", "./replica") +
+          web("web", 'volumes: ["./up:/up"], entrypoint: public') +
+          web("admin", 'volumes: ["./up:/up"]'),
+      );
+      assert.deepEqual(await ids(), before);
+      assert.equal(await rig.labels(SCHEDULE), "shop_db=0 3 * * *");
+      assert.equal(await rig.labels(SITE), "shop_web=shop.test:80");
+    });
+
     it("lets data, backups and a site follow two services that exchange their names", async () => {
       await rig.up(db("a") + web("b", "depends_on: [a]"), "--https b=shop.test:80");
       await backUp("shop_a");
@@ -234,6 +251,14 @@ describe("an edit of a project", function () {
       assert.equal(await rig.mounts(), "shop_postgres:shop_dir.data");
     });
 
+    for (const command of ["stack deploy shop -c", "apply --yes shop -f"])
+      it(`takes the answer from ${command} too`, async () => {
+        rig.write(rig.file, `services:\n${db("db", "./pgdata")}`);
+        const line = `${command} ${join(rig.root, rig.file)} -d --resolve-image never`;
+        assert.match(await rig.swarm(line, 1), /instead of its data/);
+        assert.match(await rig.swarm(`${line} --data keep`), /goes on with its data/);
+      });
+
     it("needs no answer for a volume that the user has filled", async () => {
       await rig.fill("shop_restored");
       await rig.up(`${db("db", "restored")}volumes: { restored: }`);
@@ -290,6 +315,132 @@ describe("an edit of a project", function () {
     });
   });
 
+  describe("that may cost a database its data", () => {
+    const pg = (name: string, more = "") => `  ${name}: { image: "pg:1", ${more} }\n`;
+    const IMAGE_VOLUME = "shop_db.1.rows-0.skep-image";
+    const withImageVolume = async () => {
+      await rig.up(pg("db"));
+      await rig.fill(IMAGE_VOLUME, "shop_db", { "skep.image-volume": "/rows" });
+    };
+
+    it("asks when the source and the target of its mount change together", async () => {
+      await rig.up(pg("db", 'volumes: ["./data:/pg/data", "./dumps:/dumps"]'));
+      const moved = pg("db", 'volumes: ["./pg:/pg", "./dumps:/dumps"]');
+      assert.match(await rig.up(moved, "", 1), /instead of its data in the volume shop_dir.data/);
+      await rig.up(pg("db", 'volumes: ["./data:/pg/data", "./other:/other"]'));
+    });
+
+    it("asks when it is one of two that are renamed with their directories", async () => {
+      await rig.up(db("a", "./a") + db("b", "./b"));
+      const renamed = db("c", "./c") + db("d", "./d");
+      assert.match(await rig.up(renamed, "--prune --data keep", 1), /If shop_c is the new name/);
+      await rig.up(renamed, "--prune --data leave");
+    });
+
+    it("asks when a node's directory has another path, and then creates none for moved data", async () => {
+      await rig.up(db("db", "/srv/data"));
+      assert.match(await rig.up(db("db", "/srv/pg"), "", 1), /If you have moved the data there/);
+      assert.doesNotMatch(await rig.up(db("db", "/srv/pg"), "--data keep"), /stays behind/);
+      assert.equal(await rig.labels(CREATE_PATHS_LABEL), "");
+      await rig.up(db("db", "/srv/fresh"), "--data leave");
+      assert.equal(await rig.labels(CREATE_PATHS_LABEL), "shop_db=/srv/fresh");
+    });
+
+    it("cannot keep a local volume under the name of one on NFS", async () => {
+      await rig.up(`${db("db", "rows")}volumes: { rows: }`);
+      const nfs = `${db("db", "far")}volumes: { far: { driver_opts: { type: nfs, device: ":/x" } } }`;
+      assert.match(await rig.up(nfs, "--data keep", 1), /save the data and restore it/);
+    });
+
+    it("gives another volume to a new directory with the name that it has given up", async () => {
+      await rig.up(db());
+      const two = db("db", "./pgdata") + web("cache", 'volumes: ["./data:/cache"]');
+      for (const flags of ["--data keep", ""]) {
+        await rig.up(two, flags);
+        assert.equal(await rig.mounts(), "shop_cache:shop_dir.data-2 shop_db:shop_dir.data");
+      }
+    });
+
+    it("does so too when the Compose file has moved", async () => {
+      await rig.up(db());
+      await rig.fill("shop_dir.data");
+      rig.file = "shop/deploy/compose.yaml";
+      const two = db("db", "../data") + web("cache", 'volumes: ["./data:/cache"]');
+      for (const _ of [1, 2]) {
+        await rig.up(two, "-p shop");
+        assert.equal(await rig.mounts(), "shop_cache:shop_dir.data-2 shop_db:shop_dir.data");
+      }
+    });
+
+    it("remembers its volume after a label has changed and the stack was removed", async () => {
+      await rig.up(db("db", "./data", labelled('tier: "1"')));
+      await rig.fill("shop_dir.data");
+      await rig.up(db("db", "./pgdata", labelled('tier: "1"')), "--data keep");
+      await backUp();
+      await rig.swarm("service update -d --label-add tier=2 shop_db");
+      await rig.swarm("stack rm shop");
+      await rig.up(db("db", "./pgdata"));
+      assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
+      assert.equal(await rig.labels(SCHEDULE), "shop_db=0 3 * * *");
+    });
+
+    it("hands over its backups although it was stopped before it was renamed", async () => {
+      await rig.up(db());
+      await backUp();
+      await rig.swarm("service scale -d shop_db=0");
+      assert.match(await rig.up(db("postgres"), "", 1), /add --prune/);
+      await rig.up(db("postgres"), "--yes");
+      assert.equal(await rig.labels(SCHEDULE), "shop_postgres=0 3 * * *");
+    });
+
+    it("asks before a mount hides the volume of its image", async () => {
+      await withImageVolume();
+      const named = `${pg("db", 'volumes: ["rows:/rows/"]')}volumes: { rows: }`;
+      assert.match(await rig.up(named, "--yes", 1), /instead of its data in the volume shop_db.1/);
+      assert.match(await rig.up(named, "--data leave"), /files of shop_db at \/rows stay behind/);
+    });
+
+    it("asks when it is renamed and changed at once, and names the volume of its image", async () => {
+      await withImageVolume();
+      const changed = pg("postgres", "command: -c x");
+      assert.match(
+        await rig.up(changed, "--prune", 1),
+        /If shop_postgres is the new name of shop_db/,
+      );
+      assert.match(await rig.up(web(), "--prune"), /stay behind in the volume shop_db.1/);
+      assert.deepEqual(await rig.findings(), ["warning stack-left-data"]);
+      await rig.up(web() + pg("db"));
+      assert.deepEqual(await rig.findings(), []);
+    });
+
+    it("keeps the volume of its image for a client that does not know of its rename", async () => {
+      await withImageVolume();
+      assert.match(await rig.up(pg("postgres"), "--prune"), /takes over the volume shop_db.1/);
+      await rig.swarm(`service update -d --label-rm ${FORMER_NAME_LABEL} shop_postgres`);
+      assert.equal(await rig.labels(FORMER_NAME_LABEL), "shop_postgres=shop_db");
+      await rig.fill(IMAGE_VOLUME.replace("rows", "more"), "shop_postgres");
+      await rig.swarm("stack rm shop");
+      const labels = "-l com.docker.stack.namespace=shop -l skep.compose=true";
+      await rig.swarm(`service create -d --no-resolve-image ${labels} --name shop_postgres pg:1`);
+      assert.equal(await rig.labels(FORMER_NAME_LABEL), "shop_postgres=shop_db");
+    });
+
+    it("starts no second stack from a renamed folder if only its image has a volume", async () => {
+      await withImageVolume();
+      fs.renameSync(join(rig.root, "shop"), join(rig.root, "store"));
+      rig.file = "store/compose.yaml";
+      assert.match(await rig.up(pg("db"), "", 1), /was deployed as stack shop/);
+    });
+  });
+
+  it("gives nothing of a service that was ended to a later one with its image", async () => {
+    await rig.up(db() + web() + web("stays", "entrypoint: x"), "--https web=shop.test:80");
+    await rig.fill("shop_dir.data");
+    await rig.up(web("stays", "entrypoint: x"), "--prune --yes");
+    await rig.up(web("stays", "entrypoint: x") + web("admin") + db("analytics", "./analytics"));
+    assert.equal(await rig.labels(SITE), "");
+  });
+
   describe("keeps what was set beside the file", () => {
     it("through deployments, stack rm, and the removal of a service", async () => {
       await rig.up(db() + web(), "--https web=shop.test:80");
@@ -333,6 +484,10 @@ describe("an edit of a project", function () {
         "warning stack-ended-site",
       ]);
       await backUp();
+      // A yes to a plan that does not mention the site is no yes to its end.
+      const [, id] = /--planned (\w+)/.exec(await rig.up(db() + web() + web("more"), "--plan"))!;
+      await rig.up(db() + web() + web("more"), `--planned ${id}`);
+      await rig.swarm("service rm shop_more");
       assert.deepEqual(await rig.findings(), ["warning stack-ended-site"]);
       await rig.up(db() + web(), "--yes");
       assert.deepEqual(await rig.findings(), []);
@@ -359,6 +514,26 @@ describe("an edit of a project", function () {
     assert.equal(await rig.labels(SITE), "shop_web=shop.test:80");
     await rig.swarm("stack rollback -d shop");
     assert.equal(await rig.labels(SITE), "shop_front=shop.test:81");
+  });
+
+  it("lets the doctor name a site whose receiver has returned to its spec without it", async () => {
+    const both = `${web()}  front: { image: nginx }\n`;
+    await rig.up(both, "--https web=shop.test:80");
+    await rig.up(both, "--https front=shop.test:81 --yes");
+    assert.deepEqual(await rig.findings(), []);
+    await rig.swarm("service rollback -d shop_front");
+    assert.deepEqual(await rig.findings(), ["warning stack-ended-site"]);
+  });
+
+  it("asks before a rollback ends a site, unless --yes says so", async () => {
+    await rig.up(web());
+    await eventually("it runs", async () =>
+      /Running/.test(await rig.swarm("service ps shop_web --format {{.CurrentState}}")),
+    );
+    await rig.up(web(), "--https web=shop.test:80");
+    await rig.swarm("stack rollback -d shop", 130, answering("n"));
+    await rig.swarm("stack rollback -d --yes shop", 0, answering("n"));
+    assert.deepEqual([await rig.labels(SITE), await rig.findings()], ["", []]);
   });
 
   it("says how to do without a remembered site that another stack has taken", async () => {

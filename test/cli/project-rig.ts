@@ -73,7 +73,7 @@ export async function openProjectRig() {
       return all.toSorted().join(" ");
     },
     /** Lets a node report a volume with files. */
-    async fill(name: string, service = ""): Promise<void> {
+    async fill(name: string, service = "", labels = {}): Promise<void> {
       const volume = make("VolumeName", { runtime: "docker", name });
       const claims = service ? [make("VolumeClaim", { service, slot: 1 })] : [];
       const record = make("VolumeCopy", {
@@ -82,7 +82,7 @@ export async function openProjectRig() {
         claims,
         isPresent: true,
       });
-      cluster.volumes = [...cluster.volumes!, make("NodeVolume", { volume, record })];
+      cluster.volumes = [...cluster.volumes!, make("NodeVolume", { volume, record, labels })];
       await cluster.store.update((tx) => tx.create("volumeCopy", record));
     },
     /** `level code` of the doctor's findings about stacks. */

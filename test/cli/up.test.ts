@@ -142,7 +142,7 @@ describe("swarm up", function () {
     await succeeds(`${up} -f`);
   });
 
-  it("warns before a mount hides the files in an image's volume, and asks only if the managers do not know it", async () => {
+  it("asks about the files in an image's volume only if the managers do not know it", async () => {
     const up = async (rest: string) => {
       write("compose.yaml", `services: { db: { ${rest} } }\nvolumes: { rows: }`);
       return run(`${UP} -p hidden -f`);
@@ -160,8 +160,6 @@ describe("swarm up", function () {
     swarm.cluster.volumes = [{ ...kept, users }];
     const updated = await up('image: "db:2"');
     assert.deepEqual([updated.status, /Warning/.test(updated.err)], [0, false]);
-    const hidden = await up('image: "db:2", volumes: ["rows:/rows/"]');
-    assert.match(hidden.err, /files at \/rows stay in volume hidden_db\.1\.rows-0\.skep-image/);
     swarm.cluster.volumes = [];
   });
 

@@ -223,6 +223,7 @@ swarm token ls
   cli/login: --format --output=-o --quiet=-q
 swarm apply
   cli/login: --detailed-exit
+  cli/project-edits: --data
   cli/stack: --planned
 swarm backup
   cli/backup: --encrypt --force --passphrase-file
@@ -303,10 +304,13 @@ swarm service update
 swarm service wait
   cli/wait: --quiet=-q --timeout
 swarm stack deploy
+  cli/project-edits: --data
   cli/stack: --planned
 swarm up
+  cli/project-edits: --data
   cli/up: --planned
 swarm stack rollback
+  cli/project-edits: --yes
   cli/stack-rollback: --detach=-d --force --plan
 swarm logs
   docker/lab/sidecars: --container

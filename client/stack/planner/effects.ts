@@ -6,8 +6,19 @@ import { HTTPS_LABEL } from "../../../contract/options/sites.ts";
 import { entriesOf } from "../../../contract/api/host-access.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { localVolumes } from "../../views/volumes.ts";
+import type { DataQuestion } from "./questions.ts";
 import { BACKUP_LABEL, sitesIn } from "./settings.ts";
-import { contentOf, mayHaveData, nameOf, sourcesOf, storageText, writesOf } from "./storage.ts";
+import {
+  contentOf,
+  imageOwnerOf,
+  imageUsesOf,
+  mayHaveData,
+  nameOf,
+  sourcesOf,
+  storageText,
+  usesOf,
+  writesOf,
+} from "./storage.ts";
 
 export interface Change {
   /** The deployed services, and the removed ones that this brings back or replaces. */
@@ -37,6 +48,11 @@ export const copyIn = (Weight: PlanEffect["Weight"]): Effect => effect("data", "
 export function keptUnder(service: string, name: string, volume: string): PlanEffect {
   const text = `${service} goes on with its data in the volume ${volume}, which from now on stands for ${name}`;
   return effect("data", "hand-over", "notable")(service, volume, text);
+}
+
+export function movedTo({ service, from, to }: DataQuestion): PlanEffect {
+  const text = `${service} goes on with its data in ${to.source}, where you have moved it from ${from.source}`;
+  return effect("data", "hand-over", "notable")(service, to.source, text);
 }
 
 /** The first service for each key. */
@@ -87,6 +103,22 @@ function* dataEffects(change: Change): Iterable<PlanEffect> {
     const text = `The data of ${nameOf(spec)} stays behind in ${storageText(source)}, which the stack no longer uses`;
     yield effect("data", "leave-behind", "risky")(nameOf(spec), source, text);
   }
+}
+
+/** The volumes that only an image declares go to the service with the same first name, unless a mount hides them. */
+function* imageEffects({ live, removed, wanted, staying, volumes }: Change): Iterable<PlanEffect> {
+  const heirs = holdersOf([...wanted, ...staying], (spec) => [imageOwnerOf(spec)]);
+  for (const [owner, spec] of holdersOf([...live, ...removed], (one) => [imageOwnerOf(one)]))
+    for (const { source, target } of imageUsesOf(spec, volumes)) {
+      const [name, heir] = [nameOf(spec), heirs.get(owner)];
+      if (!heir || usesOf(heir).some((use) => use.target === target)) {
+        const text = `The files of ${name}${target && ` at ${target}`} stay behind in the volume ${source}, which the stack no longer uses`;
+        yield effect("data", "leave-behind", "risky")(name, source, text);
+      } else if (nameOf(heir) !== name) {
+        const text = `${nameOf(heir)} takes over the volume ${source} once ${name} has stopped`;
+        yield effect("data", "hand-over", "notable")(nameOf(heir), source, text);
+      }
+    }
 }
 
 const scheduleOf = ({ Labels }: ServiceSpec): string => Labels?.[BACKUP_LABEL] ?? "";
@@ -166,7 +198,7 @@ function* leftOverEffects({ staying, renames }: Change): Iterable<PlanEffect> {
 }
 
 export function effectsOf(change: Change): readonly PlanEffect[] {
-  return [dataEffects, backupEffects, siteEffects, leftOverEffects].flatMap((find) => [
-    ...find(change),
-  ]);
+  return [dataEffects, imageEffects, backupEffects, siteEffects, leftOverEffects].flatMap(
+    (find) => [...find(change)],
+  );
 }

@@ -51,18 +51,27 @@ export function recordedVolumes(
   ];
 }
 
-/** The notices for the doctor: the earlier ones, and what `effects` leave behind or end. A yes confirms them all. */
+const noticeOf = ({ Kind, Service, Subject }: PlanEffect): StackNotice => ({
+  Kind,
+  Service,
+  Subject,
+});
+
+/** What a person has agreed to: nothing, the effects of this plan, or also what the doctor says about earlier ones. */
+export type Consent = "none" | "plan" | "all";
+
+/** The notices for the doctor: the earlier ones, and what `effects` leave behind or end. */
 export function noticesAfter(
   earlier: readonly StackNotice[],
   {
     effects,
     answered,
   }: { readonly effects: readonly PlanEffect[]; readonly answered?: ReadonlySet<string> },
-  isConfirmed: boolean,
+  consent: Consent,
 ): readonly StackNotice[] {
   const added = effects
     .filter(({ Action }) => Action === "leave-behind" || Action === "end")
-    .map(({ Kind, Service, Subject }): StackNotice => ({ Kind, Service, Subject }));
+    .map(noticeOf);
   const keyOf = ({ Kind, Service, Subject }: StackNotice): string =>
     `${Kind} ${Service} ${Subject}`;
   // A service that is back in the files is no longer left over.
@@ -71,9 +80,16 @@ export function noticesAfter(
   const all = new Map(
     [...lasting, ...added].map((one) => [keyOf(one), known.get(keyOf(one)) ?? one]),
   );
+  const shown = new Set(consent === "plan" ? added.map(keyOf) : []);
+  const isAgreed = (one: StackNotice): boolean =>
+    consent === "all" || shown.has(keyOf(one)) || Boolean(answered?.has(one.Subject ?? ""));
+  // What is handed over ends if its receiver's update is rolled back. The leader shows these only then, and nobody has agreed.
+  const passed = effects
+    .filter(({ Kind, Action }) => Action === "hand-over" && Kind !== "data")
+    .map(noticeOf);
   return [...all.values()]
-    .slice(-NOTICES_MAX)
-    .map((one) =>
-      isConfirmed || answered?.has(one.Subject ?? "") ? { ...one, IsConfirmed: true } : one,
-    );
+    .filter((one) => !passed.some((other) => keyOf(other) === keyOf(one)))
+    .map((one): StackNotice => (isAgreed(one) ? { ...one, IsConfirmed: true } : one))
+    .concat(passed)
+    .slice(-NOTICES_MAX);
 }

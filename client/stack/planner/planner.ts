@@ -7,7 +7,7 @@ import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { invalid } from "../../../lib/errors.ts";
 import type { Stack } from "../../compose/load.ts";
 import { findAbsorbed } from "../absorbed.ts";
-import { copyIn, effectsOf, keptUnder } from "./effects.ts";
+import { copyIn, effectsOf, keptUnder, movedTo } from "./effects.ts";
 import { checkMode, isDirectoryVolume, isInComposeMode, mayMissVolumes } from "./mode.ts";
 import { formerNamesOf, recordedVolumes } from "./next-record.ts";
 import {
@@ -28,8 +28,13 @@ import {
   withKeptSettings,
   type Source,
 } from "./settings.ts";
-import { contentOf, nameOf, sourcesOf, writesOf } from "./storage.ts";
-import { withVolumeNames, type Location, type VolumeNames } from "./volume-names.ts";
+import { contentOf, nameOf, sourcesOf, usesOf, writesOf } from "./storage.ts";
+import {
+  displacedNames,
+  withVolumeNames,
+  type Location,
+  type VolumeNames,
+} from "./volume-names.ts";
 
 /** What the user has asked for, beyond the files. */
 export interface Wishes {
@@ -74,6 +79,8 @@ export interface Plan {
   readonly pruned: ReadonlySet<string>;
   /** The names of the deployed services that are removed and created again. */
   readonly replaced: ReadonlySet<string>;
+  /** The nodes' directories to which the user has moved data. They are not created if they are missing. */
+  readonly movedPaths: ReadonlySet<string>;
   /** The volumes of the client's machine to copy into the swarm. */
   readonly uploads: readonly string[];
   readonly effects: readonly PlanEffect[];
@@ -98,11 +105,17 @@ export function needsVolumes({
   const isVolume = (source: string): boolean => !source.startsWith("/");
   const earlier = [...live, ...removed].flatMap(writesOf).map(({ source }) => source);
   if (earlier.some((source) => isVolume(source) && !after.has(source))) return true;
+  // The volumes of images show only in the list. A service loses them with its name or mode, or to a new mount.
+  const has = byName(stack.services);
+  const mayLoseImageVolumes = (spec: ServiceSpec): boolean => {
+    const next = has.get(nameOf(spec));
+    if (!next || !stack.compose || programOf(next) !== programOf(spec)) return true;
+    return usesOf(next).some(({ target }) => !usesOf(spec).some((use) => use.target === target));
+  };
+  if ((live.length > 0 ? live : removed).filter(isInComposeMode).some(mayLoseImageVolumes))
+    return true;
   if (!stack.compose) return mayMissVolumes(stack, live);
-  const [had, has] = [byName(live), byName(stack.services)];
-  const mayRename =
-    [...has.keys()].some((one) => !had.has(one)) && [...had.keys()].some((one) => !has.has(one));
-  return mayRename || [...after].some((source) => isVolume(source) && !before.has(source));
+  return [...after].some((source) => isVolume(source) && !before.has(source));
 }
 
 /** Who is who, before and after. */
@@ -116,6 +129,8 @@ interface Cast extends Succession {
   readonly isInactive: (spec: ServiceSpec) => boolean;
   /** `earlier` without the displaced ones. */
   readonly namesakes: ReadonlyMap<string, ServiceSpec>;
+  /** Those that have just left the files, and that no service seems to continue. */
+  readonly unpaired: readonly ServiceSpec[];
 }
 
 function castOf({ loaded, stack, live, removed }: Facts): Cast {
@@ -131,13 +146,21 @@ function castOf({ loaded, stack, live, removed }: Facts): Cast {
   const isInactive = (spec: ServiceSpec): boolean => loaded.profiles?.has(nameOf(spec)) ?? false;
   const unnamed = others.filter((spec) => !absorbed.has(spec));
   const deployed = byName(live);
-  const gone = unnamed.filter((spec) => !isInactive(spec));
+  // A service that was removed from a running stack was meant to end. Only its storage can show that it is back.
+  const mounted = sourcesOf(stack.services);
+  const mayGoOn = (spec: ServiceSpec): boolean =>
+    live.length === 0 ||
+    deployed.has(nameOf(spec)) ||
+    writesOf(spec).some(({ source }) => mounted.has(source));
+  const gone = unnamed.filter((spec) => !isInactive(spec) && mayGoOn(spec));
   const succession = findSuccession(stack.services, earlier, gone);
+  const continued = new Set(succession.renames.values());
   return {
     live: deployed,
     earlier,
     leftOver: unnamed.filter((spec) => deployed.has(nameOf(spec))),
     isInactive,
+    unpaired: gone.filter((spec) => !continued.has(spec)),
     ...succession,
     namesakes: byName([...earlier.values()].filter((spec) => !succession.displaced.has(spec))),
   };
@@ -147,6 +170,10 @@ interface Answered {
   readonly open: readonly DataQuestion[];
   /** The volumes whose data is kept, by the volumes that the files lead to. */
   readonly kept: VolumeNames;
+  /** The volumes that take the place of those, for other mounts whose names lead there. */
+  readonly displaced: VolumeNames;
+  /** The nodes' directories that the user has moved. */
+  readonly moved: readonly DataQuestion[];
   /** The services whose data is left behind on purpose. */
   readonly fresh: ReadonlySet<string>;
   /** The volumes that were asked about. */
@@ -157,23 +184,31 @@ export function answerFor(source: string, { data = {} }: Wishes): DataAnswer | u
   return Object.hasOwn(data, source) ? data[source] : data[ALL_VOLUMES];
 }
 
-function answerData(facts: Facts, { live, namesakes, renames }: Cast, wishes: Wishes): Answered {
+function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
   const { stack, volumes } = facts;
+  const { live, namesakes, renames, unpaired } = cast;
   const predecessors = new Map([...namesakes, ...renames]);
-  const usedBefore = new Set(facts.recordedVolumes.map(({ Volume }) => Volume));
-  const questions = dataQuestions(stack, { predecessors, live, volumes, usedBefore });
+  const usedBefore = new Set([
+    ...facts.recordedVolumes.map(({ Volume }) => Volume),
+    ...[...cast.earlier.values()].flatMap(writesOf).map(({ source }) => source),
+  ]);
+  const questions = dataQuestions(stack, { predecessors, unpaired, live, volumes, usedBefore });
   // Other stacks switch volumes as they do with Docker. So does a removed one that was told to return outside Compose mode.
   const mustAnswer = Boolean(stack.compose) || facts.live.some(isInComposeMode);
   const open: DataQuestion[] = [];
   const kept = new Map<string, Location>();
+  const moved: DataQuestion[] = [];
   const fresh = new Set<string>();
   for (const question of questions) {
     const answer = answerFor(question.from.source, wishes);
-    if (answer === "keep" && question.kept) kept.set(question.to.source, question.kept);
+    if (answer === "keep" && question.kept && question.to.isBind) moved.push(question);
+    else if (answer === "keep" && question.kept) kept.set(question.to.source, question.kept);
     else if (answer === "leave" || (!answer && !mustAnswer)) fresh.add(question.service);
     else open.push(question);
   }
-  return { open, kept, fresh, asked: new Set(questions.map(({ from }) => from.source)) };
+  const displaced = displacedNames(stack, kept, predecessors, facts.recordedVolumes);
+  const asked = new Set(questions.map(({ from }) => from.source));
+  return { open, kept, displaced, moved, fresh, asked };
 }
 
 /** The volumes of a service's image are named after its first name, which no other service may then use for its own. */
@@ -295,8 +330,10 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const cast = castOf(facts);
 
   // Which data does each mount get?
-  const { open, kept, fresh, asked } = answerData(facts, cast, wishes);
-  const stack = withVolumeNames(facts.stack, kept);
+  const answered = answerData(facts, cast, wishes);
+  const { open, kept, moved, fresh, asked } = answered;
+  const relocated = new Map([...kept, ...answered.displaced]);
+  const stack = withVolumeNames(facts.stack, relocated);
   // A service that stays beside one with fresh data was not renamed.
   const isApart = (name: string, former: ServiceSpec): boolean =>
     fresh.has(name) && !prune && cast.leftOver.includes(former);
@@ -333,7 +370,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     (spec) => !cast.live.has(nameOf(spec)) && (live.length === 0 || continued.has(nameOf(spec))),
   );
   const copies = copiesOf(facts, stack, wishes);
-  const told = [...copies, ...passings.map(({ effect }) => effect)];
+  const told = [...copies, ...moved.map(movedTo), ...passings.map(({ effect }) => effect)];
   const others = effectsOf({
     live,
     removed: [...removed, ...forgottenServices(facts)],
@@ -343,11 +380,11 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     displaced: cast.displaced,
     volumes,
     isBesideFiles: (name, label) => inFiles.get(name)?.Labels?.[label] === undefined,
-  }).filter(
-    (one) =>
-      !(one.Action === "create" || one.Action === "keep") ||
-      !told.some(({ Subject }) => Subject === one.Subject),
-  );
+  }).filter(({ Kind, Action, Subject }) => {
+    if (Kind !== "data") return true;
+    if (Action === "leave-behind") return !moved.some(({ from }) => from.source === Subject);
+    return !["create", "keep"].includes(Action) || !told.some((one) => one.Subject === Subject);
+  });
 
   // What does the next deployment have to know?
   const entries = new Map(facts.services.map((one) => [one.Name, one]));
@@ -361,7 +398,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const names = new Map(
     [...sourcesOf(loaded.services)].flatMap((name) => {
       const before = facts.names.get(name);
-      const location = kept.get(before?.Volume ?? name) ?? before;
+      const location = relocated.get(before?.Volume ?? name) ?? before;
       return location ? [[name, location] as const] : [];
     }),
   );
@@ -370,6 +407,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     stack: { ...stack, services: wanted },
     pruned,
     replaced,
+    movedPaths: new Set(moved.map(({ to }) => to.source)),
     uploads: copies.flatMap(({ Weight, Subject }) => (Weight === "risky" ? Subject : [])),
     effects: [
       ...[...kept].map(([name, { Volume }]) => keptUnder(userOf(stack, Volume), name, Volume)),

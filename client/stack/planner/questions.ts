@@ -6,13 +6,14 @@ import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { isJobSpec } from "../../calls/services.ts";
 import type { Stack } from "../../compose/load.ts";
+import { mountPairs, type MountPair, type Predecessors } from "./mount-pairs.ts";
+import { BACKUP_LABEL } from "./settings.ts";
 import {
   contentOf,
-  isNamedBy,
+  imageUsesOf,
   mayHaveData,
   nameOf,
   storageText,
-  usesOf,
   writesOf,
   type Use,
 } from "./storage.ts";
@@ -31,9 +32,11 @@ export interface WriterQuestion {
 export interface DataQuestion {
   readonly kind: "data";
   readonly service: string;
+  /** The service that has the data, if the files do not show whether `service` continues it; otherwise empty. */
+  readonly doubtful: string;
   readonly from: Use;
   readonly to: Use;
-  /** What the new name has to stand for, so that the data is kept; undefined if no name can do that. */
+  /** What the new name has to stand for, so that the data is kept; undefined if no name can do that. A path stands for itself. */
   readonly kept: Location | undefined;
 }
 
@@ -48,12 +51,15 @@ function runs(spec: ServiceSpec): boolean {
   return !isJobSpec(spec) && spec.Mode?.Replicated?.Replicas !== 0;
 }
 
-/** The volumes with files that only the service's image declares. */
-function imageVolumesOf(spec: ServiceSpec, volumes: readonly NodeVolume[]): readonly string[] {
-  return volumes
-    .filter(({ Users, IsEmpty }) => !IsEmpty && Users.some((one) => one.Service === spec.Name))
-    .map(({ Name }) => Name)
-    .filter((name) => !usesOf(spec).some(({ source }) => isNamedBy(source, name)));
+/** The storage whose files or backups pass to a renamed service only if `former` goes, even if that is stopped. */
+function handedOn(
+  former: ServiceSpec,
+  begun: readonly string[],
+  volumes: readonly NodeVolume[],
+): readonly string[] {
+  const saved = former.Labels?.[BACKUP_LABEL] ? writesOf(former) : [];
+  const uses = saved.filter(({ source }) => begun.includes(source));
+  return [...uses, ...imageUsesOf(former, volumes)].map(({ source }) => source);
 }
 
 /** Where a service begins to write to storage that one of `staying` writes to. */
@@ -67,26 +73,24 @@ export function writerQuestions(
     readonly imageVolumes: readonly NodeVolume[];
   },
 ): readonly WriterQuestion[] {
-  const running = staying.filter(runs);
   const writers = groupBy(
-    running.flatMap((spec) => writesOf(spec).map(({ source }) => ({ source, spec }))),
+    staying.filter(runs).flatMap((spec) => writesOf(spec).map(({ source }) => ({ source, spec }))),
     ({ source }) => source,
   );
-  const questions = wanted.filter(runs).flatMap((spec) => {
+  const questions = wanted.flatMap((spec) => {
     const service = nameOf(spec);
     const before = facts.live.get(service);
     const had = new Set((before ? writesOf(before) : []).map(({ source }) => source));
-    const former = running.find((one) => one === facts.renames.get(service));
-    const inherited = former ? imageVolumesOf(former, facts.imageVolumes) : [];
-    return [
-      ...writesOf(spec).flatMap(({ source }) =>
-        had.has(source) ? [] : (writers.get(source) ?? []),
-      ),
-      ...inherited.map((source) => ({ source, spec: former ?? spec })),
-    ].map(({ source, spec: other }): WriterQuestion => {
-      const isRename = other === former;
-      return { kind: "writer", service, leftOver: nameOf(other), source, isRename };
-    });
+    const begun = writesOf(spec).flatMap(({ source }) => (had.has(source) ? [] : source));
+    const shared = runs(spec) ? begun.flatMap((source) => writers.get(source) ?? []) : [];
+    const former = staying.find((one) => one === facts.renames.get(service) && !isJobSpec(one));
+    const inherited = former ? handedOn(former, begun, facts.imageVolumes) : [];
+    return [...shared, ...inherited.map((source) => ({ source, spec: former ?? spec }))].map(
+      ({ source, spec: other }): WriterQuestion => {
+        const isRename = other === former;
+        return { kind: "writer", service, leftOver: nameOf(other), source, isRename };
+      },
+    );
   });
   // One question for each service that has to go, by preference about its successor.
   return [...groupBy(questions, ({ leftOver }) => leftOver).values()].map(
@@ -95,8 +99,10 @@ export function writerQuestions(
 }
 
 /** The directory in `from`'s volume that the root of `to`'s would have to be. */
-function keptLocation(stack: string, from: Use, to: Use): Location | undefined {
-  if (from.isBind || to.isBind || from.source === to.source) return undefined;
+function keptLocation(stack: string, { from, to, isCertain }: MountPair): Location | undefined {
+  if (!isCertain || from.kind !== to.kind || from.source === to.source) return undefined;
+  // Only a user can move a node's directory.
+  if (to.isBind) return { Volume: to.source };
   if (!isOwnVolume(stack, from.source)) return undefined;
   if (from.subpath === to.subpath) return { Volume: from.source };
   const inner = to.subpath === "" ? "" : `/${to.subpath}`;
@@ -107,11 +113,8 @@ function keptLocation(stack: string, from: Use, to: Use): Location | undefined {
   };
 }
 
-export interface DataFacts {
-  /** The spec that each service continues, by its name. */
-  readonly predecessors: ReadonlyMap<string, ServiceSpec>;
+export interface DataFacts extends Predecessors {
   readonly live: ReadonlyMap<string, ServiceSpec>;
-  readonly volumes: readonly NodeVolume[] | undefined;
   /** The volumes that the stack has written to at some time. */
   readonly usedBefore: ReadonlySet<string>;
 }
@@ -120,15 +123,7 @@ export interface DataFacts {
 export function dataQuestions(stack: Stack, facts: DataFacts): readonly DataQuestion[] {
   const { predecessors, live, volumes, usedBefore } = facts;
   const directories = new Set(stack.compose?.directories.map(({ volume }) => volume));
-  const pairs = stack.services.flatMap((spec) => {
-    const before = predecessors.get(nameOf(spec));
-    const uses = new Map(usesOf(spec).map((use) => [use.place, use]));
-    const isDeployed = before !== undefined && live.get(nameOf(before)) === before;
-    return (before ? writesOf(before) : []).flatMap((from) => {
-      const to = uses.get(from.place);
-      return to ? { service: nameOf(spec), from, to, isDeployed } : [];
-    });
-  });
+  const pairs = mountPairs(stack.services, facts);
   const isSame = (from: Use, to: Use): boolean =>
     from.source === to.source && (from.subpath === to.subpath || !directories.has(to.source));
   const steady = new Set(pairs.flatMap(({ from, to }) => (isSame(from, to) ? to.source : [])));
@@ -137,36 +132,35 @@ export function dataQuestions(stack: Stack, facts: DataFacts): readonly DataQues
     steady.has(source) ||
     (contentOf(source, volumes) === "data" && !usedBefore.has(source) && !directories.has(source));
   const changed = pairs.filter(
-    ({ from, to, isDeployed }) =>
+    ({ before, from, to }) =>
       !isSame(from, to) &&
-      // Only a user knows whether a node's directory was moved there too.
-      !(from.isBind && to.isBind) &&
       (from.source === to.source || !isMeant(to)) &&
-      mayHaveData(contentOf(from.source, volumes), isDeployed),
+      mayHaveData(contentOf(from.source, volumes), live.get(nameOf(before)) === before),
   );
   const byTarget = groupBy(changed, ({ to }) => to.source);
-  return changed.map(({ service, from, to }): DataQuestion => {
-    const kept = keptLocation(stack.name, from, to);
+  return changed.map((pair): DataQuestion => {
+    const { service, before, from, to } = pair;
+    const kept = keptLocation(stack.name, pair);
     // A name cannot stand for two volumes.
     const isClear = byTarget
       .get(to.source)
-      ?.every(
-        (other) =>
-          JSON.stringify(keptLocation(stack.name, other.from, other.to)) === JSON.stringify(kept),
-      );
-    return { kind: "data", service, from, to, kept: isClear ? kept : undefined };
+      ?.every((other) => JSON.stringify(keptLocation(stack.name, other)) === JSON.stringify(kept));
+    const doubtful = predecessors.has(service) ? "" : nameOf(before);
+    return { kind: "data", service, doubtful, from, to, kept: isClear ? kept : undefined };
   });
 }
 
 function useText({ source, subpath }: Use): string {
+  if (source === "") return "a new volume";
   return subpath === "" ? storageText(source) : `${subpath} in ${storageText(source)}`;
 }
 
 /** What is in doubt, as a sentence. */
 export function questionText(question: Question): string {
   if (question.kind === "data") {
-    const { service, from, to } = question;
-    return `Service ${service} would get ${useText(to)} at ${to.target}, instead of its data in ${useText(from)}.`;
+    const { service, doubtful, from, to } = question;
+    const data = doubtful ? `the data of ${doubtful}` : "its data";
+    return `Service ${service} would get ${useText(to)}${to.target && ` at ${to.target}`}, instead of ${data} in ${useText(from)}.`;
   }
   const { service, leftOver, source, isRename } = question;
   const relation = isRename ? `, and ${service} seems to be its new name` : "";
@@ -176,9 +170,12 @@ export function questionText(question: Question): string {
 function adviceFor(question: Question): string {
   if (question.kind === "writer")
     return `To remove ${question.leftOver} first, add --prune. If both may write at once, keep it in the files.`;
-  const { from, kept } = question;
+  const { service, doubtful, from, to, kept } = question;
   const flag = (answer: DataAnswer): string => `--data ${shellWord(`${from.source}=${answer}`)}`;
   const leave = `To leave the data behind, add ${flag("leave")}.`;
+  if (doubtful)
+    return `If ${service} is the new name of ${doubtful}, deploy that change alone first. ${leave}`;
+  if (kept && to.isBind) return `If you have moved the data there, add ${flag("keep")}. ${leave}`;
   return kept
     ? `To go on with the data, add ${flag("keep")}. ${leave}`
     : `To go on with the data, undo that edit, or save the data and restore it afterwards (swarm volume backup). ${leave}`;

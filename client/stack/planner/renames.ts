@@ -5,7 +5,7 @@ import { groupBy } from "../../../lib/group-by.ts";
 import { nameOf, writesOf } from "./storage.ts";
 
 /** The image without its version. One that is built has the name of its service, which says nothing here. */
-function repositoryOf(spec: ServiceSpec): string {
+export function repositoryOf(spec: ServiceSpec): string {
   const { Labels, TaskTemplate } = spec;
   const image = Labels?.[IMAGE_LABEL] ?? TaskTemplate.ContainerSpec?.Image ?? "";
   const repository = image.replace(/@.*/, "").replace(/:[^/]*$/, "");
@@ -25,6 +25,13 @@ type Sign = (spec: ServiceSpec) => readonly string[];
 const sameProgramAndData: Sign = (spec) =>
   writesOf(spec).map(({ place, source }) => `${programOf(spec)} ${place} ${source}`);
 
+/** Built images have no name to compare, so the names of their variables have to agree too. */
+const sameProgram: Sign = (spec) => {
+  const { Env = [] } = spec.TaskTemplate.ContainerSpec ?? {};
+  const variables = repositoryOf(spec) ? [] : Env.map((one) => one.replace(/=.*/s, ""));
+  return [`${programOf(spec)} ${variables.toSorted().join()}`];
+};
+
 /** Only these outweigh a name that has stayed in the files. */
 const STRONG_SIGNS: readonly Sign[] = [
   sameProgramAndData,
@@ -35,7 +42,7 @@ const STRONG_SIGNS: readonly Sign[] = [
 const SIGNS: readonly Sign[] = [
   sameProgramAndData,
   (spec) => writesOf(spec).map(({ place, source }) => `${place} ${source}`),
-  (spec) => [programOf(spec)],
+  sameProgram,
   (spec) => writesOf(spec).map(({ source }) => source),
   (spec) => writesOf(spec).map(({ place }) => `${repositoryOf(spec)} ${place}`),
 ];
@@ -88,9 +95,17 @@ export function findSuccession(
   gone: readonly ServiceSpec[],
 ): Succession {
   const added = wanted.filter((spec) => !earlier.has(nameOf(spec)));
+  const known = new Set([...earlier.values()].flatMap(sameProgramAndData));
   const changed = wanted.flatMap((spec) => {
     const old = earlier.get(nameOf(spec));
-    return old && programOf(old) !== programOf(spec) ? { spec, old } : [];
+    if (!old || programOf(old) === programOf(spec)) return [];
+    // With its name and its data it is the same service, unless it has become exactly what another one was.
+    const keepsData = writesOf(old).some(({ place, source }) =>
+      writesOf(spec).some((use) => use.place === place && use.source === source),
+    );
+    return keepsData && !sameProgramAndData(spec).some((key) => known.has(key))
+      ? []
+      : { spec, old };
   });
   const olds = changed.map(({ old }) => old);
   const news = [...added, ...changed.map(({ spec }) => spec)];

@@ -3,6 +3,7 @@ import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import { containersIn } from "../../../contract/api/extra-containers.ts";
 import type { Mount, ServiceSpec } from "../../../contract/api/service-types.ts";
 import { cleanPath, writesData } from "../../../contract/bind-mount.ts";
+import { IMAGE_PATH_LABEL, imageVolumeOwner, ownerInName } from "../../../contract/image-volume.ts";
 import { isLocalVolumeMount } from "../../../contract/local-volume.ts";
 import { mountsIn } from "../../compose/keys/edit.ts";
 import type { Stack } from "../../compose/load.ts";
@@ -17,6 +18,8 @@ export interface Use {
   readonly source: string;
   readonly subpath: string;
   readonly isWritten: boolean;
+  /** `bind`, `local`, `image`, or else the type and the driver. A name can stand only for a volume of the same kind. */
+  readonly kind: string;
 }
 
 const SERVICE_NAME = /\{\{ *\.Service\.Name *\}\}/g;
@@ -29,6 +32,14 @@ export const nameOf = ({ Name = "" }: ServiceSpec): string => Name;
 /** The volume or path of a mount of `spec`, in one spelling. */
 export function sourceOf({ Source = "" }: Mount, spec: ServiceSpec): string {
   return cleanPath(Source).replace(SERVICE_NAME, () => nameOf(spec));
+}
+
+function kindOf({ Type = "bind", VolumeOptions }: Mount): string {
+  const { Name = "", Options = {} } = VolumeOptions?.DriverConfig ?? {};
+  if (Type === "bind") return Type;
+  const options = Object.entries(Options ?? {}).map((entry) => entry.join("="));
+  const isPlain = Type === "volume" && (Name || "local") === "local" && options.length === 0;
+  return isPlain ? "local" : JSON.stringify([Type, Name, options.toSorted()]);
 }
 
 export function usesOf(spec: ServiceSpec): readonly Use[] {
@@ -45,7 +56,8 @@ export function usesOf(spec: ServiceSpec): readonly Use[] {
         const source = sourceOf(mount, spec);
         const subpath = VolumeOptions?.Subpath ?? "";
         const isWritten = writesData(mount, spec.Labels);
-        return [{ place: `${container} ${target}`, target, isBind, source, subpath, isWritten }];
+        const place = `${container} ${target}`;
+        return [{ place, target, isBind, source, subpath, isWritten, kind: kindOf(mount) }];
       }),
     );
   known.set(spec, uses);
@@ -54,6 +66,28 @@ export function usesOf(spec: ServiceSpec): readonly Use[] {
 
 export function writesOf(spec: ServiceSpec): readonly Use[] {
   return usesOf(spec).filter(({ isWritten }) => isWritten);
+}
+
+/** The name that the volumes of the service's image begin with; empty if it keeps none. */
+export function imageOwnerOf(spec: ServiceSpec): string {
+  return imageVolumeOwner(nameOf(spec), spec.Labels);
+}
+
+/** The volumes with files that only the service's image declares, and that no mount of it hides. */
+export function imageUsesOf(
+  spec: ServiceSpec,
+  volumes: readonly NodeVolume[] | undefined = [],
+): readonly Use[] {
+  const owner = imageOwnerOf(spec);
+  const uses = volumes.flatMap(({ Name: source, Labels, Users, IsEmpty, DeletedAt }) => {
+    if (owner === "" || ownerInName(source) !== owner || IsEmpty || DeletedAt) return [];
+    const target = Labels[IMAGE_PATH_LABEL] ?? "";
+    const isLeft = Users.length > 0 && Users.every(({ HasLeft }) => HasLeft);
+    if (isLeft || usesOf(spec).some((use) => use.target === target)) return [];
+    const use = { place: source, target, isBind: false, source, subpath: "", isWritten: true };
+    return [[source, { ...use, kind: "image" }] as const];
+  });
+  return [...new Map(uses).values()];
 }
 
 export function sourcesOf(specs: readonly ServiceSpec[]): ReadonlySet<string> {

@@ -7,7 +7,7 @@ import { mapContainers, withContainer } from "../../../contract/api/extra-contai
 import type { Mount, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts";
 import type { Stack } from "../../compose/load.ts";
-import { nameOf, sourceOf, usesOf } from "./storage.ts";
+import { nameOf, sourceOf, sourcesOf, usesOf } from "./storage.ts";
 
 export type Location = Pick<RecordedVolume, "Volume" | "Subpath">;
 
@@ -44,16 +44,52 @@ export function volumeNamesOf(
   const unchanged = new Set(wanted.flatMap(([mount, source]) => (had.has(mount) ? source : [])));
   const inUse = new Set(own.map(({ Volume }) => Volume));
   const taken = new Set([...inUse, ...wanted.map(([, source]) => source)]);
+  const sources = new Set(wanted.map(([, source]) => source));
+  // The same directory has another name after the Compose file was moved, and another directory may have its old one.
+  const moved = new Map(
+    [...sources].flatMap((name) => {
+      const entry = byPath.get(paths.get(name) ?? "");
+      const isFree = entry && entry.Path !== byName.get(name)?.Path && !unchanged.has(entry.Name);
+      return isFree && !unchanged.has(name) ? [[name, entry] as const] : [];
+    }),
+  );
+  const movedNames = new Set([...moved.values()].map(({ Name }) => Name));
   const names = new Map<string, Location>();
-  for (const name of new Set(wanted.map(([, source]) => source))) {
-    // The same directory has another name after the Compose file was moved.
-    const entry = byName.get(name) ?? byPath.get(paths.get(name) ?? "");
+  for (const name of sources) {
+    const entry = moved.get(name) ?? (movedNames.has(name) ? undefined : byName.get(name));
     if (entry && (entry.Volume !== name || entry.Subpath)) names.set(name, entry);
     // The name is used again for something else, while its volume still has the data of what was renamed.
     else if (!entry && inUse.has(name) && !unchanged.has(name))
       names.set(name, { Volume: freeName(name, taken) });
   }
   return names;
+}
+
+/**
+ * The names that lead to a volume which `kept` gives to another name, each with a free volume instead. A mount that had the
+ * volume before goes on sharing it.
+ * @param earlier the spec that each service continues
+ */
+export function displacedNames(
+  { services }: Stack,
+  kept: VolumeNames,
+  earlier: ReadonlyMap<string, ServiceSpec>,
+  recorded: readonly RecordedVolume[],
+): VolumeNames {
+  const mounted = sourcesOf(services);
+  const steady = new Set(
+    services.flatMap((spec) => {
+      const before = earlier.get(nameOf(spec));
+      const had = new Set((before ? usesOf(before) : []).map((one) => one.place + one.source));
+      return usesOf(spec).flatMap(({ place, source }) => (had.has(place + source) ? source : []));
+    }),
+  );
+  const taken = new Set([...mounted, ...recorded.map(({ Volume }) => Volume)]);
+  return new Map(
+    [...kept.values()]
+      .filter(({ Volume }) => mounted.has(Volume) && !kept.has(Volume) && !steady.has(Volume))
+      .map(({ Volume }) => [Volume, { Volume: freeName(Volume, taken) }]),
+  );
 }
 
 function located(mount: Mount, names: VolumeNames, spec: ServiceSpec): Mount {
