@@ -7,9 +7,17 @@ const NOTICE_MS = 180_000;
 
 /** The database's machine is gone for good. Needs three machines. */
 export function lostNode(story: Story): void {
+  /** Resolves to the command once the doctor names it. */
+  async function advised(command: string): Promise<string> {
+    const isNamed = async (): Promise<boolean> =>
+      (await story.attempt("swarm doctor")).out.includes(command);
+    await until(`the doctor advises ${command}`, isNamed, NOTICE_MS);
+    return command;
+  }
+
   describe("a lost node", () => {
     it("follows the doctor, and gets back all that the backups have", async () => {
-      const { site, nodes, laptop } = story.team;
+      const { site, nodes } = story.team;
       await story.assertAllIsWell(story.scheduled);
       await story.assertDataIsWhole();
       const lost = site.machine(story.postgres.homes()[0] ?? "");
@@ -21,22 +29,18 @@ export function lostNode(story: Story): void {
       await story.type(`swarm context create other --host ssh://root@${other?.address}`);
       await story.type("swarm context use other");
 
-      const recover = `swarm volume recover ${lost.name}`;
-      const isAdvised = async (): Promise<boolean> =>
-        (await laptop.try("sleep 2; swarm doctor")).out.includes(recover);
-      await until("the doctor advises a recovery", isAdvised, NOTICE_MS);
-      await story.attempt("swarm doctor");
+      const recover = await advised(`swarm volume recover ${lost.name}`);
       assert.deepEqual(story.postgres.homes(), [], "the database waits for its data");
       story.customer.giveUp("rows", story.backedUp);
       if (hasUploads) story.customer.giveUp("files", story.backedUp);
       await story.type(recover);
       await story.assertDataIsWhole();
 
-      await story.attempt("swarm doctor");
-      await story.type(`swarm node demote ${lost.name} && swarm node rm ${lost.name}`);
+      await story.type(
+        await advised(`swarm node demote ${lost.name} && swarm node rm ${lost.name}`),
+      );
       await story.type(story.up);
       await story.assertAllIsWell(story.scheduled);
-      await story.attempt("swarm doctor");
     });
   });
 }
