@@ -13,7 +13,7 @@ const HISTORIES = Number(process.env["SKEP_SHAPE_HISTORIES"] ?? 300);
 const HISTORIES_PER_PAIR_MAX = 500;
 
 /** The rarest edit that succeeds is about three times as frequent as this. */
-const HISTORIES_PER_EDIT_MAX = 50;
+const HISTORIES_PER_EDIT_MAX = 75;
 
 const INTERRUPTIONS = [
   "the leader steps down",
