@@ -99,6 +99,7 @@ function specWith(name: string, label: string, value: string, SecretID = "") {
     ...(label.startsWith("skep.backup") && {
       Mounts: [{ Type: "volume", Source: "red_data", Target: "/data" }],
     }),
+    ...(label === "skep.data" && { Mounts: [{ Type: "bind", Source: "/srv", Target: "/data" }] }),
   };
   return {
     ...serviceOf(name, labels, { ContainerSpec, Resources: { Reservations: { NanoCPUs: 1e8 } } }),

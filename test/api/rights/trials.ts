@@ -230,7 +230,8 @@ export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, strin
   "skep.anti-affinity": { operator: "tier=db" },
   "skep.scheduler": { operator: "mine" },
   "skep.volume": { operator: "sticky" },
-  "skep.data": { operator: "/data" },
+  // It needs a bind mount.
+  "skep.data": { admin: "/data" },
   "skep.schedule": { operator: "0 3 * * *" },
   "skep.schedule.time-zone": { operator: "UTC" },
   "skep.schedule.concurrency": { operator: "forbid" },

@@ -94,6 +94,7 @@ describe("the examples of releases, scaling and stacks", function () {
     const logs = terminal(m, life.next());
     await logs.shows(/demo_web\.1.*nginx starts/);
     await logs.interrupt();
+    assert.match(await m.run(life.next()), /"Releases"[^]*nginx/);
     await m.run(life.next());
     assert.equal(await m.run("swarm service ls --quiet"), "");
   });
