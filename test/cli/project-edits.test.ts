@@ -413,6 +413,20 @@ describe("an edit of a project", function () {
       assert.deepEqual(await rig.findings(), []);
     });
 
+    it("asks when its name goes to another image, and its image to another name", async () => {
+      await withImageVolume();
+      const pooled = `${pg("postgres")}  db: { image: pgbouncer }`;
+      assert.match(await rig.up(pooled, "", 1), /If shop_postgres is the new name of shop_db/);
+    });
+
+    it("follows its program, if another image gets the name of its directory", async () => {
+      await rig.up(db());
+      const two = `${db("postgres", "./pgdata")}  files: { image: minio, volumes: ["./data:/data"] }`;
+      assert.match(await rig.up(two, "--prune", 1), /shop_postgres would get the volume/);
+      await rig.up(two, "--prune --data keep");
+      assert.equal(await rig.mounts(), "shop_files:shop_dir.data-2 shop_postgres:shop_dir.data");
+    });
+
     it("keeps the volume of its image for a client that does not know of its rename", async () => {
       await withImageVolume();
       assert.match(await rig.up(pg("postgres"), "--prune"), /takes over the volume shop_db.1/);

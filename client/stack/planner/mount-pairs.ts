@@ -19,7 +19,7 @@ export interface MountPair {
 export interface Predecessors {
   /** The spec that each service continues, by its name. */
   readonly predecessors: ReadonlyMap<string, ServiceSpec>;
-  /** The services that have left the files, and that none seems to continue. */
+  /** The services that have left the files or given their name to another image, and that none seems to continue. */
   readonly unpaired: readonly ServiceSpec[];
   readonly volumes: readonly NodeVolume[] | undefined;
 }

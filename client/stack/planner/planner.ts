@@ -18,7 +18,7 @@ import {
   type DataAnswer,
   type DataQuestion,
 } from "./questions.ts";
-import { findSuccession, programOf, type Succession } from "./renames.ts";
+import { findSuccession, programOf, repositoryOf, type Succession } from "./renames.ts";
 import { findPassings } from "./replacements.ts";
 import {
   givenSites,
@@ -129,7 +129,7 @@ interface Cast extends Succession {
   readonly isInactive: (spec: ServiceSpec) => boolean;
   /** `earlier` without the displaced ones. */
   readonly namesakes: ReadonlyMap<string, ServiceSpec>;
-  /** Those that have just left the files, and that no service seems to continue. */
+  /** Those that have just left the files or given their name to another image, and that no service seems to continue. */
   readonly unpaired: readonly ServiceSpec[];
 }
 
@@ -155,12 +155,16 @@ function castOf({ loaded, stack, live, removed }: Facts): Cast {
   const gone = unnamed.filter((spec) => !isInactive(spec) && mayGoOn(spec));
   const succession = findSuccession(stack.services, earlier, gone);
   const continued = new Set(succession.renames.values());
+  const converted = live.filter((spec) => {
+    const next = wanted.get(nameOf(spec));
+    return next && repositoryOf(next) !== repositoryOf(spec);
+  });
   return {
     live: deployed,
     earlier,
     leftOver: unnamed.filter((spec) => deployed.has(nameOf(spec))),
     isInactive,
-    unpaired: gone.filter((spec) => !continued.has(spec)),
+    unpaired: [...gone, ...converted].filter((spec) => !continued.has(spec)),
     ...succession,
     namesakes: byName([...earlier.values()].filter((spec) => !succession.displaced.has(spec))),
   };

@@ -32,15 +32,17 @@ const sameProgram: Sign = (spec) => {
   return [`${programOf(spec)} ${variables.toSorted().join()}`];
 };
 
+const sameProgramAndPlace: Sign = (spec) =>
+  writesOf(spec).map(({ place }) => `${programOf(spec)} ${place}`);
+
 /** Only these outweigh a name that has stayed in the files. */
-const STRONG_SIGNS: readonly Sign[] = [
-  sameProgramAndData,
-  (spec) => writesOf(spec).map(({ place }) => `${programOf(spec)} ${place}`),
-];
+const STRONG_SIGNS: readonly Sign[] = [sameProgramAndData, sameProgramAndPlace];
 
 /** The strongest first. */
 const SIGNS: readonly Sign[] = [
   sameProgramAndData,
+  (spec) => writesOf(spec).map(({ place, source }) => `${repositoryOf(spec)} ${place} ${source}`),
+  sameProgramAndPlace,
   (spec) => writesOf(spec).map(({ place, source }) => `${place} ${source}`),
   sameProgram,
   (spec) => writesOf(spec).map(({ source }) => source),
