@@ -427,6 +427,22 @@ describe("an edit of a project", function () {
       assert.equal(await rig.mounts(), "shop_files:shop_dir.data-2 shop_postgres:shop_dir.data");
     });
 
+    it("lets its backups follow its data, if another service with its image starts afresh", async () => {
+      await rig.up(db());
+      await backUp();
+      const two = `${db("test", "./test")}  main: { image: postgis, volumes: ["./data:/data"] }`;
+      await rig.up(two, "--prune --data leave");
+      assert.equal(await rig.labels(SCHEDULE), "shop_main=0 3 * * *");
+    });
+
+    it("says that backups end for a volume that passes to a service without a schedule", async () => {
+      await rig.up(pg("db", 'volumes: ["./data:/data", "./dumps:/dumps"]') + web());
+      await backUp();
+      const passed = db() + web("web", 'volumes: ["./dumps:/dumps"]');
+      assert.match(await rig.up(passed), /The backups of the volume shop_dir.dumps .* end/);
+      assert.deepEqual(await rig.findings(), ["warning stack-ended-backups"]);
+    });
+
     it("keeps the volume of its image for a client that does not know of its rename", async () => {
       await withImageVolume();
       assert.match(await rig.up(pg("postgres"), "--prune"), /takes over the volume shop_db.1/);

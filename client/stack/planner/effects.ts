@@ -128,6 +128,7 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
   const after = new Map([...wanted, ...staying].map((spec) => [nameOf(spec), spec]));
   const successors = new Map([...renames].map(([name, former]) => [nameOf(former), name]));
   const savers = holdersOf([...after.values()].filter(scheduleOf), localVolumes);
+  const users = holdersOf([...after.values()], localVolumes);
   for (const spec of [...live, ...removed].filter(scheduleOf)) {
     const name = nameOf(spec);
     const own = displaced?.has(spec) ? undefined : after.get(name);
@@ -138,6 +139,12 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
       const text = `The backups of ${name} (${scheduleOf(spec)}) end. Those that were made stay`;
       yield effect("backups", "end", "risky")(nameOf(next ?? spec), scheduleOf(spec), text);
       continue;
+    }
+    for (const volume of localVolumes(spec).filter((one) => !savers.has(one))) {
+      const user = users.get(volume);
+      if (!user) continue;
+      const text = `The backups of the volume ${volume} (${scheduleOf(spec)}) end, because ${nameOf(user)} has no schedule. Those that were made stay`;
+      yield effect("backups", "end", "risky")(nameOf(user), scheduleOf(spec), text);
     }
     const [heir, schedule] = [nameOf(saver), scheduleOf(saver)];
     const isBeside = isBesideFiles(heir, BACKUP_LABEL);

@@ -215,6 +215,27 @@ function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
   return { open, kept, displaced, moved, fresh, asked };
 }
 
+/** The renames, now that it is known which services start with `fresh` data. */
+function settledRenames(
+  { renames, namesakes, leftOver }: Cast,
+  wanted: readonly ServiceSpec[],
+  fresh: ReadonlySet<string>,
+  prune: boolean,
+): Cast["renames"] {
+  const added = wanted.filter((spec) => !namesakes.has(nameOf(spec)) && !renames.has(nameOf(spec)));
+  return new Map(
+    [...renames].flatMap(([name, former]) => {
+      if (!fresh.has(name)) return [[name, former] as const];
+      // Backups and sites follow the data, if another new service has that.
+      const data = new Set(writesOf(former).map(({ source }) => source));
+      const heirs = added.filter((spec) => writesOf(spec).some(({ source }) => data.has(source)));
+      if (heirs.length === 1) return heirs.map((heir) => [nameOf(heir), former] as const);
+      // A service that stays beside one with fresh data was not renamed.
+      return !prune && leftOver.includes(former) ? [] : [[name, former] as const];
+    }),
+  );
+}
+
 /** The volumes of a service's image are named after its first name, which no other service may then use for its own. */
 function withFormerName(
   spec: ServiceSpec,
@@ -338,10 +359,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const { open, kept, moved, fresh, asked } = answered;
   const relocated = new Map([...kept, ...answered.displaced]);
   const stack = withVolumeNames(facts.stack, relocated);
-  // A service that stays beside one with fresh data was not renamed.
-  const isApart = (name: string, former: ServiceSpec): boolean =>
-    fresh.has(name) && !prune && cast.leftOver.includes(former);
-  const renamed = new Map([...cast.renames].filter(([name, former]) => !isApart(name, former)));
+  const renamed = settledRenames(cast, stack.services, fresh, prune);
 
   // Which services have to go? An answer that is still open may well be to keep the data, so that is assumed.
   const assumed = new Map(
