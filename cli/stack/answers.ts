@@ -1,5 +1,5 @@
 /** The user's answers to what a deployment cannot know: from flags, or asked on a terminal. */
-import type { Wishes } from "../../client/stack/planner/planner.ts";
+import type { Wishes } from "../../client/stack/planner/facts.ts";
 import {
   ALL_VOLUMES,
   OpenQuestions,

@@ -126,7 +126,7 @@ export const PLANTED_IN_EDITS: readonly PlantedBug[] = [
     invariants: ["rows-hidden"],
     mutant: managerMutant(
       ["directory-switched", "a service starts empty after its directory or volume was renamed"],
-      [PLANNER, "(!answer && !mustAnswer)", "!answer"],
+      ["../client/stack/planner/answers.ts", "(!answer && !mustAnswer)", "!answer"],
     ),
   },
   {

@@ -2,7 +2,7 @@
 import { send, type Api } from "../../client/api.ts";
 import { editService } from "../../client/calls/edit-service.ts";
 import { deployStack } from "../../client/stack/deploy.ts";
-import type { Wishes } from "../../client/stack/planner/planner.ts";
+import type { Wishes } from "../../client/stack/planner/facts.ts";
 import { OpenQuestions } from "../../client/stack/planner/questions.ts";
 import { folderOf, mustBeNewProject } from "../../client/stack/same-folder.ts";
 import type { StackWork } from "../../client/stack/steps.ts";

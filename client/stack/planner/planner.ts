@@ -1,76 +1,20 @@
 /** Plans a deployment as a whole. README.md lists the steps. */
-import type { NodeVolume } from "../../../contract/api/data-types.ts";
-import { FORMER_NAME_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedService, RecordedVolume } from "../../../contract/api/stack-record-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
-import { invalid } from "../../../lib/errors.ts";
 import type { Stack } from "../../compose/load.ts";
-import { findAbsorbed } from "../absorbed.ts";
+import { answerData, answerFor, checkAnswers } from "./answers.ts";
+import { castOf, settledRenames, unfinishedRenames } from "./cast.ts";
 import { copyIn, effectsOf, keptUnder, movedTo } from "./effects.ts";
-import { checkMode, isDirectoryVolume, isInComposeMode, mayMissVolumes } from "./mode.ts";
+import type { Facts, Wishes } from "./facts.ts";
+import { inherit } from "./inherit.ts";
+import { checkMode, isDirectoryVolume } from "./mode.ts";
 import { formerNamesOf, recordedVolumes } from "./next-record.ts";
-import {
-  ALL_VOLUMES,
-  dataQuestions,
-  OpenQuestions,
-  writerQuestions,
-  type DataAnswer,
-  type DataQuestion,
-} from "./questions.ts";
-import { findSuccession, programOf, repositoryOf, type Succession } from "./renames.ts";
+import { ALL_VOLUMES, OpenQuestions, writerQuestions } from "./questions.ts";
 import { findPassings } from "./replacements.ts";
-import {
-  givenSites,
-  isSetting,
-  sitesIn,
-  withGivenSites,
-  withKeptSettings,
-  type Source,
-} from "./settings.ts";
-import { contentOf, nameOf, sourcesOf, usesOf, writesOf } from "./storage.ts";
-import {
-  displacedNames,
-  withVolumeNames,
-  type Location,
-  type VolumeNames,
-} from "./volume-names.ts";
-
-/** What the user has asked for, beyond the files. */
-export interface Wishes {
-  /** Removes the services that the files no longer name. @default false */
-  readonly prune?: boolean | undefined;
-  /** The services that may be removed because another one would write to their storage; `renamed` for all that have a new name. @default none */
-  readonly handOver?: readonly string[] | "renamed" | undefined;
-  /** The answers for mounts that get other storage, by the present volume, or `*` for all. @default none */
-  readonly data?: Readonly<Record<string, DataAnswer>> | undefined;
-  /** The user has named the mode, so the stack may enter or leave Compose mode. @default false */
-  readonly changesMode?: boolean | undefined;
-  /** Sites beside those in the files, like `web=shop.example.com:8000`. @default those of the last deployment */
-  readonly https?: readonly string[] | undefined;
-}
-
-export interface Facts {
-  /** The stack as its files describe it. */
-  readonly loaded: Stack;
-  /** What the names of its volumes stand for. */
-  readonly names: VolumeNames;
-  /** `loaded` with those volumes. After an edit, its services also have what was changed outside the files. */
-  readonly stack: Stack;
-  readonly live: readonly ServiceSpec[];
-  /** The specs that tasks have or may return to; empty unless storage may pass from one service to another. */
-  readonly lagging: readonly ServiceSpec[];
-  /** From the stack's record. */
-  readonly removed: readonly ServiceSpec[];
-  readonly services: readonly RecordedService[];
-  readonly recordedVolumes: readonly RecordedVolume[];
-  readonly networkNames: ReadonlyMap<string, string>;
-  /** The swarm's volumes; undefined unless {@link needsVolumes}, or if they cannot be listed. */
-  readonly volumes: readonly NodeVolume[] | undefined;
-  /** Of the client's machine: the project's directories that have files, and the volumes that Compose has left. */
-  readonly filled: ReadonlySet<string>;
-  readonly engineVolumes: ReadonlySet<string>;
-}
+import { isSetting } from "./settings.ts";
+import { byName, contentOf, nameOf, sourcesOf } from "./storage.ts";
+import { withVolumeNames } from "./volume-names.ts";
 
 export interface Plan {
   /** The services to write. */
@@ -90,214 +34,6 @@ export interface Plan {
   readonly services: readonly RecordedService[];
   readonly volumes: readonly RecordedVolume[];
   readonly warnings: readonly string[];
-}
-
-const byName = (specs: readonly ServiceSpec[]): ReadonlyMap<string, ServiceSpec> =>
-  new Map(specs.map((spec) => [nameOf(spec), spec]));
-
-/** Whether the plan depends on what is in the swarm's volumes. Listing them asks every node, which most deployments can do without. */
-export function needsVolumes({
-  stack,
-  live,
-  removed,
-}: Pick<Facts, "stack" | "live" | "removed">): boolean {
-  const [before, after] = [sourcesOf(live), sourcesOf(stack.services)];
-  const isVolume = (source: string): boolean => !source.startsWith("/");
-  const earlier = [...live, ...removed].flatMap(writesOf).map(({ source }) => source);
-  if (earlier.some((source) => isVolume(source) && !after.has(source))) return true;
-  // The volumes of images show only in the list. A service loses them with its name or mode, or to a new mount.
-  const has = byName(stack.services);
-  const mayLoseImageVolumes = (spec: ServiceSpec): boolean => {
-    const next = has.get(nameOf(spec));
-    if (!next || !stack.compose || programOf(next) !== programOf(spec)) return true;
-    return usesOf(next).some(({ target }) => !usesOf(spec).some((use) => use.target === target));
-  };
-  if ((live.length > 0 ? live : removed).filter(isInComposeMode).some(mayLoseImageVolumes))
-    return true;
-  if (!stack.compose) return mayMissVolumes(stack, live);
-  return [...after].some((source) => isVolume(source) && !before.has(source));
-}
-
-/** Who is who, before and after. */
-interface Cast extends Succession {
-  readonly live: ReadonlyMap<string, ServiceSpec>;
-  /** The deployed services, and the removed ones whose names are free. */
-  readonly earlier: ReadonlyMap<string, ServiceSpec>;
-  /** The deployed services that the files do not name, except those that become sidecars. */
-  readonly leftOver: readonly ServiceSpec[];
-  /** Whether the files have the service, but not in an active profile. */
-  readonly isInactive: (spec: ServiceSpec) => boolean;
-  /** `earlier` without the displaced ones. */
-  readonly namesakes: ReadonlyMap<string, ServiceSpec>;
-  /** Those that have just left the files or given their name to another image, and that no service seems to continue. */
-  readonly unpaired: readonly ServiceSpec[];
-}
-
-function castOf({ loaded, stack, live, removed }: Facts): Cast {
-  const wanted = byName(stack.services);
-  const earlier = byName([...removed, ...live]);
-  const others = [...earlier.values()].filter((spec) => !wanted.has(nameOf(spec)));
-  const absorbed = new Set(
-    findAbsorbed(
-      others.map((Spec) => ({ Spec })),
-      loaded.services,
-    ).map(({ service }) => service.Spec),
-  );
-  const isInactive = (spec: ServiceSpec): boolean => loaded.profiles?.has(nameOf(spec)) ?? false;
-  const unnamed = others.filter((spec) => !absorbed.has(spec));
-  const deployed = byName(live);
-  // A service that was removed from a running stack was meant to end. Only its storage can show that it is back.
-  const mounted = sourcesOf(stack.services);
-  const mayGoOn = (spec: ServiceSpec): boolean =>
-    live.length === 0 ||
-    deployed.has(nameOf(spec)) ||
-    writesOf(spec).some(({ source }) => mounted.has(source));
-  const gone = unnamed.filter((spec) => !isInactive(spec) && mayGoOn(spec));
-  const succession = findSuccession(stack.services, earlier, gone);
-  const continued = new Set(succession.renames.values());
-  const converted = live.filter((spec) => {
-    const next = wanted.get(nameOf(spec));
-    return next && repositoryOf(next) !== repositoryOf(spec);
-  });
-  return {
-    live: deployed,
-    earlier,
-    leftOver: unnamed.filter((spec) => deployed.has(nameOf(spec))),
-    isInactive,
-    unpaired: [...gone, ...converted].filter((spec) => !continued.has(spec)),
-    ...succession,
-    namesakes: byName([...earlier.values()].filter((spec) => !succession.displaced.has(spec))),
-  };
-}
-
-interface Answered {
-  readonly open: readonly DataQuestion[];
-  /** The volumes whose data is kept, by the volumes that the files lead to. */
-  readonly kept: VolumeNames;
-  /** The volumes that take the place of those, for other mounts whose names lead there. */
-  readonly displaced: VolumeNames;
-  /** The nodes' directories that the user has moved. */
-  readonly moved: readonly DataQuestion[];
-  /** The services whose data is left behind on purpose. */
-  readonly fresh: ReadonlySet<string>;
-  /** The volumes that were asked about. */
-  readonly asked: ReadonlySet<string>;
-}
-
-export function answerFor(source: string, { data = {} }: Wishes): DataAnswer | undefined {
-  return Object.hasOwn(data, source) ? data[source] : data[ALL_VOLUMES];
-}
-
-function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
-  const { stack, volumes } = facts;
-  const { live, namesakes, renames, unpaired } = cast;
-  const predecessors = new Map([...namesakes, ...renames]);
-  const usedBefore = new Set([
-    ...facts.recordedVolumes.map(({ Volume }) => Volume),
-    ...[...cast.earlier.values()].flatMap(writesOf).map(({ source }) => source),
-  ]);
-  const questions = dataQuestions(stack, { predecessors, unpaired, live, volumes, usedBefore });
-  // Other stacks switch volumes as they do with Docker. So does a removed one that was told to return outside Compose mode.
-  const mustAnswer = Boolean(stack.compose) || facts.live.some(isInComposeMode);
-  const open: DataQuestion[] = [];
-  const kept = new Map<string, Location>();
-  const moved: DataQuestion[] = [];
-  const fresh = new Set<string>();
-  for (const question of questions) {
-    const answer = answerFor(question.from.source, wishes);
-    if (answer === "keep" && question.kept && question.to.isBind) moved.push(question);
-    else if (answer === "keep" && question.kept) kept.set(question.to.source, question.kept);
-    else if (answer === "leave" || (!answer && !mustAnswer)) fresh.add(question.service);
-    else open.push(question);
-  }
-  const displaced = displacedNames(stack, kept, predecessors, facts.recordedVolumes);
-  const asked = new Set(questions.map(({ from }) => from.source));
-  return { open, kept, displaced, moved, fresh, asked };
-}
-
-/** The renames, now that it is known which services start with `fresh` data. */
-function settledRenames(
-  { renames, namesakes, leftOver }: Cast,
-  wanted: readonly ServiceSpec[],
-  fresh: ReadonlySet<string>,
-  prune: boolean,
-): Cast["renames"] {
-  const added = wanted.filter((spec) => !namesakes.has(nameOf(spec)) && !renames.has(nameOf(spec)));
-  return new Map(
-    [...renames].flatMap(([name, former]) => {
-      if (!fresh.has(name)) return [[name, former] as const];
-      // Backups and sites follow the data, if another new service has that.
-      const data = new Set(writesOf(former).map(({ source }) => source));
-      const heirs = added.filter((spec) => writesOf(spec).some(({ source }) => data.has(source)));
-      if (heirs.length === 1) return heirs.map((heir) => [nameOf(heir), former] as const);
-      // A service that stays beside one with fresh data was not renamed.
-      return !prune && leftOver.includes(former) ? [] : [[name, former] as const];
-    }),
-  );
-}
-
-/** The volumes of a service's image are named after its first name, which no other service may then use for its own. */
-function withFormerName(
-  spec: ServiceSpec,
-  before: ServiceSpec | undefined,
-  others: readonly ServiceSpec[],
-): ServiceSpec {
-  const name = nameOf(spec);
-  const firstNameOf = (one: ServiceSpec): string => one.Labels?.[FORMER_NAME_LABEL] ?? nameOf(one);
-  let first = before ? firstNameOf(before) : name;
-  const taken = new Set(before ? [] : others.map(firstNameOf));
-  for (let number = 2; taken.has(first); number++) first = `${name}-${number}`;
-  return first === name
-    ? spec
-    : { ...spec, Labels: { ...spec.Labels, [FORMER_NAME_LABEL]: first } };
-}
-
-/** The services with what their predecessors hand on to them. `isGone` tells which services are not there afterwards. */
-function inherit(
-  facts: Facts,
-  { earlier, namesakes, displaced }: Cast,
-  { stack, renames, https }: { stack: Stack; renames: Cast["renames"]; https: readonly string[] },
-  isGone: (spec: ServiceSpec) => boolean,
-): readonly ServiceSpec[] {
-  const entries = new Map(facts.services.map((one) => [one.Name, one]));
-  const sourceOf = (spec: ServiceSpec): Source => ({
-    spec,
-    written: entries.get(nameOf(spec))?.Written ?? [],
-  });
-  const given = givenSites(facts.loaded, https);
-  const specs = stack.services.map((spec) => withGivenSites(spec, given.get(nameOf(spec))));
-  const claimed = new Set(specs.flatMap(sitesIn));
-  const around = { isCompose: Boolean(stack.compose), claimed, networkNames: facts.networkNames };
-  const withFirstName = [...earlier.values()].filter(
-    (spec) => spec.Labels?.[FORMER_NAME_LABEL] ?? displaced.has(spec),
-  );
-  return specs.map((spec) => {
-    const name = nameOf(spec);
-    const own = namesakes.get(name);
-    const former = renames.get(name);
-    const ended = former && isGone(former) ? [former] : [];
-    const sources = [...(own ? [own] : []), ...ended].map(sourceOf);
-    const next = withKeptSettings(spec, sources, given.has(name), around);
-    return stack.compose ? withFormerName(next, own ?? ended[0], withFirstName) : next;
-  });
-}
-
-/** The renames of earlier deployments that had left the former service running. Its name may have gone to another one since. */
-function unfinishedRenames(
-  { services, stack }: Facts,
-  { earlier, namesakes, renames }: Cast,
-): Cast["renames"] {
-  const wanted = byName(stack.services);
-  const continued = new Set(renames.values());
-  return new Map(
-    services.flatMap(({ Name, FormerNames = [] }) => {
-      const name = FormerNames.at(-1) ?? "";
-      const own = wanted.has(Name) && namesakes.get(Name);
-      const former = !wanted.has(name) && earlier.get(name);
-      if (!own || !former || continued.has(former)) return [];
-      return programOf(former) === programOf(own) ? [[Name, former] as const] : [];
-    }),
-  );
 }
 
 function userOf({ services }: Stack, volume: string): string {
@@ -335,12 +71,6 @@ function forgottenServices({ stack, live, removed, volumes = [] }: Facts): reado
       Name: Users[0]?.Service ?? "",
       TaskTemplate: { ContainerSpec: { Mounts: [{ Type: "volume", Source: Name }] } },
     }));
-}
-
-function checkAnswers({ data = {} }: Wishes): void {
-  for (const [volume, answer] of Object.entries<string>(data))
-    if (answer !== "keep" && answer !== "leave")
-      throw invalid(`"${answer}" is no answer for the data in ${volume}: use keep or leave`);
 }
 
 /**

@@ -29,6 +29,9 @@ const known = new WeakMap<ServiceSpec, readonly Use[]>();
 
 export const nameOf = ({ Name = "" }: ServiceSpec): string => Name;
 
+export const byName = (specs: readonly ServiceSpec[]): ReadonlyMap<string, ServiceSpec> =>
+  new Map(specs.map((spec) => [nameOf(spec), spec]));
+
 /** The volume or path of a mount of `spec`, in one spelling. */
 export function sourceOf({ Source = "" }: Mount, spec: ServiceSpec): string {
   return cleanPath(Source).replace(SERVICE_NAME, () => nameOf(spec));

@@ -1,0 +1,59 @@
+/** Applies the user's answers to the questions about data. */
+import { invalid } from "../../../lib/errors.ts";
+import type { Cast } from "./cast.ts";
+import type { Facts, Wishes } from "./facts.ts";
+import { isInComposeMode } from "./mode.ts";
+import { ALL_VOLUMES, dataQuestions, type DataAnswer, type DataQuestion } from "./questions.ts";
+import { writesOf } from "./storage.ts";
+import { displacedNames, type Location, type VolumeNames } from "./volume-names.ts";
+
+interface Answered {
+  readonly open: readonly DataQuestion[];
+  /** The volumes whose data is kept, by the volumes that the files lead to. */
+  readonly kept: VolumeNames;
+  /** The volumes that take the place of those, for other mounts whose names lead there. */
+  readonly displaced: VolumeNames;
+  /** The nodes' directories that the user has moved. */
+  readonly moved: readonly DataQuestion[];
+  /** The services whose data is left behind on purpose. */
+  readonly fresh: ReadonlySet<string>;
+  /** The volumes that were asked about. */
+  readonly asked: ReadonlySet<string>;
+}
+
+export function answerFor(source: string, { data = {} }: Wishes): DataAnswer | undefined {
+  return Object.hasOwn(data, source) ? data[source] : data[ALL_VOLUMES];
+}
+
+export function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
+  const { stack, volumes } = facts;
+  const { live, namesakes, renames, unpaired } = cast;
+  const predecessors = new Map([...namesakes, ...renames]);
+  const usedBefore = new Set([
+    ...facts.recordedVolumes.map(({ Volume }) => Volume),
+    ...[...cast.earlier.values()].flatMap(writesOf).map(({ source }) => source),
+  ]);
+  const questions = dataQuestions(stack, { predecessors, unpaired, live, volumes, usedBefore });
+  // Other stacks switch volumes as they do with Docker. So does a removed one that was told to return outside Compose mode.
+  const mustAnswer = Boolean(stack.compose) || facts.live.some(isInComposeMode);
+  const open: DataQuestion[] = [];
+  const kept = new Map<string, Location>();
+  const moved: DataQuestion[] = [];
+  const fresh = new Set<string>();
+  for (const question of questions) {
+    const answer = answerFor(question.from.source, wishes);
+    if (answer === "keep" && question.kept && question.to.isBind) moved.push(question);
+    else if (answer === "keep" && question.kept) kept.set(question.to.source, question.kept);
+    else if (answer === "leave" || (!answer && !mustAnswer)) fresh.add(question.service);
+    else open.push(question);
+  }
+  const displaced = displacedNames(stack, kept, predecessors, facts.recordedVolumes);
+  const asked = new Set(questions.map(({ from }) => from.source));
+  return { open, kept, displaced, moved, fresh, asked };
+}
+
+export function checkAnswers({ data = {} }: Wishes): void {
+  for (const [volume, answer] of Object.entries<string>(data))
+    if (answer !== "keep" && answer !== "leave")
+      throw invalid(`"${answer}" is no answer for the data in ${volume}: use keep or leave`);
+}

@@ -1,0 +1,97 @@
+/** Relates the services of the files to those that the stack has or had. */
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { findAbsorbed } from "../absorbed.ts";
+import type { Facts } from "./facts.ts";
+import { findSuccession, programOf, repositoryOf, type Succession } from "./renames.ts";
+import { byName, nameOf, sourcesOf, writesOf } from "./storage.ts";
+
+/** Who is who, before and after. */
+export interface Cast extends Succession {
+  readonly live: ReadonlyMap<string, ServiceSpec>;
+  /** The deployed services, and the removed ones whose names are free. */
+  readonly earlier: ReadonlyMap<string, ServiceSpec>;
+  /** The deployed services that the files do not name, except those that become sidecars. */
+  readonly leftOver: readonly ServiceSpec[];
+  /** Whether the files have the service, but not in an active profile. */
+  readonly isInactive: (spec: ServiceSpec) => boolean;
+  /** `earlier` without the displaced ones. */
+  readonly namesakes: ReadonlyMap<string, ServiceSpec>;
+  /** Those that have just left the files or given their name to another image, and that no service seems to continue. */
+  readonly unpaired: readonly ServiceSpec[];
+}
+
+export function castOf({ loaded, stack, live, removed }: Facts): Cast {
+  const wanted = byName(stack.services);
+  const earlier = byName([...removed, ...live]);
+  const others = [...earlier.values()].filter((spec) => !wanted.has(nameOf(spec)));
+  const absorbed = new Set(
+    findAbsorbed(
+      others.map((Spec) => ({ Spec })),
+      loaded.services,
+    ).map(({ service }) => service.Spec),
+  );
+  const isInactive = (spec: ServiceSpec): boolean => loaded.profiles?.has(nameOf(spec)) ?? false;
+  const unnamed = others.filter((spec) => !absorbed.has(spec));
+  const deployed = byName(live);
+  // A service that was removed from a running stack was meant to end. Only its storage can show that it is back.
+  const mounted = sourcesOf(stack.services);
+  const mayGoOn = (spec: ServiceSpec): boolean =>
+    live.length === 0 ||
+    deployed.has(nameOf(spec)) ||
+    writesOf(spec).some(({ source }) => mounted.has(source));
+  const gone = unnamed.filter((spec) => !isInactive(spec) && mayGoOn(spec));
+  const succession = findSuccession(stack.services, earlier, gone);
+  const continued = new Set(succession.renames.values());
+  const converted = live.filter((spec) => {
+    const next = wanted.get(nameOf(spec));
+    return next && repositoryOf(next) !== repositoryOf(spec);
+  });
+  return {
+    live: deployed,
+    earlier,
+    leftOver: unnamed.filter((spec) => deployed.has(nameOf(spec))),
+    isInactive,
+    unpaired: [...gone, ...converted].filter((spec) => !continued.has(spec)),
+    ...succession,
+    namesakes: byName([...earlier.values()].filter((spec) => !succession.displaced.has(spec))),
+  };
+}
+
+/** The renames, now that it is known which services start with `fresh` data. */
+export function settledRenames(
+  { renames, namesakes, leftOver }: Cast,
+  wanted: readonly ServiceSpec[],
+  fresh: ReadonlySet<string>,
+  prune: boolean,
+): Cast["renames"] {
+  const added = wanted.filter((spec) => !namesakes.has(nameOf(spec)) && !renames.has(nameOf(spec)));
+  return new Map(
+    [...renames].flatMap(([name, former]) => {
+      if (!fresh.has(name)) return [[name, former] as const];
+      // Backups and sites follow the data, if another new service has that.
+      const data = new Set(writesOf(former).map(({ source }) => source));
+      const heirs = added.filter((spec) => writesOf(spec).some(({ source }) => data.has(source)));
+      if (heirs.length === 1) return heirs.map((heir) => [nameOf(heir), former] as const);
+      // A service that stays beside one with fresh data was not renamed.
+      return !prune && leftOver.includes(former) ? [] : [[name, former] as const];
+    }),
+  );
+}
+
+/** The renames of earlier deployments that had left the former service running. Its name may have gone to another one since. */
+export function unfinishedRenames(
+  { services, stack }: Facts,
+  { earlier, namesakes, renames }: Cast,
+): Cast["renames"] {
+  const wanted = byName(stack.services);
+  const continued = new Set(renames.values());
+  return new Map(
+    services.flatMap(({ Name, FormerNames = [] }) => {
+      const name = FormerNames.at(-1) ?? "";
+      const own = wanted.has(Name) && namesakes.get(Name);
+      const former = !wanted.has(name) && earlier.get(name);
+      if (!own || !former || continued.has(former)) return [];
+      return programOf(former) === programOf(own) ? [[Name, former] as const] : [];
+    }),
+  );
+}

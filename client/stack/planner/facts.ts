@@ -1,0 +1,69 @@
+/** What the planner is given. */
+import type { NodeVolume } from "../../../contract/api/data-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { RecordedService, RecordedVolume } from "../../../contract/api/stack-record-types.ts";
+import type { Stack } from "../../compose/load.ts";
+import { isInComposeMode, mayMissVolumes } from "./mode.ts";
+import type { DataAnswer } from "./questions.ts";
+import { programOf } from "./renames.ts";
+import { byName, nameOf, sourcesOf, usesOf, writesOf } from "./storage.ts";
+import type { VolumeNames } from "./volume-names.ts";
+
+/** What the user has asked for, beyond the files. */
+export interface Wishes {
+  /** Removes the services that the files no longer name. @default false */
+  readonly prune?: boolean | undefined;
+  /** The services that may be removed because another one would write to their storage; `renamed` for all that have a new name. @default none */
+  readonly handOver?: readonly string[] | "renamed" | undefined;
+  /** The answers for mounts that get other storage, by the present volume, or `*` for all. @default none */
+  readonly data?: Readonly<Record<string, DataAnswer>> | undefined;
+  /** The user has named the mode, so the stack may enter or leave Compose mode. @default false */
+  readonly changesMode?: boolean | undefined;
+  /** Sites beside those in the files, like `web=shop.example.com:8000`. @default those of the last deployment */
+  readonly https?: readonly string[] | undefined;
+}
+
+export interface Facts {
+  /** The stack as its files describe it. */
+  readonly loaded: Stack;
+  /** What the names of its volumes stand for. */
+  readonly names: VolumeNames;
+  /** `loaded` with those volumes. After an edit, its services also have what was changed outside the files. */
+  readonly stack: Stack;
+  readonly live: readonly ServiceSpec[];
+  /** The specs that tasks have or may return to; empty unless storage may pass from one service to another. */
+  readonly lagging: readonly ServiceSpec[];
+  /** From the stack's record. */
+  readonly removed: readonly ServiceSpec[];
+  readonly services: readonly RecordedService[];
+  readonly recordedVolumes: readonly RecordedVolume[];
+  readonly networkNames: ReadonlyMap<string, string>;
+  /** The swarm's volumes; undefined unless {@link needsVolumes}, or if they cannot be listed. */
+  readonly volumes: readonly NodeVolume[] | undefined;
+  /** Of the client's machine: the project's directories that have files, and the volumes that Compose has left. */
+  readonly filled: ReadonlySet<string>;
+  readonly engineVolumes: ReadonlySet<string>;
+}
+
+/** Whether the plan depends on what is in the swarm's volumes. Listing them asks every node, which most deployments can do without. */
+export function needsVolumes({
+  stack,
+  live,
+  removed,
+}: Pick<Facts, "stack" | "live" | "removed">): boolean {
+  const [before, after] = [sourcesOf(live), sourcesOf(stack.services)];
+  const isVolume = (source: string): boolean => !source.startsWith("/");
+  const earlier = [...live, ...removed].flatMap(writesOf).map(({ source }) => source);
+  if (earlier.some((source) => isVolume(source) && !after.has(source))) return true;
+  // The volumes of images show only in the list. A service loses them with its name or mode, or to a new mount.
+  const has = byName(stack.services);
+  const mayLoseImageVolumes = (spec: ServiceSpec): boolean => {
+    const next = has.get(nameOf(spec));
+    if (!next || !stack.compose || programOf(next) !== programOf(spec)) return true;
+    return usesOf(next).some(({ target }) => !usesOf(spec).some((use) => use.target === target));
+  };
+  if ((live.length > 0 ? live : removed).filter(isInComposeMode).some(mayLoseImageVolumes))
+    return true;
+  if (!stack.compose) return mayMissVolumes(stack, live);
+  return [...after].some((source) => isVolume(source) && !before.has(source));
+}

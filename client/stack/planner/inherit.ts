@@ -1,0 +1,54 @@
+/** What a service gets from its predecessor, although the files do not say it. */
+import { FORMER_NAME_LABEL } from "../../../contract/api/labels.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { Stack } from "../../compose/load.ts";
+import type { Cast } from "./cast.ts";
+import type { Facts } from "./facts.ts";
+import { givenSites, sitesIn, withGivenSites, withKeptSettings, type Source } from "./settings.ts";
+import { nameOf } from "./storage.ts";
+
+/** The volumes of a service's image are named after its first name, which no other service may then use for its own. */
+function withFormerName(
+  spec: ServiceSpec,
+  before: ServiceSpec | undefined,
+  others: readonly ServiceSpec[],
+): ServiceSpec {
+  const name = nameOf(spec);
+  const firstNameOf = (one: ServiceSpec): string => one.Labels?.[FORMER_NAME_LABEL] ?? nameOf(one);
+  let first = before ? firstNameOf(before) : name;
+  const taken = new Set(before ? [] : others.map(firstNameOf));
+  for (let number = 2; taken.has(first); number++) first = `${name}-${number}`;
+  return first === name
+    ? spec
+    : { ...spec, Labels: { ...spec.Labels, [FORMER_NAME_LABEL]: first } };
+}
+
+/** The services with what their predecessors hand on to them. `isGone` tells which services are not there afterwards. */
+export function inherit(
+  facts: Facts,
+  { earlier, namesakes, displaced }: Cast,
+  { stack, renames, https }: { stack: Stack; renames: Cast["renames"]; https: readonly string[] },
+  isGone: (spec: ServiceSpec) => boolean,
+): readonly ServiceSpec[] {
+  const entries = new Map(facts.services.map((one) => [one.Name, one]));
+  const sourceOf = (spec: ServiceSpec): Source => ({
+    spec,
+    written: entries.get(nameOf(spec))?.Written ?? [],
+  });
+  const given = givenSites(facts.loaded, https);
+  const specs = stack.services.map((spec) => withGivenSites(spec, given.get(nameOf(spec))));
+  const claimed = new Set(specs.flatMap(sitesIn));
+  const around = { isCompose: Boolean(stack.compose), claimed, networkNames: facts.networkNames };
+  const withFirstName = [...earlier.values()].filter(
+    (spec) => spec.Labels?.[FORMER_NAME_LABEL] ?? displaced.has(spec),
+  );
+  return specs.map((spec) => {
+    const name = nameOf(spec);
+    const own = namesakes.get(name);
+    const former = renames.get(name);
+    const ended = former && isGone(former) ? [former] : [];
+    const sources = [...(own ? [own] : []), ...ended].map(sourceOf);
+    const next = withKeptSettings(spec, sources, given.has(name), around);
+    return stack.compose ? withFormerName(next, own ?? ended[0], withFirstName) : next;
+  });
+}
