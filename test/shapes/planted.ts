@@ -148,7 +148,7 @@ export const PLANTED_IN_EDITS: readonly PlantedBug[] = [
     mutant: managerMutant(
       ["site-dropped", "a site ends with a rename or with stack rm"],
       [
-        PLANNER,
+        "../client/stack/planner/inherit.ts",
         "withKeptSettings(spec, sources, given.has(name), around)",
         "withKeptSettings(spec, sources, given.has(name) || !facts.live.includes(own!), around)",
       ],
