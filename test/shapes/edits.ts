@@ -164,9 +164,16 @@ export const EDITS = {
     inode: inode + 1,
   })),
 
-  "remove a service from the file, or add it again": editing(({ absent }, pick) => ({
-    absent: absent ? undefined : oneOf(SERVICES, pick),
-  })),
+  "remove a service from the file, or add it again": async (history, choices) => {
+    const { absent, names } = history.content;
+    const role = oneOf(SERVICES, choices.pick);
+    // The file may have given the deployed name to another service, which would take the record of the removed one.
+    const isNameTaken = SERVICES.some(
+      (other) => other !== role && `${STACK}_${names[other]}` === history.nameOf(role),
+    );
+    if (!absent && isNameTaken) return false;
+    return editing(() => ({ absent: absent ? undefined : role }))(history, choices);
+  },
 
   "service rm, and up": async (history, choices) => {
     const id = history.nameOf(oneOf(SERVICES, choices.pick));
