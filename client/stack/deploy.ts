@@ -1,6 +1,6 @@
 import type { StackFolder, StackRecordSpec } from "../../contract/api/stack-record-types.ts";
 import type { Deployed } from "../../contract/api/stack-types.ts";
-import { failedPrecondition } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import { send } from "../api.ts";
 import { isJobSpec } from "../calls/services.ts";
 import type { Stack } from "../compose/load.ts";
@@ -66,7 +66,13 @@ export async function deployStack(
   const versions = await writeVersions(work, prepared.stack, prepared.versions);
   const { present, recorded, services } = prepared;
   const removed = removedBy(prepared);
-  const { previous, text: Previous } = await nextPrevious(work.api, prepared);
+  const conflict = edit ? editConflict(stack.name) : deploymentConflict(stack.name);
+  const { previous, text: Previous } = await nextPrevious(work.api, prepared).catch(
+    (error: unknown) => {
+      // One of the services has been removed since they were read.
+      throw isSwarmError(error, "not-found") ? conflict : error;
+    },
+  );
   const Files = keptText(stack, versionNames(stack, prepared.versions, edit?.baseVersions));
   if (Files === "")
     work.onWarning(
@@ -94,7 +100,7 @@ export async function deployStack(
       Previous,
     },
     isRelease,
-    conflict: edit ? editConflict(stack.name) : deploymentConflict(stack.name),
+    conflict,
   });
   for (const one of services)
     if (one.service && one.retry && !isChanged(one))

@@ -116,6 +116,15 @@ describe("a deployment that is stored as a whole", function () {
     assert.equal(await images(), "a:1 b:1 c:3");
   });
 
+  it("says so if another one has just removed a service", async () => {
+    await deploy(service("a", 1) + service("b", 1));
+    const other = () => deploy(service("a", 1), swarm.admin, { prune: true }).then(() => {});
+    await assert.rejects(
+      deploy(service("a", 2) + service("b", 2), swarm.admin, { beforeWrites: other }),
+      /changed by something else/,
+    );
+  });
+
   it("changes nothing if the leader refuses one service", async () => {
     await deploy(service("a", 1) + service("b", 1));
     const body = {
