@@ -466,9 +466,13 @@ describe("an edit of a project", function () {
   it("gives nothing of a service that was ended to a later one with its image", async () => {
     await rig.up(db() + web() + web("stays", "entrypoint: x"), "--https web=shop.test:80");
     await rig.fill("shop_dir.data");
+    await backUp();
     await rig.up(web("stays", "entrypoint: x"), "--prune --yes");
-    await rig.up(web("stays", "entrypoint: x") + web("admin") + db("analytics", "./analytics"));
-    assert.equal(await rig.labels(SITE), "");
+    const later = web("stays", "entrypoint: x") + web("admin") + db("analytics", "./analytics");
+    // The database may just as well be back under other names.
+    assert.match(await rig.up(later, "", 1), /instead of its data in the volume shop_dir.data/);
+    await rig.up(later, "--data leave");
+    assert.deepEqual([await rig.labels(SITE), await rig.labels(SCHEDULE)], ["", ""]);
   });
 
   describe("keeps what was set beside the file", () => {

@@ -3,7 +3,15 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { findAbsorbed } from "../absorbed.ts";
 import type { Facts } from "./facts.ts";
 import { findSuccession, programOf, repositoryOf, type Succession } from "./renames.ts";
-import { byName, nameOf, sourcesOf, writesOf } from "./storage.ts";
+import {
+  byName,
+  contentOf,
+  mayHaveData,
+  nameOf,
+  sourcesOf,
+  writesOf,
+  type Use,
+} from "./storage.ts";
 
 /** Who is who, before and after. */
 export interface Cast extends Succession {
@@ -20,7 +28,9 @@ export interface Cast extends Succession {
   readonly unpaired: readonly ServiceSpec[];
 }
 
-export function castOf({ loaded, stack, live, removed }: Facts): Cast {
+const placeIn = (spec: ServiceSpec, { place }: Use): string => `${repositoryOf(spec)} ${place}`;
+
+export function castOf({ loaded, stack, live, removed, volumes }: Facts): Cast {
   const wanted = byName(stack.services);
   const earlier = byName([...removed, ...live]);
   const others = [...earlier.values()].filter((spec) => !wanted.has(nameOf(spec)));
@@ -33,12 +43,21 @@ export function castOf({ loaded, stack, live, removed }: Facts): Cast {
   const isInactive = (spec: ServiceSpec): boolean => loaded.profiles?.has(nameOf(spec)) ?? false;
   const unnamed = others.filter((spec) => !absorbed.has(spec));
   const deployed = byName(live);
-  // A service that was removed from a running stack was meant to end. Only its storage can show that it is back.
+  // A service that was removed from a running stack was meant to end. It may be back only if its storage is mounted again,
+  // or if a new service with its image has a mount where it had its data. That leads to a question.
   const mounted = sourcesOf(stack.services);
+  const added = stack.services.filter((spec) => !earlier.has(nameOf(spec)));
+  const newPlaces = new Set(
+    added.flatMap((spec) => writesOf(spec).map((use) => placeIn(spec, use))),
+  );
   const mayGoOn = (spec: ServiceSpec): boolean =>
     live.length === 0 ||
     deployed.has(nameOf(spec)) ||
-    writesOf(spec).some(({ source }) => mounted.has(source));
+    writesOf(spec).some(
+      (use) =>
+        mounted.has(use.source) ||
+        (newPlaces.has(placeIn(spec, use)) && mayHaveData(contentOf(use.source, volumes), false)),
+    );
   const gone = unnamed.filter((spec) => !isInactive(spec) && mayGoOn(spec));
   const succession = findSuccession(stack.services, earlier, gone);
   const continued = new Set(succession.renames.values());
@@ -59,7 +78,7 @@ export function castOf({ loaded, stack, live, removed }: Facts): Cast {
 
 /** The renames, now that it is known which services start with `fresh` data. */
 export function settledRenames(
-  { renames, namesakes, leftOver }: Cast,
+  { live, renames, namesakes, leftOver }: Cast,
   wanted: readonly ServiceSpec[],
   fresh: ReadonlySet<string>,
   prune: boolean,
@@ -72,8 +91,9 @@ export function settledRenames(
       const data = new Set(writesOf(former).map(({ source }) => source));
       const heirs = added.filter((spec) => writesOf(spec).some(({ source }) => data.has(source)));
       if (heirs.length === 1) return heirs.map((heir) => [nameOf(heir), former] as const);
-      // A service that stays beside one with fresh data was not renamed.
-      return !prune && leftOver.includes(former) ? [] : [[name, former] as const];
+      // A service that stays beside one with fresh data was not renamed, and neither was one that had ended before.
+      const hasEnded = live.size > 0 && !live.has(nameOf(former));
+      return hasEnded || (!prune && leftOver.includes(former)) ? [] : [[name, former] as const];
     }),
   );
 }

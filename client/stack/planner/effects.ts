@@ -46,7 +46,7 @@ export const copyIn = (Weight: PlanEffect["Weight"]): Effect => effect("data", "
 
 /** The effect of keeping the data of `volume` where the files now lead to `name`. */
 export function keptUnder(service: string, name: string, volume: string): PlanEffect {
-  const text = `${service} goes on with its data in the volume ${volume}, which from now on stands for ${name}`;
+  const text = `${service} goes on with its data in the volume ${volume}, instead of getting ${name}. Later deployments remember that`;
   return effect("data", "hand-over", "notable")(service, volume, text);
 }
 

@@ -169,7 +169,7 @@ export function questionText(question: Question): string {
 
 function adviceFor(question: Question): string {
   if (question.kind === "writer")
-    return `To remove ${question.leftOver} first, add --prune. If both may write at once, keep it in the files.`;
+    return `To remove ${question.leftOver} first, add --prune (or --remove-orphans). Keep it in the files only if both may write at once, which databases must not.`;
   const { service, doubtful, from, to, kept } = question;
   const flag = (answer: DataAnswer): string => `--data ${shellWord(`${from.source}=${answer}`)}`;
   const leave = `To leave the data behind, add ${flag("leave")}.`;
