@@ -1,6 +1,6 @@
 /**
- * Nodes keep the volumes that only an image declares. This is for the cases in which a new task still starts without such
- * files: a node or a manager is older than 0.6.0.
+ * Nodes keep the volumes that only an image declares. This says what such a volume still lacks: backups, and any protection at
+ * all if a node or a manager is older than 0.6.0.
  */
 import { send, type Api } from "../../client/api.ts";
 import { listTasks } from "../../client/calls/tasks.ts";
@@ -10,7 +10,7 @@ import { cancelled } from "../../lib/abort.ts";
 import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
-import { imageVolumeOwner, ownerInName } from "../../contract/image-volume.ts";
+import { IMAGE_PATH_LABEL, imageVolumeOwner, ownerInName } from "../../contract/image-volume.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { nodeVersion } from "../../client/views/node-versions.ts";
@@ -49,10 +49,29 @@ function unknownToManagers(
     }));
 }
 
-async function imageVolumes(api: Api, stack: string): Promise<readonly ImageVolume[]> {
+function unsavedNotes(service: Service, volumes: readonly NodeVolume[]): readonly string[] {
+  const { Name, Labels } = service.Spec;
+  const paths = new Set(
+    keptBy(service, volumes).flatMap((one) => one.Labels[IMAGE_PATH_LABEL] ?? []),
+  );
+  if (paths.size === 0 || Labels?.["skep.backup.none"] === "true") return [];
+  return [
+    `${Name} keeps ${[...paths].join(", ")} in a volume of its image, which has no scheduled backups and is left behind with a lost node. ` +
+      'If those files matter, name the path under volumes. If not, add skep.backup.none: "true" to its deploy.labels.',
+  ];
+}
+
+interface Found {
+  readonly risky: readonly ImageVolume[];
+  readonly notes: readonly string[];
+}
+
+const NOTHING: Found = { risky: [], notes: [] };
+
+async function imageVolumes(api: Api, stack: string): Promise<Found> {
   const wanted = await listTasks(api, { ...stackFilters(stack), "desired-state": ["running"] });
   const tasks = wanted.filter(({ Status }) => Status.State === "running");
-  if (tasks.length === 0) return [];
+  if (tasks.length === 0) return NOTHING;
   const { Volumes, SkippedNodes } = await send(api, "GET /skep/v1/volumes");
   const services = await send(api, "GET /services", { query: { filters: stackFilters(stack) } });
   const nodes = SkippedNodes.length > 0 ? await send(api, "GET /nodes") : [];
@@ -72,7 +91,10 @@ async function imageVolumes(api: Api, stack: string): Promise<readonly ImageVolu
         return { serviceId, hasData: !IsEmpty, advice };
       });
   });
-  return [...anonymous, ...services.flatMap((one) => unknownToManagers(one, Volumes))];
+  return {
+    risky: [...anonymous, ...services.flatMap((one) => unknownToManagers(one, Volumes))],
+    notes: services.flatMap((one) => unsavedNotes(one, Volumes)),
+  };
 }
 
 function warn(texts: readonly string[], { err }: Context): void {
@@ -81,7 +103,8 @@ function warn(texts: readonly string[], { err }: Context): void {
 
 /** Only advice, so it never fails a deployment that has succeeded. */
 export async function noteImageVolumes(api: Api, stack: string, context: Context): Promise<void> {
-  const risky = await imageVolumes(api, stack).catch(() => []);
+  const { risky, notes } = await imageVolumes(api, stack).catch(() => NOTHING);
+  for (const note of notes) context.err.write(`Note: ${printable(note)}\n`);
   warn(
     risky.map(({ advice }) => advice),
     context,
@@ -102,7 +125,7 @@ export async function confirmImageVolumes(
     ...replaced,
   ].map(({ ID }) => ID);
   if (changed.length === 0) return;
-  const risky = await imageVolumes(api, stack.name);
+  const { risky } = await imageVolumes(api, stack.name);
   const lost = risky.filter(({ serviceId, hasData }) => hasData && changed.includes(serviceId));
   if (lost.length === 0) return;
   warn(

@@ -160,6 +160,10 @@ describe("swarm up", function () {
     swarm.cluster.volumes = [{ ...kept, users }];
     const updated = await up('image: "db:2"');
     assert.deepEqual([updated.status, /Warning/.test(updated.err)], [0, false]);
+    const planned = async () => (await run(`${UP} -p hidden --plan -f`)).err;
+    assert.match(await planned(), /keeps \/rows in a volume of its image, which has no scheduled/);
+    await up('image: "db:2", deploy: { labels: { skep.backup.none: "true" } }');
+    assert.doesNotMatch(await planned(), /volume of its image/);
     swarm.cluster.volumes = [];
   });
 
