@@ -24,6 +24,7 @@ import { hostAccessChange } from "./host-access.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { readPlaces } from "./plan.ts";
 import { effectsOf } from "./planner/effects.ts";
+import { isInComposeMode } from "./planner/mode.ts";
 import { formerNamesOf, noticesAfter } from "./planner/next-record.ts";
 import { findRenames } from "./planner/renames.ts";
 import { nameOf, sourcesOf } from "./planner/storage.ts";
@@ -228,7 +229,9 @@ async function planEffects(
   );
   const mounted = sourcesOf(wanted);
   const isLeft = [...sourcesOf(live)].some((one) => !one.startsWith("/") && !mounted.has(one));
-  const volumes = isLeft ? await listVolumesIfAllowed(api, false) : undefined;
+  // The volumes of images show only in the list.
+  const mayPass = removed.some(({ Spec }) => isInComposeMode(Spec));
+  const volumes = isLeft || mayPass ? await listVolumesIfAllowed(api, false) : undefined;
   const change = { live, removed: [], wanted, staying: [], renames, volumes };
   return { renames, effects: effectsOf({ ...change, isBesideFiles: () => false }) };
 }

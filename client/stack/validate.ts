@@ -8,6 +8,7 @@ import type { Work } from "../work.ts";
 import { serviceName } from "../views/swarm.ts";
 import { whyNotAbsorbed } from "./absorbed.ts";
 import { claimsOf, judgeable, namesakeOf, type Prepared } from "./prepared.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { send, ifFound } from "../api.ts";
 import { planService } from "../calls/services.ts";
 
@@ -69,6 +70,20 @@ async function checkNewNetworks(
   }
 }
 
+const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode ?? {})[0] ?? "Replicated";
+
+/** In Compose mode, a service is a job for as long as another one waits for its end. So an edit elsewhere can change its mode. */
+function modeConflict(service: Service, { code, message }: SwarmError): SwarmError {
+  const name = serviceName(service);
+  const keep = service.Spec.Mode?.ReplicatedJob
+    ? " It was deployed as a job. To keep that, write mode: replicated-job under its deploy key."
+    : "";
+  return new SwarmError(
+    code,
+    `service ${name}: ${message}, so nothing was deployed.${keep} To change its mode, remove it first: swarm service rm ${name}`,
+  );
+}
+
 /**
  * Checks everything that can be checked before the first write.
  * @throws SwarmError `invalid` with every error, each with its place in the files
@@ -106,6 +121,10 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
     const error: unknown = result.reason;
     if (isSwarmError(error, "denied"))
       throw new SwarmError("denied", `service ${services[at]?.name}: ${error.message}`);
+    const changed = services[at];
+    if (isSwarmError(error, "unimplemented") && changed?.service)
+      if (modeOf(changed.spec) !== modeOf(changed.service.Spec))
+        throw modeConflict(changed.service, error);
     // Only these errors are caused by the Compose files.
     if (!isSwarmError(error, "invalid", "exists", "failed-precondition")) throw error;
     const { name = "", spec, service } = services[at] ?? {};

@@ -2,7 +2,7 @@ import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { isInComposeMode } from "../../../client/stack/planner/mode.ts";
-import { sitesIn } from "../../../client/stack/planner/settings.ts";
+import { BACKUP_LABEL, sitesIn } from "../../../client/stack/planner/settings.ts";
 import { removeStack } from "../../../client/stack/remove.ts";
 import { listServices } from "../../../client/calls/services.ts";
 import { stackFilters } from "../../../client/stack/stack-objects.ts";
@@ -21,6 +21,11 @@ export function addStackRm(parent: SwarmCommand, context: Context): void {
     await removeStack(stackWorkOf(api, context), name, detach === true);
     if (services.some(({ Spec }) => localVolumes(Spec).length > 0))
       context.err.write(`The volumes of stack ${name} stay. "swarm volume ls" lists them\n`);
+    const saved = services.flatMap(({ Spec }) =>
+      isInComposeMode(Spec) && Spec.Labels?.[BACKUP_LABEL] ? (Spec.Name ?? []) : [],
+    );
+    if (saved.length > 0)
+      context.err.write(`Until the next swarm up, no backups are made of ${saved.join(", ")}\n`);
     const sites = services.flatMap(({ Spec }) => (isInComposeMode(Spec) ? sitesIn(Spec) : []));
     if (sites.length > 0)
       context.err.write(`Until the next swarm up, nothing is served at ${sites.join(", ")}\n`);
