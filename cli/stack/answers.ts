@@ -2,6 +2,7 @@
 import type { Wishes } from "../../client/stack/planner/facts.ts";
 import {
   ALL_VOLUMES,
+  isRetargeted,
   OpenQuestions,
   questionText,
   type DataAnswer,
@@ -32,7 +33,12 @@ export function answersIn(flags: {
 
 const declined = (): Error => cancelled("nothing was deployed");
 
-async function askAboutData({ kept, to }: DataQuestion, context: Context): Promise<DataAnswer> {
+async function askAboutData(question: DataQuestion, context: Context): Promise<DataAnswer> {
+  const { kept, to } = question;
+  if (isRetargeted(question)) {
+    if (await confirm("Does it look for its data there?", "--data keep", context)) return "keep";
+    throw declined();
+  }
   if (!kept) {
     if (await confirm("Leave that data behind?", "--data leave", context)) return "leave";
     throw declined();

@@ -142,7 +142,7 @@ describe("an edit of a project", function () {
       await rig.up(web("web", mount));
       await eventually("it runs", async () => /Running/.test(await states()));
       const watched = web("web", "deploy: { update_config: { monitor: 1h, order: stop-first } }");
-      await rig.up(watched);
+      await rig.up(watched, "--data leave");
       await eventually("the old task has ended", async () => /Shutdown/.test(await states()));
       assert.match(
         await rig.up(watched + files("files", mount)),
@@ -194,6 +194,16 @@ describe("an edit of a project", function () {
     assert.equal(await rig.labels(SITE), "");
     await rig.up(db("pg") + web("db"));
     assert.equal(await rig.labels(SITE), "shop_db=shop.test:80");
+  });
+
+  it("says what to do about a job that no service waits for any more", async () => {
+    const waiting = web(
+      "web",
+      "depends_on: { migrate: { condition: service_completed_successfully } }",
+    );
+    await rig.up(waiting + web("migrate"));
+    assert.match(await rig.up(web() + web("migrate"), "", 1), /shop_migrate.*mode: replicated-job/);
+    await rig.up(web() + web("migrate", "deploy: { mode: replicated-job }"));
   });
 
   it("may turn a dependency round, but not close a cycle", async () => {
@@ -327,7 +337,23 @@ describe("an edit of a project", function () {
       await rig.up(pg("db", 'volumes: ["./data:/pg/data", "./dumps:/dumps"]'));
       const moved = pg("db", 'volumes: ["./pg:/pg", "./dumps:/dumps"]');
       assert.match(await rig.up(moved, "", 1), /instead of its data in the volume shop_dir.data/);
-      await rig.up(pg("db", 'volumes: ["./data:/pg/data", "./other:/other"]'));
+    });
+
+    it("asks when only the target changes, unless its variables change too", async () => {
+      await rig.up(pg("db", 'volumes: ["./data:/pg/data"]'));
+      const around = pg("db", 'volumes: ["./data:/pg"], environment: [A=1]');
+      assert.match(await rig.up(around, "--yes", 1), /at \/pg, and no longer at \/pg\/data/);
+      await rig.up(around, "", 130, answering("n"));
+      await rig.up(around, "--data keep");
+      await rig.up(pg("db", 'volumes: ["./data:/rows"], environment: [A=1]'), "", 1);
+      await rig.up(pg("db", 'volumes: ["./data:/rows"], environment: [PGDATA=/rows]'));
+      assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
+    });
+
+    it("asks when its mount is removed", async () => {
+      await rig.up(db());
+      assert.match(await rig.up(pg("db"), "--yes", 1), /an empty directory at \/data/);
+      assert.match(await rig.up(pg("db"), "--data leave"), /stays behind/);
     });
 
     it("asks when it is one of two that are renamed with their directories", async () => {
@@ -349,7 +375,10 @@ describe("an edit of a project", function () {
     it("cannot keep a local volume under the name of one on NFS", async () => {
       await rig.up(`${db("db", "rows")}volumes: { rows: }`);
       const nfs = `${db("db", "far")}volumes: { far: { driver_opts: { type: nfs, device: ":/x" } } }`;
-      assert.match(await rig.up(nfs, "--data keep", 1), /save the data and restore it/);
+      assert.match(
+        await rig.up(nfs, "--data keep", 1),
+        /cannot be kept.*swarm volume restore shop_far/,
+      );
     });
 
     it("gives another volume to a new directory with the name that it has given up", async () => {
@@ -443,6 +472,15 @@ describe("an edit of a project", function () {
       assert.deepEqual(await rig.findings(), ["warning stack-ended-backups"]);
     });
 
+    it("says that a shared volume loses its backups with the service that had the schedule", async () => {
+      const worker = web("worker", 'volumes: ["./data:/data"]');
+      await rig.up(db() + worker);
+      await backUp();
+      assert.match(await rig.up(worker, "--prune"), /end, although shop_worker still uses/);
+      await backUp("shop_worker");
+      assert.deepEqual(await rig.findings(), []);
+    });
+
     it("keeps the volume of its image for a client that does not know of its rename", async () => {
       await withImageVolume();
       assert.match(await rig.up(pg("postgres"), "--prune"), /takes over the volume shop_db.1/);
@@ -483,7 +521,10 @@ describe("an edit of a project", function () {
       const both = ["shop_db=0 3 * * *", "shop_web=shop.test:80"];
       assert.match(await rig.up(db() + web()), /shop_db keeps its backups/);
       assert.deepEqual(await settings(), both);
-      assert.match(await rig.swarm("stack rm shop"), /nothing is served at shop.test/);
+      assert.match(
+        await rig.swarm("stack rm shop"),
+        /no backups are made of shop_db[^]*nothing is served at shop.test/,
+      );
       assert.match(await rig.swarm("stack inspect shop"), /"Removed"[^]*shop.test:80/);
       assert.match(await rig.up(db() + web()), /shop_web gets its site shop.test back/);
       assert.deepEqual(await settings(), both);

@@ -3,7 +3,13 @@ import { invalid } from "../../../lib/errors.ts";
 import type { Cast } from "./cast.ts";
 import type { Facts, Wishes } from "./facts.ts";
 import { isInComposeMode } from "./mode.ts";
-import { ALL_VOLUMES, dataQuestions, type DataAnswer, type DataQuestion } from "./questions.ts";
+import {
+  ALL_VOLUMES,
+  dataQuestions,
+  isRetargeted,
+  type DataAnswer,
+  type DataQuestion,
+} from "./questions.ts";
 import { writesOf } from "./storage.ts";
 import { displacedNames, type Location, type VolumeNames } from "./volume-names.ts";
 
@@ -42,6 +48,7 @@ export function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
   const fresh = new Set<string>();
   for (const question of questions) {
     const answer = answerFor(question.from.source, wishes);
+    if (answer === "keep" && isRetargeted(question)) continue;
     if (answer === "keep" && question.kept && question.to.isBind) moved.push(question);
     else if (answer === "keep" && question.kept) kept.set(question.to.source, question.kept);
     else if (answer === "leave" || (!answer && !mustAnswer)) fresh.add(question.service);

@@ -136,8 +136,12 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
     const others = localVolumes(spec).map((volume) => savers.get(volume));
     const saver = next && scheduleOf(next) ? next : others.every(Boolean) ? others[0] : undefined;
     if (!saver) {
-      const text = `The backups of ${name} (${scheduleOf(spec)}) end. Those that were made stay`;
-      yield effect("backups", "end", "risky")(nameOf(next ?? spec), scheduleOf(spec), text);
+      // The doctor's advice has to name a service that still exists.
+      const volume = localVolumes(spec).find((one) => users.has(one) && !savers.has(one)) ?? "";
+      const user = next ? undefined : users.get(volume);
+      const rest = user ? `, although ${nameOf(user)} still uses the volume ${volume}` : "";
+      const text = `The backups of ${name} (${scheduleOf(spec)}) end${rest}. Those that were made stay`;
+      yield effect("backups", "end", "risky")(nameOf(next ?? user ?? spec), scheduleOf(spec), text);
       continue;
     }
     for (const volume of localVolumes(spec).filter((one) => !savers.has(one))) {

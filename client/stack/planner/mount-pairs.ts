@@ -1,8 +1,9 @@
 /** Finds the mount of the next release that stands where an earlier one had its data. */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
+import { IMAGE_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { repositoryOf } from "./renames.ts";
+import { programOf, repositoryOf } from "./renames.ts";
 import { imageUsesOf, nameOf, sourcesOf, usesOf, writesOf, type Use } from "./storage.ts";
 
 export interface MountPair {
@@ -10,7 +11,7 @@ export interface MountPair {
   /** The spec that had `from`. */
   readonly before: ServiceSpec;
   readonly from: Use;
-  /** Its source is empty if it is a new volume of the service's image. */
+  /** Its source is empty if the files mount nothing there. */
   readonly to: Use;
   /** False if another mount, or none, may be the one that is meant. */
   readonly isCertain: boolean;
@@ -24,24 +25,40 @@ export interface Predecessors {
   readonly volumes: readonly NodeVolume[] | undefined;
 }
 
-const isInside = (path: string, other: string): boolean => path.startsWith(`${other}/`);
+const nothingAt = (use: Use): Use => ({ ...use, source: "", subpath: "" });
 
-/** The mounts whose source and target change together, as when an image moves its data directory. */
-function movedMounts(
+const areNested = (a: Use, b: Use): boolean =>
+  a.target.startsWith(`${b.target}/`) || b.target.startsWith(`${a.target}/`);
+
+/** What decides where a service looks for its data, as far as its spec shows. */
+function setupOf(spec: ServiceSpec): string {
+  const { Env } = spec.TaskTemplate.ContainerSpec ?? {};
+  return JSON.stringify([spec.Labels?.[IMAGE_LABEL], programOf(spec), Env?.toSorted()]);
+}
+
+/**
+ * The mounts at whose target the next spec has nothing. If the image declares a volume there, the service starts empty
+ * without any error.
+ * @param written the storage that some service of the next release writes to
+ */
+function vacatedMounts(
   spec: ServiceSpec,
   before: ServiceSpec,
-  mounted: ReadonlySet<string>,
+  written: ReadonlySet<string>,
 ): readonly MountPair[] {
   const onlyIn = (one: ServiceSpec, other: ServiceSpec): readonly Use[] =>
     writesOf(one).filter(({ place }) => !usesOf(other).some((use) => use.place === place));
   const gained = onlyIn(spec, before);
   const isOnlyMount = writesOf(before).length === 1 && writesOf(spec).length === 1;
   return onlyIn(before, spec).flatMap((from) => {
-    const [to, rival] = gained.filter(
-      ({ target }) => isOnlyMount || isInside(target, from.target) || isInside(from.target, target),
-    );
-    if (!to || mounted.has(from.source)) return [];
-    return { service: nameOf(spec), before, from, to, isCertain: !rival };
+    const pair = { service: nameOf(spec), before, from };
+    const moved = gained.find(({ source }) => source === from.source);
+    // An unrelated target that comes with another image, command or variable is taken as part of that change.
+    if (moved && !areNested(from, moved) && setupOf(spec) !== setupOf(before)) return [];
+    if (moved) return moved.target === from.target ? [] : { ...pair, to: moved, isCertain: true };
+    if (written.has(from.source)) return [];
+    const [to, rival] = gained.filter((use) => isOnlyMount || areNested(from, use));
+    return { ...pair, to: to ?? nothingAt(from), isCertain: to !== undefined && !rival };
   });
 }
 
@@ -73,7 +90,7 @@ function possibleMounts(
 ): readonly MountPair[] {
   return [...writesOf(before), ...imageUsesOf(before, volumes)].flatMap((from) => {
     const mount = writesOf(spec).find(({ target }) => target === from.target);
-    const to = mount ?? (from.kind === "image" ? { ...from, source: "" } : undefined);
+    const to = mount ?? (from.kind === "image" ? nothingAt(from) : undefined);
     if (!to || mounted.has(from.source)) return [];
     return { service: nameOf(spec), before, from, to, isCertain: false };
   });
@@ -84,11 +101,12 @@ export function mountPairs(
   { predecessors, unpaired, volumes }: Predecessors,
 ): readonly MountPair[] {
   const mounted = sourcesOf(wanted);
+  const written = new Set(wanted.flatMap(writesOf).map(({ source }) => source));
   const alike = groupBy(unpaired.filter(repositoryOf), repositoryOf);
   return wanted.flatMap((spec) => {
     const before = predecessors.get(nameOf(spec));
     if (before)
-      return [...continuedMounts(spec, before, volumes), ...movedMounts(spec, before, mounted)];
+      return [...continuedMounts(spec, before, volumes), ...vacatedMounts(spec, before, written)];
     const others = alike.get(repositoryOf(spec)) ?? [];
     return others.flatMap((other) => possibleMounts(spec, other, mounted, volumes));
   });

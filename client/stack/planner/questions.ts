@@ -98,8 +98,14 @@ export function writerQuestions(
   );
 }
 
+/** Whether the storage stays the same, and only its target changes. */
+export function isRetargeted({ from, to }: Pick<DataQuestion, "from" | "to">): boolean {
+  return from.source === to.source && from.subpath === to.subpath && from.target !== to.target;
+}
+
 /** The directory in `from`'s volume that the root of `to`'s would have to be. */
 function keptLocation(stack: string, { from, to, isCertain }: MountPair): Location | undefined {
+  if (isRetargeted({ from, to })) return { Volume: to.source };
   if (!isCertain || from.kind !== to.kind || from.source === to.source) return undefined;
   // Only a user can move a node's directory.
   if (to.isBind) return { Volume: to.source };
@@ -133,7 +139,7 @@ export function dataQuestions(stack: Stack, facts: DataFacts): readonly DataQues
     (contentOf(source, volumes) === "data" && !usedBefore.has(source) && !directories.has(source));
   const changed = pairs.filter(
     ({ before, from, to }) =>
-      !isSame(from, to) &&
+      (!isSame(from, to) || isRetargeted({ from, to })) &&
       (from.source === to.source || !isMeant(to)) &&
       mayHaveData(contentOf(from.source, volumes), live.get(nameOf(before)) === before),
   );
@@ -151,7 +157,7 @@ export function dataQuestions(stack: Stack, facts: DataFacts): readonly DataQues
 }
 
 function useText({ source, subpath }: Use): string {
-  if (source === "") return "a new volume";
+  if (source === "") return "an empty directory";
   return subpath === "" ? storageText(source) : `${subpath} in ${storageText(source)}`;
 }
 
@@ -159,6 +165,8 @@ function useText({ source, subpath }: Use): string {
 export function questionText(question: Question): string {
   if (question.kind === "data") {
     const { service, doubtful, from, to } = question;
+    if (isRetargeted(question))
+      return `Service ${service} would have its data in ${useText(from)} at ${to.target}, and no longer at ${from.target}.`;
     const data = doubtful ? `the data of ${doubtful}` : "its data";
     return `Service ${service} would get ${useText(to)}${to.target && ` at ${to.target}`}, instead of ${data} in ${useText(from)}.`;
   }
@@ -175,10 +183,15 @@ function adviceFor(question: Question): string {
   const leave = `To leave the data behind, add ${flag("leave")}.`;
   if (doubtful)
     return `If ${service} is the new name of ${doubtful}, deploy that change alone first. ${leave}`;
+  if (isRetargeted(question))
+    return `If it looks for its data there, add ${flag("keep")}. Otherwise undo that edit.`;
   if (kept && to.isBind) return `If you have moved the data there, add ${flag("keep")}. ${leave}`;
-  return kept
-    ? `To go on with the data, add ${flag("keep")}. ${leave}`
-    : `To go on with the data, undo that edit, or save the data and restore it afterwards (swarm volume backup). ${leave}`;
+  if (kept) return `To go on with the data, add ${flag("keep")}. ${leave}`;
+  const canCopy = ![from, to].some(({ isBind, subpath }) => isBind || subpath) && to.source !== "";
+  const copy = canCopy
+    ? `, or first copy it (swarm volume backup --stop ${shellWord(from.source)} data.tar, then swarm volume restore ${shellWord(to.source)} data.tar)`
+    : "";
+  return `That data cannot be kept in this place: undo that edit${copy}. To go on without that storage, add ${flag("leave")}.`;
 }
 
 /** The refusal of a deployment for which only the user has the answers. */
