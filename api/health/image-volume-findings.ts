@@ -36,7 +36,7 @@ export function leftImageVolume(
       Code,
       Cause,
       Evidence:
-        `it no longer mounts that volume, whose files are on node ${there}. To use them in another volume, back them up, then run swarm volume restore --stop --overwrite VOLUME files.tar. ` +
+        `it no longer mounts that volume, whose files are on node ${there}. Unless you have copied them to another volume already, back them up, then run swarm volume restore --stop --overwrite VOLUME files.tar. ` +
         `To delete them: ${command("rm --force", old)}`,
       Next: host ? after(`${command("backup", old)} files.tar`) : "swarm volume ls -o wide",
     };
@@ -46,7 +46,9 @@ export function leftImageVolume(
     ? {
         Code,
         Cause,
-        Evidence: `${lacks}. To go on without that: ${accept}`,
+        Evidence:
+          `${lacks}. To go on without that: ${accept}. Going back to node ${there} gives up what it has written since, ` +
+          `so save that first: ${command("backup", now)} files.tar`,
         Next: after(command("choose", old)),
       }
     : { Code, Cause, Evidence: `${lacks}. That node was removed`, Next: accept };

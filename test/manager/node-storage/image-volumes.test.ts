@@ -233,7 +233,10 @@ describe("a volume that only the image declares", () => {
     assert.equal(homeOf(), "node1");
     cluster.disks.set(`node1/${VOLUME}`, { rows: [] });
     await drain("node1");
-    assert.match(findings()[0]?.Evidence ?? "", /copy on node node2, which may be older/);
+    assert.match(
+      findings()[0]?.Evidence ?? "",
+      /copy on node node2, which may be older.*gives up what it has written since/,
+    );
     await choose("node2");
     assert.deepEqual(findings(), []);
   });
