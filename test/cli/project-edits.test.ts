@@ -57,6 +57,23 @@ describe("an edit of a project", function () {
       assert.deepEqual(await rig.findings(), []);
     });
 
+    it("takes one that is parked in a profile for renamed, but leaves other inactive ones", async () => {
+      const tool = web("tool", 'volumes: ["./data:/data"], profiles: [tools]');
+      await rig.up(db() + tool, "--profile tools");
+      await backUp();
+      const parked = db("db", "./data", "profiles: [old]") + db("db2") + tool;
+      assert.match(await rig.up(parked, "", 1), /To remove shop_db first/);
+      await rig.up(parked, "--yes");
+      assert.equal(await names(), "shop_db2 shop_tool");
+      assert.equal(await rig.labels(SCHEDULE), "shop_db2=0 3 * * *");
+    });
+
+    it("asks on a terminal if the files keep the old name beside the new one", async () => {
+      await rig.up(db());
+      const said = await rig.up(db() + db("db2"), "", 130, answering("n"));
+      assert.match(said, /shop_db2 and shop_db run the same program on the volume shop_dir.data/);
+    });
+
     it("removes no service with --yes that may be another one", async () => {
       const two = (a: string, b: string) => db(a) + db(b);
       await rig.up(two("a", "b"));

@@ -2,7 +2,13 @@
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { findAbsorbed } from "../absorbed.ts";
 import type { Facts } from "./facts.ts";
-import { findSuccession, programOf, repositoryOf, type Succession } from "./renames.ts";
+import {
+  findSuccession,
+  programOf,
+  repositoryOf,
+  sameImageAndData,
+  type Succession,
+} from "./renames.ts";
 import {
   byName,
   contentOf,
@@ -40,13 +46,17 @@ export function castOf({ loaded, stack, live, removed, volumes }: Facts): Cast {
       loaded.services,
     ).map(({ service }) => service.Spec),
   );
-  const isInactive = (spec: ServiceSpec): boolean => loaded.profiles?.has(nameOf(spec)) ?? false;
+  const added = stack.services.filter((spec) => !earlier.has(nameOf(spec)));
+  // A service that is parked in a profile, while a new one gets its image and its data, has been renamed.
+  const copied = new Set(added.flatMap(sameImageAndData));
+  const isInactive = (spec: ServiceSpec): boolean =>
+    Boolean(loaded.profiles?.has(nameOf(spec))) &&
+    !sameImageAndData(spec).some((key) => copied.has(key));
   const unnamed = others.filter((spec) => !absorbed.has(spec));
   const deployed = byName(live);
   // A service that was removed from a running stack was meant to end. It may be back only if its storage is mounted again,
   // or if a new service with its image has a mount where it had its data. That leads to a question.
   const mounted = sourcesOf(stack.services);
-  const added = stack.services.filter((spec) => !earlier.has(nameOf(spec)));
   const newPlaces = new Set(
     added.flatMap((spec) => writesOf(spec).map((use) => placeIn(spec, use))),
   );
