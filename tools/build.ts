@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { build, type BuildOptions, type Metafile } from "esbuild";
 import { SWARMD_NODE_FLAGS } from "../contract/node-flags.ts";
 import { buildMetadata } from "./build-metadata.ts";
+import { lineMapOf } from "./line-map.ts";
 import { noticesOf } from "./notices.ts";
 import { commandStarter, type Command } from "./starter.ts";
 
@@ -83,6 +84,10 @@ async function buildProgram(
   for (const file of Object.keys(metafile.outputs).filter((one) => one.endsWith(".js")))
     if (!isAscii(fs.readFileSync(path.join(ROOT, file))))
       throw new Error(`${file} is not ASCII: use \\u escapes in regular expressions`);
+  for (const file of Object.keys(metafile.outputs).filter((one) => one.endsWith(".map"))) {
+    const map = path.join(ROOT, file);
+    fs.writeFileSync(map, lineMapOf(fs.readFileSync(map, "utf8")));
+  }
   const main = commandStarter("./main.bundle.js", command);
   fs.writeFileSync(path.join(DIST, folder, "main.js"), main, { mode: 0o755 });
   fs.writeFileSync(path.join(DIST, folder, "package.json"), '{ "type": "commonjs" }\n');
