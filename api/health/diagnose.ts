@@ -16,7 +16,7 @@ import { receivers } from "./receiver-checks.ts";
 import { pauses } from "./pause-checks.ts";
 import { services } from "./service-checks.ts";
 import { sites } from "./site-checks.ts";
-import { stackNotices } from "./stack-checks.ts";
+import { databaseTwins, stackNotices } from "./stack-checks.ts";
 import { unchecked, whileLed, withoutCondition } from "./unchecked.ts";
 import { volumes } from "./volume-checks.ts";
 import { volumeOptions } from "./volume-option-checks.ts";
@@ -45,6 +45,7 @@ const CHECKS: readonly Check[] = [
   whileLed(addresses),
   whileLed(sites),
   stackNotices,
+  databaseTwins,
   images,
   volumes,
   backups,

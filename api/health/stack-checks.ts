@@ -1,5 +1,10 @@
+import { isJobSpec } from "../../client/calls/services.ts";
+import { serviceName } from "../../client/views/swarm.ts";
+import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { StackNotice } from "../../contract/api/stack-record-types.ts";
+import { databaseFilesOf } from "../../contract/database.ts";
+import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, CLUSTER, type Check } from "./check.ts";
 
@@ -57,6 +62,30 @@ export const stackNotices: Check = ({ stacks = [], services = [] }) => {
       const Subject = service ? aboutService(service) : CLUSTER;
       return [{ ...words, Evidence, Level: isWarning ? "warning" : "note", Subject }];
     }),
+  );
+  return { well: "", findings };
+};
+
+/** Two servers of a database on one directory, which a user has agreed to, or an earlier version has deployed. */
+export const databaseTwins: Check = ({ services = [] }) => {
+  // Outside Compose mode, services with one volume name may have a copy each, on different nodes.
+  const entries = services
+    .filter(({ Spec }) => Spec.Labels?.[COMPOSE_LABEL] && !isJobSpec(Spec))
+    .filter(({ Spec }) => Spec.Mode?.Replicated?.Replicas !== 0)
+    .flatMap((service) => databaseFilesOf(service.Spec).map((files) => ({ ...files, service })));
+  const findings = [...groupBy(entries, ({ key }) => key).values()].flatMap(
+    ([first, ...rest]): readonly KnownFinding[] =>
+      rest
+        .filter(({ service }) => service !== first.service)
+        .map(({ service, source }) => ({
+          Code: "databases-share-data",
+          Level: "warning",
+          Subject: aboutService(service),
+          Cause: `services ${serviceName(first.service)} and ${serviceName(service)} run two database servers on ${source}`,
+          Evidence:
+            "neither sees the other's lock, so they overwrite each other's data. Stop one, take it out of the files, and check the data",
+          Next: `swarm service scale ${shellWord(serviceName(service))}=0`,
+        })),
   );
   return { well: "", findings };
 };

@@ -1,6 +1,7 @@
 import { isAbsolute, resolve } from "node:path/posix";
 import type { PlannedOptions } from "../../client/stack/deploy.ts";
 import type { StackEdit } from "../../client/stack/edit.ts";
+import { dataWishes } from "../../client/stack/planner/answers.ts";
 import { readDotEnv } from "../../client/compose/dot-env.ts";
 import { MAIN_SCOPE } from "../../client/compose/inputs.ts";
 import { Problems } from "../../client/compose/problems.ts";
@@ -93,8 +94,7 @@ export function readOptions(body: Decoded<StackRequest>, edit?: StackEdit): Plan
     resolveImage: body.ResolveImage || (edit?.base ? "changed" : "always"),
     edit,
     prune: body.Prune,
-    // The planner checks the values.
-    data: body.Data as PlannedOptions["data"],
+    ...dataWishes(Object.entries(body.Data ?? {})),
     planned: body.Planned || undefined,
     logins: (registry) => logins.get(registry),
   };

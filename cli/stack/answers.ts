@@ -1,4 +1,5 @@
 /** The user's answers to what a deployment cannot know: from flags, or asked on a terminal. */
+import { dataWishes } from "../../client/stack/planner/answers.ts";
 import type { Wishes } from "../../client/stack/planner/facts.ts";
 import {
   ALL_VOLUMES,
@@ -15,20 +16,20 @@ import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
 
-export type Answers = Pick<Wishes, "data" | "handOver">;
+export type Answers = Pick<Wishes, "data" | "shared" | "handOver">;
 
 /** Reads the values of `--data`. `--yes` agrees to the removal of renamed services, but never chooses between two sets of data. */
 export function answersIn(flags: {
   readonly data?: readonly string[];
   readonly yes?: boolean;
 }): Answers {
-  const entries = (flags.data ?? []).map((text): readonly [string, DataAnswer] => {
-    const [, volume = ALL_VOLUMES, answer] = /^(?:(.+)=)?(keep|leave)$/.exec(text) ?? [];
+  const entries = (flags.data ?? []).map((text): readonly [string, string] => {
+    const [, volume = ALL_VOLUMES, answer] = /^(?:(.+)=)?(keep|leave|share)$/.exec(text) ?? [];
     if (!answer)
-      throw invalid(`invalid --data "${text}": use keep, leave, VOLUME=keep or VOLUME=leave`);
-    return [volume, answer as DataAnswer];
+      throw invalid(`invalid --data "${text}": use keep, leave or share, or VOLUME=ANSWER`);
+    return [volume, answer];
   });
-  return { data: Object.fromEntries(entries), handOver: flags.yes ? "renamed" : [] };
+  return { ...dataWishes(entries), handOver: flags.yes ? "renamed" : [] };
 }
 
 const declined = (): Error => cancelled("nothing was deployed");
@@ -62,17 +63,21 @@ async function ask(
   const aboutData = questions.filter((one) => one.kind === "data");
   const asked = new Set<string>();
   const removed: string[] = [];
+  const shared = [...(given.shared ?? [])];
   for (const question of aboutData.length > 0 ? aboutData : questions) {
     if (question.kind === "data" && asked.has(question.from.source)) continue;
     context.err.write(`${printable(questionText(question))}\n`);
     if (question.kind === "data") {
       asked.add(question.from.source);
       data[question.from.source] = await askAboutData(question, context);
+    } else if (question.kind === "twin") {
+      if (!(await confirm("May both write at once?", "--data share", context))) throw declined();
+      shared.push(question.source);
     } else if (await confirm(`Remove ${question.leftOver} first?`, "--prune", context))
       removed.push(question.leftOver);
     else throw declined();
   }
-  return { data, handOver: removed.length > 0 ? removed : given.handOver };
+  return { data, shared, handOver: removed.length > 0 ? removed : given.handOver };
 }
 
 /**

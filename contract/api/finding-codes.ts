@@ -55,6 +55,7 @@ export type FindingCode =
   | "stack-ended-backups"
   | "stack-ended-site"
   | "service-not-in-files"
+  | "databases-share-data"
   | "volume-drill-failed"
   | "volume-drill-not-made"
   | "volume-drill-overdue"

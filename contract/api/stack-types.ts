@@ -24,7 +24,8 @@ export interface StackRequest {
   readonly Prune?: boolean;
   /**
    * What happens where the files give a mount other storage than it has, by the name of the present volume, or `*` for all:
-   * `keep` goes on with that volume, and `leave` uses what the files name. In Compose mode, such a deployment is refused without an answer.
+   * `keep` goes on with that volume, and `leave` uses what the files name. `share` lets two services run one program on the volume.
+   * In Compose mode, such a deployment is refused without an answer.
    */
   readonly Data?: Labels;
   /** When to query the registry for an image's digest; `always` by default, and `changed` with the `Base` of kept files. */

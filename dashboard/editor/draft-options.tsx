@@ -16,6 +16,7 @@ const DATA_FIELD: Field = {
     ["", "Tell me"],
     ["keep", "Keep its data"],
     ["leave", "Leave its data behind"],
+    ["share", "Let equal services share it"],
   ],
 };
 

@@ -68,10 +68,47 @@ describe("an edit of a project", function () {
       assert.equal(await rig.labels(SCHEDULE), "shop_db2=0 3 * * *");
     });
 
-    it("asks on a terminal if the files keep the old name beside the new one", async () => {
+    it("asks if the files keep the old name beside the new one, and only once", async () => {
       await rig.up(db());
-      const said = await rig.up(db() + db("db2"), "", 130, answering("n"));
-      assert.match(said, /shop_db2 and shop_db run the same program on the volume shop_dir.data/);
+      const both = db() + db("db2");
+      const said = await rig.up(both, "--yes --prune --data keep", 1);
+      assert.match(
+        said,
+        /shop_db2 and shop_db would run the same program.*--data shop_dir.data=share/,
+      );
+      await rig.up(both, "", 130, answering("n"));
+      assert.equal(await names(), "shop_db");
+      await rig.up(both, "", 0, answering("y"));
+      await rig.up(both + db("db3"), "--data shop_dir.data=share");
+      await rig.up(both + db("db3"));
+      await rig.swarm("stack rm shop");
+      await rig.up(both + db("db3"));
+    });
+
+    it("knows a database's second server by any command, but not its clients", async () => {
+      const pg = (name: string, image: string, more = "") =>
+        `  ${name}: { image: ${image}, volumes: ["./data:/var/lib/postgresql/data"], ${more} }\n`;
+      const first = pg("db", "postgres");
+      for (const second of [
+        pg("new", "postgres:17", "command: -c fsync=on"),
+        pg("new", "postgis/postgis", "command: sh -c 'exec postgres -N 9'"),
+      ])
+        assert.match(await rig.up(first + second, "--yes", 1), /would run the same program/);
+      await rig.up(first + pg("dump", "postgres", "command: pg_dump -h postgres"));
+      const twice = first + pg("new", "postgres", "command: postgres -N 9");
+      await rig.up(twice, "--prune", 1);
+      assert.deepEqual(await rig.findings(), []);
+      await rig.up(twice, "--prune --data share");
+      assert.deepEqual(await rig.findings(), ["warning databases-share-data"]);
+      await rig.swarm("service scale -d shop_new=0");
+      assert.deepEqual(await rig.findings(), []);
+    });
+
+    it("only warns about a second worker with other variables", async () => {
+      const worker = (queue: string) =>
+        web(queue, `volumes: ["./up:/up"], environment: [Q=${queue}]`);
+      await rig.up(worker("mail"));
+      assert.match(await rig.up(worker("mail") + worker("pdf")), /run the same program/);
     });
 
     it("removes no service with --yes that may be another one", async () => {
@@ -170,7 +207,7 @@ describe("an edit of a project", function () {
     it("only updates one that leaves storage which others go on sharing", async () => {
       await rig.up(web("web", mount) + files("a", mount) + files("b"));
       const id = await idOf("shop_web");
-      await rig.up(web() + files("a", mount) + files("b", mount));
+      await rig.up(web() + files("a", mount) + files("b", mount), "--data share");
       assert.equal(await idOf("shop_web"), id);
     });
 
@@ -356,15 +393,44 @@ describe("an edit of a project", function () {
       assert.match(await rig.up(moved, "", 1), /instead of its data in the volume shop_dir.data/);
     });
 
-    it("asks when only the target changes, unless its variables change too", async () => {
+    it("asks when only the target changes, unless a variable now names it", async () => {
       await rig.up(pg("db", 'volumes: ["./data:/pg/data"]'));
       const around = pg("db", 'volumes: ["./data:/pg"], environment: [A=1]');
       assert.match(await rig.up(around, "--yes", 1), /at \/pg, and no longer at \/pg\/data/);
       await rig.up(around, "", 130, answering("n"));
       await rig.up(around, "--data keep");
-      await rig.up(pg("db", 'volumes: ["./data:/rows"], environment: [A=1]'), "", 1);
+      for (const more of ["environment: [A=1]", "environment: [A=2]", "command: -c /rowsx"])
+        await rig.up(pg("db", `volumes: ["./data:/rows"], ${more}`), "", 1);
+      await rig.up('  db: { image: other, volumes: ["./data:/rows"] }', "", 1);
       await rig.up(pg("db", 'volumes: ["./data:/rows"], environment: [PGDATA=/rows]'));
       assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
+    });
+
+    it("asks when its name, directory and image all change, but not about another program", async () => {
+      const one = (name: string, image: string, target: string, more = "") =>
+        `  ${name}: { image: ${image}, volumes: ["./${name}:${target}"], ${more} }\n`;
+      const search = "environment: [MASTER_KEY=1, TZ=UTC]";
+      const olds = [
+        one("db", "pg", "/var/lib/pg"),
+        one("kv", "redis", "/data"),
+        one("find", "a", "/index", search),
+      ];
+      await rig.up(olds.join(""));
+      const news = [
+        one("sql", "gis", "/var/lib/pg"),
+        one("cache", "valkey/valkey", "/data"),
+        one("search", "b", "/index", search),
+      ];
+      const said = await rig.up(news.join(""), "--prune --yes", 1);
+      const asked = [...said.matchAll(/If shop_(\w+) is the new name of shop_(\w+)/g)];
+      assert.deepEqual(asked.map(([, next, old]) => `${old} ${next}`).toSorted(), [
+        "db sql",
+        "find search",
+        "kv cache",
+      ]);
+      const others =
+        one("files", "minio", "/data") + one("wiki", "c", "/index", "environment: [TZ=UTC]");
+      assert.match(await rig.up(others, "--prune"), /stays behind/);
     });
 
     it("asks when its mount is removed", async () => {

@@ -88,7 +88,7 @@ export async function openProjectRig() {
     /** `level code` of the doctor's findings about stacks. */
     async findings(): Promise<readonly string[]> {
       const { Findings } = await send(admin, "GET /skep/v1/health");
-      return Findings.filter(({ Code }) => /^stack-|not-in-files/.test(Code ?? "")).map(
+      return Findings.filter(({ Code }) => /^stack-|not-in-files|share-data/.test(Code ?? "")).map(
         ({ Level, Code }) => `${Level} ${Code}`,
       );
     },

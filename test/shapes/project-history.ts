@@ -127,7 +127,7 @@ export class ProjectHistory extends History {
     for (const question of error.questions) {
       this.tally.add(`answer: ${question.kind}`);
       if (question.kind === "data") data[question.from.source] = "keep";
-      else handOver.add(question.leftOver);
+      else if (question.kind === "writer") handOver.add(question.leftOver);
     }
     const next = { ...wishes, data, handOver: [...handOver] };
     if (JSON.stringify(next) === JSON.stringify(wishes)) throw error;

@@ -29,7 +29,7 @@ export function addApplyFlags(command: SwarmCommand): SwarmCommand {
   return command.addOptions(
     listFlag(
       "data",
-      "Where a mount would get another volume: keep its data, or leave it behind. As keep, leave or VOLUME=ANSWER",
+      "Where a mount would get another volume, keep its data or leave it behind; or let two equal services share one. As keep, leave, share or VOLUME=ANSWER",
     ),
     boolFlag("d,detach", "Exit immediately instead of waiting for the services to run"),
     boolFlag("plan", "Show what would change, and change nothing"),

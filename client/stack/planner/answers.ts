@@ -59,8 +59,20 @@ export function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
   return { open, kept, displaced, moved, fresh, asked };
 }
 
+/** Sorts answers as users give them, by volume. `share` answers another question than `keep` and `leave`, so both may apply to one volume. */
+export function dataWishes(
+  answers: readonly (readonly [string, string])[],
+): Pick<Wishes, "data" | "shared"> {
+  const others = answers.filter(([, answer]) => answer !== "share");
+  return {
+    // `checkAnswers` refuses the rest.
+    data: Object.fromEntries(others) as Wishes["data"],
+    shared: answers.flatMap(([volume, answer]) => (answer === "share" ? volume : [])),
+  };
+}
+
 export function checkAnswers({ data = {} }: Wishes): void {
   for (const [volume, answer] of Object.entries<string>(data))
     if (answer !== "keep" && answer !== "leave")
-      throw invalid(`"${answer}" is no answer for the data in ${volume}: use keep or leave`);
+      throw invalid(`"${answer}" is no answer for the data in ${volume}: use keep, leave or share`);
 }

@@ -5,10 +5,8 @@ import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { HTTPS_LABEL } from "../../../contract/options/sites.ts";
 import { entriesOf } from "../../../contract/api/host-access.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { isJobSpec } from "../../calls/services.ts";
 import { localVolumes } from "../../views/volumes.ts";
 import type { DataQuestion } from "./questions.ts";
-import { sameProgramAndData } from "./renames.ts";
 import { BACKUP_LABEL, sitesIn } from "./settings.ts";
 import {
   contentOf,
@@ -21,6 +19,7 @@ import {
   usesOf,
   writesOf,
 } from "./storage.ts";
+import type { Twins } from "./twins.ts";
 
 export interface Change {
   /** The deployed services, and the removed ones that this brings back or replaces. */
@@ -55,6 +54,17 @@ export function keptUnder(service: string, name: string, volume: string): PlanEf
 export function movedTo({ service, from, to }: DataQuestion): PlanEffect {
   const text = `${service} goes on with its data in ${to.source}, where you have moved it from ${from.source}`;
   return effect("data", "hand-over", "notable")(service, to.source, text);
+}
+
+export function sharedBy({ service, other, source }: Twins, isAgreed: boolean): PlanEffect {
+  const text = `${service} and ${other} run the same program on ${storageText(source)} at once`;
+  const risk =
+    ", which damages a database. To rename a service, take its old name out of the files";
+  return effect("data", "keep", isAgreed ? "notable" : "risky")(
+    service,
+    source,
+    isAgreed ? text : text + risk,
+  );
 }
 
 /** The first service for each key. */
@@ -121,25 +131,6 @@ function* imageEffects({ live, removed, wanted, staying, volumes }: Change): Ite
         yield effect("data", "hand-over", "notable")(nameOf(heir), source, text);
       }
     }
-}
-
-/** The files may ask for two services that run one program on the same data. For a database, that is a mistake. */
-function* twinEffects({ live, wanted }: Change): Iterable<PlanEffect> {
-  const deployed = new Set(live.map(nameOf));
-  const servers = wanted.filter(
-    (spec) => !isJobSpec(spec) && spec.Mode?.Replicated?.Replicas !== 0,
-  );
-  const holders = holdersOf(
-    servers.filter((spec) => deployed.has(nameOf(spec))),
-    sameProgramAndData,
-  );
-  for (const spec of servers.filter((one) => !deployed.has(nameOf(one)))) {
-    const twins = sameProgramAndData(spec).map((key) => holders.get(key));
-    const [twin, use] = [twins.find(Boolean), writesOf(spec)[twins.findIndex(Boolean)]];
-    if (!twin || !use) continue;
-    const text = `${nameOf(spec)} and ${nameOf(twin)} run the same program on ${storageText(use.source)} at once, which damages a database. To rename a service, take its old name out of the files`;
-    yield effect("data", "keep", "risky")(nameOf(spec), use.source, text);
-  }
 }
 
 const scheduleOf = ({ Labels }: ServiceSpec): string => Labels?.[BACKUP_LABEL] ?? "";
@@ -230,12 +221,7 @@ function* leftOverEffects({ staying, renames }: Change): Iterable<PlanEffect> {
 }
 
 export function effectsOf(change: Change): readonly PlanEffect[] {
-  return [
-    dataEffects,
-    imageEffects,
-    twinEffects,
-    backupEffects,
-    siteEffects,
-    leftOverEffects,
-  ].flatMap((find) => [...find(change)]);
+  return [dataEffects, imageEffects, backupEffects, siteEffects, leftOverEffects].flatMap(
+    (find) => [...find(change)],
+  );
 }

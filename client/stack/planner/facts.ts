@@ -17,6 +17,8 @@ export interface Wishes {
   readonly handOver?: readonly string[] | "renamed" | undefined;
   /** The answers for mounts that get other storage, by the present volume, or `*` for all. @default none */
   readonly data?: Readonly<Record<string, DataAnswer>> | undefined;
+  /** The storage that two services may run one program on, or `*` for all. @default none */
+  readonly shared?: readonly string[] | undefined;
   /** The user has named the mode, so the stack may enter or leave Compose mode. @default false */
   readonly changesMode?: boolean | undefined;
   /** Sites beside those in the files, like `web=shop.example.com:8000`. @default those of the last deployment */

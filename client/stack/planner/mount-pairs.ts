@@ -1,9 +1,10 @@
 /** Finds the mount of the next release that stands where an earlier one had its data. */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
-import { IMAGE_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { cleanPath } from "../../../contract/bind-mount.ts";
+import { databaseIn } from "../../../contract/database.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { programOf, repositoryOf } from "./renames.ts";
+import { repositoryOf } from "./renames.ts";
 import { imageUsesOf, nameOf, sourcesOf, usesOf, writesOf, type Use } from "./storage.ts";
 
 export interface MountPair {
@@ -30,10 +31,33 @@ const nothingAt = (use: Use): Use => ({ ...use, source: "", subpath: "" });
 const areNested = (a: Use, b: Use): boolean =>
   a.target.startsWith(`${b.target}/`) || b.target.startsWith(`${a.target}/`);
 
-/** What decides where a service looks for its data, as far as its spec shows. */
-function setupOf(spec: ServiceSpec): string {
-  const { Env } = spec.TaskTemplate.ContainerSpec ?? {};
-  return JSON.stringify([spec.Labels?.[IMAGE_LABEL], programOf(spec), Env?.toSorted()]);
+/** Whether the service's command or one of its variables has the path, or one inside it. */
+function mentions(spec: ServiceSpec, path: string): boolean {
+  const { Command = [], Args = [], Env = [] } = spec.TaskTemplate.ContainerSpec ?? {};
+  const words = [...Command, ...Args, ...Env].flatMap((text) => text.split(/[\s=:,;"']+/));
+  return words.some((word) => `${cleanPath(word)}/`.startsWith(`${path}/`));
+}
+
+const variablesOf = (spec: ServiceSpec): readonly string[] =>
+  (spec.TaskTemplate.ContainerSpec?.Env ?? []).map((one) => one.replace(/=.*/s, ""));
+
+/** Variables that say nothing about the program. */
+const COMMON_VARIABLE = /^(TZ|LANG|LC_.*|P[UG]ID|UMASK|PORT|DEBUG|LOG_LEVEL|.*_PROXY)$/i;
+
+/** Signs that two services run the same kind of program, although their images may differ, as `postgres` and `postgis` do. */
+function kindsOf(spec: ServiceSpec): readonly string[] {
+  const [repository, database] = [repositoryOf(spec), databaseIn(spec)?.name];
+  const variables = variablesOf(spec).filter((name) => !COMMON_VARIABLE.test(name));
+  return [
+    ...(repository ? [`image ${repository}`] : []),
+    ...(database ? [`database ${database}`] : []),
+    // Many programs have their data in /data, so only a longer path is a sign by itself.
+    ...writesOf(spec).flatMap(({ target }) =>
+      target.split("/").length > 3
+        ? `target ${target}`
+        : variables.map((name) => `target ${target} ${name}`),
+    ),
+  ];
 }
 
 /**
@@ -53,8 +77,9 @@ function vacatedMounts(
   return onlyIn(before, spec).flatMap((from) => {
     const pair = { service: nameOf(spec), before, from };
     const moved = gained.find(({ source }) => source === from.source);
-    // An unrelated target that comes with another image, command or variable is taken as part of that change.
-    if (moved && !areNested(from, moved) && setupOf(spec) !== setupOf(before)) return [];
+    // The service is told to look at the new target instead of the old one.
+    const isTold = moved && !areNested(from, moved) && mentions(spec, moved.target);
+    if (isTold && !mentions(before, moved.target) && !mentions(spec, from.target)) return [];
     if (moved) return moved.target === from.target ? [] : { ...pair, to: moved, isCertain: true };
     if (written.has(from.source)) return [];
     const [to, rival] = gained.filter((use) => isOnlyMount || areNested(from, use));
@@ -81,7 +106,7 @@ function continuedMounts(
   ];
 }
 
-/** The mounts of a new service that may be meant to have the data of `before`, which had the same image. */
+/** The mounts of a new service that may be meant to have the data of `before`, which had the same kind of program. */
 function possibleMounts(
   spec: ServiceSpec,
   before: ServiceSpec,
@@ -89,7 +114,9 @@ function possibleMounts(
   volumes: Predecessors["volumes"],
 ): readonly MountPair[] {
   return [...writesOf(before), ...imageUsesOf(before, volumes)].flatMap((from) => {
-    const mount = writesOf(spec).find(({ target }) => target === from.target);
+    const mount =
+      writesOf(spec).find(({ target }) => target === from.target) ??
+      writesOf(spec).find((use) => areNested(from, use));
     const to = mount ?? (from.kind === "image" ? nothingAt(from) : undefined);
     if (!to || mounted.has(from.source)) return [];
     return { service: nameOf(spec), before, from, to, isCertain: false };
@@ -102,12 +129,15 @@ export function mountPairs(
 ): readonly MountPair[] {
   const mounted = sourcesOf(wanted);
   const written = new Set(wanted.flatMap(writesOf).map(({ source }) => source));
-  const alike = groupBy(unpaired.filter(repositoryOf), repositoryOf);
+  const entries = unpaired.flatMap((spec) => kindsOf(spec).map((kind) => ({ kind, spec })));
+  const alike = groupBy(entries, ({ kind }) => kind);
   return wanted.flatMap((spec) => {
     const before = predecessors.get(nameOf(spec));
     if (before)
       return [...continuedMounts(spec, before, volumes), ...vacatedMounts(spec, before, written)];
-    const others = alike.get(repositoryOf(spec)) ?? [];
-    return others.flatMap((other) => possibleMounts(spec, other, mounted, volumes));
+    const others = kindsOf(spec).flatMap((kind) => alike.get(kind) ?? []);
+    return [...new Set(others.map((one) => one.spec))].flatMap((other) =>
+      possibleMounts(spec, other, mounted, volumes),
+    );
   });
 }

@@ -5,7 +5,7 @@ import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import type { Stack } from "../../compose/load.ts";
 import { answerData, answerFor, checkAnswers } from "./answers.ts";
 import { castOf, settledRenames, unfinishedRenames } from "./cast.ts";
-import { copyIn, effectsOf, keptUnder, movedTo } from "./effects.ts";
+import { copyIn, effectsOf, keptUnder, movedTo, sharedBy } from "./effects.ts";
 import type { Facts, Wishes } from "./facts.ts";
 import { inherit } from "./inherit.ts";
 import { checkMode, isDirectoryVolume } from "./mode.ts";
@@ -14,6 +14,7 @@ import { ALL_VOLUMES, OpenQuestions, writerQuestions } from "./questions.ts";
 import { findPassings } from "./replacements.ts";
 import { isSetting } from "./settings.ts";
 import { byName, contentOf, nameOf, sourcesOf } from "./storage.ts";
+import { findTwins, type Twins } from "./twins.ts";
 import { withVolumeNames } from "./volume-names.ts";
 
 export interface Plan {
@@ -79,7 +80,7 @@ function forgottenServices({ stack, live, removed, volumes = [] }: Facts): reado
  */
 export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const { loaded, live, volumes } = facts;
-  const { prune = false, handOver = [], data = {}, https = [] } = wishes;
+  const { prune = false, handOver = [], data = {}, shared = [], https = [] } = wishes;
   checkAnswers(wishes);
   checkMode(loaded, live, volumes, { isChosen: wishes.changesMode ?? false, prune });
   const cast = castOf(facts);
@@ -95,16 +96,26 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const assumed = new Map(
     open.flatMap(({ to, kept: one }) => (one ? [[to.source, one] as const] : [])),
   );
+  const likely = withVolumeNames(stack, assumed).services;
   const writers = writerQuestions(
-    withVolumeNames(stack, assumed).services,
+    likely,
     prune ? [] : cast.leftOver.filter((spec) => !cast.isInactive(spec)),
     { live: cast.live, renames: renamed, imageVolumes: (stack.compose && volumes) ?? [] },
   );
   const unanswered = writers.filter(({ leftOver, isRename }) =>
     handOver === "renamed" ? !isRename : !handOver.includes(leftOver),
   );
-  if (open.length + unanswered.length > 0)
-    throw new OpenQuestions(stack.name, [...open, ...unanswered]);
+  const twins = findTwins(likely, new Map([...cast.namesakes, ...renamed]));
+  const isShared = ({ source }: Twins): boolean =>
+    shared.includes(source) || shared.includes(ALL_VOLUMES);
+  // Outside Compose mode, two services with one volume name may well have a copy each, on different nodes.
+  const doubts = twins.filter((one) => stack.compose && one.isLikelyWrong && !isShared(one));
+  const questions = [
+    ...open,
+    ...unanswered,
+    ...doubts.map((one) => ({ kind: "twin" as const, ...one })),
+  ];
+  if (questions.length > 0) throw new OpenQuestions(stack.name, questions);
   const pruned = new Set(prune ? cast.leftOver.map(nameOf) : writers.map((one) => one.leftOver));
   const staying = cast.leftOver.filter((spec) => !pruned.has(nameOf(spec)));
   const displaced = live.filter((spec) => cast.displaced.has(spec)).map(nameOf);
@@ -164,15 +175,17 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     effects: [
       ...[...kept].map(([name, { Volume }]) => keptUnder(userOf(stack, Volume), name, Volume)),
       ...told,
+      ...twins.map((one) => sharedBy(one, isShared(one))),
       ...others,
     ],
     answered: new Set([...asked].filter((source) => answerFor(source, wishes) === "leave")),
     services: [...own, ...rest],
     volumes: recordedVolumes(loaded, names, facts.recordedVolumes),
-    warnings: Object.keys(data)
+    warnings: [...Object.keys(data), ...shared]
       .filter((volume) => !known.has(volume))
       .map(
-        (volume) => `The answer for ${volume} has no effect: no service would leave that storage.`,
+        (volume) =>
+          `The answer for ${volume} has no effect: no service would leave or share that storage.`,
       ),
   };
 }

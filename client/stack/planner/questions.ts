@@ -17,6 +17,7 @@ import {
   writesOf,
   type Use,
 } from "./storage.ts";
+import { runs, type Twins } from "./twins.ts";
 import { isOwnVolume, type Location } from "./volume-names.ts";
 
 /** A service that the files no longer have would write to the storage of one that they have. */
@@ -40,16 +41,17 @@ export interface DataQuestion {
   readonly kept: Location | undefined;
 }
 
-export type Question = WriterQuestion | DataQuestion;
+/** Two services of the files would run one program on the same storage. */
+export interface TwinQuestion extends Twins {
+  readonly kind: "twin";
+}
+
+export type Question = WriterQuestion | DataQuestion | TwinQuestion;
 
 export type DataAnswer = "keep" | "leave";
 
 /** The key of the answer that applies to every volume without one of its own. */
 export const ALL_VOLUMES = "*";
-
-function runs(spec: ServiceSpec): boolean {
-  return !isJobSpec(spec) && spec.Mode?.Replicated?.Replicas !== 0;
-}
 
 /** The storage whose files or backups pass to a renamed service only if `former` goes, even if that is stopped. */
 function handedOn(
@@ -163,6 +165,8 @@ function useText({ source, subpath }: Use): string {
 
 /** What is in doubt, as a sentence. */
 export function questionText(question: Question): string {
+  if (question.kind === "twin")
+    return `Services ${question.service} and ${question.other} would run the same program on ${storageText(question.source)} at once, which damages a database.`;
   if (question.kind === "data") {
     const { service, doubtful, from, to } = question;
     if (isRetargeted(question))
@@ -176,6 +180,8 @@ export function questionText(question: Question): string {
 }
 
 function adviceFor(question: Question): string {
+  if (question.kind === "twin")
+    return `To rename a service, take its old name out of the files. If both may write at once, add --data ${shellWord(`${question.source}=share`)}.`;
   if (question.kind === "writer")
     return `To remove ${question.leftOver} first, add --prune (or --remove-orphans). Keep it in the files only if both may write at once, which databases must not.`;
   const { service, doubtful, from, to, kept } = question;
