@@ -63,6 +63,11 @@ export function lastUsed(copies: readonly VolumeCopy[]): VolumeCopy | undefined 
   return copies.toSorted((a, b) => b.lastUsedAtMs - a.lastUsedAtMs || (a.id < b.id ? -1 : 1))[0];
 }
 
+/** The copy that a replica needs: its own, or the only one that it could start on. */
+export function neededAt({ own, found }: Location): VolumeCopy | undefined {
+  return own ?? (found.length === 1 ? found[0] : undefined);
+}
+
 /** Finds the data of the replicas of one service, in one state of the store. */
 export class Locator {
   readonly #service: Service;

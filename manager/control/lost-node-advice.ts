@@ -6,7 +6,7 @@ import { nodeFits } from "../../model/constraint.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { isLost, isWanted } from "../../model/task-state.ts";
 import { claimOf, replicaOfTask } from "../../model/volume-copies.ts";
-import { Locator } from "../../model/volume-location.ts";
+import { Locator, neededAt } from "../../model/volume-location.ts";
 import type { Task } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
@@ -45,7 +45,7 @@ function waitingAdvice(view: StoreView, task: Task): string | undefined {
   const lookup = volumeLookupOf(view);
   const copies = new Locator(service, lookup)
     .locate(task.slot)
-    .flatMap(({ own, found }) => own ?? (found.length === 1 ? found : []))
+    .flatMap((location) => neededAt(location) ?? [])
     .filter(({ nodeId }) => isLost(view.node.get(nodeId)));
   const written = task.origin?.writtenNodes.at(-1);
   const nodeId = awaitedId || copies[0]?.nodeId;

@@ -6,6 +6,7 @@ import {
   holdsData,
   isDeleted,
   isNodeOwn,
+  isOutdated,
   liveClaims,
   namesCopy,
   replicaKey,
@@ -15,6 +16,7 @@ import {
   type Replica,
   type VolumeLookup,
 } from "../../../model/volume-copies.ts";
+import { Locator, neededAt } from "../../../model/volume-location.ts";
 import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
 import {
   VolumeCopyState as State,
@@ -55,6 +57,8 @@ class Chooser {
   readonly #draft: CopyDraft;
   readonly #lookup: VolumeLookup;
   readonly #newId: () => string;
+  /** Whether the user has asked for an empty or outdated copy. */
+  readonly #acceptsLoss: boolean;
   readonly #current = new Map<string, PlacedVolume>();
   readonly #others = new Map<string, PlacedVolume>();
 
@@ -63,6 +67,8 @@ class Chooser {
     this.#draft = draft;
     this.#lookup = volumeLookupOf(draft.view);
     this.#newId = newId;
+    const chosen = draft.get(choice);
+    this.#acceptsLoss = choice.empty || (chosen !== undefined && isOutdated(chosen));
   }
 
   run(): Outcome {
@@ -179,13 +185,17 @@ class Chooser {
     const draft = this.#draft;
     const { nodeId } = this.#choice;
     const task = replicaOf(service, replica.slot);
+    const inherited = this.#inheritedBy(replica, service);
     return this.#sourcesOf(task).flatMap((source) => {
-      const old = draft
-        .claimedBy(replica)
-        .filter((copy) => copy.nodeId !== nodeId && namesCopy(source, task, copy, this.#lookup));
+      const isRival = (copy: VolumeCopy): boolean =>
+        copy.nodeId !== nodeId && namesCopy(source, task, copy, this.#lookup);
+      const used = draft.claimedBy(replica).filter(isRival);
+      const old = [...used, ...inherited.filter(isRival)];
       const volume = volumeAt(source, task, nodeScopeOf(this.#lookup.node(nodeId)));
+      this.#mustNotGoBack(replica, { nodeId, volume }, old);
       draft.put(claimed(this.#take({ nodeId, volume }, old.some(holdsData)), replica, false));
-      return old.flatMap((copy) => {
+      // A replica that is named takes nobody along from a copy that it has never used.
+      return (this.#choice.replica ? used : old).flatMap((copy) => {
         this.#others.set(copy.id, placeOf(copy));
         draft.put(unclaimed(copy, replica));
         return this.#live(copy).filter(
@@ -193,6 +203,28 @@ class Chooser {
         );
       });
     });
+  }
+
+  /** The copies that the replica would start on, but has never used, as those of a renamed service. */
+  #inheritedBy(replica: Replica, service: Service): readonly VolumeCopy[] {
+    return new Locator(service, this.#lookup)
+      .locate(replica.slot)
+      .flatMap((location) => neededAt(location) ?? [])
+      .filter((copy) => !claimOf(copy, replica))
+      .flatMap((copy) => this.#draft.get(placeOf(copy)) ?? []);
+  }
+
+  /** A user who chooses a current copy has not agreed to older data in another volume. */
+  #mustNotGoBack(replica: Replica, place: PlacedVolume, old: readonly VolumeCopy[]): void {
+    const copy = this.#draft.get(place);
+    const newer = old.find((one) => holdsData(one) && this.#lookup.node(one.nodeId));
+    if (this.#acceptsLoss || !newer || copy?.state !== State.SUPERSEDED || !copy.isPresent) return;
+    const name = replicaKey(replica);
+    throw failedPrecondition(
+      `${name} also mounts volume ${copy.name}, whose copy on node ${copy.hostname} is outdated. ` +
+        `To keep the data that is on node ${newer.hostname}: swarm service move ${name}. ` +
+        `To go back to the outdated copy: swarm volume choose ${copy.name} --node ${copy.hostname}`,
+    );
   }
 
   /** A replica that runs on the old copy stays there. */
@@ -221,7 +253,7 @@ class Chooser {
 /**
  * Adds the choice to the draft. A replica takes all its volumes on the node, and replicas that share them follow. A
  * copy without any remaining replica is superseded.
- * @throws SwarmError `failed-precondition` if the node lacks a volume, or the replica is ambiguous
+ * @throws SwarmError `failed-precondition` if the node lacks a volume or has only its old data, or the replica is ambiguous
  */
 export function noteChoice(choice: Choice, draft: CopyDraft, newId: () => string): Outcome {
   const outcome = new Chooser(choice, draft, newId).run();

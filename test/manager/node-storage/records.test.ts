@@ -400,6 +400,46 @@ describe("the records of local volumes", () => {
       assert.deepEqual(cluster.places("db"), ["node2"]);
       assert.deepEqual(findings(), []);
     });
+
+    it("apply the choice for a renamed service to the stopped ones that share its volume", async () => {
+      await createOn("node3", "web");
+      await cluster.create("worker");
+      await cluster.scale("worker", 0);
+      await removeNode("node3");
+      await cluster.remove("web");
+      await cluster.create("front");
+      await cluster.choose("node2", { empty: true });
+      await cluster.scale("worker", 1);
+      assert.deepEqual(
+        ["front", "worker"].flatMap((name) => cluster.places(name)),
+        ["node2", "node2"],
+      );
+      assert.deepEqual(findings(), []);
+    });
+
+    it("do not let a choice give a new service another of its volumes empty", async () => {
+      cluster.disk("node1").add("data");
+      cluster.disk("node2").add("wal");
+      await cluster.settle();
+      await cluster.create("db", { volumes: ["data", "wal"] });
+      assert.match(cluster.places("db")[0]!, /its volumes are on different nodes/);
+      await assert.rejects(cluster.choose("node1"), /no volume wal on node node1.*--empty/);
+    });
+
+    it("do not let the choice of a current copy take another volume back to old data", async () => {
+      await createOn("node3", "db", { volumes: ["data", "wal"] });
+      await cluster.scale("db", 0);
+      cluster.disk("node2").add("wal");
+      const at = (nodeId: string) => ({ nodeId, volume: { runtime: "docker", name: "wal" } });
+      await cluster.harness.store.update((tx) => handOver(tx, at("node3"), at("node2"), 1));
+      await cluster.scale("db", 1);
+      await assert.rejects(
+        cluster.choose("node3"),
+        /volume wal, whose copy on node node3 is outdated/,
+      );
+      await cluster.choose("node3", { volume: { runtime: "", name: "wal" } });
+      assert.deepEqual(cluster.places("db"), ["node3"]);
+    });
   });
 
   it("take a replica to where it has moved since a restored backup, and do not advise going back", async () => {
