@@ -4,17 +4,20 @@ import { hasFeature } from "../../model/node-features.ts";
 import { nameOf } from "../../model/owner.ts";
 import { hasEnded, isLive, isWanted } from "../../model/task-state.ts";
 import { activeClaims, copyId, isOutdated, volumeKey } from "../../model/volume-copies.ts";
+import { lastUsed, Locator, neededAt } from "../../model/volume-location.ts";
 import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../model/volume-mounts.ts";
-import type {
-  MoveWork,
-  Node,
-  Service,
-  Task,
-  VolumeCopy,
-  VolumeName,
+import {
+  VolumeWait,
+  type MoveWork,
+  type Node,
+  type Service,
+  type Task,
+  type VolumeCopy,
+  type VolumeName,
 } from "../../proto/generated.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
 import type { DataModules } from "./modules.ts";
 import type { Group, Resident } from "./move-group.ts";
 import { hostnameOf } from "./node-calls.ts";
@@ -52,13 +55,35 @@ function placesOf(view: StoreView, service: Service): readonly Map<number, strin
 }
 
 /**
- * The replica that a request refers to, and the node that it runs on or has its data on.
+ * The move that brings data of a replica together, if it waits because that is on several nodes. Unless the user asks
+ * for a node, its directories stay, which cannot be copied, or else the volume that was used last.
+ */
+function reunionOf(
+  view: StoreView,
+  service: Service,
+  slot: number | undefined,
+  asked: Node | undefined,
+): { readonly sourceId: string; readonly targetId: string } | undefined {
+  const task = [...view.task.by("service", service.id)].find(
+    (one) => one.slot === slot && isWanted(one) && one.volumeWait === VolumeWait.SPLIT,
+  );
+  if (!task) return undefined;
+  const copies = new Locator(service, volumeLookupOf(view))
+    .locate(task.slot)
+    .flatMap((location) => neededAt(location) ?? []);
+  const targetId = asked?.id ?? (task.origin?.writtenNodes.at(-1) ?? lastUsed(copies))?.nodeId;
+  const apart = copies.find(({ nodeId }) => nodeId !== targetId);
+  return apart && targetId ? { sourceId: apart.nodeId, targetId } : undefined;
+}
+
+/**
+ * The replica that a request refers to, the node that it runs on or has its data on, and the target, unless any will do.
  * @throws SwarmError `not-found`, or `failed-precondition` if there is no such replica
  */
 export function findReplica(
   view: StoreView,
-  request: Pick<MoveWork, "service" | "slot">,
-): { readonly name: string; readonly source: Node } {
+  request: Pick<MoveWork, "service" | "slot" | "node">,
+): { readonly name: string; readonly source: Node; readonly target: Node | undefined } {
   const service = view.service.resolve(request.service);
   const name = nameOf(service);
   if (isOnEachNode(service))
@@ -69,14 +94,17 @@ export function findReplica(
   if (request.slot === 0 && other !== undefined)
     throw failedPrecondition(`${name} has several replicas: name one, as in ${name}.${only}`);
   const slot = request.slot || only;
-  const nodeId: string | undefined = running.get(slot) ?? stopped.get(slot);
+  const asked = request.node === "" ? undefined : view.node.resolve(request.node);
+  const reunion = reunionOf(view, service, slot, asked);
+  const nodeId: string | undefined = reunion?.sourceId ?? running.get(slot) ?? stopped.get(slot);
   const replica = slot === undefined ? name : `${name}.${slot}`;
   if (nodeId === undefined)
     throw failedPrecondition(
       `${replica} does not run, and no data of it is known. Next: swarm service ps ${name}`,
     );
   const source = view.node.get(nodeId);
-  if (source) return { name: replica, source };
+  const target = reunion ? view.node.get(reunion.targetId) : asked;
+  if (source && (target || !reunion)) return { name: replica, source, target };
   throw failedPrecondition(
     `the node with the data of ${replica} was removed. Next: swarm volume ls`,
   );

@@ -91,8 +91,7 @@ export async function planMove(
   signal: AbortSignal,
 ): Promise<MovePlan & { readonly contents: NodeContents }> {
   const { store } = modules;
-  const { name, source } = findReplica(store.view, request);
-  const asked = request.node === "" ? undefined : store.view.node.resolve(request.node);
+  const { name, source, target } = findReplica(store.view, request);
   const contents = await contentsOf(modules, source, signal);
   const move = {
     group: groupNow(modules, contents, name),
@@ -101,7 +100,7 @@ export async function planMove(
     team: modules.team,
   };
   mustBeMovable(modules, move.group);
-  const plan = asked ? { ...move, target: asked } : bestMove(store, move);
+  const plan = target ? { ...move, target } : bestMove(store, move);
   mustFit(store, plan);
   mustHaveRemote(plan, await contentsOf(modules, plan.target, signal));
   mustSuit(store, plan);

@@ -152,16 +152,24 @@ export class ProjectHistory extends History {
     return name in EDITS ? EDITS[name as EditName](this, choices) : super.act(name, choices);
   }
 
-  /** Does what the doctor advises after a lost node: recover its volumes, and start those without a backup empty. */
+  /**
+   * Does what the doctor and `task why` advise. A replica whose volumes are on different nodes is moved. The volumes of a
+   * lost node are recovered, and those without a backup start empty.
+   */
   protected override async chooseData(): Promise<boolean> {
     const { cluster, data, lost } = this;
-    if (!lost) return false;
     const tasks = await send(cluster.client().api, "GET /tasks");
     const waiting = tasks.filter(
       ({ DesiredState, Status }) =>
-        ["ready", "running"].includes(DesiredState) && ASKS_USER.test(Status.Err ?? ""),
+        ["ready", "running", "complete"].includes(DesiredState) && ASKS_USER.test(Status.Err ?? ""),
     );
-    if (waiting.length === 0) return false;
+    const split = waiting.find(({ Status }) => Status.Err?.includes("on different nodes"));
+    if (split) {
+      const move = make("MoveWork", { service: split.ServiceID, slot: split.Slot ?? 0 });
+      if (await this.command("move", ({ client }) => client.work({ kind: "move", move })))
+        return true;
+    }
+    if (!lost || waiting.length === 0) return false;
     if (!this.#isRecovered) {
       this.#isRecovered = true;
       data.giveUp(lost, cluster.nodes);

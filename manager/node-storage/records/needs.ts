@@ -3,13 +3,21 @@ import { nameOf } from "../../../model/owner.ts";
 import { isLost, isWanted } from "../../../model/task-state.ts";
 import { holdsData, isOutdated, liveClaims } from "../../../model/volume-copies.ts";
 import { Locator, type Location } from "../../../model/volume-location.ts";
-import type { Service, VolumeClaim, VolumeCopy } from "../../../proto/generated.ts";
+import {
+  VolumeWait,
+  type Service,
+  type VolumeClaim,
+  type VolumeCopy,
+} from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 
-/** The replicas that wait for the copy on a lost node, but have never used it, as those of a renamed service. */
+/**
+ * The replicas that wait for the copy, but have never used it, as those of a renamed service. They wait because its node
+ * is lost, or because their other data is on another node.
+ */
 function newcomersTo(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] {
-  if (!isLost(view.node.get(copy.nodeId))) return [];
+  const isAway = isLost(view.node.get(copy.nodeId));
   const lookup = volumeLookupOf(view);
   const isIt = ({ own, found }: Location): boolean =>
     !own && found.some(({ id }) => id === copy.id);
@@ -17,10 +25,11 @@ function newcomersTo(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] 
     if (copy.claims.some((claim) => claim.service === nameOf(service))) return [];
     const locator = new Locator(service, lookup);
     const unplaced = [...view.task.by("service", service.id)].filter(
-      (task) => task.nodeId === "" && isWanted(task),
+      (task) =>
+        task.nodeId === "" && isWanted(task) && (isAway || task.volumeWait === VolumeWait.SPLIT),
     );
     // A recovery holds them, and the next leader has to find them too.
-    return [...new Set([...unplaced, ...service.holds].map(({ slot }) => slot))]
+    return [...new Set([...unplaced, ...(isAway ? service.holds : [])].map(({ slot }) => slot))]
       .filter((slot) => locator.locate(slot).some(isIt))
       .map((slot) => ({ service: nameOf(service), slot, hasLeft: false }));
   });

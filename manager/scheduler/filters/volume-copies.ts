@@ -100,6 +100,6 @@ export const volumeWaitFilters: readonly Filter[] = [
   waitFilter(
     "SPLIT",
     "its volumes are on different nodes",
-    `bring the volumes to one node, or start without one of them: ${CHOOSE} with --empty`,
+    `bring the volumes to one node with "swarm service move", or start without one of them: ${CHOOSE} with --empty`,
   ),
 ];

@@ -71,6 +71,16 @@ describe("a move", () => {
     await pass();
   }
 
+  async function setWaitPolicy(): Promise<void> {
+    const spec = make("ClusterSpec", {
+      annotations: make("Annotations", { name: "default" }),
+      volumePolicy: VolumePolicy.WAIT,
+    });
+    await cluster.harness.store.update((tx) =>
+      tx.create("cluster", make("Cluster", { id: "c1", spec })),
+    );
+  }
+
   function runAgain(name: string): Promise<void> {
     const jobStatus = make("JobStatus", { jobIteration: { index: 1 } });
     return cluster.harness.change(name, (service) => ({ ...service, jobStatus }));
@@ -177,6 +187,30 @@ describe("a move", () => {
     await scale("db", 1);
     assert.deepEqual(cluster.rows(), { "node1/data": "db", "node2/data": "db,db" });
   });
+
+  for (const [name, node, home] of [
+    ["worker", "", "node2"],
+    ["worker", "node1", "node1"],
+    ["worker", "node2", "node2"],
+    ["renamed", "", "node2"],
+    ["renamed", "node1", "node1"],
+  ] as const)
+    it(`brings together the volumes that service ${name} finds on two nodes, on ${node || "the one that was used last"}`, async () => {
+      const { harness } = cluster;
+      await setWaitPolicy();
+      await start(serviceOf("web", "data"), serviceOf("worker", "data", "index"));
+      await harness.store.update((tx) => tx.remove("service", tx.view.service.resolve("worker")));
+      await pass();
+      await cluster.move({ service: "web" });
+      await harness.add({ ...serviceOf(name, "data", "index"), id: "again" });
+      await pass();
+      assert.match(harness.tasks("again")[0]?.status?.err ?? "", /on different nodes/);
+      await cluster.move({ service: name, node });
+      await pass();
+      assert.deepEqual([homeOf("web"), homeOf("again")], [home, home]);
+      assert.equal(cluster.rows()[`${home}/index`], "worker,again");
+      assert.match(cluster.rows()[`${home}/data`]!, /^web,worker,web,.*again/);
+    });
 
   it("respects each service's current constraints", async () => {
     await start(serviceOf("db", "data"), serviceOf("web", "data"));
@@ -289,13 +323,7 @@ describe("a move", () => {
   });
 
   it("leaves a bind mount only on request under the policy wait", async () => {
-    const spec = make("ClusterSpec", {
-      annotations: make("Annotations", { name: "default" }),
-      volumePolicy: VolumePolicy.WAIT,
-    });
-    await cluster.harness.store.update((tx) =>
-      tx.create("cluster", make("Cluster", { id: "c1", spec })),
-    );
+    await setWaitPolicy();
     await start(serviceOf("db", "data", { type: MountType.BIND, source: "/srv" }));
     await assert.rejects(cluster.move({ service: "db" }), /bind mount \/srv .* add --leave-data/);
     assert.equal(homeOf("db"), "node1");
