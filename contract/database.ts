@@ -1,85 +1,150 @@
-/** The images of well-known databases. Two of their servers on one directory destroy it, because neither sees the other's lock. */
+/**
+ * Where the images of well-known databases keep their data. Two servers on one directory destroy it, because neither sees the
+ * other's lock, and one that is led to another directory starts empty without any error.
+ */
+import { containersIn } from "./api/extra-containers.ts";
 import type { Mount, ServiceSpec } from "./api/service-types.ts";
 import { cleanPath } from "./bind-mount.ts";
 
-interface Database {
+interface Kind {
   /** The last part of the image's repository. */
   readonly image: RegExp;
   readonly server: RegExp;
-  /** The targets of mounts with its data. */
-  readonly directory: RegExp;
+  /** The option or variable that names the data directory. */
+  readonly setting: RegExp;
+  /** The data directories of its images. */
+  readonly defaults: readonly string[];
+  /** An option with which several servers can use one directory. */
+  readonly file?: RegExp;
 }
 
-const DATABASES: Readonly<Record<string, Database>> = {
+const KINDS: Readonly<Record<string, Kind>> = {
   PostgreSQL: {
     image: /^(postgres(ql)?|postgis|timescaledb(-ha)?|pgvector(-rs)?|pgautoupgrade)$/,
     server: /^postgres$/,
-    directory: /^\/(var\/lib|bitnami)\/postgresql(\/|$)/,
+    setting: / (?:-D |PGDATA=)(\/\S+)/,
+    defaults: ["/var/lib/postgresql/data", "/bitnami/postgresql/data"],
   },
   MySQL: {
     image: /^(mysql(-server)?|mariadb|percona(-server)?)$/,
     server: /^(mysqld|mariadbd)(.safe)?$/,
-    directory: /^\/(var\/lib\/mysql|bitnami\/(mysql|mariadb))(\/|$)/,
+    setting: / --datadir[= ](\/\S+)/,
+    defaults: ["/var/lib/mysql", "/bitnami/mysql/data", "/bitnami/mariadb/data"],
   },
   MongoDB: {
     image: /^mongo(db(-community-server)?)?$/,
     server: /^mongod$/,
-    directory: /^\/(data(\/db)?|bitnami\/mongodb)$/,
+    setting: / --dbpath[= ](\/\S+)/,
+    defaults: ["/data/db", "/bitnami/mongodb/data/db"],
   },
   Redis: {
     image: /^(redis(-stack(-server)?)?|valkey)$/,
     server: /^(redis|valkey)-server$/,
-    directory: /^\/(data|bitnami\/(redis|valkey)\/data)$/,
+    setting: / --dir (\/\S+)/,
+    defaults: ["/data", "/bitnami/redis/data", "/bitnami/valkey/data"],
+    file: / --dbfilename (\S+)/,
   },
 };
 
-const LAUNCHER = /^((ba)?sh|exec|docker-entrypoint\.sh|-e?c)$/;
+const LAUNCHER = /^((ba)?sh|exec|docker-entrypoint\.sh|-e?c|)$/;
+
+export interface Database {
+  readonly name: string;
+  readonly container: string;
+  /** The mount with its data; undefined if it has none. */
+  readonly data: DataDirectory | undefined;
+}
+
+export interface DataDirectory {
+  readonly source: string;
+  readonly target: string;
+  /** The path of the data directory below the target; empty for the target itself. */
+  readonly inner: string;
+  /** The same below the source, of which the mount may show only a part. */
+  readonly path: string;
+  /** Equal for two servers on one node if they use the same files. */
+  readonly key: string;
+}
 
 const lastPart = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
 /** The images start their server without a command, or with options alone. Any other command is a client, such as `pg_dump`. */
-function startsServer({ server }: Database, words: readonly string[]): boolean {
+function startsServer({ server }: Kind, words: readonly string[]): boolean {
   if (words[0]?.startsWith("-") ?? true) return true;
-  const all = words.flatMap((word) => word.trim().split(/\s+/)).map(lastPart);
-  return server.test(all.find((word) => !LAUNCHER.test(word)) ?? "");
-}
-
-/** The database that a service runs, and the mounts with its data; undefined if it is not known to run one. */
-export function databaseIn({
-  TaskTemplate,
-}: ServiceSpec): { readonly name: string; readonly mounts: readonly Mount[] } | undefined {
-  const {
-    Image = "",
-    Command = [],
-    Args = [],
-    Env = [],
-    Mounts = [],
-  } = TaskTemplate.ContainerSpec ?? {};
-  const image = lastPart(Image.replace(/@.*/, "")).replace(/:.*/, "");
-  const [name, database] = Object.entries(DATABASES).find(([, one]) => one.image.test(image)) ?? [];
-  if (!name || !database || !startsServer(database, [...Command, ...Args])) return undefined;
-  const chosen = Env.flatMap((one) => /^PGDATA=(.+)/.exec(one)?.[1] ?? []).map(cleanPath);
-  const hasData = (target: string): boolean =>
-    database.directory.test(target) || chosen.some((path) => `${path}/`.startsWith(`${target}/`));
-  const mounts = Mounts.filter(
-    ({ Source, Target = "", ReadOnly }) => Source && !ReadOnly && hasData(cleanPath(Target)),
+  const commands = words.join(" ").split(/[;&|\n]/);
+  const programs = commands.map((one) =>
+    one
+      .split(/\s+/)
+      .map(lastPart)
+      .find((word) => !LAUNCHER.test(word)),
   );
-  return { name, mounts };
+  return programs.some((program) => server.test(program ?? ""));
 }
 
-/** Equal for two services if they would run their servers on the same files. Constraints may give each a node of its own. */
-export function databaseFilesOf(spec: ServiceSpec): readonly { key: string; source: string }[] {
-  const { name, mounts = [] } = databaseIn(spec) ?? {};
-  const { ContainerSpec, Placement } = spec.TaskTemplate;
-  const directory = ContainerSpec?.Env?.find((one) => one.startsWith("PGDATA=")) ?? "";
-  return mounts.flatMap(({ Source = "", VolumeOptions }) => {
-    if (Source.includes("{{")) return [];
-    const source = cleanPath(Source);
-    const where = [
-      VolumeOptions?.Subpath ?? "",
-      directory,
-      Placement?.Constraints?.toSorted() ?? [],
-    ];
-    return { key: JSON.stringify([name, source, ...where]), source };
+function dataOf(kind: Kind, settings: string, mounts: readonly Mount[]): DataDirectory | undefined {
+  const chosen = kind.setting.exec(settings)?.[1];
+  const innermostFirst = mounts
+    .map((mount) => ({ ...mount, target: cleanPath(mount.Target ?? "") }))
+    .toSorted((a, b) => b.target.length - a.target.length);
+  for (const directory of chosen ? [cleanPath(chosen)] : kind.defaults) {
+    const mount = innermostFirst.find(({ target }) => `${directory}/`.startsWith(`${target}/`));
+    if (!mount?.Source || mount.ReadOnly) continue;
+    const { target, VolumeOptions } = mount;
+    const [source, inner] = [cleanPath(mount.Source), directory.slice(target.length + 1)];
+    const path = [VolumeOptions?.Subpath, inner].filter(Boolean).join("/");
+    const place = cleanPath(`${source}/${path}`).replace(/\/$/, "");
+    return { source, target, inner, path, key: `${place} ${kind.file?.exec(settings)?.[1] ?? ""}` };
+  }
+  return undefined;
+}
+
+/** The known database servers among the containers of a service. */
+export function databasesIn(spec: ServiceSpec): readonly Database[] {
+  return [...containersIn(spec)].flatMap(([container, { TaskTemplate }]) => {
+    const {
+      Image = "",
+      Command = [],
+      Args = [],
+      Env = [],
+      Mounts = [],
+    } = TaskTemplate.ContainerSpec ?? {};
+    const image = lastPart(Image.replace(/@.*/, "")).replace(/:.*/, "");
+    const [name, kind] = Object.entries(KINDS).find(([, one]) => one.image.test(image)) ?? [];
+    if (!name || !kind || !startsServer(kind, [...Command, ...Args])) return [];
+    const settings = ["", ...Command, ...Args, ...Env].join(" ");
+    return { name, container, data: dataOf(kind, settings, Mounts) };
   });
+}
+
+/** What another server must not use. A template gives each service or replica a source of its own. */
+export function databaseFilesOf(
+  spec: ServiceSpec,
+): readonly Pick<DataDirectory, "key" | "source">[] {
+  return databasesIn(spec).flatMap(({ name, data }) =>
+    data && !data.source.includes("{{") ? { key: `${name} ${data.key}`, source: data.source } : [],
+  );
+}
+
+/** Whether the service is meant to have tasks all the time. */
+export function keepsRunning({ Mode }: ServiceSpec): boolean {
+  return !Mode?.ReplicatedJob && !Mode?.GlobalJob && Mode?.Replicated?.Replicas !== 0;
+}
+
+/** Whether no node can meet the constraints of both services, so that each has a volume of its own under one name. */
+export function areKeptApart(a: ServiceSpec, b: ServiceSpec): boolean {
+  const rulesOf = ({ TaskTemplate }: ServiceSpec): readonly (readonly string[])[] =>
+    (TaskTemplate.Placement?.Constraints ?? []).map((text) =>
+      text
+        .toLowerCase()
+        .split(/(==|!=)/)
+        .map((part) => part.trim()),
+    );
+  return rulesOf(a).some(([key, operator, value]) =>
+    rulesOf(b).some(([otherKey, otherOperator, otherValue]) => {
+      if (key !== otherKey) return false;
+      return operator === otherOperator
+        ? operator === "==" && value !== otherValue
+        : value === otherValue;
+    }),
+  );
 }

@@ -1,9 +1,8 @@
-import { isJobSpec } from "../../client/calls/services.ts";
 import { serviceName } from "../../client/views/swarm.ts";
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { StackNotice } from "../../contract/api/stack-record-types.ts";
-import { databaseFilesOf } from "../../contract/database.ts";
+import { areKeptApart, databaseFilesOf, keepsRunning } from "../../contract/database.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, CLUSTER, type Check } from "./check.ts";
@@ -70,13 +69,15 @@ export const stackNotices: Check = ({ stacks = [], services = [] }) => {
 export const databaseTwins: Check = ({ services = [] }) => {
   // Outside Compose mode, services with one volume name may have a copy each, on different nodes.
   const entries = services
-    .filter(({ Spec }) => Spec.Labels?.[COMPOSE_LABEL] && !isJobSpec(Spec))
-    .filter(({ Spec }) => Spec.Mode?.Replicated?.Replicas !== 0)
+    .filter(({ Spec }) => Spec.Labels?.[COMPOSE_LABEL] && keepsRunning(Spec))
     .flatMap((service) => databaseFilesOf(service.Spec).map((files) => ({ ...files, service })));
   const findings = [...groupBy(entries, ({ key }) => key).values()].flatMap(
     ([first, ...rest]): readonly KnownFinding[] =>
       rest
-        .filter(({ service }) => service !== first.service)
+        .filter(
+          ({ service }) =>
+            service !== first.service && !areKeptApart(service.Spec, first.service.Spec),
+        )
         .map(({ service, source }) => ({
           Code: "databases-share-data",
           Level: "warning",

@@ -16,7 +16,7 @@ import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
 
-export type Answers = Pick<Wishes, "data" | "shared" | "handOver">;
+export type Answers = Pick<Wishes, "data" | "shared" | "handOver" | "handsOverRenamed">;
 
 /** Reads the values of `--data`. `--yes` agrees to the removal of renamed services, but never chooses between two sets of data. */
 export function answersIn(flags: {
@@ -29,24 +29,25 @@ export function answersIn(flags: {
       throw invalid(`invalid --data "${text}": use keep, leave or share, or VOLUME=ANSWER`);
     return [volume, answer];
   });
-  return { ...dataWishes(entries), handOver: flags.yes ? "renamed" : [] };
+  return { ...dataWishes(entries), handsOverRenamed: flags.yes };
 }
 
 const declined = (): Error => cancelled("nothing was deployed");
 
 async function askAboutData(question: DataQuestion, context: Context): Promise<DataAnswer> {
-  const { kept, to } = question;
+  const { kept, to, isWithin } = question;
   if (isRetargeted(question)) {
     if (await confirm("Does it look for its data there?", "--data keep", context)) return "keep";
     throw declined();
   }
-  if (!kept) {
+  if (!kept && !isWithin) {
     if (await confirm("Leave that data behind?", "--data leave", context)) return "leave";
     throw declined();
   }
-  const prompt = to.isBind
-    ? "Have you moved that data there to keep it, or do you leave it behind? [keep/leave] "
-    : "Keep using that data, or leave it behind? [keep/leave] ";
+  const prompt =
+    to.isBind || isWithin
+      ? "Have you moved that data there to keep it, or do you leave it behind? [keep/leave] "
+      : "Keep using that data, or leave it behind? [keep/leave] ";
   const answer = (await context.ask(prompt, context.signal)).trim().toLowerCase();
   const chosen = (["keep", "leave"] as const).find((one) => answer && one.startsWith(answer));
   if (!chosen) throw declined();
@@ -62,7 +63,7 @@ async function ask(
   // The answers about data decide which services share storage, so they come first.
   const aboutData = questions.filter((one) => one.kind === "data");
   const asked = new Set<string>();
-  const removed: string[] = [];
+  const removed = [...(given.handOver ?? [])];
   const shared = [...(given.shared ?? [])];
   for (const question of aboutData.length > 0 ? aboutData : questions) {
     if (question.kind === "data" && asked.has(question.from.source)) continue;
@@ -77,7 +78,7 @@ async function ask(
       removed.push(question.leftOver);
     else throw declined();
   }
-  return { data, shared, handOver: removed.length > 0 ? removed : given.handOver };
+  return { ...given, data, shared, handOver: removed };
 }
 
 /**

@@ -91,6 +91,10 @@ describe("an edit of a project", function () {
       const first = pg("db", "postgres");
       for (const second of [
         pg("new", "postgres:17", "command: -c fsync=on"),
+        pg("new", "postgres", "environment: [PGDATA=/var/lib/postgresql/data/]"),
+        pg("new", "postgres", "deploy: { placement: { constraints: [node.role==manager] } }"),
+        pg("new", "postgres", "command: sh -c 'chown 1 /x && docker-entrypoint.sh postgres'"),
+        pg("new", "postgres", "network_mode: service:web") + web(),
         pg("new", "postgis/postgis", "command: sh -c 'exec postgres -N 9'"),
       ])
         assert.match(await rig.up(first + second, "--yes", 1), /would run the same program/);
@@ -102,6 +106,45 @@ describe("an edit of a project", function () {
       assert.deepEqual(await rig.findings(), ["warning databases-share-data"]);
       await rig.swarm("service scale -d shop_new=0");
       assert.deepEqual(await rig.findings(), []);
+    });
+
+    it("sees a database that a profile leaves running, and one that is led to another's directory", async () => {
+      const my = (name: string, image: string, more = "") =>
+        `  ${name}: { image: ${image}, volumes: ["./data:/var/lib/mysql"], ${more} }\n`;
+      await rig.up(my("db", "mysql"));
+      const parked = my("db", "mysql", "profiles: [old]") + my("maria", "mariadb");
+      assert.match(await rig.up(parked, "--yes", 1), /would run the same program/);
+      const beside = my("db", "mysql") + my("two", "mysql", "command: --datadir=/var/lib/mysql/2");
+      await rig.up(beside);
+      const same = my("db", "mysql") + my("two", "mysql");
+      assert.match(await rig.up(same, "--data keep", 1), /would run the same program/);
+    });
+
+    it("accepts services that share a volume, but not their data", async () => {
+      const on = (node: string) =>
+        `deploy: { placement: { constraints: [node.hostname==${node}] } }`;
+      const pg = (name: string, source: string, more = "") =>
+        `  ${name}: { image: postgres, volumes: ["./${source}:/var/lib/postgresql/data", "./wal:/var/lib/postgresql/wal"], ${more} }\n`;
+      const redis = (name: string) =>
+        `  ${name}: { image: redis, command: --dbfilename ${name}, volumes: ["./kv:/data"] }\n`;
+      const built = (name: string) => `  ${name}: { image: shop-${name}, volumes: ["./up:/up"] }\n`;
+      const all =
+        pg("a", "a") +
+        pg("b", "b") +
+        pg("c", "c", on("x")) +
+        pg("d", "c", on("y")) +
+        redis("e") +
+        redis("f");
+      await rig.up(all + built("web"));
+      assert.doesNotMatch(await rig.up(all + built("web") + built("api")), /same program/);
+      assert.deepEqual(await rig.findings(), []);
+    });
+
+    it("asks about each left-over writer once, also with --yes", async () => {
+      const writer = (name: string) => `  ${name}: { image: ${name}, volumes: ["./up:/up"] }\n`;
+      await rig.up(db() + writer("old") + writer("older"));
+      await rig.up(db("pg") + writer("app"), "--yes", 0, answering("y"));
+      assert.equal(await names(), "shop_app shop_pg");
     });
 
     it("only warns about a second worker with other variables", async () => {
@@ -431,6 +474,38 @@ describe("an edit of a project", function () {
       const others =
         one("files", "minio", "/data") + one("wiki", "c", "/index", "environment: [TZ=UTC]");
       assert.match(await rig.up(others, "--prune"), /stays behind/);
+    });
+
+    describe("if it is a known one", () => {
+      const DATA = "/var/lib/postgresql/data";
+      const real = (mount: string, more = "") =>
+        `  db: { image: postgres, volumes: [${mount}], ${more} }\n  saver: { image: tar, volumes: ["./data:/in"] }\n`;
+      beforeEach(() => rig.up(real(`"./data:${DATA}"`)));
+
+      it("asks whenever it is led to another directory, although a backup service keeps the volume", async () => {
+        const gis = real(`"./gis:${DATA}"`).replace(
+          "db: { image: postgres",
+          "gis: { image: postgis",
+        );
+        for (const edit of [
+          real(""),
+          gis,
+          real(`"./data:${DATA}"`, `environment: [PGDATA=${DATA}/pgdata]`),
+          real(`"./data:${DATA}"`, "environment: [PGDATA=/elsewhere]"),
+          real('"./data:/pg"', "environment: [PGDATA=/pg/data]"),
+          real('"./data:/backup"', "environment: [BACKUP_DIR=/backup]"),
+        ])
+          assert.match(await rig.up(edit, "--prune --yes", 1), /its data|the data of shop_db/);
+      });
+
+      it("asks nothing while the directory stays the same, and believes that it was moved", async () => {
+        await rig.up(real(`"./data:${DATA}"`, `environment: [PGDATA=${DATA}]`));
+        await rig.up(real('"./data:/pg"', "environment: [PGDATA=/pg]"));
+        const inner = real('"./data:/pg"', "environment: [PGDATA=/pg/main]");
+        assert.match(await rig.up(inner, "", 1), /main in the volume.*If you have moved/);
+        await rig.up(inner.replace("./data:/pg", "./other:/pg"), "--data keep", 1);
+        await rig.up(inner, "--data keep");
+      });
     });
 
     it("asks when its mount is removed", async () => {

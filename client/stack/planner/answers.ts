@@ -48,7 +48,7 @@ export function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
   const fresh = new Set<string>();
   for (const question of questions) {
     const answer = answerFor(question.from.source, wishes);
-    if (answer === "keep" && isRetargeted(question)) continue;
+    if (answer === "keep" && (isRetargeted(question) || question.isWithin)) continue;
     if (answer === "keep" && question.kept && question.to.isBind) moved.push(question);
     else if (answer === "keep" && question.kept) kept.set(question.to.source, question.kept);
     else if (answer === "leave" || (!answer && !mustAnswer)) fresh.add(question.service);

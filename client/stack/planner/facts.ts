@@ -13,8 +13,10 @@ import type { VolumeNames } from "./volume-names.ts";
 export interface Wishes {
   /** Removes the services that the files no longer name. @default false */
   readonly prune?: boolean | undefined;
-  /** The services that may be removed because another one would write to their storage; `renamed` for all that have a new name. @default none */
-  readonly handOver?: readonly string[] | "renamed" | undefined;
+  /** The services that may be removed because another one would write to their storage. @default none */
+  readonly handOver?: readonly string[] | undefined;
+  /** Whether all that have a new name may be removed for that reason. @default false */
+  readonly handsOverRenamed?: boolean | undefined;
   /** The answers for mounts that get other storage, by the present volume, or `*` for all. @default none */
   readonly data?: Readonly<Record<string, DataAnswer>> | undefined;
   /** The storage that two services may run one program on, or `*` for all. @default none */

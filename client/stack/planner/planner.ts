@@ -102,10 +102,12 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     prune ? [] : cast.leftOver.filter((spec) => !cast.isInactive(spec)),
     { live: cast.live, renames: renamed, imageVolumes: (stack.compose && volumes) ?? [] },
   );
-  const unanswered = writers.filter(({ leftOver, isRename }) =>
-    handOver === "renamed" ? !isRename : !handOver.includes(leftOver),
+  const unanswered = writers.filter(
+    ({ leftOver, isRename }) =>
+      !handOver.includes(leftOver) && !(isRename && wishes.handsOverRenamed),
   );
-  const twins = findTwins(likely, new Map([...cast.namesakes, ...renamed]));
+  const parked = prune ? [] : cast.leftOver.filter(cast.isInactive);
+  const twins = findTwins([...parked, ...likely], new Map([...cast.namesakes, ...renamed]));
   const isShared = ({ source }: Twins): boolean =>
     shared.includes(source) || shared.includes(ALL_VOLUMES);
   // Outside Compose mode, two services with one volume name may well have a copy each, on different nodes.

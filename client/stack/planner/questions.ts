@@ -1,6 +1,7 @@
 /** What the files do not say, and would cost data if it were guessed wrongly. */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { keepsRunning } from "../../../contract/database.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
@@ -17,7 +18,7 @@ import {
   writesOf,
   type Use,
 } from "./storage.ts";
-import { runs, type Twins } from "./twins.ts";
+import type { Twins } from "./twins.ts";
 import { isOwnVolume, type Location } from "./volume-names.ts";
 
 /** A service that the files no longer have would write to the storage of one that they have. */
@@ -37,6 +38,8 @@ export interface DataQuestion {
   readonly doubtful: string;
   readonly from: Use;
   readonly to: Use;
+  /** Whether a database is led to another directory of the same storage. Only a user can move its files there. */
+  readonly isWithin: boolean;
   /** What the new name has to stand for, so that the data is kept; undefined if no name can do that. A path stands for itself. */
   readonly kept: Location | undefined;
 }
@@ -76,7 +79,9 @@ export function writerQuestions(
   },
 ): readonly WriterQuestion[] {
   const writers = groupBy(
-    staying.filter(runs).flatMap((spec) => writesOf(spec).map(({ source }) => ({ source, spec }))),
+    staying
+      .filter(keepsRunning)
+      .flatMap((spec) => writesOf(spec).map(({ source }) => ({ source, spec }))),
     ({ source }) => source,
   );
   const questions = wanted.flatMap((spec) => {
@@ -84,7 +89,7 @@ export function writerQuestions(
     const before = facts.live.get(service);
     const had = new Set((before ? writesOf(before) : []).map(({ source }) => source));
     const begun = writesOf(spec).flatMap(({ source }) => (had.has(source) ? [] : source));
-    const shared = runs(spec) ? begun.flatMap((source) => writers.get(source) ?? []) : [];
+    const shared = keepsRunning(spec) ? begun.flatMap((source) => writers.get(source) ?? []) : [];
     const former = staying.find((one) => one === facts.renames.get(service) && !isJobSpec(one));
     const inherited = former ? handedOn(former, begun, facts.imageVolumes) : [];
     return [...shared, ...inherited.map((source) => ({ source, spec: former ?? spec }))].map(
@@ -140,22 +145,31 @@ export function dataQuestions(stack: Stack, facts: DataFacts): readonly DataQues
     steady.has(source) ||
     (contentOf(source, volumes) === "data" && !usedBefore.has(source) && !directories.has(source));
   const changed = pairs.filter(
-    ({ before, from, to }) =>
-      (!isSame(from, to) || isRetargeted({ from, to })) &&
+    ({ before, from, to, isDatabase }) =>
+      (isDatabase || !isSame(from, to) || isRetargeted({ from, to })) &&
       (from.source === to.source || !isMeant(to)) &&
       mayHaveData(contentOf(from.source, volumes), live.get(nameOf(before)) === before),
   );
-  const byTarget = groupBy(changed, ({ to }) => to.source);
-  return changed.map((pair): DataQuestion => {
-    const { service, before, from, to } = pair;
-    const kept = keptLocation(stack.name, pair);
-    // A name cannot stand for two volumes.
-    const isClear = byTarget
-      .get(to.source)
-      ?.every((other) => JSON.stringify(keptLocation(stack.name, other)) === JSON.stringify(kept));
+  // A name cannot stand for two volumes.
+  const unclear = new Set(
+    [...groupBy(changed, ({ to }) => to.source)].flatMap(([source, own]) => {
+      const locations = own.map((pair) => JSON.stringify(keptLocation(stack.name, pair)));
+      return new Set(locations).size > 1 ? source : [];
+    }),
+  );
+  const questions = changed.map((pair): DataQuestion => {
+    const { service, before, from, to, isDatabase = false } = pair;
+    const kept = unclear.has(to.source) ? undefined : keptLocation(stack.name, pair);
     const doubtful = predecessors.has(service) ? "" : nameOf(before);
-    return { kind: "data", service, doubtful, from, to, kept: isClear ? kept : undefined };
+    const isWithin = isDatabase && from.source === to.source;
+    return { kind: "data", service, doubtful, from, to, isWithin, kept };
   });
+  // Any number of new services may resemble an old one, and the answer is the same for all.
+  const doubts = groupBy(
+    questions.filter(({ doubtful }) => doubtful),
+    ({ from }) => from.source,
+  );
+  return questions.filter((one) => !one.doubtful || doubts.get(one.from.source)?.[0] === one);
 }
 
 function useText({ source, subpath }: Use): string {
@@ -184,14 +198,15 @@ function adviceFor(question: Question): string {
     return `To rename a service, take its old name out of the files. If both may write at once, add --data ${shellWord(`${question.source}=share`)}.`;
   if (question.kind === "writer")
     return `To remove ${question.leftOver} first, add --prune (or --remove-orphans). Keep it in the files only if both may write at once, which databases must not.`;
-  const { service, doubtful, from, to, kept } = question;
+  const { service, doubtful, from, to, isWithin, kept } = question;
   const flag = (answer: DataAnswer): string => `--data ${shellWord(`${from.source}=${answer}`)}`;
   const leave = `To leave the data behind, add ${flag("leave")}.`;
   if (doubtful)
     return `If ${service} is the new name of ${doubtful}, deploy that change alone first. ${leave}`;
   if (isRetargeted(question))
     return `If it looks for its data there, add ${flag("keep")}. Otherwise undo that edit.`;
-  if (kept && to.isBind) return `If you have moved the data there, add ${flag("keep")}. ${leave}`;
+  if (isWithin || (kept && to.isBind))
+    return `If you have moved the data there, add ${flag("keep")}. ${leave}`;
   if (kept) return `To go on with the data, add ${flag("keep")}. ${leave}`;
   const canCopy = ![from, to].some(({ isBind, subpath }) => isBind || subpath) && to.source !== "";
   const copy = canCopy
