@@ -5,6 +5,7 @@ import type { Context } from "./context.ts";
 import { DEFAULT_CONTEXT } from "./contexts/saved-context.ts";
 import { ContextOption } from "./flags/context-option.ts";
 import { HostOption } from "./flags/host-option.ts";
+import { RefusedOption } from "./flags/refused.ts";
 import { TeamOption } from "./flags/team-option.ts";
 import { GUESSES } from "./help-index.ts";
 import { formatHelp, fullName } from "./help.ts";
@@ -42,6 +43,8 @@ export type Load = (command: SwarmCommand) => Promise<void>;
 export class SwarmCommand extends Command {
   /** Whether the command only groups others. Known before those are loaded. */
   isGroup = false;
+  /** Whether the flags of a group apply to its commands. */
+  sharesFlags = false;
   #passesThrough = false;
   #load: Load | undefined;
   #takesConnection = false;
@@ -55,7 +58,7 @@ export class SwarmCommand extends Command {
     this.exitOverride();
     this.hook("preSubcommand", (_, command) => {
       // The flags of `swarm` itself apply to every command. Those of `backup` do not apply to `backup verify`.
-      const [stray] = this.parent ? givenFlags(this) : [];
+      const [stray] = this.parent && !this.sharesFlags ? givenFlags(this) : [];
       if (stray === undefined) return (command as SwarmCommand).load();
       const text = `${stray} before "${command.name()}" has no effect: the flags of "${fullName(command)}" follow its name`;
       throw new UsageError(this, text, EXIT_BAD_FLAG);
@@ -69,6 +72,18 @@ export class SwarmCommand extends Command {
   override passThroughOptions(passThrough = true): this {
     this.#passesThrough = passThrough;
     return super.passThroughOptions(passThrough);
+  }
+
+  override addOption(option: Option): this {
+    if (option instanceof RefusedOption)
+      this.on(`option:${option.name()}`, () => {
+        throw new UsageError(
+          this,
+          `${option.long} is not supported: ${option.reason}`,
+          EXIT_BAD_FLAG,
+        );
+      });
+    return super.addOption(option);
   }
 
   addOptions(...options: readonly Option[]): this {
@@ -110,7 +125,7 @@ export class SwarmCommand extends Command {
     await load?.(this);
     const takesWords = this.registeredArguments.length > 0;
     const isGroup = this.isGroup || this.commands.length > 0;
-    if ((isGroup && !takesWords) || this.#takesConnection) return;
+    if ((isGroup && !takesWords && !this.sharesFlags) || this.#takesConnection) return;
     this.#takesConnection = true;
     // `-H`, `--context` and `--team` are also accepted after the command's words. `--host` may have another meaning there.
     const isTaken = (long: string): boolean => this.options.some((option) => option.long === long);

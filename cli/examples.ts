@@ -38,6 +38,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm proxy ls", "see which sites are served, and until when"],
   ["swarm up", "run the Compose project in this folder, with its files and data"],
   ["swarm up --https web=shop.example.com:8000", "the same, and serve web at that name"],
+  ["swarm compose up -d db", "deploy only db, and what it depends on"],
   ["swarm apply -f compose.yaml shop", "show what a Compose file would change, ask, and do it"],
   ["swarm backup /backup/swarm", "write the state to a file, and verify it"],
   ["swarm backup --encrypt /backup/swarm", "the same, protected with a passphrase"],

@@ -1,7 +1,7 @@
 /** The sections of `swarm --help`. Every top-level command is in exactly one. */
 export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Set up a swarm": ["install", "init", "join-token", "join", "node", "migrate"],
-  "Run applications": ["up", "service", "stack", "apply", "run"],
+  "Run applications": ["up", "compose", "service", "stack", "apply", "run"],
   "Provide what applications need": ["proxy", "network", "volume", "image", "secret", "config"],
   "See what is running": ["ps", "logs", "top", "dashboard", "info"],
   "Find problems": ["doctor", "task", "events", "history", "notify"],

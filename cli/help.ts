@@ -45,8 +45,8 @@ export function formatHelp(command: HelpedCommand): string {
 /** The usage line, such as `swarm service create [OPTIONS] IMAGE [COMMAND] [ARG...]`. */
 export function usageLine(command: Command): string {
   const words = [fullName(command)];
+  if (command.parent && visibleOptions(command).length > 0) words.push("[OPTIONS]");
   if (isOnlyGroup(command)) return [...words, "COMMAND"].join(" ");
-  if (visibleOptions(command).length > 0) words.push("[OPTIONS]");
   const usage = command.registeredArguments.map((argument) => {
     const name = `${argument.name()}${argument.variadic ? "..." : ""}`;
     return argument.required ? name : `[${name}]`;

@@ -1,6 +1,7 @@
 import { exitStatus, SwarmError } from "../lib/errors.ts";
 import { buildVersion } from "../lib/version.ts";
 import { isHelpShown, SwarmCommand, UsageError } from "./command.ts";
+import { addCompose } from "./commands/compose/index.ts";
 import { systemSwarmdAdvice } from "./system-swarmd.ts";
 import type { Context } from "./context.ts";
 import { errorText, QuietExit } from "./exit.ts";
@@ -28,6 +29,7 @@ export function buildProgram(context: Context): SwarmCommand {
   root.hook("preAction", (_, command) => prepareOutput(command as SwarmCommand, context));
   addGroups(root, context);
   addVerbs(root, context);
+  addCompose(root, context);
   return root;
 }
 
@@ -89,9 +91,6 @@ function addGroups(root: SwarmCommand, context: Context): void {
 function addVerbs(root: SwarmCommand, context: Context): void {
   root.later("apply", "Show what a Compose file would change, and apply it", async (command) => {
     (await import("./commands/apply.ts")).addApply(command, context);
-  });
-  root.later("up", "Run the Compose project in this folder", async (command) => {
-    (await import("./commands/up.ts")).addUp(command, context);
   });
   root.later(
     "backup",

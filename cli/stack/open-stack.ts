@@ -16,7 +16,7 @@ async function composeStacks(api: Api): Promise<ReadonlySet<string>> {
   return new Set(specs.map(({ Labels }) => Labels?.[STACK_LABEL] ?? ""));
 }
 
-/** Reads a stack in the mode that was asked for or that it has, and gives it its built images. */
+/** Reads a stack in the mode that was asked for or that it has, and gives it its built images. `adjust` comes before the builds. */
 export async function openStack(
   command: SwarmCommand,
   {
@@ -25,16 +25,18 @@ export async function openStack(
     ...source
   }: StackSource & { readonly name: string; readonly building: Building },
   context: Context,
+  adjust: (stack: Stack) => Stack = (stack) => stack,
 ): Promise<{ readonly api: Api; readonly stack: Stack }> {
   const opening = apiOf(command, context);
   // Errors in the files come first. If the swarm does not answer now, the deployment checks the mode again.
   const remembered = await opening
     .then((api) => (source.compose === undefined ? composeStacks(api) : undefined))
     .catch(() => undefined);
-  const stack = await readStack(name, source, context, { remembered });
+  const whole = await readStack(name, source, context, { remembered });
   const api = await opening;
-  const folder = folderOf(stack, identityOf);
-  if (folder && name === "") await mustBeNewProject(api, stack, folder, identityOf);
+  const folder = folderOf(whole, identityOf);
+  if (folder && name === "") await mustBeNewProject(api, whole, folder, identityOf);
+  const stack = adjust(whole);
   if (building !== "all" && !stack.builds?.length) return { api, stack };
   const { buildStack } = await import("./build-stack.ts");
   return { api, stack: await buildStack(api, stack, building, context) };

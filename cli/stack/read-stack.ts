@@ -1,10 +1,11 @@
-import { basename, dirname, resolve } from "node:path";
+import { basename, dirname, join, resolve, sep } from "node:path";
 import { ifFound } from "../../client/api.ts";
-import { readStackFiles } from "../../client/stack/load.ts";
-import type { Stack } from "../../client/compose/load.ts";
+import { readFilesWith } from "../../client/stack/load.ts";
+import { loadStack, type LoadOptions, type Stack } from "../../client/compose/load.ts";
+import { loadOutline, type Outline } from "../../client/compose/outline.ts";
 import { readDotEnv } from "../../client/compose/dot-env.ts";
 import { Problems, problemText } from "../../client/compose/problems.ts";
-import { FILE_NAMES, projectName } from "../../client/compose/source-files.ts";
+import { FILE_NAMES, projectName, type ComposeFile } from "../../client/compose/source-files.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import type { Context } from "../context.ts";
@@ -19,6 +20,10 @@ export interface StackSource {
   /** Compose mode. @default that of the deployed stack */
   readonly compose?: boolean;
   readonly envFile?: readonly string[];
+  /** What paths in the files are relative to. @default the folder of the first file */
+  readonly projectDirectory?: string;
+  /** The keys of the services that the command line names. */
+  readonly named?: readonly string[];
 }
 
 const OVERRIDE_NAMES = ["compose", "docker-compose"].flatMap((stem) => [
@@ -40,12 +45,8 @@ export async function readStack(
     remembered = new Set(),
   }: { unnamed?: string; remembered?: ReadonlySet<string> } = {},
 ): Promise<Stack> {
-  // Standard input can be read only once.
-  let input: Promise<Buffer> | undefined;
-  const readFile: Context["readFile"] = (path) =>
-    path === "-" ? (input ??= context.readFile(path)) : context.readFile(path);
   const load = (compose: boolean): Promise<Stack> =>
-    loadFiles(name, { ...source, compose }, { ...context, readFile }, unnamed);
+    loadFiles(loadStack, name, { ...source, compose }, context, unnamed);
   let isCompose = source.compose ?? remembered.has(name);
   // Only the files tell which stack this is. If they are wrong in that mode, the other one reports why.
   if (source.compose === undefined && name === "" && remembered.size > 0)
@@ -58,7 +59,25 @@ export async function readStack(
   return stack;
 }
 
-async function loadFiles(
+/** Reads only the name and the services of a project. */
+export function readOutline(name: string, source: StackSource, context: Context): Promise<Outline> {
+  return loadFiles(loadOutline, name, { ...source, compose: true }, context, "");
+}
+
+/** Standard input can be read only once, and a command may read its files several times. */
+const inputs = new WeakMap<Context["readFile"], Promise<Buffer>>();
+
+function rereading({ readFile }: Context): Context["readFile"] {
+  return (path) => {
+    if (path !== "-") return readFile(path);
+    const input = inputs.get(readFile) ?? readFile(path);
+    inputs.set(readFile, input);
+    return input;
+  };
+}
+
+async function loadFiles<T>(
+  load: (files: readonly ComposeFile[], options: LoadOptions) => T,
   name: string,
   {
     composeFile = [],
@@ -67,14 +86,24 @@ async function loadFiles(
     allowPrivileged,
     compose = false,
     envFile,
+    projectDirectory,
+    named,
   }: StackSource,
   context: Context,
   unnamed: string,
-): Promise<Stack> {
-  const files = composeFile.length > 0 ? composeFile : await findComposeFiles(compose, context);
+): Promise<T> {
+  const files =
+    composeFile.length > 0
+      ? composeFile
+      : await findComposeFiles(compose, projectDirectory, context);
+  const [first = "-"] = files;
+  const directory = projectDirectory ?? (first === "-" ? "." : dirname(first));
   const options = {
     stack: name,
-    unnamed: compose ? projectNameOf(files[0] ?? "-") : unnamed,
+    // Compose names a project, and so its volumes, after the folder.
+    unnamed: compose ? projectName(basename(resolve(directory))) : unnamed,
+    directory,
+    named,
     profiles: profile,
     // Compose mode needs to know which images are built, to keep the deployed ones.
     build: build || compose,
@@ -83,12 +112,7 @@ async function loadFiles(
     project: compose ? PROJECT_FOLDER : undefined,
     envFiles: envFile?.map((path) => resolve(path)),
   };
-  return readStackFiles(files, options, context.readFile);
-}
-
-/** The name that Compose gives to a project, and so to its volumes: that of the folder. */
-function projectNameOf(file: string): string {
-  return projectName(basename(resolve(file === "-" ? "." : dirname(file))));
+  return readFilesWith(load, files, options, rereading(context));
 }
 
 /** The files in `COMPOSE_FILE`, which may also be set in `.env`. */
@@ -105,12 +129,28 @@ async function firstThere(names: readonly string[], context: Context): Promise<s
   return undefined;
 }
 
+/** Compose also works in a folder below its file. */
+function foldersUpFrom(start: string): readonly string[] {
+  const depth = resolve(start).split(sep).filter(Boolean).length;
+  return Array.from({ length: depth + 1 }, (_, up) => join(start, "../".repeat(up)));
+}
+
 /** Compose merges an override file by itself. It usually holds settings for development, so other stacks get it only on request. */
-async function findComposeFiles(isCompose: boolean, context: Context): Promise<readonly string[]> {
+async function findComposeFiles(
+  isCompose: boolean,
+  start: string | undefined,
+  context: Context,
+): Promise<readonly string[]> {
   const listed = isCompose ? await filesOfVariable(context) : [];
   if (listed.length > 0) return listed;
-  const name = await firstThere(FILE_NAMES, context);
-  const override = name && (await firstThere(OVERRIDE_NAMES, context));
+  const folders = isCompose ? foldersUpFrom(start ?? ".") : ["."];
+  const inEach = (folder: string, names: readonly string[]): readonly string[] =>
+    names.map((one) => join(folder, one));
+  const name = await firstThere(
+    folders.flatMap((folder) => inEach(folder, FILE_NAMES)),
+    context,
+  );
+  const override = name && (await firstThere(inEach(dirname(name), OVERRIDE_NAMES), context));
   if (override && isCompose) return [name, override];
   if (override)
     context.err.write(

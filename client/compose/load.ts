@@ -5,7 +5,7 @@ import { linesOf } from "../../lib/text-file.ts";
 import { Budget } from "./budget.ts";
 import { buildOf, type Build } from "./build.ts";
 import { inferredIn, otherNamesOf, withComposeDefaults } from "./compose-mode.ts";
-import { childOf, textOf, type Value } from "./document.ts";
+import type { Value } from "./document.ts";
 import { awaitedIn, findCircle } from "./dependencies.ts";
 import type { StackInputs } from "./inputs.ts";
 import type { KeyFacts } from "./keys/index.ts";
@@ -19,6 +19,7 @@ import {
   type StackFile,
   type StackNetwork,
 } from "./objects.ts";
+import { activeProfiles, isActiveIn, profilesOf, type OutlineOptions } from "./outline.ts";
 import { findOwners } from "./owners.ts";
 import { Problems, type Place, type Problem } from "./problems.ts";
 import { relocatePaths, type Relocated } from "./project-paths.ts";
@@ -26,15 +27,9 @@ import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
 import { serviceSpec, withImageLabels } from "./service.ts";
 import { withSidecars, type ReadService } from "./sidecars.ts";
-import { SourceFiles, type ComposeFile, type Surroundings } from "./source-files.ts";
+import { SourceFiles, type ComposeFile } from "./source-files.ts";
 
-export interface LoadOptions extends Surroundings {
-  /** The name of the stack; empty = the one in the file. */
-  readonly stack: string;
-  /** The name to use if the files have none either. @default such files are rejected */
-  readonly unnamed?: string;
-  /** Profiles whose services are included, besides those of `COMPOSE_PROFILES`, or in Compose mode instead of them. */
-  readonly profiles: readonly string[];
+export interface LoadOptions extends OutlineOptions {
   /** Whether `build` is read. @default false: it gives a warning */
   readonly build?: boolean;
   /** Whether keys that give access to the node, such as `privileged`, take effect. @default false: they give a warning */
@@ -49,6 +44,8 @@ export interface Stack {
   /** What they took from their surroundings, without secrets. */
   readonly inputs?: StackInputs;
   readonly services: readonly ServiceSpec[];
+  /** The active services of the files that this deployment leaves as they are. @default none */
+  readonly unselected?: readonly ServiceSpec[];
   /** The profiles of each service, by its name. */
   readonly profiles?: ReadonlyMap<string, readonly string[]>;
   /** Facts about the keys that `docker stack` ignores, by service name. */
@@ -72,12 +69,6 @@ export interface Stack {
 
 const STACK_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
 
-/** The profiles of a service; one without profiles is always included. */
-function profilesOf(service: Value | undefined): readonly string[] {
-  const own = childOf(service, "profiles");
-  return own?.kind === "list" ? own.items.map(textOf) : [];
-}
-
 /**
  * Reads a stack from Compose files; later ones are merged into earlier ones.
  * @throws SwarmError `invalid` with every error, each with file, line and column
@@ -92,21 +83,13 @@ export function loadStack(files: readonly ComposeFile[], options: LoadOptions): 
     throw new SwarmError("invalid", `${names || "the Compose file"} is empty`);
   }
   const entries = new Map(withoutResets(merged).entries);
-  const isReplaced = options.project && options.profiles.length > 0;
-  const profiles = new Set([...options.profiles, ...(isReplaced ? [] : sources.profiles)]);
-  // Compose splits an empty list of profiles into one without a name, which files use for their defaults.
-  const isDefault = (one: string): boolean =>
-    Boolean(options.project) && one === "" && profiles.size === 0;
   const services = entries.get("services");
+  const profiles = activeProfiles(services?.value, sources, options);
   const inactive = new Map<string, Value>();
   if (services?.value.kind === "mapping") {
     const all = services.value;
     const wanted = [...all.entries].filter(([name, { value }]) => {
-      const own = profilesOf(value);
-      const isActive =
-        own.length === 0 ||
-        profiles.has("*") ||
-        own.some((one) => profiles.has(one) || isDefault(one));
+      const isActive = isActiveIn(profiles, value, options);
       if (!isActive) inactive.set(name, value);
       return isActive;
     });

@@ -6,15 +6,30 @@ import { ifFound } from "../api.ts";
 /** Reads a file; `-` is standard input. Throws `not-found` if there is none. */
 export type ReadFile = (path: string) => Promise<Uint8Array>;
 
+type Options = Omit<LoadOptions, "directory" | "readFile"> & {
+  /** What paths in the files are relative to. @default the folder of the first file */
+  readonly directory?: string | undefined;
+};
+
 /**
  * Reads a stack from Compose files, with everything that they refer to. Paths in them are relative to the first one.
  * @throws SwarmError `invalid` with every error
  */
-export async function readStackFiles(
+export function readStackFiles(
   paths: readonly string[],
-  options: Omit<LoadOptions, "directory" | "readFile">,
+  options: Options,
   readFile: ReadFile,
 ): Promise<Stack> {
+  return readFilesWith(loadStack, paths, options, readFile);
+}
+
+/** Gives `load` the Compose files, and every other file that it asks for. */
+export async function readFilesWith<T>(
+  load: (files: readonly ComposeFile[], options: LoadOptions) => T,
+  paths: readonly string[],
+  options: Options,
+  readFile: ReadFile,
+): Promise<T> {
   const sources = await Promise.all(
     paths.map(async (path): Promise<ComposeFile> => ({
       path: path === "-" ? "standard input" : path,
@@ -22,7 +37,7 @@ export async function readStackFiles(
     })),
   );
   const [first = "-"] = paths;
-  const directory = resolve(first === "-" ? "." : dirname(first));
+  const directory = resolve(options.directory ?? (first === "-" ? "." : dirname(first)));
   const known = new Map<string, Uint8Array | undefined>();
   // The loader is synchronous, so it runs until all files that it asks for have been read.
   for (let asked = new Set([join(directory, ".env"), ...(options.envFiles ?? [])]); ;) {
@@ -33,8 +48,8 @@ export async function readStackFiles(
       return known.get(path);
     };
     try {
-      const stack = loadStack(sources, { ...options, directory, readFile: lookUp });
-      if (missing.size === 0) return stack;
+      const loaded = load(sources, { ...options, directory, readFile: lookUp });
+      if (missing.size === 0) return loaded;
     } catch (error) {
       if (missing.size === 0) throw error;
     }

@@ -288,7 +288,10 @@ export async function prepare(
   );
   // An edit deploys only what was edited.
   const services = untouched ? compared : await withRetries(work.api, compared);
-  const wanted = new Set(services.map(({ name }) => name));
+  const wanted = new Set([
+    ...services.map(({ name }) => name),
+    ...(stack.unselected ?? []).map(nameOf),
+  ]);
   const others = present.services.filter(({ Spec }) => !wanted.has(Spec.Name ?? ""));
   const joiners = new Set(findAbsorbed(others, loaded.services).map(({ service }) => service));
   const unnamed = others.filter((service) => !joiners.has(service));

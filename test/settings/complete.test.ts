@@ -3,6 +3,8 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import type { Command } from "commander";
 import { SwarmCommand } from "../../cli/command.ts";
+import { SHORT_FORMS } from "../../cli/commands/compose/index.ts";
+import { RefusedOption } from "../../cli/flags/refused.ts";
 import { fullName } from "../../cli/help.ts";
 import { buildProgram } from "../../cli/program.ts";
 import { systemClock } from "../../lib/clock.ts";
@@ -18,15 +20,23 @@ import { FLAG_EFFECTS } from "./flag-effects.ts";
 
 const wordsOf = (text: string): readonly string[] => text.match(/\S+/g) ?? [];
 
-/** `Mount.Type`, `GET /nodes filter role`, `swarm init --autolock`. */
-const setting = (owner: string, name: string): string =>
-  `${owner}${/^swarm|\//.test(owner) ? " " : "."}${name}`;
+const PROJECT_FLAG = /^--(env-file|file|profile|project-directory|project-name)$/;
+
+/** `Mount.Type`, `GET /nodes filter role`, `swarm init --autolock`. A short form has the settings of `swarm compose`. */
+function setting(owner: string, name: string): string {
+  const short = SHORT_FORMS.find((one) => owner === `swarm ${one}`);
+  if (short) return `swarm compose ${PROJECT_FLAG.test(name) ? "" : `${short} `}${name}`;
+  return `${owner}${/^swarm|\//.test(owner) ? " " : "."}${name}`;
+}
 
 async function flagsOf(command: Command): Promise<readonly string[]> {
   if (command instanceof SwarmCommand) await command.load();
   // `-H`, `--context` and `--team` of `swarm` are repeated, hidden, on each command.
+  // test/cli/compose.test.ts tries each `RefusedOption`.
   const own = command.options.filter(
-    (option) => !(option.hidden && /^swarm(Host|Context|Team)$/.test(option.attributeName())),
+    (option) =>
+      !(option instanceof RefusedOption) &&
+      !(option.hidden && /^swarm(Host|Context|Team)$/.test(option.attributeName())),
   );
   const below = await Promise.all(command.commands.map(flagsOf));
   return [

@@ -306,7 +306,10 @@ swarm service wait
 swarm stack deploy
   cli/project-edits: --data
   cli/stack: --planned
+swarm compose
+  cli/compose: --project-directory
 swarm up
+  cli/compose: --no-deps
   cli/project-edits: --data
   cli/up: --planned
 swarm stack rollback

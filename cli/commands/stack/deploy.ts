@@ -3,6 +3,7 @@ import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
 import { applyStack, type ApplyFlags } from "../../stack/apply.ts";
+import type { Building } from "../../stack/build-stack.ts";
 import { openStack } from "../../stack/open-stack.ts";
 import { readStack, type StackSource } from "../../stack/read-stack.ts";
 
@@ -49,17 +50,21 @@ export function addApplyFlags(command: SwarmCommand): SwarmCommand {
   );
 }
 
-/** Deploys the stack. In Compose mode, it builds the images that are missing. */
-export async function deploy(
+/** In Compose mode, a deployment builds the images that are missing. A plan builds none. */
+export function buildingFor(flags: Pick<StackSource, "build"> & ApplyFlags): Building {
+  const isPlan = flags.plan || flags.planned !== undefined;
+  if (flags.build && isPlan)
+    throw invalid("a build changes the plan: omit --build, or --plan and --planned");
+  return flags.build ? "all" : isPlan ? "none" : "missing";
+}
+
+async function deploy(
   command: SwarmCommand,
   name: string,
   flags: StackSource & ApplyFlags,
   context: Context,
 ): Promise<void> {
-  const isPlan = flags.plan || flags.planned !== undefined;
-  if (flags.build && isPlan)
-    throw invalid("a build changes the plan: omit --build, or --plan and --planned");
-  const building = flags.build ? "all" : isPlan ? "none" : "missing";
+  const building = buildingFor(flags);
   const { api, stack } = await openStack(command, { ...flags, name, building }, context);
   await applyStack(api, stack, flags, context);
 }

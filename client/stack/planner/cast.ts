@@ -26,6 +26,8 @@ export interface Cast extends Succession {
   readonly earlier: ReadonlyMap<string, ServiceSpec>;
   /** The deployed services that the files do not name, except those that become sidecars. */
   readonly leftOver: readonly ServiceSpec[];
+  /** The deployed services that the files have, but that are not part of this deployment. */
+  readonly unselected: readonly ServiceSpec[];
   /** Whether the files have the service, but not in an active profile. */
   readonly isInactive: (spec: ServiceSpec) => boolean;
   /** `earlier` without the displaced ones. */
@@ -39,7 +41,10 @@ const placeIn = (spec: ServiceSpec, { place }: Use): string => `${repositoryOf(s
 export function castOf({ loaded, stack, live, removed, volumes }: Facts): Cast {
   const wanted = byName(stack.services);
   const earlier = byName([...removed, ...live]);
-  const others = [...earlier.values()].filter((spec) => !wanted.has(nameOf(spec)));
+  const skipped = byName(stack.unselected ?? []);
+  const others = [...earlier.values()].filter(
+    (spec) => !wanted.has(nameOf(spec)) && !skipped.has(nameOf(spec)),
+  );
   const absorbed = new Set(
     findAbsorbed(
       others.map((Spec) => ({ Spec })),
@@ -79,6 +84,7 @@ export function castOf({ loaded, stack, live, removed, volumes }: Facts): Cast {
     live: deployed,
     earlier,
     leftOver: unnamed.filter((spec) => deployed.has(nameOf(spec))),
+    unselected: live.filter((spec) => skipped.has(nameOf(spec))),
     isInactive,
     unpaired: [...gone, ...converted].filter((spec) => !continued.has(spec)),
     ...succession,

@@ -28,6 +28,8 @@ export interface Change {
   /** The services that are written or stay as they are, and the left-over ones that stay too. */
   readonly wanted: readonly ServiceSpec[];
   readonly staying: readonly ServiceSpec[];
+  /** The deployed services that the files have, but that are not part of the change. @default none */
+  readonly unselected?: readonly ServiceSpec[];
   /** The former spec of each renamed service, by its new name. */
   readonly renames: ReadonlyMap<string, ServiceSpec>;
   /** Those of `live` and `removed` whose names go to other services. @default none */
@@ -221,7 +223,7 @@ function* leftOverEffects({ staying, renames }: Change): Iterable<PlanEffect> {
 }
 
 export function effectsOf(change: Change): readonly PlanEffect[] {
-  return [dataEffects, imageEffects, backupEffects, siteEffects, leftOverEffects].flatMap(
-    (find) => [...find(change)],
-  );
+  const all = { ...change, staying: [...change.staying, ...(change.unselected ?? [])] };
+  const finders = [dataEffects, imageEffects, backupEffects, siteEffects];
+  return [...finders.flatMap((find) => [...find(all)]), ...leftOverEffects(change)];
 }

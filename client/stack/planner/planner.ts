@@ -12,6 +12,7 @@ import { checkMode, isDirectoryVolume } from "./mode.ts";
 import { formerNamesOf, recordedVolumes } from "./next-record.ts";
 import { ALL_VOLUMES, OpenQuestions, writerQuestions } from "./questions.ts";
 import { findPassings } from "./replacements.ts";
+import { checkSelection } from "./selection.ts";
 import { isSetting } from "./settings.ts";
 import { byName, contentOf, nameOf, sourcesOf } from "./storage.ts";
 import { findTwins, type Twins } from "./twins.ts";
@@ -97,6 +98,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     open.flatMap(({ to, kept: one }) => (one ? [[to.source, one] as const] : [])),
   );
   const likely = withVolumeNames(stack, assumed).services;
+  checkSelection(withVolumeNames(stack, assumed), cast);
   const writers = writerQuestions(
     likely,
     prune ? [] : cast.leftOver.filter((spec) => !cast.isInactive(spec)),
@@ -107,7 +109,10 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
       !handOver.includes(leftOver) && !(isRename && wishes.handsOverRenamed),
   );
   const parked = prune ? [] : cast.leftOver.filter(cast.isInactive);
-  const twins = findTwins([...parked, ...likely], new Map([...cast.namesakes, ...renamed]));
+  const twins = findTwins(
+    [...parked, ...cast.unselected, ...likely],
+    new Map([...cast.namesakes, ...renamed]),
+  );
   const isShared = ({ source }: Twins): boolean =>
     shared.includes(source) || shared.includes(ALL_VOLUMES);
   // Outside Compose mode, two services with one volume name may well have a copy each, on different nodes.
@@ -128,7 +133,12 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
 
   // What goes on, and what does not?
   const renames = new Map([...unfinishedRenames(facts, cast), ...renamed]);
-  const wanted = inherit(facts, cast, { stack, renames, https }, (spec) => !staying.includes(spec));
+  const wanted = inherit(
+    facts,
+    cast,
+    { stack, renames, https },
+    (spec) => !staying.includes(spec) && !cast.unselected.includes(spec),
+  );
   const inFiles = byName(loaded.services);
   const continued = new Set([...inFiles.keys(), ...[...renames.values()].map(nameOf)]);
   const removed = [...cast.earlier.values()].filter(
@@ -141,6 +151,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     removed: [...removed, ...forgottenServices(facts)],
     wanted,
     staying,
+    unselected: cast.unselected,
     renames,
     displaced: cast.displaced,
     volumes,

@@ -103,18 +103,21 @@ function located(mount: Mount, names: VolumeNames, spec: ServiceSpec): Mount {
 /** The stack with the volumes that its names stand for. */
 export function withVolumeNames(stack: Stack, names: VolumeNames): Stack {
   if (names.size === 0) return stack;
-  const services = stack.services.map((spec) =>
+  const withLocations = (spec: ServiceSpec): ServiceSpec =>
     mapContainers(spec, (container) => {
       const { Mounts } = container.TaskTemplate.ContainerSpec ?? {};
       if (!Mounts) return container;
       return withContainer(container, { Mounts: Mounts.map((one) => located(one, names, spec)) });
-    }),
-  );
-  const { compose } = stack;
-  if (!compose) return { ...stack, services };
+    });
+  const { compose, unselected } = stack;
+  const specs = {
+    services: stack.services.map(withLocations),
+    ...(unselected && { unselected: unselected.map(withLocations) }),
+  };
+  if (!compose) return { ...stack, ...specs };
   const directories = compose.directories.map((one) => ({
     ...one,
     volume: names.get(one.volume)?.Volume ?? one.volume,
   }));
-  return { ...stack, services, compose: { ...compose, directories } };
+  return { ...stack, ...specs, compose: { ...compose, directories } };
 }

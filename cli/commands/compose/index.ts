@@ -1,0 +1,42 @@
+import type { SwarmCommand } from "../../command.ts";
+import type { Context } from "../../context.ts";
+
+interface ComposeCommand {
+  readonly description: string;
+  /** Whether `swarm NAME` is this command too. @default false */
+  readonly hasShortForm?: true;
+  readonly load: () => Promise<(command: SwarmCommand, context: Context) => void>;
+}
+
+const COMMANDS: Readonly<Record<string, ComposeCommand>> = {
+  up: {
+    description: "Run the Compose project in this folder, or some of its services",
+    hasShortForm: true,
+    load: async () => (await import("./up.ts")).addComposeUp,
+  },
+};
+
+/** The names of the commands that are also commands of `swarm` itself. */
+export const SHORT_FORMS: readonly string[] = Object.keys(COMMANDS).filter(
+  (name) => COMMANDS[name]?.hasShortForm,
+);
+
+async function addProjectFlags(command: SwarmCommand): Promise<void> {
+  (await import("../../compose/project-flags.ts")).addProjectFlags(command);
+}
+
+/** Adds `swarm compose`, with the commands of `docker compose`, and their short forms. */
+export function addCompose(root: SwarmCommand, context: Context): void {
+  root.laterGroup("compose", "Work with a project, as docker compose does", async (compose) => {
+    compose.sharesFlags = true;
+    await addProjectFlags(compose);
+    for (const [name, { description, load }] of Object.entries(COMMANDS))
+      compose.later(name, description, async (command) => (await load())(command, context));
+  });
+  for (const [name, { description, hasShortForm, load }] of Object.entries(COMMANDS))
+    if (hasShortForm)
+      root.later(name, description, async (command) => {
+        (await load())(command, context);
+        await addProjectFlags(command);
+      });
+}

@@ -1,0 +1,125 @@
+/** Finds the project that a command of `swarm compose` means, and its services by the names in its files. */
+import type { Api } from "../../client/api.ts";
+import { listServices } from "../../client/calls/services.ts";
+import { serviceNameOf } from "../../client/compose/objects.ts";
+import type { OutlinedService } from "../../client/compose/outline.ts";
+import { neededBy } from "../../client/stack/order.ts";
+import { stackFilters } from "../../client/stack/stack-objects.ts";
+import { containersIn, MAIN_CONTAINER, stepName } from "../../contract/api/extra-containers.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import { depthFirst } from "../../lib/depth-first.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
+import type { Context } from "../context.ts";
+import { readOutline } from "../stack/read-stack.ts";
+import { projectSourceOf, type ProjectSource } from "./project-flags.ts";
+
+export interface ProjectService extends OutlinedService {
+  /** The name in the swarm of the service in whose tasks it runs. */
+  readonly name: string;
+  /** `main`, or the name of the sidecar. */
+  readonly container: string;
+  /** The service called `name`; undefined if that is not deployed. */
+  readonly deployed: Service | undefined;
+  /** Whether it is deployed, but not in the files. */
+  readonly isOrphan: boolean;
+}
+
+export interface Project {
+  readonly api: Api;
+  readonly name: string;
+  readonly source: ProjectSource;
+  /** False if the project is known only by its name. Its services are then the deployed ones. */
+  readonly hasFiles: boolean;
+  /** Those of the files, in their order, and then the orphans. */
+  readonly services: readonly ProjectService[];
+}
+
+/** A deployed service and its sidecars, as its file would describe them. */
+function outlineOf(stack: string, { Spec }: Service): readonly OutlinedService[] {
+  const keyOf = (name = ""): string =>
+    name.replace(new RegExp(`^${stack.replaceAll(".", "\\.")}_`), "");
+  const owner = keyOf(Spec.Name);
+  const main = { key: owner, owner, isActive: true, restartsWith: [] };
+  const steps = stepName(0).slice(0, -1);
+  const sidecars = [...containersIn(Spec).keys()].filter(
+    (name) => name !== MAIN_CONTAINER && !name.startsWith(steps),
+  );
+  return [
+    { ...main, dependsOn: neededBy(Spec).map(keyOf) },
+    ...sidecars.map((key) => ({ ...main, key, dependsOn: [owner] })),
+  ];
+}
+
+/**
+ * Reads the project's files and its deployed services. As in Compose, `-p` without `-f` reads no files unless they are required, so that it works from any folder.
+ * @param named the keys that the command line names, whose profiles are turned on
+ */
+export async function openProject(
+  command: SwarmCommand,
+  context: Context,
+  named: readonly string[] = [],
+  files: "optional" | "required" = "optional",
+): Promise<Project> {
+  const source = projectSourceOf(command);
+  const fallback = context.env["COMPOSE_PROJECT_NAME"] ?? "";
+  const mayLack = files === "optional" && !source.composeFile?.length;
+  const outline =
+    mayLack && source.name !== ""
+      ? undefined
+      : await readOutline(source.name, { ...source, named }, context).catch((error: unknown) => {
+          if (mayLack && fallback && isSwarmError(error, "not-found")) return undefined;
+          throw error;
+        });
+  const name = outline?.name ?? (source.name || fallback);
+  const api = await apiOf(command, context);
+  const live = await listServices(api, stackFilters(name), false);
+  const byName = new Map(live.map((service) => [service.Spec.Name, service]));
+  const complete = (one: OutlinedService, isOrphan: boolean, found?: Service): ProjectService => {
+    const full = found?.Spec.Name ?? serviceNameOf(name, one.owner);
+    const container = one.owner === one.key ? MAIN_CONTAINER : one.key;
+    return { ...one, name: full, container, deployed: byName.get(full), isOrphan };
+  };
+  const written = (outline?.services ?? []).map((one) => complete(one, false));
+  const known = new Set(written.map((one) => one.name));
+  const others = live
+    .filter(({ Spec }) => !known.has(Spec.Name ?? ""))
+    .flatMap((service) =>
+      outlineOf(name, service).map((one) => complete(one, Boolean(outline), service)),
+    );
+  return { api, name, source, hasFiles: Boolean(outline), services: [...written, ...others] };
+}
+
+/**
+ * The services with these keys, or without keys the active ones of the files. A service's name in the swarm counts as its key.
+ * @throws SwarmError `not-found`
+ */
+export function servicesNamed(
+  project: Project,
+  keys: readonly string[],
+): readonly ProjectService[] {
+  const { name, services } = project;
+  if (keys.length === 0) return services.filter(({ isActive, isOrphan }) => isActive && !isOrphan);
+  const found = keys.map((key) => {
+    const one =
+      services.find((own) => own.key === key) ??
+      services.find((own) => own.name === key && own.owner === own.key);
+    if (one) return one;
+    const all = services.map((own) => own.key).join(", ");
+    throw new SwarmError(
+      "not-found",
+      `no such service: ${key}. Project ${name} has ${all || "none that is deployed"}`,
+    );
+  });
+  return [...new Set(found)];
+}
+
+/** `wanted` with the active services that they depend on, each after those. */
+export function withDependencies(
+  { services }: Project,
+  wanted: readonly ProjectService[],
+): readonly ProjectService[] {
+  const byKey = new Map(services.flatMap((one) => (one.isActive ? [[one.key, one] as const] : [])));
+  return depthFirst(wanted, ({ dependsOn }) => dependsOn.flatMap((key) => byKey.get(key) ?? []))
+    .order;
+}
