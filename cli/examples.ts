@@ -39,6 +39,8 @@ const EXAMPLES: readonly Example[] = [
   ["swarm up", "run the Compose project in this folder, with its files and data"],
   ["swarm up --https web=shop.example.com:8000", "the same, and serve web at that name"],
   ["swarm compose up -d db", "deploy only db, and what it depends on"],
+  ["swarm down", "remove the project's services, and keep their data"],
+  ["swarm compose down --volumes", "the same, and delete their volumes after a yes"],
   ["swarm apply -f compose.yaml shop", "show what a Compose file would change, ask, and do it"],
   ["swarm backup /backup/swarm", "write the state to a file, and verify it"],
   ["swarm backup --encrypt /backup/swarm", "the same, protected with a passphrase"],

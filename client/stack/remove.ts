@@ -1,5 +1,6 @@
 import { containerSpecs } from "../views/containers.ts";
 import type { StackStep } from "../../contract/api/stack-types.ts";
+import { unavailable } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
@@ -8,11 +9,24 @@ import { send } from "../api.ts";
 import { polls } from "../progress/poll.ts";
 import { hasEnded } from "../progress/snapshot.ts";
 import { inOrder, neededBy } from "./order.ts";
-import { readKnownStack, stackFilters } from "./stack-objects.ts";
+import { readKnownStack, stackFilters, type StackObjects } from "./stack-objects.ts";
 import type { StackWork } from "./steps.ts";
 
 /** How long after its grace period a task may still run before the services that it needs are removed anyway. */
 const STOP_MARGIN_MS = 10_000;
+
+/** Which tasks a removal waits for: none, those that depend on the next service to remove, or in the end all. */
+type Waiting = "none" | "dependents" | "all";
+
+async function remove(
+  { api, onStep }: StackWork,
+  Kind: Exclude<StackStep["Kind"], "job">,
+  ID: string,
+  Name: string,
+): Promise<void> {
+  onStep({ Action: "remove", Kind, Name, ID });
+  await send(api, `DELETE /${Kind}s/:id`, { id: ID });
+}
 
 /**
  * Removes everything of a stack. A service that others wait for when they start is removed once those have stopped;
@@ -23,35 +37,57 @@ export async function removeStack(
   stack: string,
   isDetached: boolean,
 ): Promise<void> {
-  const { api, onStep } = work;
-  const { services, networks, secrets, configs } = await readKnownStack(api, stack);
-  const remove = async (
-    Kind: Exclude<StackStep["Kind"], "job">,
-    ID: string,
-    Name: string,
-  ): Promise<void> => {
-    onStep({ Action: "remove", Kind, Name, ID });
-    await send(api, `DELETE /${Kind}s/:id`, { id: ID });
-  };
+  const objects = await readKnownStack(work.api, stack);
+  await removeServices(work, stack, objects.services, isDetached ? "none" : "dependents");
+  await removeStackObjects(work, objects);
+}
+
+/** Removes services of a stack, each before those that it depends on. */
+export async function removeServices(
+  work: StackWork,
+  stack: string,
+  services: readonly Service[],
+  waiting: Waiting,
+): Promise<void> {
   for (const service of inOrder(services, ({ Spec }) => Spec).toReversed()) {
     const name = service.Spec.Name ?? service.ID;
     const users = services.filter(({ Spec }) => neededBy(Spec).includes(name));
-    if (!isDetached && users.length > 0) await stopped(work, stack, users, name);
-    await remove("service", service.ID, name);
+    const running = waiting === "none" ? 0 : await stopped(work, stack, users);
+    if (running > 0)
+      work.onWarning(`${name} is removed although ${running} tasks that use it are still running`);
+    await remove(work, "service", service.ID, name);
   }
-  for (const { ID, Spec } of secrets) await remove("secret", ID, Spec.Name);
-  for (const { ID, Spec } of configs) await remove("config", ID, Spec.Name);
-  for (const { Id, Name } of networks) await remove("network", Id, Name);
+  if (waiting !== "all" || services.length === 0) return;
+  const running = await stopped(work, stack, services);
+  if (running > 0)
+    throw unavailable(
+      `${running} tasks of stack ${stack} have not stopped yet, although their services are removed. Next: swarm doctor`,
+    );
+  const ids = new Set(services.map(({ ID }) => ID));
+  const tasks = await send(work.api, "GET /tasks", { query: { filters: stackFilters(stack) } });
+  if (tasks.some((task) => ids.has(task.ServiceID ?? "") && task.NodeID && !hasEnded(task)))
+    work.onWarning(
+      "Some tasks are on nodes that are down. If they still run, they stop when those nodes return.",
+    );
 }
 
-/** Waits until no task of `users`, which are removed, runs any more. Those on nodes that are down never report their end. */
-async function stopped(
+/** Removes what the services of a stack have used, apart from volumes. */
+export async function removeStackObjects(
   work: StackWork,
-  stack: string,
-  users: readonly Service[],
-  needed: string,
+  { secrets, configs, networks }: StackObjects,
 ): Promise<void> {
-  const { api, clock, onWarning } = work;
+  for (const { ID, Spec } of secrets) await remove(work, "secret", ID, Spec.Name);
+  for (const { ID, Spec } of configs) await remove(work, "config", ID, Spec.Name);
+  for (const { Id, Name } of networks) await remove(work, "network", Id, Name);
+}
+
+/**
+ * Waits until no task of `users`, which are removed, runs any more. Those on nodes that are down never report their end.
+ * @returns how many still run after their grace period
+ */
+async function stopped(work: StackWork, stack: string, users: readonly Service[]): Promise<number> {
+  const { api, clock } = work;
+  if (users.length === 0) return 0;
   // The containers of a task stop one after the other.
   const graceOf = ({ Spec }: Service): number =>
     containerSpecs(Spec).reduce(
@@ -64,16 +100,14 @@ async function stopped(
   const query = { filters: stackFilters(stack) };
   const read = (): Promise<readonly [readonly Task[], readonly Node[]]> =>
     Promise.all([send(api, "GET /tasks", { query }), send(api, "GET /nodes")]);
+  let count = 0;
   for await (const [tasks, nodes] of polls(read, work)) {
     const up = new Set(nodes.filter(({ Status }) => Status.State !== "down").map(({ ID }) => ID));
     const running = tasks.filter(
       (task) => ids.has(task.ServiceID ?? "") && up.has(task.NodeID ?? "") && !hasEnded(task),
     );
-    if (running.length === 0) return;
-    if (clock.monotonic() < deadline) continue;
-    onWarning(
-      `${needed} is removed although ${running.length} tasks that use it are still running`,
-    );
-    return;
+    count = running.length;
+    if (count === 0 || clock.monotonic() >= deadline) break;
   }
+  return count;
 }

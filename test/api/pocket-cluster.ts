@@ -38,6 +38,8 @@ export class PocketCluster {
   fate: (task: Task) => Fate | undefined = () => undefined;
   /** What its nodes list. While it is undefined, the nodes cannot be asked for anything. */
   volumes: readonly NodeVolume[] | undefined;
+  /** The names of the volumes that its nodes were asked to remove. */
+  readonly removedVolumes: string[] = [];
   readonly #raft = new LocalRaft(this.store);
   readonly #abort = new AbortController();
   #running: Promise<unknown> = Promise.resolve();
@@ -101,10 +103,13 @@ export class PocketCluster {
   }
 
   #taskAccess(): ReachApi | undefined {
-    const { volumes } = this;
+    const { volumes, removedVolumes } = this;
     return (
       volumes && {
-        async *open() {
+        async *open(inputs) {
+          const { value: first } = await inputs[Symbol.asyncIterator]().next();
+          const removed = first?.ask?.work?.removeVolume?.volume?.name;
+          if (removed) removedVolumes.push(removed);
           yield { kind: "inventory", inventory: make("Inventory", { volumes }) };
         },
       }

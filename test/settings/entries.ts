@@ -308,6 +308,8 @@ swarm stack deploy
   cli/stack: --planned
 swarm compose
   cli/compose: --project-directory
+swarm down
+  cli/compose-down: --remove-orphans --volumes=-v --yes
 swarm up
   cli/compose: --no-deps
   cli/project-edits: --data

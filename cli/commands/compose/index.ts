@@ -9,6 +9,11 @@ interface ComposeCommand {
 }
 
 const COMMANDS: Readonly<Record<string, ComposeCommand>> = {
+  down: {
+    description: "Remove the services of this project, but not their data",
+    hasShortForm: true,
+    load: async () => (await import("./down.ts")).addComposeDown,
+  },
   up: {
     description: "Run the Compose project in this folder, or some of its services",
     hasShortForm: true,

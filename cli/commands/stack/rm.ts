@@ -1,12 +1,10 @@
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
-import { isInComposeMode } from "../../../client/stack/planner/mode.ts";
-import { BACKUP_LABEL, sitesIn } from "../../../client/stack/planner/settings.ts";
 import { removeStack } from "../../../client/stack/remove.ts";
 import { listServices } from "../../../client/calls/services.ts";
 import { stackFilters } from "../../../client/stack/stack-objects.ts";
-import { localVolumes } from "../../../client/views/volumes.ts";
+import { noteRemoval } from "../../stack/note-removal.ts";
 import { stackWorkOf } from "../../stack/stack-work.ts";
 import { actionOnEach } from "../../verbs/each.ts";
 import { rmCommand } from "../../verbs/rm.ts";
@@ -19,15 +17,6 @@ export function addStackRm(parent: SwarmCommand, context: Context): void {
   actionOnEach(command, "STACK", context, async (api, name, { detach }: { detach?: boolean }) => {
     const services = await listServices(api, stackFilters(name), false);
     await removeStack(stackWorkOf(api, context), name, detach === true);
-    if (services.some(({ Spec }) => localVolumes(Spec).length > 0))
-      context.err.write(`The volumes of stack ${name} stay. "swarm volume ls" lists them\n`);
-    const saved = services.flatMap(({ Spec }) =>
-      isInComposeMode(Spec) && Spec.Labels?.[BACKUP_LABEL] ? (Spec.Name ?? []) : [],
-    );
-    if (saved.length > 0)
-      context.err.write(`Until the next swarm up, no backups are made of ${saved.join(", ")}\n`);
-    const sites = services.flatMap(({ Spec }) => (isInComposeMode(Spec) ? sitesIn(Spec) : []));
-    if (sites.length > 0)
-      context.err.write(`Until the next swarm up, nothing is served at ${sites.join(", ")}\n`);
+    noteRemoval(name, services, { hasVolumes: true }, context);
   });
 }

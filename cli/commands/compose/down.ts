@@ -1,0 +1,89 @@
+import { removeServices, removeStackObjects } from "../../../client/stack/remove.ts";
+import { readStackObjects } from "../../../client/stack/stack-objects.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
+import { depthFirst } from "../../../lib/depth-first.ts";
+import { invalid } from "../../../lib/errors.ts";
+import type { SwarmCommand } from "../../command.ts";
+import { confirmDeletion, deleteVolumes, planVolumes } from "../../compose/delete-volumes.ts";
+import {
+  openProject,
+  servicesNamed,
+  type Project,
+  type ProjectService,
+} from "../../compose/project.ts";
+import type { Context } from "../../context.ts";
+import { boolFlag } from "../../flags/option.ts";
+import { refusedFlags } from "../../flags/refused.ts";
+import { noteRemoval } from "../../stack/note-removal.ts";
+import { stackWorkOf } from "../../stack/stack-work.ts";
+
+interface Flags {
+  readonly removeOrphans?: boolean;
+  readonly volumes?: boolean;
+  readonly yes?: boolean;
+}
+
+/** As in Compose, the services that depend on a named one go with it. */
+function goingServices(
+  project: Project,
+  keys: readonly string[],
+  flags: Flags,
+): readonly ProjectService[] {
+  const named = servicesNamed(project, keys);
+  const sidecar = named.find(
+    (one) => one.owner !== one.key && !named.some(({ key }) => key === one.owner),
+  );
+  if (sidecar && keys.length > 0)
+    throw invalid(
+      `${sidecar.key} is a sidecar in the tasks of ${sidecar.owner}: name that, or take ${sidecar.key} out of the files`,
+    );
+  const dependentsOf = ({ key }: ProjectService): readonly ProjectService[] =>
+    project.services.filter((one) => one.isActive && !one.isOrphan && one.dependsOn.includes(key));
+  const orphans = project.services.filter(({ isOrphan }) => isOrphan && flags.removeOrphans);
+  return [...new Set([...depthFirst(named, dependentsOf).order, ...orphans])];
+}
+
+const deployedOf = (services: readonly ProjectService[]): readonly Service[] => [
+  ...new Set(services.flatMap(({ deployed }) => deployed ?? [])),
+];
+
+function noteStaying(staying: readonly ProjectService[], { err }: Context): void {
+  for (const { key, isOrphan } of staying)
+    err.write(
+      isOrphan
+        ? `Service ${key} stays, because it is not in the files. --remove-orphans removes it\n`
+        : `Service ${key} stays, because its profile is off. "swarm down ${key}" removes it\n`,
+    );
+}
+
+/** `swarm compose down` and `swarm down`. The stack's record keeps the sites and backup settings for the next `up`. */
+export function addComposeDown(command: SwarmCommand, context: Context): void {
+  command.argument("[SERVICE...]").addOptions(
+    boolFlag("remove-orphans", "Also remove the services that are not in the files"),
+    boolFlag("v,volumes", "Also delete the data in their volumes, but not directories or backups"),
+    boolFlag("y,yes", "Do not ask before deleting volumes"),
+    ...refusedFlags({
+      "--rmi <type>":
+        "other services may use the images of a node. Remove one there with docker rmi",
+    }),
+  );
+  command.action(async (keys: readonly string[], flags: Flags) => {
+    const project = await openProject(command, context, keys);
+    const going = goingServices(project, keys, flags);
+    const plan = flags.volumes && (await planVolumes(project, going, keys.length === 0, context));
+    if (plan) await confirmDeletion(plan, flags, context);
+    const removed = deployedOf(going);
+    const staying = project.services.filter(
+      ({ key, owner, deployed }) => key === owner && deployed && !removed.includes(deployed),
+    );
+    const work = stackWorkOf(project.api, context);
+    await removeServices(work, project.name, removed, "all");
+    if (staying.length === 0)
+      await removeStackObjects(work, await readStackObjects(project.api, project.name));
+    if (plan) await deleteVolumes(project, plan, context);
+    if (removed.length === 0)
+      context.err.write(`No service of project ${project.name} had to be removed\n`);
+    if (keys.length === 0) noteStaying(staying, context);
+    noteRemoval(project.name, removed, { hasVolumes: !plan }, context);
+  });
+}

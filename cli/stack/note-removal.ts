@@ -1,0 +1,26 @@
+import { isInComposeMode } from "../../client/stack/planner/mode.ts";
+import { BACKUP_LABEL, sitesIn } from "../../client/stack/planner/settings.ts";
+import { localVolumes } from "../../client/views/volumes.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Context } from "../context.ts";
+
+/** Says what stays of services that have been removed, and what rests until they are deployed again. */
+export function noteRemoval(
+  stack: string,
+  services: readonly Service[],
+  { hasVolumes }: { readonly hasVolumes: boolean },
+  { err }: Context,
+): void {
+  const specs = services.map(({ Spec }) => Spec);
+  if (hasVolumes && specs.some((spec) => localVolumes(spec).length > 0))
+    err.write(`The volumes of stack ${stack} stay. "swarm volume ls" lists them\n`);
+  const remembered = specs.filter(isInComposeMode);
+  const saved = remembered.flatMap(({ Name, Labels }) =>
+    Labels?.[BACKUP_LABEL] ? (Name ?? []) : [],
+  );
+  if (saved.length > 0)
+    err.write(`Until the next swarm up, no backups are made of ${saved.join(", ")}\n`);
+  const sites = remembered.flatMap(sitesIn);
+  if (sites.length > 0)
+    err.write(`Until the next swarm up, nothing is served at ${sites.join(", ")}\n`);
+}
