@@ -1,5 +1,6 @@
 /** What the members of a team see of other owners' objects, and which names they may take on a shared network. */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { composeName } from "../../model/compose-names.ts";
 import { isShared, labelOf, ownerOf } from "../../model/owner.ts";
 import { networkIds, workloadOf, secretIds, configIds } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
@@ -49,14 +50,25 @@ export async function visible<T extends Owned>(
 
 const nameOf = (spec: ServiceSpec): string => spec.annotations?.name.toLowerCase() ?? "";
 
+/** Stands for the names that Compose gives to all replicas of a service, whatever their number. */
+function replicaNames({ annotations, task }: ServiceSpec): string {
+  return anyReplica(composeName(annotations, task, 1).toLowerCase());
+}
+
+/** `shop-web-N` for `shop-web-2`, and for a template that gives such names. All other names are in lower case. */
+function anyReplica(name: string): string {
+  return name.replace(/-(?:\d|\{\{ *\.task\.slot *\}\})+$/, "-N");
+}
+
 /** The names by which DNS finds a service on some networks. */
 function namesOn(spec: ServiceSpec | null, networks: ReadonlySet<string>): readonly string[] {
   const attachments = spec?.task?.networks.filter(({ target }) => networks.has(target)) ?? [];
   if (!spec || attachments.length === 0) return [];
   const hostname = workloadOf(spec.task)?.hostname ?? "";
   return [nameOf(spec), hostname, ...attachments.flatMap(({ aliases }) => aliases)]
-    .filter((name) => name !== "")
-    .map((name) => name.toLowerCase());
+    .map((name) => name.toLowerCase())
+    .concat(replicaNames(spec))
+    .filter((name) => name !== "");
 }
 
 /** Actions of a template whose results a member cannot choose freely. */
@@ -136,7 +148,13 @@ export async function withFreeNames(
       !isOwn && name !== nameOf(spec) && stacks.some((other) => name.startsWith(`${other}_`));
     const isTaken = (name: string): boolean =>
       taken.has(name) || reserved.includes(name) || isOfOtherStack(name);
-    const clashes = new Set(added.filter((name) => !name.includes("{{") && isTaken(name)));
+    const isOfReplica = (name: string): boolean =>
+      name === replicaNames(spec)
+        ? [...taken, ...reserved].some((other) => anyReplica(other) === name)
+        : taken.has(anyReplica(name.replace(/\{\{ *\.service\.name *\}\}/g, nameOf(spec))));
+    const clashes = new Set(
+      added.filter((name) => isOfReplica(name) || (!name.includes("{{") && isTaken(name))),
+    );
     for (const name of clashes) {
       const text = `the name ${name} on network ${where} is taken by a node or a service outside team ${person.team}`;
       // Only the alias that clients add by themselves is dropped. Any other name is the user's own choice.

@@ -17,6 +17,7 @@ import { localVolumes } from "../../client/views/volumes.ts";
 import type { Work } from "../../client/work.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { tryOr } from "../../lib/errno.ts";
+import { COMPOSE_PROJECT_LABEL, TASK_ID_LABEL } from "../../contract/api/labels.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { startProgram, tryProgram } from "../../lib/run-program.ts";
 import type { Context } from "../context.ts";
@@ -88,9 +89,15 @@ export async function checkComposeIsDown(
   { name, compose }: Stack,
   { env, signal, err }: Context,
 ): Promise<void> {
-  const command = ["docker", "ps", "--quiet", `--filter=label=com.docker.compose.project=${name}`];
+  // The containers of tasks have the project's label too.
+  const command = [
+    "docker",
+    "ps",
+    `--filter=label=${COMPOSE_PROJECT_LABEL}=${name}`,
+    `--format=task={{.Label "${TASK_ID_LABEL}"}}`,
+  ];
   const ran = await tryProgram(command, { env, signal }).catch(() => undefined);
-  if (ran?.code !== 0 || ran.out.trim() === "") return;
+  if (ran?.code !== 0 || !/^task=$/m.test(ran.out)) return;
   const text = `project ${name} still runs under Compose on this machine. Next: docker compose down`;
   if (compose?.directories.some(({ path }) => hasFiles(path))) throw failedPrecondition(text);
   err.write(`Note: ${text}\n`);

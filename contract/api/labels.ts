@@ -51,6 +51,9 @@ export const SECRET_ENV_LABEL = "skep.secret-env";
 /** On each service of a stack that is in Compose mode. */
 export const COMPOSE_LABEL = "skep.compose";
 
+/** Compose's label with the name of a container's project. */
+export const COMPOSE_PROJECT_LABEL = "com.docker.compose.project";
+
 /** On a service: the targets of bind mounts that hold data, whatever their paths suggest. Separated by commas. */
 export const DATA_LABEL = "skep.data";
 

@@ -1,4 +1,5 @@
 import { shortId } from "../../../lib/ids.ts";
+import { composeName } from "../../../model/compose-names.ts";
 import { taskName } from "../../../model/task-name.ts";
 import { taskScope } from "../../../model/task-scope.ts";
 import { expandName } from "../../../model/template.ts";
@@ -32,6 +33,12 @@ export function namesOf(
   const reported = task.status?.container?.names ?? [];
   const joined = reported.length > 0 ? reported : [taskName(task), ...aliases];
   const own =
-    task.spec?.runtime === "attachment" ? joined : [taskName(task), hostNameOf(task, node)];
+    task.spec?.runtime === "attachment"
+      ? joined
+      : [
+          taskName(task),
+          hostNameOf(task, node),
+          composeName(task.serviceAnnotations, task.spec, task.slot),
+        ];
   return [...new Set([...own, shortIdOf(task)])].filter((name) => name !== "");
 }

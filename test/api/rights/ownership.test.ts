@@ -257,6 +257,31 @@ describe("the objects of teams", () => {
     await create(blue, "other", {}, on("proxy", "free"));
   });
 
+  it("take no name that Compose gives to a foreign replica, by any means", async () => {
+    const ofProject = (project: string) => ({
+      "com.docker.stack.namespace": project,
+      "skep.compose": "true",
+    });
+    await create(red, "my-app_db", ofProject("my-app"), on("proxy"));
+    const refusals: readonly Parameters<typeof create>[] = [
+      [blue, "other", {}, on("proxy", "My-App-db-7")],
+      [blue, "my-app-db-1", {}, on("proxy")],
+      [blue, "my_app-db", ofProject("my"), on("proxy")],
+      ...["my-app-db-{{.Task.Slot}}", "{{.Service.Name}}-1"].map(
+        (Hostname): Parameters<typeof create> => [
+          blue,
+          "my-app-db",
+          {},
+          { ...on("proxy"), ContainerSpec: { Image: "web:1", Hostname } },
+        ],
+      ),
+    ];
+    for (const one of refusals) await assert.rejects(create(...one), /is taken/, one[1]);
+    await create(blue, "first", {}, on("proxy", "my-app-web-2"));
+    await assert.rejects(create(red, "my-app_web", ofProject("my-app"), on("proxy")), /is taken/);
+    await create(blue, "my_db", ofProject("my"), on("proxy"));
+  });
+
   it("are refused by a plan if the deployment would be, before anything is written", async () => {
     const before = owners("");
     const compose = `${COMPOSE}  default: { ipam: { config: [{ subnet: 10.77.0.0/24 }] } }`;

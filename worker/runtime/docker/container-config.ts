@@ -4,6 +4,7 @@ import type { ContainerCreateOptions, HealthConfig as EngineHealth } from "docke
 import { NODE_ID_LABEL, TASK_ID_LABEL, SECRET_ENV_LABEL } from "../../../contract/api/labels.ts";
 import { failedPrecondition, invalid } from "../../../lib/errors.ts";
 import type { ContainerSpec, HealthConfig, Task } from "../../../proto/generated.ts";
+import { composeLabels } from "../../../model/compose-names.ts";
 import { slotOf, taskName } from "../../../model/task-name.ts";
 import type { NodeInterfaces } from "../../network/port-addresses.ts";
 import { resourceEnv } from "../env.ts";
@@ -54,6 +55,7 @@ function secretVariables({ secretEnv }: ContainerSpec, files: readonly PlacedFil
 
 function labelsOf(task: Task, spec: ContainerSpec): Record<string, string> {
   return {
+    ...(extraName(task) === "" && composeLabels(task)),
     ...spec.labels,
     ...task.annotations?.labels,
     // The API hides the values of these variables.

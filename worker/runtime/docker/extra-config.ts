@@ -3,6 +3,7 @@ import { posix } from "node:path";
 import type { ContainerCreateOptions, ContainerInspectInfo, MountSettings } from "dockerode";
 import { CONTAINER_LABEL } from "../../../contract/api/extra-containers.ts";
 import { isAnonymousName } from "../../../contract/local-volume.ts";
+import { composeLabels } from "../../../model/compose-names.ts";
 import { stepContainer } from "../../../model/containers.ts";
 import { registryAuthFor } from "../../../model/registry-logins.ts";
 import { make } from "../../../proto/codec.ts";
@@ -24,7 +25,11 @@ export function taskOfExtra(task: Task, extra: ExtraContainer): Task {
     annotations: make("Annotations", { ...task.annotations, labels }),
     spec: make("TaskSpec", {
       runtime: "container",
-      container: { ...own, registryAuth: registryAuthFor(own.image, main) },
+      container: {
+        ...own,
+        labels: { ...(!isStep && composeLabels(task, extra.name)), ...own.labels },
+        registryAuth: registryAuthFor(own.image, main),
+      },
       resources: isStep ? (task.spec?.resources ?? null) : extra.resources,
       networks: isStep ? (task.spec?.networks ?? []) : [],
     }),

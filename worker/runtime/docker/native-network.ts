@@ -2,6 +2,7 @@ import type { EndpointSettings, NetworkCreateOptions, NetworkInspectInfo } from 
 import { failedPrecondition, messageOf, type SwarmError } from "../../../lib/errors.ts";
 import { isOnLan, NATIVE_LABEL } from "../../../model/native-network.ts";
 import { OVERLAY_LABEL } from "../../../model/overlay.ts";
+import { composeName } from "../../../model/compose-names.ts";
 import { nameOf } from "../../../model/owner.ts";
 import type { IpamOptions, Network, Task } from "../../../proto/generated.ts";
 
@@ -79,12 +80,13 @@ export function refusedNetwork(network: Network, error: unknown): SwarmError {
 
 /** A task's endpoints on its native networks, by the network's name. The engine resolves the aliases on this node. */
 export function nativeEndpoints(task: Task): readonly (readonly [string, EndpointSettings])[] {
-  const service = task.serviceAnnotations?.name;
+  const service = task.serviceAnnotations?.name ?? "";
+  const ofCompose = composeName(task.serviceAnnotations, task.spec, task.slot);
   return task.nativeNetworks.map((network) => {
     const asked = task.spec?.networks.find(({ target }) => target === network.id);
     const { aliases = [], driverOpts = {} } = asked ?? {};
     const endpoint = {
-      Aliases: service ? [service, ...aliases] : [...aliases],
+      Aliases: [service, ...aliases, ofCompose].filter(Boolean),
       ...(Object.keys(driverOpts).length > 0 && { DriverOpts: { ...driverOpts } }),
     };
     return [nameOf(network), endpoint];

@@ -46,6 +46,15 @@ describe("the names of a task on a map", () => {
       assert.deepEqual((await mapped({ spec, status: assigned })).names, ["web.2.t1", "web-2-n1"]);
   });
 
+  it("include the name that Compose gives the replica, in Compose mode only", async () => {
+    const names = async (labels: Record<string, string>) =>
+      (await mapped({ serviceAnnotations: { name: "shop_web", labels } })).names;
+    const stack = { "com.docker.stack.namespace": "shop" };
+    const compose = { "skep.compose": "true" };
+    assert.deepEqual(await names({ ...stack, ...compose }), ["shop_web.2.t1", "shop-web-2"]);
+    for (const labels of [stack, compose]) assert.deepEqual(await names(labels), ["shop_web.2.t1"]);
+  });
+
   it("omit a host name whose template fails or expands too far", async () => {
     for (const hostname of ["{{.Task.Nothing}}", "{{", "{{.Task.Name}}".repeat(500)])
       assert.deepEqual((await mapped({ spec: withHostName(hostname) })).names, ["web.2.t1"]);

@@ -9,6 +9,8 @@ import {
   type Task,
 } from "../../../../proto/generated.ts";
 import { graceSeconds, toContainer } from "../../../../worker/runtime/docker/container-config.ts";
+import { taskOfExtra } from "../../../../worker/runtime/docker/extra-config.ts";
+import { oneOffSpec } from "../../../../manager/node-storage/run.ts";
 import { boundPorts } from "../../../../worker/runtime/docker/host-config.ts";
 import { taskScope } from "../../../../model/task-scope.ts";
 import { containerTask, processTask } from "../tasks.ts";
@@ -22,6 +24,50 @@ function created(spec: Fields<ContainerSpec>, fields: Fields<Task> = {}) {
 
 const host = (spec: Fields<ContainerSpec>, fields: Fields<Task> = {}) =>
   created(spec, fields).HostConfig ?? {};
+
+describe("Compose's labels on a container", () => {
+  const PREFIX = "com.docker.compose.";
+  const stack = { "com.docker.stack.namespace": "shop" };
+  const annotations = { name: "shop_web-app", labels: { ...stack, "skep.compose": "true" } };
+  const replica = (labels = {}): Task =>
+    containerTask("t", { image: "nginx:1", labels }, { slot: 2, serviceAnnotations: annotations });
+  const labelsOf = (task: Task): string =>
+    Object.entries(toContainer(task, taskScope(task, NODE), []).Labels ?? {})
+      .flatMap(([key, value]) =>
+        key.startsWith(PREFIX) ? `${key.slice(PREFIX.length)}=${value}` : [],
+      )
+      .join(" ");
+
+  it("are those that tools look for, and none by which Compose selects its own", () => {
+    assert.equal(labelsOf(replica()), "project=shop service=web-app container-number=2");
+  });
+
+  it("give way to the user's own", () => {
+    const task = replica({ [`${PREFIX}service`]: "mine" });
+    assert.equal(labelsOf(task), "project=shop service=mine container-number=2");
+  });
+
+  it("have the dots of the service's key", () => {
+    const task = replica();
+    const networks = [make("NetworkAttachmentConfig", { aliases: ["www", "web.app"] })];
+    assert.match(labelsOf({ ...task, spec: { ...task.spec!, networks } }), / service=web\.app /);
+  });
+
+  it("name a sidecar as a service of its own, and are missing on an init step", () => {
+    const container = make("ContainerSpec", { image: "vpn:1" });
+    const extra = (perReplica: boolean) =>
+      taskOfExtra(replica(), make("ExtraContainer", { name: "vpn", container, perReplica }));
+    assert.equal(labelsOf(extra(false)), "project=shop service=vpn container-number=2");
+    assert.equal(labelsOf(extra(true)), "");
+  });
+
+  it("are missing on a one-off command, and outside Compose mode", () => {
+    const service = make("ServiceSpec", { annotations, task: replica().spec });
+    const run = oneOffSpec(service, "id", make("RunAsk", { exec: make("ExecAsk") }));
+    for (const serviceAnnotations of [run.annotations, { ...annotations, labels: stack }])
+      assert.equal(labelsOf({ ...replica(), serviceAnnotations }), "");
+  });
+});
 
 describe("container configuration", () => {
   it("maps command to entrypoint and args to command, and otherwise keeps the image's defaults", () => {
