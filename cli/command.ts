@@ -170,7 +170,7 @@ export class SwarmCommand extends Command {
       if (argument === "--" || (!argument.startsWith("-") && this.#endsOptions(argument)))
         return [...rewritten, ...argv.slice(at)];
       if (!argument.startsWith("-") && operands++ === 0) this.#refuseGuess(argument);
-      const [, flag = argument, value] = /^(--[^=]+)=(.*)$/s.exec(argument) ?? [];
+      const [, flag = argument, value] = /^(--[^=]+|-\w)=(.*)$/s.exec(argument) ?? [];
       const option = this.options.find((o) => o.long === flag || o.short === flag);
       if (option?.isBoolean() && value !== undefined)
         rewritten.push(...this.#booleanFlag(flag, value));
@@ -201,7 +201,7 @@ export class SwarmCommand extends Command {
         `invalid argument "${value}" for "${flag}" flag: use true or false`,
         EXIT_BAD_FLAG,
       );
-    const option = this.options.find((o) => o.long === flag);
+    const option = this.options.find((o) => o.long === flag || o.short === flag);
     if (option && !option.negate)
       this.setOptionValueWithSource(option.attributeName(), false, "cli");
     return [];

@@ -83,6 +83,8 @@ export interface Context {
 
 /** The user's terminal, for commands that control it directly. */
 export interface Terminal extends ExecTerminal {
+  /** Whether the input is a file or a pipe with data. @default it is not */
+  hasUnreadInput?(): Promise<boolean>;
   /** Suspends this process group, as Ctrl-Z does. Returns when it resumes. */
   suspend(): void;
   /** Calls `listener` when the process continues after it was stopped. Returns a function that unsubscribes it. */

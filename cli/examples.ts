@@ -38,6 +38,8 @@ const EXAMPLES: readonly Example[] = [
   ["swarm proxy ls", "see which sites are served, and until when"],
   ["swarm up", "run the Compose project in this folder, with its files and data"],
   ["swarm up --https web=shop.example.com:8000", "the same, and serve web at that name"],
+  ["swarm compose exec db psql -U postgres < dump.sql", "import a dump"],
+  ["swarm exec web sh", "a shell in the project's service web"],
   ["swarm compose up -d db", "deploy only db, and what it depends on"],
   ["swarm down", "remove the project's services, and keep their data"],
   ["swarm compose down --volumes", "the same, and delete their volumes after a yes"],

@@ -1,7 +1,7 @@
 /** The sections of `swarm --help`. Every top-level command is in exactly one. */
 export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Set up a swarm": ["install", "init", "join-token", "join", "node", "migrate"],
-  "Work with a project": ["up", "down", "compose"],
+  "Work with a project": ["up", "down", "exec", "compose"],
   "Run applications": ["service", "stack", "apply", "run"],
   "Provide what applications need": ["proxy", "network", "volume", "image", "secret", "config"],
   "See what is running": ["ps", "logs", "top", "dashboard", "info"],
@@ -72,7 +72,6 @@ export function seeAlso(name: string): readonly (readonly [command: string, purp
 /** Commands that people know from other tools, and those that do the job here. */
 export const GUESSES: ReadonlyMap<string, string> = new Map([
   ["deploy", '"swarm up" or "swarm stack deploy"'],
-  ["exec", '"swarm service exec SERVICE COMMAND"'],
   ["restart", '"swarm service restart SERVICE"'],
   ["rollback", '"swarm stack rollback STACK" or "swarm service rollback SERVICE"'],
   ["scale", '"swarm service scale SERVICE=REPLICAS"'],

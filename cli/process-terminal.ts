@@ -39,6 +39,7 @@ export function processTerminal(defaults: Readonly<Record<"SIGINT" | "SIGTERM", 
     get errors() {
       return process.stderr;
     },
+    hasUnreadInput: async () => (await import("./unread-input.ts")).hasUnreadInput(0),
     setRaw: (raw) => void process.stdin.setRawMode(raw),
     size: () => ({
       rows: process.stdout.rows || ROWS_UNKNOWN,

@@ -7,6 +7,7 @@ import { neededBy } from "../../client/stack/order.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { containersIn, MAIN_CONTAINER, stepName } from "../../contract/api/extra-containers.ts";
 import type { Service } from "../../contract/api/service-types.ts";
+import { assert } from "../../lib/assert.ts";
 import { depthFirst } from "../../lib/depth-first.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
@@ -112,6 +113,13 @@ export function servicesNamed(
     );
   });
   return [...new Set(found)];
+}
+
+/** Like {@link servicesNamed}, for one key. */
+export function serviceNamed(project: Project, key: string): ProjectService {
+  const [service] = servicesNamed(project, [key]);
+  assert(service, "a key names a service");
+  return service;
 }
 
 /** `wanted` with the active services that they depend on, each after those. */

@@ -25,6 +25,7 @@ export function addCommandFlags(
       listFlag("e,env", "Set environment variables (KEY=value, or KEY to pass on your own value)"),
       boolFlag("i,interactive", "Pass standard input to the command"),
       boolFlag("t,tty", "Allocate a pseudo-TTY"),
+      boolFlag("T,no-tty", "Allocate no pseudo-TTY, which is the default"),
       textFlag("u,user", "User to run as (<name|uid>[:<group|gid>])"),
       textFlag("w,workdir", "Working directory inside the task"),
     );

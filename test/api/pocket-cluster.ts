@@ -40,6 +40,8 @@ export class PocketCluster {
   volumes: readonly NodeVolume[] | undefined;
   /** The names of the volumes that its nodes were asked to remove. */
   readonly removedVolumes: string[] = [];
+  /** Answers all requests for access to tasks and nodes, in place of {@link volumes}. */
+  access: ReachApi | undefined;
   readonly #raft = new LocalRaft(this.store);
   readonly #abort = new AbortController();
   #running: Promise<unknown> = Promise.resolve();
@@ -103,7 +105,8 @@ export class PocketCluster {
   }
 
   #taskAccess(): ReachApi | undefined {
-    const { volumes, removedVolumes } = this;
+    const { volumes, removedVolumes, access } = this;
+    if (access) return access;
     return (
       volumes && {
         async *open(inputs) {

@@ -319,11 +319,17 @@ swarm stack rollback
   cli/stack-rollback: --detach=-d --force --plan
 swarm logs
   docker/lab/sidecars: --container
+swarm compose exec
+  cli/compose-exec: --env=-e --index --interactive --no-tty=-T --no-TTY --tty=-it --user=-u --workdir=-w
+swarm run
+  cli/compose-exec: --no-tty=-T --rm
 swarm service exec
+  cli/compose-exec: --no-tty=-T
   docker/lab/sidecars: --container
 swarm service logs
   docker/lab/sidecars: --container
 swarm task exec
+  cli/compose-exec: --no-tty=-T
   docker/lab/sidecars: --container
 swarm task logs
   docker/lab/sidecars: --container

@@ -14,6 +14,11 @@ const COMMANDS: Readonly<Record<string, ComposeCommand>> = {
     hasShortForm: true,
     load: async () => (await import("./down.ts")).addComposeDown,
   },
+  exec: {
+    description: "Run a command in a running service of the project",
+    hasShortForm: true,
+    load: async () => (await import("./exec.ts")).addComposeExec,
+  },
   up: {
     description: "Run the Compose project in this folder, or some of its services",
     hasShortForm: true,

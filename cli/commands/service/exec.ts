@@ -1,8 +1,8 @@
-import { runExec, startExec } from "../../../client/calls/exec.ts";
+import { startExec } from "../../../client/calls/exec.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { QuietExit } from "../../exit.ts";
 import { textFlag } from "../../flags/option.ts";
+import { attach, warnOfDroppedInput } from "../../task-access/attach.ts";
 import { addCommandFlags, commandOf, type CommandFlags } from "../../task-access/command-flags.ts";
 import { choiceFlags, findTask, type ChoiceFlags } from "../../task-access/find-task.ts";
 
@@ -21,14 +21,13 @@ export function addExec(parent: SwarmCommand, context: Context, noun: "SERVICE|T
       args: readonly string[],
       flags: CommandFlags & ChoiceFlags & { readonly container?: string },
     ) => {
-      const { terminal, client, signal } = context;
+      const { terminal, client } = context;
       const run = commandOf([program, ...args], flags, context);
       const api = await apiOf(command, context);
       const { ID: taskId } = await findTask(api, name, flags);
       const inTask = { ...run, taskId, container: flags.container };
       const socket = await startExec(api, inTask, terminal.size(), client);
-      const code = await runExec(socket, run, terminal, signal);
-      if (code !== 0) throw new QuietExit(code);
+      await attach(socket, run, context).finally(() => warnOfDroppedInput(flags, context));
     },
   );
 }
