@@ -31,6 +31,11 @@ import {
   isFirstStart,
   OF_STARTS,
 } from "./failures.ts";
+import { neededBy } from "../../client/stack/order.ts";
+import { completedOf, entranceOf } from "../../client/views/completion.ts";
+
+/** A service that exits with 0 after a longer time was probably a server. */
+const ONE_SHOT_MS_MAX = 3_600_000;
 
 /** A service with the slots that need attention. */
 interface Examined {
@@ -47,6 +52,8 @@ interface Examined {
   readonly isRemoved: (nodeId: string) => boolean;
   /** The names of all services. */
   readonly names: ReadonlySet<string>;
+  /** The names of those that another one depends on. */
+  readonly needed: ReadonlySet<string>;
   readonly now: number;
 }
 
@@ -230,10 +237,32 @@ function failingSidecar({ name, slots, down }: Examined): Found | undefined {
   return undefined;
 }
 
+/** A service that was meant to keep running, and has exited with 0. Its restart policy leaves it so. */
+function exited({ service, name, word, slots, now, needed }: Examined): Found | undefined {
+  if (completedOf(service) === 0) return undefined;
+  const entrance = entranceOf(service.Spec);
+  const ranMs = (task: Task): number => changedAt(task) - Date.parse(task.CreatedAt);
+  const task = slots
+    .flatMap(({ tasks }) => tasks.at(-1) ?? [])
+    .find((one) => one.Status.State === "complete" && ranMs(one) > ONE_SHOT_MS_MAX);
+  const ran =
+    task && `it ran for ${humanDuration(ranMs(task)).toLowerCase()}, until ${since(task, now)}`;
+  const sign = entrance ? `it has ${entrance}` : ran;
+  if (!sign) return undefined;
+  return {
+    Code: "service-exited",
+    ...(!entrance && { Level: needed.has(name) ? "warning" : "note" }),
+    Cause: `service ${name} has exited with 0, and is not started again`,
+    Evidence: `${sign}. To keep it running, give it "restart: always" in its Compose file`,
+    Next: `swarm service update --force ${word}`,
+    ...(task && { TaskID: task.ID }),
+  };
+}
+
 function short({ service, name, word, stopped }: Examined, isStarting: boolean): Found | undefined {
   const { RunningTasks: running = 0, DesiredTasks: wanted = 0 } = service.ServiceStatus ?? {};
   // Jobs do not run all the time, and a backup or restore stops replicas on purpose.
-  if (isJob(service) || running + stopped >= wanted) return undefined;
+  if (isJob(service) || running + stopped + completedOf(service) >= wanted) return undefined;
   const { State } = service.UpdateStatus ?? {};
   return {
     Code: "tasks-missing",
@@ -294,7 +323,13 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
   // Only some slots of a large service are listed.
   const isStarting = starts > 0 && starts >= Math.min(DesiredTasks - RunningTasks, SLOTS_SHOWN_MAX);
   const missing = waits ?? (failure ? undefined : short(examined, isStarting));
-  return [...explained, missing, unready(examined), failingSidecar(examined)].flatMap((found) => {
+  return [
+    ...explained,
+    missing,
+    exited(examined),
+    unready(examined),
+    failingSidecar(examined),
+  ].flatMap((found) => {
     if (!found) return [];
     const isExpected = isStarting && NotReadyTasks === 0 && OF_STARTS.has(found.Code);
     const Level = isExpected ? "note" : isDown ? "broken" : "warning";
@@ -313,6 +348,7 @@ export const services: Check = (facts) => {
   const members = new Set(nodes.map(({ ID }) => ID));
   const isRemoved = (id: string): boolean => id !== "" && members.size > 0 && !members.has(id);
   const names = new Set(all.map(serviceName));
+  const needed = new Set(all.flatMap(({ Spec }) => neededBy(Spec)));
   const replicas = operations.flatMap(({ Stopped = [] }) => Stopped);
   const findings = all.flatMap((service) => {
     const name = serviceName(service);
@@ -326,6 +362,7 @@ export const services: Check = (facts) => {
       down,
       isRemoved,
       names,
+      needed,
       stopped,
       now,
     });

@@ -57,6 +57,8 @@ function replicas({ Spec, ServiceStatus: status }: Service): string {
     const total = job.TotalCompletions ?? job.MaxConcurrent ?? 1;
     return `${running} (${status?.CompletedTasks ?? 0}/${total} completed)`;
   }
+  if (Spec.Mode?.Replicated && status?.CompletedTasks)
+    return `${running} (${status.CompletedTasks}/${status.DesiredTasks} completed)`;
   if (Spec.Mode?.GlobalJob) {
     const total = (status?.DesiredTasks ?? 0) + (status?.CompletedTasks ?? 0);
     return `${running} (${status?.CompletedTasks ?? 0}/${total} completed)`;

@@ -84,9 +84,14 @@ function end(services: readonly ServiceProgress[], { out, err }: Context): void 
       const release = service && releaseText(service);
       if (release !== undefined) out.write(`${name}: ${printable(release)}\n`);
     }
-    out.write(
-      services.length === 1 ? "The service runs.\n" : `All ${services.length} services run.\n`,
-    );
+    const complete = services.filter(({ isComplete }) => isComplete);
+    for (const { name } of complete) out.write(`${name} has completed.\n`);
+    const count = services.length - complete.length;
+    const other = complete.length > 0 ? "other " : "";
+    if (count > 0 || complete.length === 0)
+      out.write(
+        count === 1 ? `The ${other}service runs.\n` : `All ${count} ${other}services run.\n`,
+      );
     return;
   }
   for (const { name, state, reason } of bad) out.write(`${name} ${state}: ${printable(reason)}\n`);
@@ -95,6 +100,7 @@ function end(services: readonly ServiceProgress[], { out, err }: Context): void 
 
 function lineOf(progress: ServiceProgress, isUpdate: boolean): ProgressLine {
   const { name, done, total, trouble, service } = progress;
+  if (progress.isComplete) return { id: name, text: "complete", step: STEPS_TOTAL };
   const waiting = service?.PreStart && releaseText(service);
   if (waiting) return { id: name, text: waiting, step: 0 };
   if (trouble) return { id: name, text: trouble.text, step: 0 };

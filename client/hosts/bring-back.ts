@@ -108,7 +108,8 @@ export async function recoverVolumes(work: DataWork, api: Api): Promise<readonly
 export async function untilServicesRun(work: HostWork, api: Api): Promise<void> {
   const isShort = ({ Spec: { Mode }, ServiceStatus: status }: Service): boolean =>
     Boolean(Mode?.Replicated ?? Mode?.Global) &&
-    (status?.RunningTasks ?? 0) - (status?.NotReadyTasks ?? 0) < (status?.DesiredTasks ?? 0);
+    (status?.RunningTasks ?? 0) + (status?.CompletedTasks ?? 0) - (status?.NotReadyTasks ?? 0) <
+      (status?.DesiredTasks ?? 0);
   let toldMs = -Infinity;
   const onMissing = (text: string): void => {
     if (work.clock.monotonic() - toldMs < PROGRESS_MS) return;

@@ -278,7 +278,7 @@ class RebootRun {
     const filters = { "desired-state": ["running", "ready"] };
     return {
       nodes: await send(this.#manager, "GET /nodes", { query }),
-      services: await send(this.#manager, "GET /services", { query }),
+      services: await send(this.#manager, "GET /services", { query: { ...query, status: true } }),
       tasks: await send(this.#manager, "GET /tasks", { query: { ...query, filters } }),
     };
   }

@@ -13,6 +13,10 @@ import { outdatedVolumes, type OutdatedVolume } from "../views/outdated-volumes.
 import { waitsForUser } from "../views/rollout.ts";
 import { sidecarFailure } from "../views/task-containers.ts";
 import { neededBy } from "./order.ts";
+import { isJobSpec } from "../calls/services.ts";
+import { entranceOf } from "../views/completion.ts";
+import { placeOf } from "../views/task-place.ts";
+import { isInComposeMode } from "./planner/mode.ts";
 
 /** How long tasks may keep failing after the other services have started. The next failure is the verdict. */
 const CRASH_PATIENCE_MS = 120_000;
@@ -29,6 +33,8 @@ export interface ServiceProgress {
   /** Tasks that run or are complete, and how many should. */
   readonly done: number;
   readonly total: number;
+  /** Whether it is not a job, and all its replicas have exited with 0. */
+  readonly isComplete?: boolean;
   /** What delays it. */
   readonly trouble?: Trouble | undefined;
   /** Its existing volumes whose options differ from the spec. */
@@ -102,7 +108,9 @@ class Watched {
     const proofMs = !before && failures.size === 0 ? 0 : DEFAULTS.updateMonitorMs;
     const isProven = this.#isUntouched && now - (state.convergedSince ?? Infinity) >= proofMs;
     const crash = [...failures].find(([at, { times }]) => times > (before?.get(at)?.times ?? 0));
-    if (outcome.kind === "converged" || isProven || service.Spec.Labels?.[SCHEDULE_LABEL])
+    const completed = outcome.kind === "converged" ? completedIn(snapshot) : 0;
+    if (completed > 0) this.#complete(service, completed);
+    else if (outcome.kind === "converged" || isProven || service.Spec.Labels?.[SCHEDULE_LABEL])
       this.#end("running");
     else if (outcome.kind === "failed") this.#end("failed", outcome.message);
     else if (now - (this.#unplacedSince ?? now) >= PLACEMENT_PATIENCE_MS)
@@ -154,9 +162,30 @@ class Watched {
       );
   }
 
+  #complete({ Spec }: Service, completed: number): void {
+    const entrance = entranceOf(Spec);
+    if (entrance)
+      return this.#end(
+        "failed",
+        `it has ${entrance}, but has exited with 0. Start it again: swarm service update --force ${Spec.Name}`,
+      );
+    const done = this.progress.done + completed;
+    const total = Math.max(done, this.progress.total);
+    this.progress = { ...this.progress, done, total, isComplete: completed === total };
+    this.#end("running");
+  }
+
   #end(state: ServiceProgress["state"], reason = ""): void {
     this.progress = { ...this.progress, state, reason };
   }
+}
+
+/** How many replicas of a service in Compose mode have exited with 0, and have no successor. */
+function completedIn({ service: { Spec }, tasks, newest }: Snapshot): number {
+  if (isJobSpec(Spec) || !isInComposeMode(Spec)) return 0;
+  const isLast = (task: Task): boolean =>
+    task.DesiredState === "shutdown" && newest.get(placeOf(task))?.ID === task.ID;
+  return tasks.filter((task) => task.Status.State === "complete" && isLast(task)).length;
 }
 
 /** Whether a node is starting the task, or running it as part of a job. */

@@ -6,6 +6,7 @@ import { byName } from "../../lib/by-name.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { NodeLoad } from "../../contract/api/skep-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
+import { completedOf } from "./completion.ts";
 
 export interface Swarm {
   readonly nodes: readonly Node[];
@@ -118,11 +119,15 @@ export function countOf(
 ): Count {
   const { Spec, ServiceStatus } = service;
   if (swarm.loads && ServiceStatus && !isJob(service))
-    return { running: ServiceStatus.RunningTasks, goal: ServiceStatus.DesiredTasks };
+    return {
+      running: ServiceStatus.RunningTasks,
+      goal: ServiceStatus.DesiredTasks - completedOf(service),
+    };
   const wanted = tasks.filter(isWanted);
   const running = wanted.filter(({ Status }) => Status.State === "running").length;
   // During an update, a node has a task and its successor.
-  return { running, goal: Spec.Mode?.Replicated?.Replicas ?? new Set(wanted.map(placeOf)).size };
+  const goal = Spec.Mode?.Replicated?.Replicas ?? new Set(wanted.map(placeOf)).size;
+  return { running, goal: goal - completedOf(service) };
 }
 
 export function isJob({ Spec }: Service): boolean {

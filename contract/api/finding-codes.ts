@@ -90,6 +90,7 @@ export type FindingCode =
   | "dependency-unmet"
   | "task-on-down-node"
   | "tasks-missing"
+  | "service-exited"
   | "update-paused"
   | "update-waits"
   | "update-rolled-back";

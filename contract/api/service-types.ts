@@ -30,6 +30,7 @@ export interface Service extends Stored {
     /** How many of the running tasks are not ready. */
     readonly NotReadyTasks?: number;
     readonly DesiredTasks: number;
+    /** Of a job's present run, or the replicas in Compose mode that have exited with 0 for good. */
     readonly CompletedTasks?: number;
     readonly Dependencies?: readonly DependencyStatus[];
     /** Shared storage that two of its tasks would write to if the node of one were cut off. */

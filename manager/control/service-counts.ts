@@ -14,7 +14,16 @@ import { ruleContextOf } from "../store/rule-context.ts";
 import { importedCompletions } from "../../model/imported.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import { isJob } from "../../model/workload.ts";
-import { isOverdue, isWanted, stateOf, type NodeLookup } from "../../model/task-state.ts";
+import {
+  hasSucceeded,
+  isOverdue,
+  isWanted,
+  stateOf,
+  type NodeLookup,
+} from "../../model/task-state.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { mayComplete } from "../../model/completion.ts";
+import { newestOf } from "../../model/newest-task.ts";
 
 /** Whether the task is one of a job, and has yet to complete. */
 function isDue(task: Task): boolean {
@@ -107,7 +116,17 @@ function unguardedShares(service: Service, view: StoreView): readonly string[] {
   return waitsForEviction(ctx, task) ? [] : exclusiveShares(ctx, task);
 }
 
-/** The tasks of a replicated service are not read: clients poll these counts, and it may have 100,000. */
+/** How many replicas of a service that is not a job have exited with 0, and stay so. */
+export function completedSlots({ id, spec }: Service, view: StoreView): number {
+  if (spec?.mode !== "replicated" || !mayComplete(spec)) return 0;
+  const slots = groupBy([...view.task.by("service", id)], ({ slot }) => slot);
+  return [...slots.values()].filter((tasks) => {
+    const last = newestOf(tasks);
+    return hasSucceeded(last) && last?.desiredState === TaskState.SHUTDOWN && !tasks.some(isWanted);
+  }).length;
+}
+
+/** The tasks of a replicated service are rarely read: clients poll these counts, and it may have 100,000. */
 function countsOf(
   service: Service,
   view: StoreView,
@@ -116,7 +135,8 @@ function countsOf(
   const tally = new TaskTally(service);
   if (service.spec?.mode === "replicated") {
     const running = view.task.by("running", service.id).size - lost;
-    return { desired: tally.desired, running, completed: tally.completed };
+    const completed = running < tally.desired ? completedSlots(service, view) : 0;
+    return { desired: tally.desired, running, completed };
   }
   const node: NodeLookup = (id) => view.node.get(id);
   for (const task of view.task.by("service", service.id)) tally.add(task, node);

@@ -4,13 +4,22 @@ import { inSlices } from "../../lib/in-slices.ts";
 import { addTo } from "../../lib/multimap.ts";
 import { type SlotId, slotIdOf } from "../../model/stop-rule.ts";
 import { leftDirectoriesOf, leftVolumesOf } from "../../model/task-storage.ts";
-import { isLive, isLost, isUnready, stateOf, hasFailed } from "../../model/task-state.ts";
+import {
+  isLive,
+  isLost,
+  isUnready,
+  stateOf,
+  hasFailed,
+  hasSucceeded,
+} from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
+import { mayComplete } from "../../model/completion.ts";
 
 type Cause =
   | "failed"
+  | "exited"
   | "waits"
   | "lost"
   | "paused"
@@ -20,12 +29,18 @@ type Cause =
   | "sidecar"
   | "restarted";
 
+/** It may have been meant to keep running. */
+function hasExited(task: Task, view: StoreView): boolean {
+  return hasSucceeded(task) && mayComplete(view.service.get(task.serviceId)?.spec ?? null);
+}
+
 /** Why the slot with these tasks needs attention; undefined if it does not. */
 function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
   const open = tasks.filter(isLive);
   const runs = open.length > 0 && open.every((task) => stateOf(task) === TaskState.RUNNING);
   if (!runs && tasks.some(hasFailed)) return "failed";
-  if (!runs) return open.length > 0 ? "waits" : undefined;
+  if (open.length === 0) return tasks.some((task) => hasExited(task, view)) ? "exited" : undefined;
+  if (!runs) return "waits";
   if (open.some(({ nodeId }) => isLost(view.node.get(nodeId)))) return "lost";
   if (open.some(({ status }) => status?.container?.paused)) return "paused";
   if (open.some(isUnready)) return "unready";

@@ -3,7 +3,7 @@ import { firstOf } from "../../lib/first-of.ts";
 import { inSlices } from "../../lib/in-slices.ts";
 import type { ClusterCounts } from "../../manager/cluster-counts.ts";
 import { addressUsage, HeldAddresses } from "../../manager/control/network-usage.ts";
-import { TaskTally } from "../../manager/control/service-counts.ts";
+import { completedSlots, TaskTally } from "../../manager/control/service-counts.ts";
 import { CONDITIONS } from "../../contract/node-conditions.ts";
 import { currentConditions } from "../../model/conditions.ts";
 import { WAIT_REASONS, waitReason } from "../../model/wait-reason.ts";
@@ -30,6 +30,7 @@ import {
   type Family,
   type Sample,
 } from "./family.ts";
+import { isServer } from "../../model/completion.ts";
 
 /** Maximum services and networks with their own series; the oldest are chosen. */
 export const SERVICES_MAX = 2_000;
@@ -137,6 +138,8 @@ interface TaskTotals {
 interface CountedService {
   readonly service: Service;
   readonly tally: TaskTally;
+  /** Its replicas that are not missed, because they are complete. */
+  readonly completed: number;
 }
 
 async function countAll({ store, clock }: ClusterFacts, signal: AbortSignal): Promise<TaskTotals> {
@@ -147,7 +150,11 @@ async function countAll({ store, clock }: ClusterFacts, signal: AbortSignal): Pr
   const held = new HeldAddresses();
   const services = new Map<string, CountedService>();
   for (const service of firstOf(store.view.service.all(), SERVICES_MAX))
-    services.set(service.id, { service, tally: new TaskTally(service) });
+    services.set(service.id, {
+      service,
+      tally: new TaskTally(service),
+      completed: isServer(service.spec) ? 0 : completedSlots(service, store.view),
+    });
   const node = (id: string): Node | undefined => store.view.node.get(id);
   await inSlices(
     store.scan("task"),
@@ -173,10 +180,10 @@ function serviceFamilies(
   const running: Sample[] = [];
   const restarts: Sample[] = [];
   const updates: Sample[] = [];
-  for (const { service, tally } of services.values()) {
+  for (const { service, tally, completed } of services.values()) {
     const labels = { service: service.spec?.annotations?.name ?? "" };
     const isJob = service.spec?.mode === "replicatedJob";
-    desired.push({ labels, value: isJob ? tally.due : tally.desired });
+    desired.push({ labels, value: isJob ? tally.due : tally.desired - completed });
     running.push({ labels, value: tally.running });
     restarts.push({ labels, value: counts.restartsOf(service.id) });
     const state = updateStateOf(service);

@@ -64,6 +64,20 @@ describe("the verdicts of a deployment", () => {
     assert.equal(watch({ web: after("completed", crashing()) }, false), "failed at 167");
   });
 
+  it("accept a service in Compose mode that has exited with 0, unless it has a port or a site", () => {
+    const Labels = { "skep.compose": "true" };
+    const ended = (spec: object): Record<string, Life> => ({
+      keys: () => ({ tasks: [aTask("complete", { DesiredState: "shutdown" })], spec }),
+    });
+    const EndpointSpec = { Ports: [{ TargetPort: 80 }] };
+    const site = { ...Labels, "skep.https": "shop.example:80" };
+    for (const isChanged of [true, false]) {
+      assert.equal(watch(ended({ Labels }), isChanged), "running at 0");
+      assert.equal(watch(ended({ Labels, EndpointSpec }), isChanged), "failed at 0");
+      assert.equal(watch(ended({ Labels: site }), isChanged), "failed at 0");
+    }
+  });
+
   it("fail a retry during which the earlier update is rolled back", () => {
     const states = ["rollback_started", "rollback_completed"];
     assert.equal(

@@ -10,6 +10,7 @@ import { contextAt, placeTask, type ServiceContext } from "./service-context.ts"
 import { BY_NUMBER, newestTask, slotAt, type Slot } from "./slot.ts";
 import { giveUp } from "./stops.ts";
 import { unsorted, type ServiceSlots } from "./steady.ts";
+import { endedAsMeant } from "../../../model/completion.ts";
 
 /** Plans a replicated service. Scaling comes first, so that no task is restarted only to be removed. */
 export function planReplicated(ctx: ServiceContext, table: ServiceSlots, draft: Draft): void {
@@ -79,13 +80,14 @@ export function isAtScale({ slots, others }: ServiceSlots, replicas: number): bo
 
 /**
  * Whether `slot` counts towards the replicas: it has a wanted task, or its last task must not be restarted. During
- * a rollback only wanted tasks count, so that the slot is filled again.
+ * a rollback only wanted and completed tasks count, so that the slot is filled again.
  */
 function holdsPlace(slot: Slot, service: Service): boolean {
   if (slot.wanted.length > 0) return true;
-  if (service.updateStatus?.state === UpdateStatusState.ROLLBACK_STARTED) return false;
   const newest = newestTask(slot);
   if (!newest || newest.desiredState >= TaskState.REMOVE) return false;
+  if (service.updateStatus?.state === UpdateStatusState.ROLLBACK_STARTED)
+    return endedAsMeant(newest, service);
   return !mayRestart(newest, service);
 }
 

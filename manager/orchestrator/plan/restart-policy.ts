@@ -20,6 +20,7 @@ import {
   type TaskOrigin,
 } from "../../../proto/generated.ts";
 import type { VolumeContext } from "./slot-data.ts";
+import { mayComplete } from "../../../model/completion.ts";
 
 /** A task that ends within this time of its start counts as crashed. */
 export const CRASH_LIFETIME_MS = 10_000;
@@ -63,7 +64,9 @@ export function mayRestart(task: Task, service: Service): boolean {
   if (task.status?.interruption === Interruption.NODE && !hasStarted(task)) return true;
   if (policy.condition === RestartPolicyCondition.NONE) return false;
   const onlyFailures =
-    isJob(service.spec) || policy.condition === RestartPolicyCondition.ON_FAILURE;
+    isJob(service.spec) ||
+    mayComplete(service.spec) ||
+    policy.condition === RestartPolicyCondition.ON_FAILURE;
   if (onlyFailures && stateOf(task) === TaskState.COMPLETE) return false;
   if (policy.maxAttempts === 0 || !endedByItself(task)) return true;
   return attemptsUsed(task, service, policy) < policy.maxAttempts;

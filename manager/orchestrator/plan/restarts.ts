@@ -27,6 +27,7 @@ import { type Slot } from "./slot.ts";
 import { beginStandIn, followStandIn } from "./stand-ins.ts";
 import { giveUp, stop } from "./stops.ts";
 import { inheritUpdate, runningUpdate, updateOrigin } from "./update-origin.ts";
+import { endedAsMeant } from "../../../model/completion.ts";
 
 /**
  * Replaces every wanted task that has ended, has to leave its node or has waited long enough for it, as far as the
@@ -52,6 +53,10 @@ function replace(ctx: ServiceContext, slot: Slot, draft: Draft): void {
     if (!task.preemption || isAbandoned(ctx, task)) giveUp(ctx, slot, task, draft);
     else if (!stop(ctx, slot, { cause: "preemption", task }, draft)) return;
   }
+  // A successor that has started first may complete before it is seen running.
+  if (going.some((task) => endedAsMeant(task, ctx.service) && !ctx.isDirty(task)))
+    for (const task of slot.wanted.filter((one) => ctx.isDirty(one)))
+      stop(ctx, slot, { cause: "update", task, minimum: 0 }, draft);
   // Tasks that wait for their retry time are replaced then, with their back-off.
   if (healthy || waiting.length > 0) return;
   const last = newestOf(going, (task) => !ctx.isDirty(task)) ?? newestOf(going);

@@ -20,6 +20,7 @@ import {
   type PlanOfUpdate,
   type UpdateFailure,
 } from "./update-verdict.ts";
+import { endedAsMeant } from "../../../model/completion.ts";
 
 export interface Trial {
   /** While it is `due`, one slot may begin. While it is `under way`, none may. */
@@ -44,7 +45,8 @@ export function trialOf(
   for (const task of wanted) sinceMs = Math.min(sinceMs, watchedSince(ctx, task));
   const { firstWatchMs } = plan.options;
   const hasLasted = (task: Task): boolean => lifeMs(ctx, task) > firstWatchMs;
-  if (sinceMs + firstWatchMs <= ctx.now || [...past, ...wanted].some(hasLasted))
+  const hasPassed = (task: Task): boolean => hasLasted(task) || endedAsMeant(task, ctx.service);
+  if (sinceMs + firstWatchMs <= ctx.now || [...past, ...wanted].some(hasPassed))
     return { state: "over" };
   const awaited = sinceMs === Infinity ? newestOf(wanted) : undefined;
   const failure = known ?? crashIn(ctx, [...past, ...wanted]) ?? lateness(ctx, awaited, plan);

@@ -19,6 +19,7 @@ import { newestTask, type Slot } from "./slot.ts";
 import { successorOf } from "./surplus.ts";
 import type { UpdateOptions } from "../../../model/update-options.ts";
 import { failedEarly, runningUpdate } from "./update-origin.ts";
+import { endedAsMeant } from "../../../model/completion.ts";
 
 /** A task of the update that failed or did not run in time. */
 export interface UpdateFailure {
@@ -129,6 +130,8 @@ function judge(
     if (updateFailedTask === task.id) return turnedUnready(task, at);
     return earlyEnd(updateFailedTask, at, slot.past);
   }
+  if (endedAsMeant(task, ctx.service))
+    return { doneAt: timeline.at(settledAtMs || stateSince(task)) };
   if (failedEarly(task, options.failureWindowMs, timeline))
     return earlyEnd(task.id, timeline.at(stateSince(task)), [task]);
   if (settledAtMs !== 0 && isWanted(task) && isUnready(task))

@@ -72,6 +72,23 @@ describe("the checks of services", () => {
     ]);
   });
 
+  it("report a complete service only if it was meant to keep running", () => {
+    const ServiceStatus = { RunningTasks: 0, DesiredTasks: 1, CompletedTasks: 1 };
+    const web = service("web", { ServiceStatus });
+    const levels = (ranMs: number, services: readonly Service[]): readonly string[] => {
+      const ended = { DesiredState: "shutdown", CreatedAt: at(MINUTE + ranMs) };
+      const tasks = [task("complete", MINUTE, ended)];
+      return findingsIn(swarm({ services, tasks })).map(({ Code, Level }) => `${Code} ${Level}`);
+    };
+    const app = service("app");
+    const needing = { ...app, Spec: { ...app.Spec, Labels: { "skep.depends-on": "web" } } };
+    const Spec = { ...web.Spec, EndpointSpec: { Ports: [{ TargetPort: 80 }] } };
+    assert.deepEqual(levels(MINUTE, [web, needing]), []);
+    assert.deepEqual(levels(MINUTE, [{ ...web, Spec }]), ["service-exited broken"]);
+    assert.deepEqual(levels(90 * MINUTE, [web]), ["service-exited note"]);
+    assert.deepEqual(levels(90 * MINUTE, [web, needing]), ["service-exited warning"]);
+  });
+
   it("say how many tasks are not ready", () => {
     const tasks = [1, 2].map((Slot) => task("running", 9 * MINUTE, { Slot, NotReady: "503" }));
     assert.deepEqual(

@@ -91,6 +91,18 @@ export class ContainerEnd {
     return code === UNSEEN_EXIT || !(seen ?? health).hasLiveRestore;
   }
 
+  /**
+   * Whether an exit with 0 may be the answer to a signal: the container was sent one of any kind, perhaps while it
+   * started, or it ended unwatched and the engine no longer knows how.
+   */
+  async mayBeAskedFor(found: ContainerInspectInfo, signal: AbortSignal): Promise<boolean> {
+    const { events } = this.#modules;
+    const isWatched = events.connected && this.#seen?.connection === events.connections;
+    const kept = (await this.#keptEvents(signal)) ?? [];
+    const actions = kept.flatMap(({ Actor, Action }) => (Actor?.ID === found.Id ? Action : []));
+    return actions.includes("kill") || !(isWatched || actions.includes("die"));
+  }
+
   #noteProcess(pid: number, containerId: string): void {
     if (pid === 0 || this.#process?.pid === pid) return;
     // The engine may be on another machine, or in another PID namespace.

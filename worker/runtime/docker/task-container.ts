@@ -18,6 +18,7 @@ import { readEngineLog } from "./engine-log.ts";
 import { Hooks } from "./hooks.ts";
 import { boundPorts, outdatedBinding } from "./host-config.ts";
 import { fatalSignals, watchOutsideStop } from "./outside-stops.ts";
+import { restartsUnlessComplete } from "../../../model/completion.ts";
 
 /** A shorter pause, as for `docker commit`, only delays the task's clients. */
 const PAUSE_WAIT_MS = 5_000;
@@ -262,8 +263,15 @@ export class TaskContainer {
   async #exitOf(found: ContainerInspectInfo, signal: AbortSignal): Promise<TaskExit | null> {
     const exit = exitOf(found);
     if (!exit) this.end.notEnded(found);
-    else if (!this.#stopping && (await this.end.isByEngine(found, signal))) throw stoppedByEngine();
+    else if (!this.#stopping && (await this.#wasStopped(found, signal))) throw stoppedByEngine();
     return exit;
+  }
+
+  /** Many servers exit with 0 on a signal. In doubt, it is better to run a one-shot again than to leave a server down. */
+  async #wasStopped(found: ContainerInspectInfo, signal: AbortSignal): Promise<boolean> {
+    if (await this.end.isByEngine(found, signal)) return true;
+    const isFinal = found.State.ExitCode === 0 && restartsUnlessComplete(this.#task);
+    return isFinal && this.end.mayBeAskedFor(found, signal);
   }
 
   /** Takes the task out of the load balancers as soon as its container is stopped externally. */

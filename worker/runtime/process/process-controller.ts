@@ -3,7 +3,7 @@ import { abortable, linked } from "../../../lib/abort.ts";
 import { sleep, type Clock } from "../../../lib/clock.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import type { Limit } from "../../../lib/limit.ts";
-import { PublishMode, type Task } from "../../../proto/generated.ts";
+import { Interruption, PublishMode, type Task } from "../../../proto/generated.ts";
 import type { NetworkDialer } from "../network-dialer.ts";
 import { COMMAND_MARK, hasStartedCommand, programOf, TASK_MARK, WORKER_MARK } from "../proc.ts";
 import { NO_NETWORK } from "../runtime.ts";
@@ -35,6 +35,8 @@ import type { TaskLogs } from "./task-logs.ts";
 import { ownPorts, refuseRestrictedPorts, withPorts, type TaskPorts } from "./task-ports.ts";
 import { wantedVolumes, type WantedVolume } from "../volume-options.ts";
 import type { Volumes } from "./volumes.ts";
+import { restartsUnlessComplete } from "../../../model/completion.ts";
+import { interrupted } from "../interruption.ts";
 
 /** How long to wait for a killed group to end before the step is tried again. */
 const KILL_WAIT_MS = 10_000;
@@ -75,6 +77,8 @@ export class ProcessController implements TaskController {
   readonly #files: TaskFiles;
   readonly #networking: TaskNetworking | null;
   readonly #modules: ProcessModules;
+  /** The process ended while swarmd was down, perhaps on the signal of a shutdown. */
+  readonly #hasEndedUnwatched: boolean;
 
   constructor({ task, scope, files, networking }: ControlledTask, modules: ProcessModules) {
     this.#task = task;
@@ -82,6 +86,7 @@ export class ProcessController implements TaskController {
     this.#files = files;
     this.#networking = networking;
     this.#modules = modules;
+    this.#hasEndedUnwatched = modules.table.has(task.id) && modules.table.pid(task.id) === null;
   }
 
   async prepare(signal: AbortSignal): Promise<void> {
@@ -127,6 +132,8 @@ export class ProcessController implements TaskController {
     }
     const end = await abortable(table.ended(this.#task.id), signal);
     await this.#leave();
+    if (end.code === 0 && this.#hasEndedUnwatched && restartsUnlessComplete(this.#task))
+      throw interrupted(Interruption.NODE, "the process ended while swarmd was down");
     return { code: end.code, error: sick || this.#errorOf(end) };
   }
 

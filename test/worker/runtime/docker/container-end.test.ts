@@ -45,6 +45,19 @@ describe("the exit of a container", () => {
       assert.equal(await open(kept, hasLiveRestore).end.isByEngine(ended(code), signal), expected);
     });
 
+  for (const [what, kept, isWatched, expected] of [
+    ["the engine has seen it exit", [event("die")], false, false],
+    ["swarmd has seen it exit", others, true, false],
+    ["it got another signal than its stop signal", [event("kill", "c1", "3")], true, true],
+    ["the engine has forgotten how it ended", others, false, true],
+    ["it ended while the engine was down, as in a reboot with live restore", [], false, true],
+  ] as const)
+    it(`${expected ? "may" : "does not"} answer a signal if ${what}`, async () => {
+      const { end } = open(kept, true);
+      if (isWatched) end.notEnded();
+      assert.equal(await end.mayBeAskedFor(ended(0), signal), expected);
+    });
+
   it("is attributed to the container while events arrive, unless it only obeyed a stop signal", async () => {
     const { end } = open([]);
     end.notEnded();

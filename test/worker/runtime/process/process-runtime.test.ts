@@ -17,6 +17,7 @@ import { taskFileDirOf } from "../../../../worker/runtime/task-files.ts";
 import { containerTask, noFiles, processTask } from "../tasks.ts";
 import { eventually, linesOf } from "../wait.ts";
 import { skipWhere } from "../../../skip-where.ts";
+import { TaskState } from "../../../../proto/generated.ts";
 
 const NODE = { nodeId: "node1", hostname: "host-a", architecture: "x86_64", os: "linux" };
 /** Many tasks wait on this signal at once. */
@@ -233,6 +234,20 @@ for (const sandbox of [true, false])
       await writeFile(flag, "");
       assert.equal((await again.wait(signal)).code, 5);
       assert.deepEqual(await linesOf(again, { follow: true }), ["stdout one", "stdout two"]);
+    });
+
+    it("does not take an exit with 0 that it has missed for the completion of a service", async () => {
+      await (await run("t1", "true")).wait(signal);
+      await runtime.close();
+      runtime = await open();
+      await runtime.adopt(new Set(["t1"]), signal);
+      const serviceAnnotations = make("Annotations", { labels: { "skep.compose": "true" } });
+      const task = { ...processTask("t1", { command: ["true"] }), serviceAnnotations };
+      const job = runtime.controller({ ...task, desiredState: TaskState.COMPLETE }, noFiles);
+      assert.equal((await job.wait(signal)).code, 0);
+      const server = runtime.controller({ ...task, desiredState: TaskState.RUNNING }, noFiles);
+      started.splice(0, 1, server);
+      await assert.rejects(server.wait(signal), /ended while swarmd was down/);
     });
 
     it("kills unknown tasks at startup, and deletes their files", async () => {
