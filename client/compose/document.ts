@@ -72,6 +72,8 @@ export function fieldOf(value: Value | undefined, key: string): string | undefin
 const KEY_CHARS_MAX = 4_096;
 export const FILE_BYTES_MAX = 4 << 20;
 
+const MERGE_TAG = "tag:yaml.org,2002:merge";
+
 const INTEGER = /^[-+]?(?:0b[01_]+|0o[0-7_]+|0x[\da-f_]+|0[0-7_]*|[1-9][\d_]*)$/i;
 const FLOAT = /^[-+]?(?:\.\d+|\d+(?:\.\d*)?)(?:e[-+]?\d+)?$/i;
 
@@ -152,7 +154,7 @@ class Reader {
 
   #read(node: unknown, at: Place, depth: number): Value {
     this.#reach(depth, at);
-    const text = isScalar(node) && typeof node.value === "string" ? node.value : "";
+    const text = isScalar(node) ? writtenText(node) : "";
     this.#budget.spend(1, text.length, at);
     const tag = tagOf(node);
     if (isSeq(node)) {
@@ -180,7 +182,7 @@ class Reader {
         this.#problems.error(own, "a key must be a text, not a list or a mapping");
         continue;
       }
-      const key = typeof pair.key.value === "string" ? pair.key.value : "";
+      const key = writtenText(pair.key);
       const at = this.#placeOf(pair.key, own);
       if (key.length > KEY_CHARS_MAX)
         throw refusalAt(at, `a key can have at most ${KEY_CHARS_MAX} characters`);
@@ -191,7 +193,7 @@ class Reader {
           at,
           `${key || "the key"} is not a text in YAML, but a key must be one: put it in quotes`,
         );
-      const isMerge = key === "<<" && isPlain;
+      const isMerge = key === "<<" && (isPlain || pair.key.tag === MERGE_TAG);
       if (isMerge ? merged : entries.has(key))
         this.#problems.error(at, "duplicate key: remove one of them");
       const value = this.value(pair.value, at, depth + 1);
@@ -219,6 +221,12 @@ class Reader {
     const [start] = (node as Node | null)?.range ?? [];
     return start === undefined ? otherwise : this.#parsed.placeAt(start);
   }
+}
+
+/** The parser converts what has a tag such as `!!merge` or `!!timestamp`, which yq writes. */
+function writtenText({ value, source = "" }: YamlScalar): string {
+  if (typeof value === "string") return value;
+  return value instanceof Uint8Array ? new TextDecoder().decode(value) : source;
 }
 
 function tagOf(node: unknown): MergeTag | undefined {

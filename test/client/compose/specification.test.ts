@@ -361,6 +361,24 @@ services: { web: { <<: *two, image: x, environment: { <<: *env, B: "2" } } }`,
     get: (loaded) => containerOf(loaded).Env,
     wanted: ["A=1", "B=2"],
   },
+  ...[
+    "!!merge <<: *env",
+    "!!merge <<: [*env]",
+    "!!merge '<<': *env",
+    "!<tag:yaml.org,2002:merge> <<: *env",
+    "? !!merge <<\n      : *env",
+  ].map((merge) => ({
+    title: `reads the tags that yq writes, as in ${JSON.stringify(merge)}`,
+    text: `x-env: &env { A: "1" }
+services:
+  web:
+    image: x
+    environment:
+      ${merge}
+      B: !!timestamp 2001-01-01`,
+    get: (loaded: Parameters<typeof containerOf>[0]) => containerOf(loaded).Env,
+    wanted: ["A=1", "B=2001-01-01"],
+  })),
 ];
 
 interface Refuses {
