@@ -1,7 +1,7 @@
 /** The sections of `swarm --help`. Every top-level command is in exactly one. */
 export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Set up a swarm": ["install", "init", "join-token", "join", "node", "migrate"],
-  "Work with a project": ["up", "down", "exec", "compose"],
+  "Work with a project": ["up", "down", "stop", "start", "restart", "exec", "compose"],
   "Run applications": ["service", "stack", "apply", "run"],
   "Provide what applications need": ["proxy", "network", "volume", "image", "secret", "config"],
   "See what is running": ["ps", "logs", "top", "dashboard", "info"],
@@ -46,6 +46,10 @@ const CONFUSABLE: readonly Readonly<Record<string, string>>[] = [
     "stack deploy": "deploy without asking",
   },
   { run: "run a command in a new task", "service exec": "run a command in a running task" },
+  {
+    restart: "stop all tasks of a service, and start them again",
+    "service restart": "replace its tasks one by one",
+  },
   { "service move": "move one replica with its data", "service rebalance": "even out the tasks" },
   {
     events: "follow what happens now",
@@ -72,9 +76,7 @@ export function seeAlso(name: string): readonly (readonly [command: string, purp
 /** Commands that people know from other tools, and those that do the job here. */
 export const GUESSES: ReadonlyMap<string, string> = new Map([
   ["deploy", '"swarm up" or "swarm stack deploy"'],
-  ["restart", '"swarm service restart SERVICE"'],
   ["rollback", '"swarm stack rollback STACK" or "swarm service rollback SERVICE"'],
   ["scale", '"swarm service scale SERVICE=REPLICAS"'],
   ["status", '"swarm ps" or "swarm doctor"'],
-  ["stop", '"swarm service scale SERVICE=0"'],
 ]);

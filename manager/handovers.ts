@@ -34,6 +34,7 @@ function isUnclaimed(view: StoreView, handover: Handover, passage: Passage): boo
 
 /** Whether the receiver serves, or is not meant to. Its older tasks do not count: they were not made for this traffic. */
 function isReady(view: StoreView, receiver: Service): boolean {
+  if (receiver.spec?.stopped) return true;
   if (receiver.spec?.mode === "replicated" && replicasOf(receiver) === 0) return true;
   const isCurrent = upToDate(() => view);
   return [...view.task.by("running", receiver.id)].some(

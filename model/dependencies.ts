@@ -28,6 +28,7 @@ import { dirtyTest } from "./up-to-date.ts";
 import { isHalted, isUpdating } from "./update-options.ts";
 import { hasStarted } from "./volume-use.ts";
 import { isJob } from "./workload.ts";
+import { precedesStart } from "./stopped.ts";
 
 /** A deployment updates its services one after the other, and a migration may fail before it has reached the last. */
 const DEPLOYMENT_MS = 60_000;
@@ -53,15 +54,19 @@ export interface Unmet {
 /** The dependencies that keep tasks of `dependent` from starting now. */
 export function unmetDependencies(dependent: Service, view: DependencyView): readonly Unmet[] {
   const dependencies = dependent.spec?.dependsOn ?? [];
-  if (dependencies.length === 0) return [];
+  if (dependencies.length === 0 || dependent.spec?.stopped) return [];
   const holdsRelease = isNewRelease(dependent, view);
+  const isStarting = isStartingAgain(dependent, view);
   return dependencies.flatMap((dependency) => {
     const [service] = view.service.named(dependency.serviceName);
     if (!service) return { dependency, holdsRelease, failure: "", sinceMs: 0, isBusy: false };
+    // Nothing would end the wait for a stopped service. Only new code still needs its migration to have run.
+    const needsRun = holdsRelease && dependency.condition === Condition.COMPLETED;
+    if (service.spec?.stopped && !needsRun) return [];
     const other = new Dependency(service, dependency.condition, view);
     const isUndone = holdsRelease && wasRolledBackUnder(service, dependent);
     const isMet = holdsRelease ? other.allowsRelease : other.allowsReplacement(dependent);
-    if (isMet && !isUndone) return [];
+    if (isMet && !isUndone && !(isStarting && other.isRunningAgain)) return [];
     const failure = isUndone ? "was rolled back" : other.failure;
     const sinceMs = service.meta?.updatedAtMs ?? 0;
     return { dependency, holdsRelease, failure, sinceMs, isBusy: other.isBusy };
@@ -80,6 +85,14 @@ function isNewRelease(service: Service, view: DependencyView): boolean {
   // Older history does not count: a release that is deployed a second time waits for its migration again.
   const last = newestOf(started);
   return !last || isDirty(last);
+}
+
+/** Whether the service was stopped, and has yet to run a task since its start. */
+function isStartingAgain(service: Service, view: DependencyView): boolean {
+  if (service.starts === 0) return false;
+  for (const task of view.task.by("service", service.id))
+    if (hasStarted(task) && !precedesStart(task, service)) return false;
+  return true;
 }
 
 /** Whether `service` went back to its old release while the new one of `dependent`, which was meant for it, waited. */
@@ -105,7 +118,9 @@ class Dependency {
     this.#tasks = [...view.task.by("service", service.id)].filter(
       (task) =>
         (task.nodeId === "" || hasEnded(task) || !isLost(view.node.get(task.nodeId))) &&
-        (!isJob(service.spec) || indexOf(task.jobIteration) === run),
+        (isJob(service.spec)
+          ? indexOf(task.jobIteration) === run
+          : isWanted(task) || !precedesStart(task, service)),
     );
     const isDirty = dirtyTest(service, (id) => view.node.get(id));
     this.#current = isJob(service.spec) ? this.#tasks : this.#tasks.filter((one) => !isDirty(one));
@@ -136,8 +151,16 @@ class Dependency {
     return this.#least === 0 || this.#tasks.some(isHealthy);
   }
 
+  /** Whether it has to complete, and was started again. What starts with it waits for that run, unless that fails. */
+  get isRunningAgain(): boolean {
+    const { starts, spec } = this.#service;
+    if (this.#condition !== Condition.COMPLETED || starts === 0 || spec?.schedule) return false;
+    return !this.allowsRelease && this.failure === "";
+  }
+
   get failure(): string {
     const service = this.#service;
+    if (service.spec?.stopped) return "is stopped";
     if (awaitsSteps(service) && service.preStart?.error && isHalted(service))
       return "has a failed init step";
     if (this.#condition !== Condition.COMPLETED)

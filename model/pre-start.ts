@@ -59,8 +59,9 @@ export function needsSteps(service: Service): boolean {
     : service.preStart?.passed.at(-1) !== digestOf(task);
 }
 
-/** Whether tasks wait for steps. A service without replicas runs its steps when it gets some. */
+/** Whether tasks wait for steps. A service that is stopped or has no replicas runs its steps when it gets tasks. */
 export function awaitsSteps(service: Service): boolean {
+  if (service.spec?.stopped) return false;
   return needsSteps(service) && (service.spec?.mode !== "replicated" || replicasOf(service) > 0);
 }
 

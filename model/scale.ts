@@ -11,14 +11,15 @@ export function scaledSpec({ spec, loadScale }: Scaled): ServiceSpec | null {
   return { ...spec, replicated: { replicas: loadScale.replicas } };
 }
 
-/** How many tasks a replicated service should have now; 0 for services of other modes. */
+/** How many tasks a replicated service should have now, unless it is stopped; 0 for services of other modes. */
 export function replicasOf(service: Scaled): number {
   const spec = scaledSpec(service);
   return spec?.mode === "replicated" ? spec.replicated.replicas : 0;
 }
 
-/** Whether a user has scaled the service to 0. It stays there, unlike one that its load has scaled to 0. */
+/** Whether a user has stopped the service, or scaled it to 0. It stays there, unlike one that its load has scaled to 0. */
 export function isStopped(service: Scaled): boolean {
+  if (service.spec?.stopped) return true;
   return service.spec?.mode === "replicated" && replicasOf(service) === 0 && !service.loadScale;
 }
 

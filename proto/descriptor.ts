@@ -4848,6 +4848,10 @@ export const descriptor = JSON.parse(`{
         "drillStatus": {
          "type": "DrillStatus",
          "id": 670
+        },
+        "starts": {
+         "type": "uint32",
+         "id": 1010
         }
        }
       },
@@ -5411,6 +5415,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 686
+        },
+        "starts": {
+         "type": "uint32",
+         "id": 1010
         }
        }
       },
@@ -7588,6 +7596,14 @@ export const descriptor = JSON.parse(`{
         "https": {
          "type": "Https",
          "id": 700
+        },
+        "stopped": {
+         "type": "bool",
+         "id": 1010
+        },
+        "stopTimeoutNs": {
+         "type": "OptionalInt64",
+         "id": 1011
         }
        }
       },

@@ -2391,6 +2391,8 @@ export interface Service {
   readonly stepOf: string;
   /** Null until a drill is due. Written only by manager/node-storage/backups/drill-status.ts. */
   readonly drillStatus: DrillStatus | null;
+  /** How often it was started after a stop. Written by control. */
+  readonly starts: number;
 }
 
 /** The progress of the init steps without per_replica. Task specs are identified by their digests. */
@@ -2646,6 +2648,8 @@ export interface Task {
   readonly hasOutdatedDirectories: boolean;
   /** Those of `ContainerStatus.image_volumes` that the volume records include. Written only by manager/node-storage, with those records. */
   readonly recordedImageVolumes: readonly string[];
+  /** `Service.starts` when the task was created. */
+  readonly starts: number;
 }
 
 /** The task that displaces another. */
@@ -3427,6 +3431,10 @@ export type ServiceSpec = {
   readonly needsNoBackup: boolean;
   /** Null = the swarm's proxy does not serve it. */
   readonly https: Https | null;
+  /** A user has stopped it, and it has no tasks that run. Never set in a previous spec or a revision. */
+  readonly stopped: boolean;
+  /** The grace period of the tasks that this stop ends; 0 kills them. Null = the one in the task's spec. */
+  readonly stopTimeoutNs: OptionalInt64 | null;
 } & ({ readonly mode: "replicated"; readonly replicated: ReplicatedMode } | { readonly mode: "global"; readonly global: GlobalMode } | { readonly mode: "replicatedJob"; readonly replicatedJob: ReplicatedJobMode } | { readonly mode: "globalJob"; readonly globalJob: GlobalJobMode } | { readonly mode?: undefined });
 
 export interface Site {

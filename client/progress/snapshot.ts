@@ -3,6 +3,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import { placeOf } from "../views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { createdAt, failureText, type Failures } from "./failures.ts";
+import { wantsNoTasks } from "../views/stopped.ts";
 
 export interface Snapshot {
   readonly service: Service;
@@ -126,5 +127,5 @@ export function isUpdating({ UpdateStatus: update }: Service): boolean {
 export function needsOtherSpecs(service: Service, tasks: readonly Task[]): boolean {
   const { Mode: mode } = service.Spec;
   if (mode?.Global && isHalfUpdated(service)) return true;
-  return mode?.Replicated?.Replicas === 0 || tasks.some(hasEnded);
+  return wantsNoTasks(service.Spec) || tasks.some(hasEnded);
 }

@@ -18,6 +18,7 @@ import {
 } from "./snapshot.ts";
 import { tally, jobTotal } from "./tally.ts";
 import { findTrouble, type Trouble } from "./trouble.ts";
+import { wantsNoTasks } from "../views/stopped.ts";
 
 const MS_PER_SECOND = 1000;
 
@@ -89,8 +90,11 @@ export function stepProgress(before: ProgressState, snapshot: Snapshot, now: num
   const left = since === undefined ? 0 : since + monitorMs(snapshot) - now;
   const isStable = since !== undefined && (isJob || left <= 0) && !isReleasing(snapshot);
   const stable = isStable ? stableOutcome(next) : endedOutcome(snapshot);
-  const final = outcome.kind === "waiting" ? stable : outcome;
-  const trouble = final.kind === "waiting" ? findTrouble(snapshot, failures) : undefined;
+  // Without tasks there is nothing to monitor, and nothing that can fail.
+  const isIdle = wantsNoTasks(snapshot.service.Spec);
+  const running = outcome.kind === "waiting" ? stable : outcome;
+  const final = isIdle ? (counted.isConverged ? CONVERGED : WAITING) : running;
+  const trouble = final.kind === "waiting" && !isIdle ? findTrouble(snapshot, failures) : undefined;
   return {
     state: trouble && !next.isRollingBack ? { ...next, cause: trouble.text } : next,
     outcome: final,
@@ -100,7 +104,8 @@ export function stepProgress(before: ProgressState, snapshot: Snapshot, now: num
       lines: counted.lines.length > LINES_MAX ? [] : counted.lines,
       note: next.rollbackNote,
       release: releaseText(snapshot.service),
-      verify: isJob ? jobText(final) : verifyText(before, next, left, endOf(final, snapshot)),
+      verify:
+        isJob && !isIdle ? jobText(final) : verifyText(before, next, left, endOf(final, snapshot)),
     },
   };
 }

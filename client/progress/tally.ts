@@ -14,17 +14,18 @@ import {
   type Snapshot,
   type Tally,
 } from "./snapshot.ts";
+import { wantsNoTasks } from "../views/stopped.ts";
 
 export function tally(snapshot: Snapshot, failures: Failures): Tally {
   const mode = snapshot.service.Spec.Mode;
+  if (wantsNoTasks(snapshot.service.Spec)) return tallyStops(snapshot);
   if (mode?.Global) return tallyGlobal(snapshot, failures);
   if (mode?.ReplicatedJob) return tallyJob(snapshot, failures, jobTotal(mode.ReplicatedJob));
   if (mode?.GlobalJob) return tallyJob(snapshot, failures, undefined);
-  const replicas = mode?.Replicated?.Replicas ?? 1;
-  return replicas === 0 ? tallyStops(snapshot) : tallyReplicated(snapshot, failures, replicas);
+  return tallyReplicated(snapshot, failures, mode?.Replicated?.Replicas ?? 1);
 }
 
-/** A service is scaled to 0 when its tasks have ended, because a script may go on to work on their data. */
+/** A service is stopped or scaled to 0 when its tasks have ended, because a script may go on to work on their data. */
 function tallyStops(snapshot: Snapshot): Tally {
   const left = [...snapshot.newest.values(), ...snapshot.tasks].filter(
     (task) => task.NodeID && !hasEnded(task) && isOnActiveNode(task, snapshot),

@@ -53,6 +53,8 @@ export const COMPOSE_LABEL = "skep.compose";
 
 /** Compose's label with the name of a container's project. */
 export const COMPOSE_PROJECT_LABEL = "com.docker.compose.project";
+/** `true` on a service that a user has stopped. */
+export const STOPPED_LABEL = "skep.stopped";
 
 /** On a service: the targets of bind mounts that hold data, whatever their paths suggest. Separated by commas. */
 export const DATA_LABEL = "skep.data";

@@ -102,6 +102,18 @@ export const SERVICE_OPTIONS: OptionTable = {
     help: "Its stack is in Compose mode. It then waits for its data, and its name leads to a task that is starting, if no other serves",
     explicitRemoval: true,
   },
+  "skep.stopped": {
+    field: "stopped",
+    type: values.BOOLEAN,
+    help: "It runs no tasks, and keeps its replicas, data and settings. swarm stop sets it, and swarm start removes it",
+    blocksExport: "keep a service stopped",
+  },
+  "skep.stopped.timeout": {
+    field: "stopTimeoutNs",
+    type: values.OPTIONAL_DURATION,
+    help: "Replaces the stop grace period for this stop. With 0s, the tasks are killed",
+    needs: "skep.stopped",
+  },
   "skep.root-fs": {
     field: "task.process.rootFs",
     type: values.TEXT,

@@ -11,6 +11,8 @@ import { upToDate } from "../../model/up-to-date.ts";
 import { troubled } from "./troubled-tasks.ts";
 import { runtimeName } from "../../model/workload.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
+import { precedesStart } from "../../model/stopped.ts";
+import { isLive } from "../../model/task-state.ts";
 
 type FilterKey = keyof ListFilter;
 type Test<T> = (object: T) => boolean;
@@ -125,7 +127,15 @@ function taskTests(store: Pick<Store, "view">, filter: ListFilter): Test<Task>[]
   if (desiredStates.length > 0)
     tests.push(({ desiredState }) => desiredStates.includes(desiredState));
   if (runtimes.length > 0) tests.push(({ spec }) => runtimes.includes(runtimeName(spec)));
-  if (filter.upToDate) tests.push(upToDate(() => store.view));
+  if (filter.upToDate)
+    tests.push(
+      upToDate(() => store.view),
+      (task) => {
+        // Clients would take what a stop has ended for the result of the start.
+        const service = store.view.service.get(task.serviceId);
+        return !service || isLive(task) || !precedesStart(task, service);
+      },
+    );
   if (filter.leftVolumes) tests.push((task) => leftVolumesOf(task) !== null);
   if (filter.troubled) tests.push(troubled(() => store.view));
   return tests;

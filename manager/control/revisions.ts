@@ -5,6 +5,7 @@ import type { StoreView } from "../store/tables.ts";
 import { redactServiceSpec } from "./redact.ts";
 import { allOf, networkIds } from "../../model/workload.ts";
 import { withLabel } from "../../model/owner.ts";
+import { withoutStop } from "../../model/stopped.ts";
 
 /** Revisions kept for each service, including the current one. */
 export const REVISIONS_MAX = 10;
@@ -18,7 +19,7 @@ export interface RevisionOrigin {
 
 function encoded(spec: ServiceSpec | null): Uint8Array {
   const plain = redactServiceSpec(spec);
-  return plain ? codec("ServiceSpec").encode(plain) : new Uint8Array();
+  return plain ? codec("ServiceSpec").encode(withoutStop(plain)) : new Uint8Array();
 }
 
 function revisionOf(

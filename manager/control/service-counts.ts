@@ -66,7 +66,7 @@ export class TaskTally {
   /** How many tasks the service should have, as Docker counts them: for a replicated job always its parallelism. */
   get desired(): number {
     const spec = scaledSpec(this.#service);
-    return spec ? (fixedCount(spec) ?? this.due) : 0;
+    return spec && !spec.stopped ? (fixedCount(spec) ?? this.due) : 0;
   }
 
   get running(): number {

@@ -20,6 +20,10 @@ import { withUserScale } from "./user-scale.ts";
 import { isJob, registryAuthOf, withRegistryAuth } from "../../model/workload.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { ownerOf, withLabel } from "../../model/owner.ts";
+import { newestOf } from "../../model/newest-task.ts";
+import { withoutStop, withStopOf } from "../../model/stopped.ts";
+import { hasStarted } from "../../model/volume-use.ts";
+import { differsOnlyInStop, withStopNoted } from "./stop-and-start.ts";
 
 /** The initial status of a job. A job with a schedule has not run yet. */
 export function firstJobStatus(spec: ServiceSpec, nowMs: number): JobStatus | null {
@@ -101,6 +105,10 @@ export function isProven(service: Service, view: StoreView): boolean {
   if (status) return !UNPROVEN.has(status.state) || status.hasConverged;
   // While tasks of an earlier spec remain, the update planner has not processed the last update yet.
   const isCurrent = upToDate(() => view);
+  if (service.spec.stopped) {
+    const last = newestOf([...view.task.by("service", service.id)], hasStarted);
+    return !last || isCurrent(last);
+  }
   for (const task of view.task.by("service", service.id))
     if (task.desiredState <= TaskState.RUNNING && !isCurrent(task)) return false;
   return true;
@@ -140,18 +148,25 @@ export function updatedService(
   const authSource = options.registryAuthFromPrevious ? service.previousSpec : service.spec;
   const { spec: asked, loadScale } = withUserScale(wanted, service);
   const spec = carryRegistryAuth(withoutNewEmptySections(asked, service.spec), authSource);
+  if (differsOnlyInStop(service.spec, spec)) {
+    const jobStatus = spec.stopped
+      ? service.jobStatus
+      : nextJobStatus(service, spec, options.nowMs);
+    return withStopNoted({ ...service, spec, loadScale, jobStatus }, service, options.nowMs);
+  }
   const previous = options.isProven ? service.spec : service.previousSpec;
-  return {
+  const updated: Service = {
     ...service,
     spec,
     specVersion: make("Version", { index: versionOf(service) }),
     loadScale,
     // A rollback keeps the owner.
-    previousSpec: previous && withLabel(previous, TEAM_LABEL, ownerOf(spec)),
+    previousSpec: previous && withLabel(withoutStop(previous), TEAM_LABEL, ownerOf(spec)),
     ...(options.isProven && { previousSpecVersion: service.specVersion }),
     updateStatus: staysUnderWay(service, spec) ? service.updateStatus : null,
     jobStatus: nextJobStatus(service, spec, options.nowMs),
   };
+  return withStopNoted(updated, service, options.nowMs);
 }
 
 /**
@@ -176,9 +191,9 @@ export function rolledBackService(service: Service, nowMs: number): Service {
   if (!previousSpec) throw noPreviousSpec(service);
   return {
     ...service,
-    spec: previousSpec,
+    spec: withStopOf(previousSpec, service.spec),
     specVersion: service.previousSpecVersion,
-    previousSpec: service.spec,
+    previousSpec: service.spec && withoutStop(service.spec),
     previousSpecVersion: service.specVersion,
     updateStatus: isJob(previousSpec) ? null : rollbackStatus(nowMs),
     jobStatus: nextJobStatus(service, previousSpec, nowMs),

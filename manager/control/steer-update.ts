@@ -10,6 +10,7 @@ import {
   type Service,
   type UpdateStatus,
 } from "../../proto/generated.ts";
+import { withStopOf } from "../../model/stopped.ts";
 
 const { UPDATING, PAUSED, ROLLBACK_STARTED, ROLLBACK_PAUSED } = UpdateStatusState;
 
@@ -119,7 +120,7 @@ function aborted({ service, status, nowMs }: Steering): Service {
   if (!service.previousSpec) throw refusal(service, "has no previous spec to go back to");
   return {
     ...service,
-    spec: service.previousSpec,
+    spec: withStopOf(service.previousSpec, service.spec),
     specVersion: service.previousSpecVersion,
     previousSpec: null,
     previousSpecVersion: null,

@@ -187,7 +187,8 @@ export async function untilRunsAgain(
       `${subject} has its data on node ${node}, but ${why}. Next: swarm service ps ${task.serviceAnnotations?.name}`,
     );
   const service = store.view.service.get(task.serviceId);
-  if (service && replicasOf(service) > 0) client.report({ step: "start", subject, node });
+  if (service && !service.spec?.stopped && replicasOf(service) > 0)
+    client.report({ step: "start", subject, node });
   using limit = deadline(clock, START_WAIT_MS, client.signal, failure("does not run yet"));
   const runs = (view: StoreView): boolean | undefined => {
     if (view.service.get(task.serviceId)?.holds.some(({ slot }) => slot === task.slot))

@@ -31,8 +31,8 @@ function settled(task: Task, nowMs: number): Task {
 function withGrace(task: Task, view: StoreView): Task {
   const before = view.task.get(task.id)?.desiredState ?? TaskState.NEW;
   if (task.desiredState < TaskState.SHUTDOWN || before >= TaskState.SHUTDOWN) return task;
-  const spec = view.service.get(task.serviceId)?.spec?.task;
-  const given = workloadOf(spec)?.stopGracePeriodNs;
+  const spec = view.service.get(task.serviceId)?.spec;
+  const given = spec?.stopTimeoutNs ?? workloadOf(spec?.task)?.stopGracePeriodNs;
   if (!given || given.value === workloadOf(task.spec)?.stopGracePeriodNs?.value) return task;
   return { ...task, stopGracePeriodNs: given };
 }

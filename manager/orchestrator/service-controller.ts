@@ -21,6 +21,7 @@ import { SlotTable } from "./plan/slot-table.ts";
 import type { SlotRule } from "./plan/slot.ts";
 import type { ServiceSlots } from "./plan/steady.ts";
 import { WorkQueue } from "./work-queue.ts";
+import { planStopped } from "./plan/stopped.ts";
 
 /** Tasks planned in one transaction, after which the event loop gets its turn. */
 const SLICE_TASKS_MAX = 5_000;
@@ -178,9 +179,10 @@ export class ServiceController implements Controller {
     } else {
       const canPrepare = !this.#modules.store.heldBack.has(STOPS_FIRST_FIELD);
       const ctx = contextOf(service, view, time.nowMs, this.#timeline, canPrepare);
-      if (awaitsPlacementFacts(ctx, view)) draft.wake(ctx.now + PLACEMENT_CHECK_MS);
-      else if (!planPreStart(ctx, view, draft))
-        this.#mode.plan(ctx, this.#table(id, tasks), draft, view);
+      const plan: ServicePlan = service.spec?.stopped ? planStopped : this.#mode.plan;
+      if (plan !== planStopped && awaitsPlacementFacts(ctx, view))
+        draft.wake(ctx.now + PLACEMENT_CHECK_MS);
+      else if (!planPreStart(ctx, view, draft)) plan(ctx, this.#table(id, tasks), draft, view);
     }
     if (tasks.size >= REST_TASKS_MIN && !draft.full) {
       const untilMs = this.#modules.clock.monotonic() + tasks.size / TASKS_PER_REST_MS;

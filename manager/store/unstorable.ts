@@ -48,6 +48,9 @@ const NOTED: ReadonlySet<FieldKey> = new Set([
   "Node.650",
 ]);
 
+/** `Service.starts` and `Task.starts`. They are compared, so one is never left out without the other. */
+const STARTS: readonly FieldKey[] = ["Service.1010", "Task.1010"];
+
 /**
  * Fields without which a setting cannot work: `Service.pre_start` and `Service.step_of` for `TaskSpec.pre_start`, and
  * `Node.is_drain_forced` for `ServiceSpec.min_available`, `Service.drill_status` for `VolumeBackup.check`.
@@ -56,6 +59,7 @@ const PROGRESS: Readonly<Record<FieldKey, readonly FieldKey[]>> = {
   "TaskSpec.501": ["Service.560", "Service.561"],
   "ServiceSpec.650": ["Node.650"],
   "VolumeBackup.663": ["Service.670"],
+  "ServiceSpec.1010": STARTS,
 };
 
 /** What this manager can store but others of `members` cannot, according to their descriptions in `view`. */
@@ -84,6 +88,7 @@ export function heldBack(status: RaftStatus, view: StoreView): Unstorable {
   if (missing.size === 0) return missing;
   const found = [...inUse(new Set(missing.keys()), view).keys()];
   const needed = found.flatMap((key) => [key, ...(PROGRESS[key] ?? [])]);
+  if ([...view.service.all()].some(({ starts }) => starts > 0)) needed.push(...STARTS);
   // A message that is written needs all of its fields: an object its id, a sidecar its container.
   const used = new Set(needed.flatMap((key) => [key, ...fieldsInside(key)]));
   return new Map([...missing].filter(([key]) => !used.has(key)));

@@ -24,6 +24,7 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   "skep.live.headers": ["Host: a.example"],
   "skep.sidecar.essential": ["true", "false"],
   "skep.backup.pause": ["true"],
+  "skep.stopped": ["true"],
   "skep.live": ["tcp:5432"],
   "skep.depends-on": ["a,b:healthy,c:completed"],
   "skep.post-start": ['[{"Command":["a","b"],"Env":["A=1"],"User":"u","Dir":"/d"}]'],

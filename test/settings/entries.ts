@@ -310,6 +310,14 @@ swarm compose
   cli/compose: --project-directory
 swarm down
   cli/compose-down: --remove-orphans --volumes=-v --yes
+swarm stop
+  cli/compose-stop: --timeout
+swarm start
+  cli/compose-stop: --wait --wait-timeout
+swarm restart
+  cli/compose-stop: --no-deps --timeout
+swarm compose kill
+  cli/compose-stop: --remove-orphans --signal
 swarm up
   cli/compose: --no-deps
   cli/project-edits: --data

@@ -19,6 +19,25 @@ const COMMANDS: Readonly<Record<string, ComposeCommand>> = {
     hasShortForm: true,
     load: async () => (await import("./exec.ts")).addComposeExec,
   },
+  kill: {
+    description: "Stop services by killing their tasks",
+    load: async () => (await import("./stop.ts")).addComposeKill,
+  },
+  restart: {
+    description: "Stop services of this project, and start them again",
+    hasShortForm: true,
+    load: async () => (await import("./stop.ts")).addComposeRestart,
+  },
+  start: {
+    description: "Start the stopped services of this project",
+    hasShortForm: true,
+    load: async () => (await import("./stop.ts")).addComposeStart,
+  },
+  stop: {
+    description: "Stop services of this project, and keep their data and settings",
+    hasShortForm: true,
+    load: async () => (await import("./stop.ts")).addComposeStop,
+  },
   up: {
     description: "Run the Compose project in this folder, or some of its services",
     hasShortForm: true,

@@ -11,6 +11,7 @@ import { planStarts } from "./starts.ts";
 import { unsorted, type ServiceSlots } from "./steady.ts";
 import { giveUp, predecessorIn, stop, withdraw } from "./stops.ts";
 import { planSucceeded } from "./surplus.ts";
+import { awaitsStart, startAgain } from "./stopped.ts";
 
 /**
  * Plans a global service: one task on each node that is up, not drained and meets the constraints. Paused nodes
@@ -62,7 +63,8 @@ function fill(ctx: ServiceContext, slot: Slot, draft: Draft): Slot {
   if (slot.wanted.length > 0 || draft.full) return slot;
   const last = newestTask(slot);
   const done = last && endedByItself(last) && !mayRestart(last, ctx.service);
-  if (!done) placeTask(ctx, slot, draft);
+  if (awaitsStart(slot, ctx.service)) startAgain(ctx, slot, draft);
+  else if (!done) placeTask(ctx, slot, draft);
   return slot;
 }
 

@@ -39,7 +39,9 @@ export function planHolds(ctx: ServiceContext, slots: Slots, draft: Draft): bool
     });
     const task = { ...newTask(at, slot, TaskState.READY, origin), ...binding };
     // It ran a moment ago, so it does not wait for its dependencies. Those that share its volumes may be held too.
-    draft.create(slot, startedIfAllowed({ ...at, held: "" }, slot, task));
+    const started = startedIfAllowed({ ...at, held: "" }, slot, task);
+    // In a stopped service, the task only records the node.
+    draft.create(slot, service.spec?.stopped ? task : started);
     draft.wake(ctx.now + DATA_NODE_WAIT_MS);
   }
   const holds = service.holds.filter(({ isReleased }) => !isReleased);

@@ -67,6 +67,7 @@ export function newTask(
     spec: spec.task,
     specVersion: service.specVersion,
     serviceId: service.id,
+    starts: service.starts,
     slot: place.slot,
     nodeId: place.nodeId,
     volumeAccess: service.volumeAccess,

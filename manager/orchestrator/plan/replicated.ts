@@ -11,6 +11,7 @@ import { BY_NUMBER, newestTask, slotAt, type Slot } from "./slot.ts";
 import { giveUp } from "./stops.ts";
 import { unsorted, type ServiceSlots } from "./steady.ts";
 import { endedAsMeant } from "../../../model/completion.ts";
+import { awaitsStart, startAgain } from "./stopped.ts";
 
 /** Plans a replicated service. Scaling comes first, so that no task is restarted only to be removed. */
 export function planReplicated(ctx: ServiceContext, table: ServiceSlots, draft: Draft): void {
@@ -20,7 +21,11 @@ export function planReplicated(ctx: ServiceContext, table: ServiceSlots, draft: 
   if (held === 0 && isAtScale(table, replicas)) return reconcileSlots(ctx, table, draft);
   if (held > 0 && planHolds(ctx, table.slots, draft)) return;
   const kept = planScale(ctx, table, replicas, draft);
-  if (!draft.full) reconcileSlots(ctx, unsorted(kept()), draft);
+  if (draft.full) return;
+  const slots = kept();
+  for (const slot of slots)
+    if (awaitsStart(slot, ctx.service)) startAgain(contextAt(ctx, slot), slot, draft);
+  if (!draft.full) reconcileSlots(ctx, unsorted(slots), draft);
 }
 
 /**
@@ -79,11 +84,11 @@ export function isAtScale({ slots, others }: ServiceSlots, replicas: number): bo
 }
 
 /**
- * Whether `slot` counts towards the replicas: it has a wanted task, or its last task must not be restarted. During
- * a rollback only wanted and completed tasks count, so that the slot is filled again.
+ * Whether `slot` counts towards the replicas: it has a wanted task, was only stopped, or its last task must not be
+ * restarted. During a rollback that last task has to be complete, so that the slot is filled again.
  */
 function holdsPlace(slot: Slot, service: Service): boolean {
-  if (slot.wanted.length > 0) return true;
+  if (slot.wanted.length > 0 || awaitsStart(slot, service)) return true;
   const newest = newestTask(slot);
   if (!newest || newest.desiredState >= TaskState.REMOVE) return false;
   if (service.updateStatus?.state === UpdateStatusState.ROLLBACK_STARTED)

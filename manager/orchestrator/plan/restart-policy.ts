@@ -21,6 +21,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { VolumeContext } from "./slot-data.ts";
 import { mayComplete } from "../../../model/completion.ts";
+import { precedesStart } from "../../../model/stopped.ts";
 
 /** A task that ends within this time of its start counts as crashed. */
 export const CRASH_LIFETIME_MS = 10_000;
@@ -60,6 +61,8 @@ function resolvePolicy(policy: RestartPolicy | null): Policy {
 export function mayRestart(task: Task, service: Service): boolean {
   const policy = resolvePolicy(service.spec?.task?.restart ?? null);
   if (task.preemption && !endedByItself(task)) return true;
+  // The start may have followed the stop so quickly that no plan has seen that.
+  if (precedesStart(task, service) && !isJob(service.spec)) return true;
   // The program has not run even once yet.
   if (task.status?.interruption === Interruption.NODE && !hasStarted(task)) return true;
   if (policy.condition === RestartPolicyCondition.NONE) return false;

@@ -35,7 +35,7 @@ export function planSchedule(
   { tasks, rule, now }: { tasks: Iterable<Task>; rule: SlotRule; now: number },
 ): SchedulePlan {
   const schedule = service.spec?.schedule;
-  if (!schedule) return { begun: undefined, wakeAt: Infinity };
+  if (!schedule || service.spec?.stopped) return { begun: undefined, wakeAt: Infinity };
   const noted = service.jobStatus?.lastExecutionMs || (service.meta?.createdAtMs ?? now);
   // A time far in the future comes from a clock that was ahead, and would block all runs until then. Runs that were
   // due before now are treated as done.

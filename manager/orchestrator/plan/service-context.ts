@@ -38,6 +38,7 @@ import { newestTask, type Slot } from "./slot.ts";
 import { bindingOf, DATA_NODE_WAIT_MS, type VolumeContext } from "./slot-data.ts";
 import { writtenNodesOf } from "./slot-directories.ts";
 import { isForSpec } from "./update-origin.ts";
+import { precedesStart } from "../../../model/stopped.ts";
 
 /** The inputs of a plan for one service, apart from its tasks. */
 export interface ServiceContext extends TaskSource, VolumeContext, StoredRuleContext {
@@ -119,8 +120,12 @@ function stillServing(ctx: ServiceContext, view: StoreView): Service | undefined
   if (asksTheSame(previousSpec, spec)) return undefined;
   // After a failure, a slot whose new task was never prepared goes back too: see `withdrawUpdate`.
   const mayGoBack = (task: Task): boolean => isHalted(service) && !hasStarted(task);
+  // A paused update reaches no more slots, so those that were stopped come back as they were.
+  const comesBack = (task: Task): boolean =>
+    isHalted(service) && precedesStart(task, service) && ctx.isDirty(task);
   for (const task of view.task.by("service", service.id))
-    if (isWanted(task) && (ctx.isDirty(task) || mayGoBack(task))) return withPreviousSpec(service);
+    if (isWanted(task) ? ctx.isDirty(task) || mayGoBack(task) : comesBack(task))
+      return withPreviousSpec(service);
   return undefined;
 }
 

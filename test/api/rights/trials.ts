@@ -277,5 +277,7 @@ export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, strin
   "skep.backup.pause": { operator: "true" },
   "skep.backup.pause-limit": { operator: "30s" },
   "skep.backup.check": { hook: "true" },
+  "skep.stopped": { operator: "true" },
+  "skep.stopped.timeout": { operator: "30s" },
   "skep.backup.none": { operator: "true" },
 };

@@ -1,0 +1,154 @@
+/** `swarm compose stop`, `start`, `restart` and `kill`. */
+import { readService } from "../../../client/calls/services.ts";
+import { ifFound, type Api } from "../../../client/api.ts";
+import { neededBy } from "../../../client/stack/order.ts";
+import { restartServices, startServices, stopServices } from "../../../client/stack/stopping.ts";
+import { isStopped } from "../../../client/views/stopped.ts";
+import { serviceName } from "../../../client/views/swarm.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
+import { deadline } from "../../../lib/deadline.ts";
+import { depthFirst } from "../../../lib/depth-first.ts";
+import { failedPrecondition, invalid, isSwarmError } from "../../../lib/errors.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
+import { projectSourceOf } from "../../compose/project-flags.ts";
+import {
+  openProject,
+  servicesNamed,
+  withDependencies,
+  type Project,
+  type ProjectService,
+} from "../../compose/project.ts";
+import { deployedOf, stopWorkOf } from "../../compose/stopping.ts";
+import type { Context } from "../../context.ts";
+import { boolFlag, textFlag, uintFlag } from "../../flags/option.ts";
+
+interface Flags {
+  readonly deps?: boolean;
+  readonly removeOrphans?: boolean;
+  readonly signal?: string;
+  readonly timeout?: number;
+  readonly wait?: boolean;
+  readonly waitTimeout?: number;
+}
+
+type Choose = (project: Project, named: readonly ProjectService[]) => readonly ProjectService[];
+
+const TIMEOUT_HELP = "Seconds until the tasks are killed, instead of their stop grace period";
+
+/** The deployed services that a command means. Outside a project's folder, the names are those of the swarm. */
+async function find(
+  command: SwarmCommand,
+  keys: readonly string[],
+  context: Context,
+  choose: Choose,
+): Promise<{ readonly api: Api; readonly services: readonly Service[] }> {
+  let project: Project;
+  try {
+    project = await openProject(command, context, keys);
+  } catch (error) {
+    const hasFile = Boolean(projectSourceOf(command).composeFile?.length);
+    if (keys.length === 0 || hasFile || !isSwarmError(error, "not-found")) throw error;
+    const api = await apiOf(command, context);
+    return { api, services: await Promise.all(keys.map((key) => readService(api, key))) };
+  }
+  return { api: project.api, services: deployedOf(choose(project, servicesNamed(project, keys))) };
+}
+
+/** A sidecar runs in the tasks of its owner, so the two stop together. */
+function withoutLoneSidecar(named: readonly ProjectService[]): readonly ProjectService[] {
+  const lone = named.find(({ owner }) => !named.some(({ key }) => key === owner));
+  if (!lone) return named;
+  throw invalid(
+    `${lone.key} is a sidecar in the tasks of ${lone.owner}, and stops only with them: name ${lone.owner}`,
+  );
+}
+
+export function addComposeStop(command: SwarmCommand, context: Context): void {
+  command.argument("[SERVICE...]").addOptions(uintFlag("t,timeout", TIMEOUT_HELP));
+  command.action(async (keys: readonly string[], { timeout }: Flags) => {
+    const { api, services } = await find(command, keys, context, (_, named) =>
+      withoutLoneSidecar(named),
+    );
+    await stopServices(stopWorkOf(api, context), services, { timeoutSeconds: timeout });
+  });
+}
+
+export function addComposeKill(command: SwarmCommand, context: Context): void {
+  command
+    .argument("[SERVICE...]")
+    .addOptions(
+      boolFlag("remove-orphans", "Also kill the services that are not in the files"),
+      textFlag("s,signal", "Signal to send, by default SIGKILL"),
+    );
+  command.action(async (keys: readonly string[], { removeOrphans, signal = "KILL" }: Flags) => {
+    if (!/^((SIG)?KILL|9)$/i.test(signal))
+      throw invalid(`only SIGKILL can be sent. Next: swarm exec SERVICE kill -s ${signal} 1`);
+    const { api, services } = await find(command, keys, context, (project, named) => [
+      ...withoutLoneSidecar(named),
+      ...project.services.filter(({ isOrphan }) => isOrphan && removeOrphans),
+    ]);
+    await stopServices(stopWorkOf(api, context), services, { timeoutSeconds: 0 });
+  });
+}
+
+/** Its tasks would wait for ever for a dependency that is not deployed. */
+async function mustHaveDependencies(api: Api, services: readonly Service[]): Promise<void> {
+  for (const service of services)
+    for (const needed of neededBy(service.Spec))
+      if (!(await ifFound(readService(api, needed))))
+        throw failedPrecondition(
+          `${serviceName(service)} is missing dependency ${needed}, which is not deployed. Next: swarm up`,
+        );
+}
+
+export function addComposeStart(command: SwarmCommand, context: Context): void {
+  command
+    .argument("[SERVICE...]")
+    .addOptions(
+      boolFlag("wait", "Fail if the program of a service ends with an error"),
+      uintFlag("wait-timeout", "Seconds to wait at most"),
+    );
+  const choose: Choose = (project, named) => {
+    const [first] = named;
+    if (!project.services.some(({ deployed }) => deployed))
+      throw failedPrecondition(
+        `${first ? `service "${first.key}"` : `project ${project.name}`} has no container to start. Next: swarm up`,
+      );
+    for (const { key } of named.filter(({ deployed }) => !deployed))
+      context.err.write(`Service ${key} is not deployed. "swarm up ${key}" deploys it\n`);
+    return withDependencies(project, named);
+  };
+  command.action(async (keys: readonly string[], { wait, waitTimeout }: Flags) => {
+    const { api, services } = await find(command, keys, context, choose);
+    await mustHaveDependencies(
+      api,
+      services.filter(({ Spec }) => isStopped(Spec)),
+    );
+    const late = failedPrecondition(
+      `not all services run after ${waitTimeout} seconds, and those that wait for them stay stopped. Next: swarm compose ps`,
+    );
+    using limit = waitTimeout
+      ? deadline(context.clock, waitTimeout * 1_000, context.signal, late)
+      : undefined;
+    const work = { ...stopWorkOf(api, context), signal: limit?.signal ?? context.signal };
+    await startServices(work, services, { mustRun: wait });
+  });
+}
+
+export function addComposeRestart(command: SwarmCommand, context: Context): void {
+  command
+    .argument("[SERVICE...]")
+    .addOptions(
+      boolFlag("no-deps", "Do not restart the services that depend on these with restart: true"),
+      uintFlag("t,timeout", TIMEOUT_HELP),
+    );
+  command.action(async (keys: readonly string[], { deps, timeout }: Flags) => {
+    const { api, services } = await find(command, keys, context, (project, named) => {
+      const followers = ({ key }: ProjectService): readonly ProjectService[] =>
+        project.services.filter((one) => deps && one.isActive && one.restartsWith.includes(key));
+      return depthFirst(withoutLoneSidecar(named), followers).order;
+    });
+    await mustHaveDependencies(api, services);
+    await restartServices(stopWorkOf(api, context), services, { timeoutSeconds: timeout });
+  });
+}

@@ -1,0 +1,98 @@
+import assert from "node:assert/strict";
+import { readService } from "../../client/calls/services.ts";
+import { containersOf } from "../../model/containers.ts";
+import { hasEnded, keepsRunning } from "../../model/task-state.ts";
+import { TaskState, type Task } from "../../proto/generated.ts";
+import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
+
+const PROJECT = `
+  db: { image: db, restart: always }
+  migrate: { image: migrate, depends_on: [db] }
+  web:
+    image: web
+    restart: always
+    depends_on:
+      db: { condition: service_started, restart: true }
+      migrate: { condition: service_completed_successfully }`;
+
+const keyOf = (task: Task): string => containersOf(task.spec)[0]?.image.replace(/:.*/, "") ?? "";
+const steps = (text: string): string =>
+  [...text.matchAll(/Service shop_(\w+ \w+)/g)].map(([, step]) => step).join(", ");
+
+describe("swarm compose stop, start, restart and kill", function () {
+  this.timeout(30_000);
+  let rig: ComposeRig;
+
+  beforeEach(async () => (rig = await openComposeRig()));
+  afterEach(() => rig.close());
+
+  const tasks = (key: string): Task[] =>
+    [...rig.cluster.store.view.task.all()].filter((task) => keyOf(task) === key);
+  const running = (): string =>
+    ["db", "web"].filter((key) => tasks(key).some(keepsRunning)).join(" ");
+  async function deploy(services: string): Promise<void> {
+    rig.project(services);
+    await rig.deploy();
+    await rig.compose("start --wait");
+  }
+
+  it("stops dependents first, and starts them after their dependencies and migration", async () => {
+    await deploy(PROJECT);
+    assert.equal(
+      steps(await rig.compose("stop --timeout 7")),
+      "web Stopping, web Stopped, migrate Stopping, migrate Stopped, db Stopping, db Stopped",
+    );
+    assert.deepEqual(
+      tasks("db").map((task) => [hasEnded(task), task.stopGracePeriodNs?.value]),
+      [[true, 7e9]],
+    );
+    assert.equal(
+      steps(await rig.compose("start web")),
+      "db Starting, db Started, migrate Starting, migrate Started, web Starting, web Started",
+    );
+    assert.equal(running(), "db web");
+    assert.equal((await readService(rig.admin, "shop_web")).PreviousSpec, undefined);
+  });
+
+  it("restarts what says restart: true, and a service whose dependency is stopped", async () => {
+    await deploy(PROJECT);
+    assert.equal(
+      steps(await rig.compose("restart --timeout 3 db")),
+      "db Restarting, db Started, web Restarting, web Started",
+    );
+    assert.equal(tasks("db").find(hasEnded)?.stopGracePeriodNs?.value, 3e9);
+    await rig.swarm("stop shop_db shop_web");
+    await rig.compose("restart web");
+    assert.equal(running(), "web");
+    assert.equal(steps(await rig.compose("restart --no-deps db")), "db Restarting, db Started");
+  });
+
+  it("fails to start what is not deployed, fails, or does not run in time", async () => {
+    rig.project("  web: { image: web, restart: always }");
+    assert.match(await rig.compose("start", 1), /service "web" has no container to start/);
+    await rig.deploy();
+    await rig.compose("stop");
+    rig.cluster.fate = () => ({ prepareMs: 60_000 });
+    assert.match(await rig.compose("start --wait --wait-timeout 1", 1), /not all services run/);
+  });
+
+  it("leaves a dependent stopped if its migration fails", async () => {
+    await deploy(PROJECT);
+    await rig.compose("stop");
+    rig.cluster.fate = (task) =>
+      keyOf(task) === "migrate" ? { ends: { state: TaskState.FAILED, afterMs: 0 } } : undefined;
+    assert.match(await rig.compose("start", 1), /shop_migrate did not complete/);
+    assert.equal(running(), "db");
+  });
+
+  it("kills at once, orphans too, and no sidecar alone", async () => {
+    await deploy("  db: { image: db }\n  web: { image: web }");
+    rig.project('  web: { image: web }\n  side: { image: side, network_mode: "service:web" }');
+    assert.match(await rig.compose("stop side", 1), /sidecar in the tasks of web/);
+    await rig.compose("kill --signal SIGKILL");
+    assert.equal(running(), "db");
+    assert.equal(tasks("web")[0]?.stopGracePeriodNs?.value, 0);
+    await rig.compose("kill --remove-orphans");
+    assert.equal(running(), "");
+  });
+});
