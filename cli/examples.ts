@@ -43,6 +43,8 @@ const EXAMPLES: readonly Example[] = [
   ["swarm compose up -d db", "deploy only db, and what it depends on"],
   ["swarm down", "remove the project's services, and keep their data"],
   ["swarm compose down --volumes", "the same, and delete their volumes after a yes"],
+  ["swarm compose build --no-cache web", "build the image of web, which the next swarm up deploys"],
+  ["swarm compose pull", "say which of the project's images have changed in their registries"],
   ["swarm apply -f compose.yaml shop", "show what a Compose file would change, ask, and do it"],
   ["swarm backup /backup/swarm", "write the state to a file, and verify it"],
   ["swarm backup --encrypt /backup/swarm", "the same, protected with a passphrase"],

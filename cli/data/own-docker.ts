@@ -45,11 +45,30 @@ export async function buildImage(build: Build, context: Context): Promise<void> 
   const { exit } = startProgram(args, {
     env,
     signal: context.signal,
-    stdio: ["ignore", 2, 2],
+    stdio: ["ignore", build.options.includes("--quiet") ? "ignore" : 2, 2],
     killSignal: "SIGTERM",
   });
   const code = (await exit) ?? 1;
   if (code === 0) return;
   const text = `${build.image} was not built, so nothing was deployed: docker build ended with exit code ${code}`;
   throw failedPrecondition(text);
+}
+
+/** Pushes the image and its further tags with the user's logins. */
+export async function pushToRegistry({ image, options }: Build, context: Context): Promise<void> {
+  const { env, signal } = context;
+  const tags = options.flatMap((option) => /^--tag=(.*)/.exec(option)?.[1] ?? []);
+  for (const name of new Set([image, ...tags])) {
+    const stdio = ["ignore", options.includes("--quiet") ? "ignore" : 2, 2] as const;
+    const { exit } = startProgram(["docker", "push", "--", name], {
+      env,
+      signal,
+      stdio: [...stdio],
+    });
+    const code = (await exit) ?? 1;
+    if (code !== 0)
+      throw failedPrecondition(
+        `the swarm has ${image}, but docker push ${name} ended with exit code ${code}. Check docker login`,
+      );
+  }
 }

@@ -1,46 +1,27 @@
+/** Chooses the image of each service that has `build`, and builds those that are due. */
 import { send, type Api } from "../../client/api.ts";
-import { pushImage } from "../../client/calls/images.ts";
 import { imageOf, withImages, type Pin } from "../../client/calls/pin-image.ts";
 import { listServices } from "../../client/calls/services.ts";
 import type { Build } from "../../client/compose/build.ts";
 import type { Stack } from "../../client/compose/load.ts";
-import { imageLabel, withImageLabels } from "../../client/compose/service.ts";
+import { withImageLabels } from "../../client/compose/service.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
-import { withDefaultTag } from "../../contract/api/image.ts";
-import { failedPrecondition, invalid } from "../../lib/errors.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import { invalid } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
-import { dataWorkOf } from "../data/data-work.ts";
-import { buildOnNode } from "../data/node-build.ts";
-import { buildImage, hasOwnEngine, ownImage } from "../data/own-docker.ts";
+import { findTagged, isBehind, projectTag, usersOf, type Built } from "./built-images.ts";
+import { makeImages } from "./make-images.ts";
 
 /** What a command may build: every image, those that the swarm lacks, or none. */
 export type Building = "all" | "missing" | "none";
 
-/** Gives one node the image. The others fetch it when they need it. */
-async function distribute(api: Api, name: string, context: Context): Promise<Pin> {
-  const upload = await ownImage(name, context);
-  if (!upload)
-    throw failedPrecondition(
-      `the builder has not loaded ${name} into your engine. Next: docker buildx use default`,
-    );
-  using work = dataWorkOf(api, context, {});
-  const pinned = await pushImage(work, { name, upload, toOneNode: true });
-  const { OS, Architecture } = upload.image;
-  return { image: pinned, platforms: [{ OS, Architecture }] };
-}
-
-/** The images that the stack's services run, by their names. */
-async function deployedPins(api: Api, stack: string): Promise<Map<string, Pin>> {
-  const pins = new Map<string, Pin>();
-  for (const { Spec } of await listServices(api, stackFilters(stack), false))
-    for (const [name, container] of containersIn(Spec)) {
-      // The label of an image that was built has its digest.
-      const image = Spec.Labels?.[imageLabel(name)]?.includes("@") ? imageOf(container) : "";
-      const pin = { image, platforms: Spec.TaskTemplate.Placement?.Platforms };
-      if (image !== "") pins.set(withDefaultTag(image.replace(/@.*/, "")), pin);
-    }
-  return pins;
+interface Facts {
+  readonly api: Api;
+  readonly live: readonly Service[];
+  /** The results of `swarm compose build`, by the images' names. */
+  readonly prebuilt: ReadonlyMap<string, Built>;
+  readonly context: Context;
 }
 
 /** As in Compose, an image that the file names is built only if no registry has it. */
@@ -52,7 +33,78 @@ async function isInRegistry(api: Api, { image, isNamed }: Build): Promise<boolea
   );
 }
 
-/** Builds images of the stack and sends them to the swarm. Returns the stack with its services pinned to them, or to the deployed ones. */
+function announced(what: string, { pin, taggedAtMs }: Built, { err }: Context): Pin {
+  const time = new Date(taggedAtMs).toISOString().replace(/\.\d+/, "");
+  err.write(`Using the build of ${time} for ${what}.\n`);
+  return pin;
+}
+
+async function findPrebuilt(
+  api: Api,
+  { name, builds = [], compose }: Stack,
+  building: Building,
+  { err }: Context,
+): Promise<ReadonlyMap<string, Built>> {
+  const prebuilt = new Map<string, Built>();
+  const images = [...new Set(compose ? builds.map(({ image }) => image) : [])];
+  const lookups = images.map(async (image) => {
+    const { built, isPartial } = await findTagged(api, projectTag(name, image), image);
+    if (built) prebuilt.set(image, built);
+    return isPartial;
+  });
+  if ((await Promise.all(lookups)).includes(true) && building !== "all")
+    err.write("A node has not answered. If only it has your last build, add --build.\n");
+  return prebuilt;
+}
+
+/** For each container with one of the `images`: the deployed build, unless `swarm compose build` has made one since. */
+async function knownPins(
+  { api, live, prebuilt, context }: Facts,
+  spec: ServiceSpec,
+  images: ReadonlySet<string>,
+): Promise<ReadonlyMap<string, Pin | undefined>> {
+  const pins = new Map<string, Pin | undefined>();
+  for (const [name, container] of containersIn(spec)) {
+    const image = imageOf(container);
+    if (!images.has(image)) continue;
+    const users = usersOf(live, image);
+    const user =
+      users.find((one) => one.service.Spec.Name === spec.Name && one.container === name) ??
+      users.find(({ pin }) => pin);
+    const built = prebuilt.get(image);
+    const isNew = built && (!user || (await isBehind(api, user, built)));
+    pins.set(name, isNew ? announced(spec.Name ?? "", built, context) : user?.pin);
+  }
+  return pins;
+}
+
+/** Pins for the images of `builds` that no registry has: what a node has under that name, or else a new build. */
+async function obtain(
+  { api, prebuilt, context }: Facts,
+  stack: Stack,
+  builds: readonly Build[],
+  building: Building,
+): Promise<ReadonlyMap<string, Pin>> {
+  const pins = new Map<string, Pin>();
+  const due = building === "all" ? [...builds] : [];
+  for (const build of building === "all" ? [] : builds) {
+    const { image } = build;
+    if (pins.has(image) || (await isInRegistry(api, build))) continue;
+    const { built } = await findTagged(api, image, image);
+    if (built) pins.set(image, announced(image, built, context));
+    else due.push(build);
+  }
+  if (building === "none") {
+    for (const { image } of due)
+      context.err.write(`The image ${image} has not been built yet. swarm up builds it.\n`);
+    return pins;
+  }
+  // The project's tag follows, or a deployment after swarm down would return to the older build.
+  const tags = new Map([...prebuilt.keys()].map((image) => [image, projectTag(stack.name, image)]));
+  return new Map([...pins, ...(await makeImages(api, due, tags, context))]);
+}
+
+/** Returns the stack with its services pinned to their built images. */
 export async function buildStack(
   api: Api,
   stack: Stack,
@@ -62,24 +114,24 @@ export async function buildStack(
   const { builds = [] } = stack;
   if (builds.length === 0 && !stack.compose)
     throw invalid(`no service of ${stack.name} has build: omit --build`);
-  const deployed =
-    building === "all" ? new Map<string, Pin>() : await deployedPins(api, stack.name);
-  const pins = new Map(builds.map(({ image }) => [image, deployed.get(withDefaultTag(image))]));
-  const due: Build[] = [];
-  for (const build of builds.filter(({ image }) => !pins.get(image)))
-    if (building === "all" || !(await isInRegistry(api, build))) due.push(build);
-  if (building === "none")
-    for (const { image } of due)
-      context.err.write(`The image ${image} has not been built yet. swarm up builds it.\n`);
-  else if (due.length > 0 && !(await hasOwnEngine(context)))
-    for (const build of due) pins.set(build.image, await buildOnNode(api, build, context));
-  else {
-    for (const build of due) await buildImage(build, context);
-    for (const name of new Set(due.map(({ image }) => image)))
-      pins.set(name, await distribute(api, name, context));
+  const isAll = building === "all";
+  const live = isAll ? [] : await listServices(api, stackFilters(stack.name), false);
+  const facts = { api, live, prebuilt: await findPrebuilt(api, stack, building, context), context };
+  const images = new Set(isAll ? [] : builds.map(({ image }) => image));
+  const known = new Map<ServiceSpec, ReadonlyMap<string, Pin | undefined>>();
+  const lacking = new Set<string>();
+  for (const spec of stack.services) {
+    const own = await knownPins(facts, spec, images);
+    known.set(spec, own);
+    for (const [name, container] of containersIn(spec))
+      if (!own.get(name)) lacking.add(imageOf(container));
   }
+  const wanted = builds.filter(({ image }) => isAll || lacking.has(image));
+  const pins = await obtain(facts, stack, wanted, building);
   const services = stack.services.map((spec) =>
-    withImageLabels(withImages(spec, (image) => pins.get(image))),
+    withImageLabels(
+      withImages(spec, (image, name) => known.get(spec)?.get(name) ?? pins.get(image)),
+    ),
   );
   return { ...stack, services };
 }

@@ -213,6 +213,18 @@ async function findBuilt(
   return wasBuilt && (!isSame || last.ID === pinned) ? last : undefined;
 }
 
+/** The digest that the image has in its registry now, or why the registry gave none. */
+export async function registryDigest(
+  api: Requests,
+  image: string,
+  logins: RegistryLogins,
+): Promise<string | SwarmError> {
+  const found = await readDistribution(api, image, await headersFor([image], logins));
+  if (isSwarmError(found)) return found;
+  const { digest, Digest } = found.Descriptor ?? {};
+  return digest ?? Digest ?? invalid("the registry's answer has no digest");
+}
+
 async function readDistribution(
   api: Requests,
   image: string,

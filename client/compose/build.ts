@@ -4,6 +4,8 @@ import type { ServiceContext } from "./service-context.ts";
 
 /** How `docker build` makes the image of a service. */
 export interface Build {
+  /** The key of the service. */
+  readonly key: string;
   readonly image: string;
   /** Whether the file names the image, so that a registry may have it. */
   readonly isNamed?: true;
@@ -61,22 +63,14 @@ function optionsOf(build: Section, directory: string, place: (path: string) => s
   ];
 }
 
-/** The `build` of a service; undefined if it has none. Without `image`, the image is named as Compose names it. */
-export function buildOf(key: string, service: Section, context: ServiceContext): Build | undefined {
-  const value = service.value("build");
-  if (!value) return undefined;
-  const place = (path: string, { at }: Pick<Value, "at"> = value): string =>
-    REMOTE.test(path) ? path : context.pathOf(path, at);
-  const image = service.text("image") || `${context.stack}-${key}`.toLowerCase();
-  const named = service.text("image") ? ({ image, isNamed: true } as const) : { image };
-  const build = value.kind === "scalar" ? undefined : service.section("build");
-  if (!build) return { ...named, context: place(textOf(value)), options: [], variables: {} };
-  const origin = build.value("context") ?? (context.isCompose ? service : value);
-  const directory = place(build.text("context") ?? ".", origin);
-  const options = optionsOf(build, directory, place);
-  const variables: Record<string, string> = {};
-  for (const [name, given] of build.pairs("args")) {
-    const text = given ?? context.variable(name, value.at);
+/** The build with these arguments, which win over its own. One without a value is left out. */
+export function withArguments(
+  build: Build,
+  pairs: readonly (readonly [name: string, value: string | undefined])[],
+): Build {
+  const options = [...build.options];
+  const variables = { ...build.variables };
+  for (const [name, text] of pairs) {
     if (text === undefined) continue;
     if (DOCKERS_OWN.test(name)) options.push(`--build-arg=${name}=${text}`);
     else {
@@ -84,6 +78,25 @@ export function buildOf(key: string, service: Section, context: ServiceContext):
       options.push(`--build-arg=${name}`);
     }
   }
+  return { ...build, options, variables };
+}
+
+/** The `build` of a service; undefined if it has none. Without `image`, the image is named as Compose names it. */
+export function buildOf(key: string, service: Section, context: ServiceContext): Build | undefined {
+  const value = service.value("build");
+  if (!value) return undefined;
+  const place = (path: string, { at }: Pick<Value, "at"> = value): string =>
+    REMOTE.test(path) ? path : context.pathOf(path, at);
+  const image = service.text("image") || `${context.stack}-${key}`.toLowerCase();
+  const named = service.text("image") ? ({ key, image, isNamed: true } as const) : { key, image };
+  const build = value.kind === "scalar" ? undefined : service.section("build");
+  if (!build) return { ...named, context: place(textOf(value)), options: [], variables: {} };
+  const origin = build.value("context") ?? (context.isCompose ? service : value);
+  const directory = place(build.text("context") ?? ".", origin);
+  const options = optionsOf(build, directory, place);
+  const pairs = [...build.pairs("args")].map(
+    ([name, given]) => [name, given ?? context.variable(name, value.at)] as const,
+  );
   if (build.texts("platforms").length > 1)
     build.error("platforms", "--build makes an image for one platform: use a registry for several");
   const advice = "use docker compose build and swarm image push";
@@ -92,5 +105,5 @@ export function buildOf(key: string, service: Section, context: ServiceContext):
   for (const field of UNSUPPORTED.filter((name) => build.value(name)))
     build.error(field, `--build does not support it: ${advice}`);
   build.finish();
-  return { ...named, context: directory, options, variables };
+  return withArguments({ ...named, context: directory, options, variables: {} }, pairs);
 }

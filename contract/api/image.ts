@@ -53,6 +53,15 @@ export function isCopyTag(name: string): boolean {
   return /:skep-(?:[0-9a-f]{12}|[0-9a-f]{64})$/.test(name);
 }
 
+/** The name under which a project's last build waits on a node until it is deployed. `digest` has 8 digits. */
+export function buildTag(name: string, digest: string): string {
+  return `${splitTag(nameIn(name))[0]}:skep-built-${digest}`;
+}
+
+export function isBuildTag(name: string): boolean {
+  return /:skep-built-[0-9a-f]{8}$/.test(name);
+}
+
 /** The name and tag in a reference; empty for an id. */
 export function nameIn(reference: string): string {
   return reference.startsWith("sha256:") ? "" : withDefaultTag(reference.replace(/@.*/, ""));

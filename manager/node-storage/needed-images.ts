@@ -1,4 +1,4 @@
-import { isCopyTag, listedName, splitTag } from "../../contract/api/image.ts";
+import { isBuildTag, isCopyTag, listedName, splitTag } from "../../contract/api/image.ts";
 import { shortId } from "../../lib/ids.ts";
 import { codec } from "../../proto/codec.ts";
 import type { NodeImage, TaskSpec } from "../../proto/generated.ts";
@@ -36,10 +36,11 @@ function mayMean(reference: string, { id, configId, tags }: NodeImage): boolean 
   );
 }
 
-/** The ids of those `images` that nothing in the swarm can need any more. */
+/** The ids of those `images` that nothing in the swarm can need any more. A project's last build may have yet to be deployed. */
 export function unneededImages(view: StoreView, images: readonly NodeImage[]): readonly string[] {
   const references = referencesIn(view);
   return images
+    .filter(({ tags }) => !tags.some(isBuildTag))
     .filter((image) => !references.some((reference) => mayMean(reference, image)))
     .map(({ id }) => id);
 }

@@ -318,6 +318,10 @@ swarm restart
   cli/compose-stop: --no-deps --timeout
 swarm compose kill
   cli/compose-stop: --remove-orphans --signal
+swarm compose build
+  cli/compose-images: --build-arg --builder --memory=-m --no-cache --progress --pull --push --quiet=-q --ssh --with-dependencies
+swarm compose pull
+  cli/compose-images: --ignore-buildable --ignore-pull-failures --include-deps --policy --quiet=-q
 swarm up
   cli/compose: --no-deps
   cli/project-edits: --data

@@ -9,6 +9,10 @@ interface ComposeCommand {
 }
 
 const COMMANDS: Readonly<Record<string, ComposeCommand>> = {
+  build: {
+    description: "Build the images of this project for the next swarm up",
+    load: async () => (await import("./build.ts")).addComposeBuild,
+  },
   down: {
     description: "Remove the services of this project, but not their data",
     hasShortForm: true,
@@ -22,6 +26,10 @@ const COMMANDS: Readonly<Record<string, ComposeCommand>> = {
   kill: {
     description: "Stop services by killing their tasks",
     load: async () => (await import("./stop.ts")).addComposeKill,
+  },
+  pull: {
+    description: "Check this project's images at their registries, and say which have changed",
+    load: async () => (await import("./pull.ts")).addComposePull,
   },
   restart: {
     description: "Stop services of this project, and start them again",

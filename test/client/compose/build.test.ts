@@ -7,7 +7,13 @@ const load = (service: string) =>
 describe("build in a Compose file", () => {
   it("names the image as Compose does, unless the service has one", () => {
     const stack = load("{ build: ./web }");
-    const build = { image: "app-web", context: "/project/web", options: [], variables: {} };
+    const build = {
+      key: "Web",
+      image: "app-web",
+      context: "/project/web",
+      options: [],
+      variables: {},
+    };
     assert.deepEqual([stack.builds, stack.warnings], [[build], []]);
     assert.equal(stack.services[0]?.TaskTemplate.ContainerSpec?.Image, "app-web");
     assert.equal(load("{ build: ., image: shop:1 }").builds?.[0]?.image, "shop:1");

@@ -121,6 +121,67 @@ describe("a project with swarm up on three machines", function () {
     assert.match(out, /no such step[^]*built-web was not built, so nothing was deployed/);
   });
 
+  for (const [name, swarm] of Object.entries({
+    own: "swarm",
+    remote: "DOCKER_HOST=unix:///none swarm",
+    teams: "swarm --team makers",
+  }))
+    it(`deploys what compose build has made, once, with "${swarm}"`, async () => {
+      const there = await project(
+        name,
+        "  web: { build: ., command: sleep 999, init: true, stop_grace_period: 0s }",
+      );
+      const run = (line: string) => host().run(`${there} ${swarm} ${line}`);
+      const word = () => run(`service exec ${name}_web cat /word`);
+      const write = (text: string) =>
+        host().write(`/root/${name}/Dockerfile`, `FROM ${IMAGE}\nRUN echo ${text} >/word`);
+      if (name === "teams") await host().run("swarm team create makers");
+      write(`${name}-one`);
+      await run("up");
+      write(`${name}-two`);
+      await run("compose build");
+      assert.equal(await word(), `${name}-one`);
+      await run("up");
+      assert.equal(await word(), `${name}-two`);
+      await run(`stack rollback ${name}`);
+      assert.doesNotMatch(await run("up"), /Using the build/);
+      assert.equal(await word(), `${name}-one`);
+      write(`${name}-three`);
+      await run("down");
+      await run("up");
+      assert.equal(await word(), `${name}-two`);
+    });
+
+  it("runs a one-shot once, and brings back a server that answers a signal with 0", async () => {
+    const there = await project(
+      "shot",
+      `  keys: { <<: *base, command: sh -c "echo $$V >>/data/runs", environment: ["V=\${V}"], volumes: ["keys:/data"] }
+  app:
+    <<: *base
+    command: sh -c "trap 'exit 0' TERM QUIT; sleep 999 & wait"
+    stop_grace_period: 5s
+    volumes: ["keys:/data"]
+    depends_on: [keys]
+volumes: { keys: }`,
+    );
+    const up = (word: string) => host().run(`${there} V=${word} swarm up --resolve-image never`);
+    for (const word of ["one", "one", "two"])
+      assert.match(await up(word), /shot_keys has completed/);
+    for (const command of ["stop", "kill -s QUIT"]) {
+      const [task] = await lab.settled("shot_app", 1);
+      const node = await host().run(
+        `swarm node inspect -f '{{.Description.Hostname}}' ${task!.NodeID}`,
+      );
+      await lab.member(node).host.run(`docker ${command} $(docker ps -qf name=shot_app)`);
+      await until(
+        "the server is back",
+        async () => (await lab.settled("shot_app", 1))[0]!.ID !== task!.ID,
+      );
+    }
+    assert.equal(await host().run("swarm service exec shot_app cat /data/runs"), "one\ntwo");
+    assert.doesNotMatch((await host().try("swarm doctor")).out, /^(broken|warning).*shot_/m);
+  });
+
   it("copies the data of a team's operator in", async () => {
     const there = await project(
       "team",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { systemClock } from "../../../lib/clock.ts";
-import { copyTag } from "../../../contract/api/image.ts";
+import { buildTag, copyTag } from "../../../contract/api/image.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { unneededImages } from "../../../manager/node-storage/needed-images.ts";
 import { Store } from "../../../manager/store/store.ts";
@@ -22,7 +22,11 @@ function specOf(image: string): ServiceSpec {
 }
 
 /** Whether the image may be removed, in a swarm with one service and at most one task. */
-async function mayGo(fields: Fields<Service>, taskImage = ""): Promise<boolean> {
+async function mayGo(
+  fields: Fields<Service>,
+  taskImage = "",
+  tags: readonly string[] = [],
+): Promise<boolean> {
   const store = new Store({ clock: systemClock, random: new SeededRandom("images") });
   store.attach(new LocalRaft(store));
   const service = make("Service", { ...aService("s"), spec: specOf(OTHER), ...fields });
@@ -30,7 +34,7 @@ async function mayGo(fields: Fields<Service>, taskImage = ""): Promise<boolean> 
     tx.create("service", service);
     if (taskImage !== "") tx.create("task", aTask("t", service, { spec: specOf(taskImage).task }));
   });
-  const image = make("NodeImage", { id: ID, tags: [copyTag("shop:1", ID)] });
+  const image = make("NodeImage", { id: ID, tags: [copyTag("shop:1", ID), ...tags] });
   return unneededImages(store.view, [image]).includes(ID);
 }
 
@@ -38,6 +42,10 @@ describe("a built image", () => {
   it("may be removed when services refer only to other images", async () => {
     assert.equal(await mayGo({}), true);
     assert.equal(await mayGo({ spec: specOf("nginx") }), true);
+  });
+
+  it("stays while it is a project's last build", async () => {
+    assert.equal(await mayGo({}, "", [buildTag("shop:1", "0123abcd")]), false);
   });
 
   for (const reference of [

@@ -1,0 +1,111 @@
+import { withArguments, type Build } from "../../../client/compose/build.ts";
+import { failedPrecondition } from "../../../lib/errors.ts";
+import type { SwarmCommand } from "../../command.ts";
+import { selectImages } from "../../compose/selected-images.ts";
+import type { Context } from "../../context.ts";
+import { hasOwnEngine, pushToRegistry } from "../../data/own-docker.ts";
+import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
+import { refusedFlags } from "../../flags/refused.ts";
+import { projectTag } from "../../stack/built-images.ts";
+import { makeImages } from "../../stack/make-images.ts";
+
+interface Flags {
+  readonly buildArg?: readonly string[];
+  readonly builder?: string;
+  readonly cache: boolean;
+  readonly memory?: string;
+  readonly progress?: string;
+  readonly pull?: boolean;
+  readonly push?: boolean;
+  readonly quiet?: boolean;
+  readonly ssh?: string;
+  readonly withDependencies?: boolean;
+}
+
+/** How much of a quiet build's last output is shown if it fails. */
+const KEPT_CHARS_MAX = 1 << 16;
+
+function withFlags(build: Build, flags: Flags, { env }: Context): Build {
+  const { builder, memory, progress, ssh, pull, quiet, cache, buildArg = [] } = flags;
+  const values = Object.entries({ builder, memory, progress, ssh });
+  const switches = Object.entries({ "no-cache": !cache, pull, quiet });
+  const options = [
+    ...build.options,
+    ...values.flatMap(([flag, value]) => (value ? `--${flag}=${value}` : [])),
+    ...switches.flatMap(([flag, isOn]) => (isOn ? `--${flag}` : [])),
+  ];
+  const pairs = buildArg.map((pair) => {
+    const [name = "", ...value] = pair.split("=");
+    return [name, value.length > 0 ? value.join("=") : env[name]] as const;
+  });
+  return withArguments({ ...build, options }, pairs);
+}
+
+/** Shows what `act` writes to standard error only if it fails. */
+async function quietly<T>(context: Context, act: (context: Context) => Promise<T>): Promise<T> {
+  let kept = "";
+  const write = (text: string): void => void (kept = (kept + text).slice(-KEPT_CHARS_MAX));
+  const err = { write, drained: () => Promise.resolve(), isTTY: false, columns: 80 };
+  try {
+    return await act({ ...context, err });
+  } catch (error) {
+    context.err.write(kept);
+    throw error;
+  }
+}
+
+async function buildServices(
+  command: SwarmCommand,
+  keys: readonly string[],
+  flags: Flags,
+  context: Context,
+): Promise<void> {
+  const hasDependencies = flags.withDependencies ?? false;
+  const { api, stack, images } = await selectImages(command, keys, hasDependencies, context);
+  const builds = images.flatMap(({ build }) => (build ? withFlags(build, flags, context) : []));
+  if (builds.length === 0)
+    return context.err.write("No service has build, so nothing was built.\n");
+  const pushed = flags.push ? builds.filter(({ isNamed }) => isNamed) : [];
+  if (pushed.length > 0 && !(await hasOwnEngine(context)))
+    throw failedPrecondition(
+      "--push needs a Docker Engine on this machine, with your logins. Start one, or omit --push: the swarm needs no registry",
+    );
+  const tags = new Map(builds.map(({ image }) => [image, projectTag(stack, image)]));
+  const make = async (own: Context): Promise<void> => {
+    await makeImages(api, builds, tags, own);
+    for (const build of pushed) await pushToRegistry(build, own);
+    for (const image of tags.keys())
+      own.err.write(`Built ${image}. The next swarm up deploys it.\n`);
+    for (const { key } of flags.push ? builds.filter(({ isNamed }) => !isNamed) : [])
+      own.err.write(`${key} has no image in its file, so it was not pushed.\n`);
+  };
+  await (flags.quiet ? quietly(context, make) : make(context));
+}
+
+/** `swarm compose build`: gives the swarm new images, and changes no service. */
+export function addComposeBuild(command: SwarmCommand, context: Context): void {
+  const attestation = "nodes get images without attestations. Use docker compose build --push";
+  command
+    .argument("[SERVICE...]")
+    .addOptions(
+      listFlag("build-arg", "Set a build argument, as NAME=VALUE, or as NAME from the environment"),
+      textFlag("builder", "Use this builder of your docker"),
+      textFlag("m,memory", "Limit the memory of the build. BuildKit does not support it", "bytes"),
+      boolFlag("no-cache", "Do not use the cache of earlier builds"),
+      choiceFlag("progress", "Type of the builder's output", ["auto", "tty", "plain", "quiet"]),
+      boolFlag("pull", "Look for newer versions of the base images"),
+      boolFlag("push", "Also push the images that the files name to their registries"),
+      boolFlag("q,quiet", "Show the builder's output only if it fails"),
+      textFlag("ssh", 'SSH agent or keys for the build, such as "default"'),
+      boolFlag("with-dependencies", "Also build the services that the named ones depend on"),
+      ...refusedFlags({
+        "--check": "it builds nothing for the swarm. Use docker compose build --check",
+        "--print": "it builds nothing for the swarm. Use docker compose build --print",
+        "--provenance <value>": attestation,
+        "--sbom <value>": attestation,
+      }),
+    )
+    .action((keys: readonly string[], flags: Flags) =>
+      buildServices(command, keys, flags, context),
+    );
+}

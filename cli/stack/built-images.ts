@@ -1,0 +1,75 @@
+/** Finds the built images that the swarm has for a stack. */
+import type { Api } from "../../client/api.ts";
+import { listImages } from "../../client/calls/inventory.ts";
+import { imageOf, type Pin } from "../../client/calls/pin-image.ts";
+import { revisionsIfKept } from "../../client/calls/services.ts";
+import { digestOf } from "../../client/compose/name-digest.ts";
+import { imageLabel } from "../../client/compose/service.ts";
+import { containersIn } from "../../contract/api/extra-containers.ts";
+import { buildTag, nameIn } from "../../contract/api/image.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import { onCode } from "../../lib/errors.ts";
+
+export interface Built {
+  readonly pin: Pin;
+  readonly taggedAtMs: number;
+}
+
+export interface Found {
+  readonly built: Built | undefined;
+  /** Whether a node that may have a newer one did not answer. */
+  readonly isPartial: boolean;
+}
+
+/** A container of a deployed service. */
+export interface User {
+  readonly service: Service;
+  readonly container: string;
+  /** Undefined unless its image was built. */
+  readonly pin: Pin | undefined;
+}
+
+/** The second name that `swarm compose build` gives an image. Unlike the first, no other project moves it. */
+export function projectTag(stack: string, image: string): string {
+  return buildTag(image, digestOf(`${stack} ${nameIn(image)}`));
+}
+
+/** The image that last got the name `tag` on a node, pinned as `image`. None for a role that may not list images. */
+export async function findTagged(api: Api, tag: string, image: string): Promise<Found> {
+  const found = await listImages(api, tag).catch(
+    onCode(undefined, "denied", "not-found", "unimplemented"),
+  );
+  const all = (found?.Images ?? []).map(({ ID, OS, Architecture, TaggedAt = "" }) => ({
+    pin: { image: `${nameIn(image)}@${ID}`, platforms: [{ OS, Architecture }] },
+    taggedAtMs: Date.parse(TaggedAt) || 0,
+  }));
+  const [built] = all.toSorted((a, b) => b.taggedAtMs - a.taggedAtMs);
+  return { built, isPartial: Boolean(found?.SkippedNodes.length) };
+}
+
+/** The deployed containers that run an image of that name. */
+export function usersOf(services: readonly Service[], name: string): readonly User[] {
+  return services.flatMap((service) =>
+    [...containersIn(service.Spec)].flatMap(([container, spec]) => {
+      const image = imageOf(spec);
+      if (image === "" || nameIn(image) !== nameIn(name)) return [];
+      // The label of an image that was built has its digest.
+      const isBuilt = service.Spec.Labels?.[imageLabel(container)]?.includes("@");
+      const platforms = service.Spec.TaskTemplate.Placement?.Platforms;
+      return { service, container, pin: isBuilt ? { image, platforms } : undefined };
+    }),
+  );
+}
+
+/** Whether the container's image was last chosen before `built` was made. A rollback or a failed release comes after its build. */
+export async function isBehind(api: Api, user: User, built: Built): Promise<boolean> {
+  const { service, container, pin } = user;
+  if (pin?.image === built.pin.image) return false;
+  const revisions = await revisionsIfKept(api, service.ID);
+  const imageIn = (spec: ServiceSpec | undefined): string =>
+    imageOf(containersIn(spec).get(container));
+  const change = revisions.findLast(
+    ({ Spec }, at) => at === 0 || imageIn(Spec) !== imageIn(revisions[at - 1]?.Spec),
+  );
+  return Date.parse(change?.Time ?? service.CreatedAt) < built.taggedAtMs;
+}

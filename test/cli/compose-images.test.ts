@@ -1,0 +1,205 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import fs from "node:fs";
+import { join } from "node:path";
+import { Duplex } from "node:stream";
+import type { Context } from "../../cli/context.ts";
+import { runProgram } from "../../cli/program.ts";
+import type { Api, Call } from "../../client/api.ts";
+import { imageOf } from "../../client/calls/pin-image.ts";
+import { nameIn } from "../../contract/api/image.ts";
+import type { PushRequest } from "../../contract/api/request-types.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { encodeFrame, EXEC_FRAMES } from "../../lib/frames.ts";
+import { splitWords } from "../../lib/words.ts";
+import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
+import { contextOf } from "./harness.ts";
+
+/** Builds the image whose id is in the file `source`, and records its builds and pushes. */
+const DOCKER = `#!/bin/sh
+case $1 in
+  build|push) echo "$* $TOKEN" >>"$DIR/calls"; [ ! -e "$DIR/broken" ] ;;
+  image) read id <"$DIR/source"; echo '[{"Id":"'$id'","Os":"linux","Architecture":"amd64","RootFS":{}}]' ;;
+  version) [ ! -e "$DIR/no-engine" ] ;;
+esac`;
+
+const idOf = (text: string): string => `sha256:${createHash("sha256").update(text).digest("hex")}`;
+
+describe("the images of a project", function () {
+  this.timeout(30_000);
+  let rig: ComposeRig;
+  /** The node's images and the registry's digests, by name. */
+  let tags: Map<string, { ID: string; TaggedAt: string }>;
+  let registry: Map<string, string>;
+
+  beforeEach(async () => {
+    rig = await openComposeRig();
+    [tags, registry] = [new Map(), new Map()];
+    rig.write("docker", DOCKER, 0o755);
+    rig.write("calls", "");
+    source("one");
+  });
+  afterEach(() => rig.close());
+
+  function withImages(api: Api): Api {
+    const request = async (call: Call): Promise<unknown> => {
+      const [, name] = /^\/distribution\/(.*)\/json$/.exec(call.path) ?? [];
+      if (name) {
+        const digest = registry.get(decodeURIComponent(name));
+        if (!digest) throw new SwarmError("not-found", "manifest unknown");
+        return { Descriptor: { digest } };
+      }
+      if (call.path !== "/skep/v1/images") return api.request(call);
+      const found = tags.get(nameIn(String(call.query?.["reference"])));
+      const Images = found ? [{ ...found, OS: "linux", Architecture: "amd64" }] : [];
+      return { Images, SkippedNodes: [] };
+    };
+    const upgrade = async ({ body }: Call): Promise<Duplex> => {
+      const { Name, Upload } = body as PushRequest;
+      tags.set(nameIn(Name), { ID: Upload!.ID, TaggedAt: new Date().toISOString() });
+      const socket = new Duplex({ read() {} });
+      const progress = JSON.stringify({ Step: "pushed", Subject: Upload!.ID });
+      socket.push(encodeFrame(EXEC_FRAMES.progress, Buffer.from(progress)));
+      socket.push(encodeFrame(EXEC_FRAMES.exit, Buffer.from("0")));
+      return socket;
+    };
+    return { ...api, request: request as Api["request"], upgrade };
+  }
+
+  async function compose(line: string, expected = 0): Promise<string> {
+    const file = join(rig.root, rig.file);
+    const SWARM_HOST = rig.cluster.server.addresses[0]!;
+    const env = { SWARM_HOST, PATH: rig.root, DIR: rig.root, FROM_SHELL: "x" };
+    let said = "";
+    const plain = contextOf(
+      undefined,
+      { env, files: { [file]: fs.readFileSync(file) } },
+      (_, text) => (said += text),
+    );
+    const connect: Context["connect"] = async (...given) =>
+      withImages(await plain.connect(...given));
+    const [first = "", ...rest] = splitWords(line);
+    const words = first === "up" ? ["up", "-d", "-f", file] : ["compose", "-f", file, first];
+    assert.equal(await runProgram([...words, ...rest], { ...plain, connect }), expected, said);
+    return said;
+  }
+  const source = (text: string): void => rig.write("source", `${idOf(text)}\n`);
+  function calls(): string {
+    const text = fs.readFileSync(join(rig.root, "calls"), "utf8");
+    rig.write("calls", "");
+    return text;
+  }
+  /** `service=source` for each deployed service. */
+  async function deployed(): Promise<string> {
+    const all = (await rig.specs()).map((spec) => {
+      const text = ["one", "two", "three"].find((one) => imageOf(spec).endsWith(idOf(one)));
+      return `${spec.Name}=${text}`;
+    });
+    return all.toSorted().join(" ");
+  }
+
+  it("are deployed by the next up after a build, but not again after a rollback", async () => {
+    rig.project("  web: { build: . }");
+    await compose("up");
+    source("two");
+    await compose("build");
+    assert.equal(await deployed(), "shop_web=one");
+    calls();
+    assert.match(await compose("up"), /Using the build of .* for shop_web/);
+    assert.equal(await deployed(), "shop_web=two");
+    await rig.swarm("service rollback -d shop_web");
+    await compose("up");
+    assert.deepEqual([await deployed(), calls()], ["shop_web=one", ""]);
+    await compose("build");
+    await compose("up");
+    assert.equal(await deployed(), "shop_web=two");
+  });
+
+  it("reach each service of a shared image in its own turn, and no other project", async () => {
+    rig.project("  web: { build: ., image: app }\n  worker: { image: app }");
+    await compose("up");
+    source("two");
+    await compose("-p staging build");
+    await compose("up");
+    assert.equal(await deployed(), "shop_web=one shop_worker=one");
+    source("three");
+    await compose("build");
+    await compose("up web");
+    assert.equal(await deployed(), "shop_web=three shop_worker=one");
+    await compose("up");
+    assert.equal(await deployed(), "shop_web=three shop_worker=three");
+  });
+
+  it("are not built again after down, and are those of the last build", async () => {
+    rig.project("  web: { build: . }");
+    for (const [text, line] of Object.entries({ one: "up", two: "build", three: "up --build" })) {
+      source(text);
+      await compose(line);
+      await compose("down");
+      calls();
+      await compose("up");
+      assert.deepEqual([await deployed(), calls()], [`shop_web=${text}`, ""]);
+    }
+  });
+
+  it("are built with the flags of Compose, for the named services", async () => {
+    rig.project(`  web: { build: { args: { TOKEN: file } }, image: app, depends_on: [api] }
+  api: { build: . }
+  tool: { build: ., profiles: [tools] }
+  db: { image: postgres }`);
+    const flags =
+      "--builder b --memory 1g --progress plain --ssh default --no-cache --pull --quiet";
+    const args = "--build-arg TOKEN=a=b --build-arg FROM_SHELL --build-arg UNSET";
+    assert.equal(await compose(`build ${flags} ${args} --push web`), "");
+    assert.equal(
+      calls().replace(rig.root, ""),
+      "build --tag=app --build-arg=TOKEN --builder=b --memory=1g --progress=plain --ssh=default --no-cache --pull --quiet " +
+        "--build-arg=TOKEN --build-arg=FROM_SHELL -- /shop a=b\npush -- app \n",
+    );
+    const built = async (line: string): Promise<string> => {
+      await compose(line);
+      return [...calls().matchAll(/--tag=(\S+)/g)].map(([, name]) => name).join(" ");
+    };
+    assert.equal(await built("build"), "app shop-api");
+    assert.equal(await built("build -q -m 1g --with-dependencies web"), "shop-api app");
+    assert.equal(await built("build tool"), "shop-tool");
+    assert.equal(await built("build db"), "");
+    assert.match(await compose("build nothing", 1), /no such service: nothing/);
+    rig.write("broken", "");
+    assert.match(await compose("build -q", 1), /app was not built/);
+    rig.write("no-engine", "");
+    assert.match(await compose("build --push", 1), /--push needs a Docker Engine/);
+    assert.equal(await deployed(), "");
+  });
+
+  it("are looked up by pull, which says what has changed and deploys nothing", async () => {
+    rig.project(`  web: { image: "web:1", depends_on: [db] }\n  db: { image: "db:1" }`);
+    registry.set("web:1", idOf("one")).set("db:1", idOf("one"));
+    assert.match(
+      await compose("pull"),
+      /web:1 exists, and is not deployed[^]*Nothing was downloaded/,
+    );
+    await compose("up");
+    registry.set("web:1", idOf("two"));
+    assert.match(
+      await compose("pull --include-deps web"),
+      /^db: db:1 is up to date\nweb: web:1 has changed/,
+    );
+    assert.doesNotMatch(await compose("pull web"), /db/);
+    assert.match(await compose("pull --policy missing web"), /^web: skipped, .* has its image\n$/);
+    assert.equal((await compose("pull --quiet")) + (await compose("pull -q")), "");
+    assert.equal(await deployed(), "shop_db=one shop_web=one");
+  });
+
+  it("fail pull if a registry lacks one, after all were looked up", async () => {
+    rig.project(`  app: { build: ., image: app }\n  own: { build: . }\n  db: { image: "db:1" }`);
+    registry.set("db:1", idOf("one"));
+    const said = await compose("pull", 1);
+    assert.match(said, /app cannot be pulled: manifest unknown\nown: skipped.*\ndb: db:1 exists/);
+    assert.match(said, /swarm compose build app\n/);
+    assert.match(await compose("pull --ignore-pull-failures -q"), /app cannot be pulled/);
+    assert.match(await compose("pull --ignore-buildable"), /app: skipped/);
+    registry.clear();
+    assert.match(await compose("pull --ignore-buildable", 1), /images of db cannot be pulled/);
+  });
+});
