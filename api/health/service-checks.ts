@@ -254,7 +254,7 @@ function exited({ service, name, word, slots, now, needed }: Examined): Found | 
     ...(!entrance && { Level: needed.has(name) ? "warning" : "note" }),
     Cause: `service ${name} has exited with 0, and is not started again`,
     Evidence: `${sign}. To keep it running, give it "restart: always" in its Compose file`,
-    Next: `swarm service update --force ${word}`,
+    Next: `swarm restart ${word}`,
     ...(task && { TaskID: task.ID }),
   };
 }

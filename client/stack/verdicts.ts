@@ -167,7 +167,7 @@ class Watched {
     if (entrance)
       return this.#end(
         "failed",
-        `it has ${entrance}, but has exited with 0. Start it again: swarm service update --force ${Spec.Name}`,
+        `it has ${entrance}, but has exited with 0. Start it again: swarm restart ${Spec.Name}`,
       );
     const done = this.progress.done + completed;
     const total = Math.max(done, this.progress.total);
