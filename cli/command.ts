@@ -45,6 +45,8 @@ export class SwarmCommand extends Command {
   isGroup = false;
   /** Whether the flags of a group apply to its commands. */
   sharesFlags = false;
+  /** Commands of the tool that this group imitates, each with the reason why it lacks them. */
+  refusedCommands: ReadonlyMap<string, string> = new Map();
   #passesThrough = false;
   #load: Load | undefined;
   #takesConnection = false;
@@ -183,6 +185,9 @@ export class SwarmCommand extends Command {
 
   /** Names the right command for one that people guess. It runs before any flag is read: `swarm down -v` would print the version. */
   #refuseGuess(word: string): void {
+    const reason = this.refusedCommands.get(word);
+    if (reason)
+      throw new UsageError(this, `"${fullName(this)} ${word}" is not supported: ${reason}`);
     if (!this.parent && GUESSES.has(word))
       throw new UsageError(this, `unknown command '${word}'. Use ${GUESSES.get(word)}`);
   }

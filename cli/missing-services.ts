@@ -1,4 +1,4 @@
-/** Suggests `shop_web` after a command has failed to find `web`, the service's name in its Compose file. */
+/** Suggests `shop_web` after a command has failed to find `web`, the service's name in its Compose file, outside the project's folder. */
 import { catching, type Api } from "../client/api.ts";
 import { STACK_LABEL } from "../contract/api/labels.ts";
 import { hasReason, onCode } from "../lib/errors.ts";

@@ -156,8 +156,8 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   root.later("whoami", "Show your name, role and team", async (command) => {
     (await import("./commands/login.ts")).addWhoami(command, context);
   });
-  root.later("logs", "Fetch the logs of services or tasks", async (command) => {
-    (await import("./commands/service/logs.ts")).completeLogs(command, context, "SERVICE|TASK");
+  root.later("logs", "Fetch the logs of services or tasks, or of this project", async (command) => {
+    (await import("./commands/service/logs.ts")).addProjectOrServiceLogs(command, context);
   });
   root.later("ps", "List the tasks of the swarm, or of some services", async (command) => {
     (await import("./commands/ps.ts")).addPs(command, context);
@@ -205,6 +205,10 @@ function addVerbs(root: SwarmCommand, context: Context): void {
 export async function runProgram(argv: readonly string[], context: Context): Promise<number> {
   const missing: MissingServices = new Map();
   const program = buildProgram(notingMissing(context, missing));
+  program.hook("preAction", async (_, command) => {
+    if (command.args.length === 0) return;
+    await (await import("./short-names.ts")).expandShortNames(command as SwarmCommand, context);
+  });
   try {
     if (argv.length === 0) {
       program.outputHelp();

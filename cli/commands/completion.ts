@@ -8,6 +8,7 @@ import { completionTarget, type Candidate, type Target } from "../complete/targe
 import { endpointOf } from "../connection.ts";
 import type { Context } from "../context.ts";
 import { everyContext } from "../contexts/every-context.ts";
+import { outlineHere } from "../short-names.ts";
 
 /** Time limit for reading names from the cluster. After it, the shell gets no names. */
 const NAMES_DEADLINE_MS = 1500;
@@ -59,7 +60,11 @@ function answer(target: Target, found: readonly Candidate[]): string {
 async function clusterNames(target: Target, context: Context): Promise<readonly Candidate[]> {
   if (target.names.includes("context"))
     return [...everyContext(context).keys()].map((word) => ({ word, about: "" }));
-  const kinds = target.names.filter((kind) => kind !== "context");
+  if (target.names.includes("project-service")) {
+    const outline = await outlineHere(context).catch(() => undefined);
+    return (outline?.services ?? []).map(({ key }) => ({ word: key, about: "" }));
+  }
+  const kinds = target.names.filter((kind) => kind !== "context" && kind !== "project-service");
   if (kinds.length === 0) return [];
   using limit = deadline(context.clock, NAMES_DEADLINE_MS, context.signal);
   try {

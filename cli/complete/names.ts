@@ -7,7 +7,7 @@ import { nodeName } from "../../client/views/swarm.ts";
 
 export async function readCandidates(
   api: Api,
-  kind: Exclude<NameKind, "context">,
+  kind: Exclude<NameKind, "context" | "project-service">,
 ): Promise<readonly Candidate[]> {
   switch (kind) {
     case "backup":

@@ -1,4 +1,5 @@
 import type { Command, Option } from "commander";
+import { isOfCompose } from "../commands/compose/index.ts";
 import type { ConnectionFlags } from "../connection.ts";
 
 export interface Candidate {
@@ -14,6 +15,7 @@ export type NameKind =
   | "join-token"
   | "network"
   | "node"
+  | "project-service"
   | "team"
   | "receiver"
   | "secret"
@@ -214,9 +216,10 @@ function argumentValues(command: Command, operands: number): Partial<Target> {
     return { candidates: choices.map((word) => ({ word, about: "" })) };
   }
   // The name of an object to be created cannot be completed.
-  if (command.name() === "create") return {};
+  if (command.name() === "create" && !isOfCompose(command)) return {};
   const [first = noun, value] = noun.split("=");
   const nouns = first.split("|");
+  if (isOfCompose(command)) return { names: nouns.includes("SERVICE") ? ["project-service"] : [] };
   return {
     candidates: nouns.includes("self") ? [{ word: "self", about: "this node" }] : [],
     names: nouns.flatMap((word) => KINDS_BY_NOUN[word] ?? []),

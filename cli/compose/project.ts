@@ -52,6 +52,26 @@ function outlineOf(stack: string, { Spec }: Service): readonly OutlinedService[]
   ];
 }
 
+const containerOf = ({ key, owner }: OutlinedService): string =>
+  owner === key ? MAIN_CONTAINER : key;
+
+/** The services of a project that are known only from the swarm. */
+export function deployedServices(
+  project: string,
+  services: readonly Service[],
+  isOrphan = false,
+): readonly ProjectService[] {
+  return services.flatMap((deployed) =>
+    outlineOf(project, deployed).map((one) => ({
+      ...one,
+      name: deployed.Spec.Name ?? "",
+      container: containerOf(one),
+      deployed,
+      isOrphan,
+    })),
+  );
+}
+
 /**
  * Reads the project's files and its deployed services. As in Compose, `-p` without `-f` reads no files unless they are required, so that it works from any folder.
  * @param named the keys that the command line names, whose profiles are turned on
@@ -76,18 +96,19 @@ export async function openProject(
   const api = await apiOf(command, context);
   const live = await listServices(api, stackFilters(name), false);
   const byName = new Map(live.map((service) => [service.Spec.Name, service]));
-  const complete = (one: OutlinedService, isOrphan: boolean, found?: Service): ProjectService => {
-    const full = found?.Spec.Name ?? serviceNameOf(name, one.owner);
-    const container = one.owner === one.key ? MAIN_CONTAINER : one.key;
-    return { ...one, name: full, container, deployed: byName.get(full), isOrphan };
-  };
-  const written = (outline?.services ?? []).map((one) => complete(one, false));
+  const written = (outline?.services ?? []).map((one): ProjectService => {
+    const full = serviceNameOf(name, one.owner);
+    return {
+      ...one,
+      name: full,
+      container: containerOf(one),
+      deployed: byName.get(full),
+      isOrphan: false,
+    };
+  });
   const known = new Set(written.map((one) => one.name));
-  const others = live
-    .filter(({ Spec }) => !known.has(Spec.Name ?? ""))
-    .flatMap((service) =>
-      outlineOf(name, service).map((one) => complete(one, Boolean(outline), service)),
-    );
+  const unwritten = live.filter(({ Spec }) => !known.has(Spec.Name ?? ""));
+  const others = deployedServices(name, unwritten, Boolean(outline));
   return { api, name, source, hasFiles: Boolean(outline), services: [...written, ...others] };
 }
 

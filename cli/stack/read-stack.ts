@@ -1,14 +1,16 @@
-import { basename, dirname, join, resolve, sep } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { ifFound } from "../../client/api.ts";
 import { readFilesWith } from "../../client/stack/load.ts";
 import { loadStack, type LoadOptions, type Stack } from "../../client/compose/load.ts";
 import { loadOutline, type Outline } from "../../client/compose/outline.ts";
 import { readDotEnv } from "../../client/compose/dot-env.ts";
 import { Problems, problemText } from "../../client/compose/problems.ts";
-import { FILE_NAMES, projectName, type ComposeFile } from "../../client/compose/source-files.ts";
+import { FILE_NAMES } from "../../client/compose/file-names.ts";
+import { projectName, type ComposeFile } from "../../client/compose/source-files.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import type { Context } from "../context.ts";
+import { foldersUpFrom } from "./folders-up.ts";
 import { PROJECT_FOLDER } from "./project-folder.ts";
 
 export interface StackSource {
@@ -76,7 +78,8 @@ function rereading({ readFile }: Context): Context["readFile"] {
   };
 }
 
-async function loadFiles<T>(
+/** Finds the Compose files, and gives them to `load`. */
+export async function loadFiles<T>(
   load: (files: readonly ComposeFile[], options: LoadOptions) => T,
   name: string,
   {
@@ -127,12 +130,6 @@ async function filesOfVariable({ env, readFile }: Context): Promise<readonly str
 async function firstThere(names: readonly string[], context: Context): Promise<string | undefined> {
   for (const name of names) if (await ifFound(context.readFile(name))) return name;
   return undefined;
-}
-
-/** Compose also works in a folder below its file. */
-function foldersUpFrom(start: string): readonly string[] {
-  const depth = resolve(start).split(sep).filter(Boolean).length;
-  return Array.from({ length: depth + 1 }, (_, up) => join(start, "../".repeat(up)));
 }
 
 /** Compose merges an override file by itself. It usually holds settings for development, so other stacks get it only on request. */

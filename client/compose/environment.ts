@@ -8,8 +8,16 @@ import type { ServiceContext } from "./service-context.ts";
 /** In Compose, the variables of an `include` reach neither an `env_file` nor a mapping's `NAME: null`. */
 const inMainFile = (at: Place): Place => ({ ...at, file: "" });
 
-/** Sorted `KEY=value` entries. One without a value takes the caller's, or stays a bare name if that is unset. */
-export function environmentOf(service: Section, context: ServiceContext): readonly string[] {
+type Context = Pick<
+  ServiceContext,
+  "variable" | "givenVariable" | "problems" | "isCompose" | "readText"
+>;
+
+/** Those of `env_file` and `environment`. One without a value takes the caller's, or is null if that is unset. */
+export function variablesOf(
+  service: Section,
+  context: Context,
+): ReadonlyMap<string, string | null> {
   const values = new Map<string, string | null>();
   const set = (name: string, value: string | null, at: Place): void => {
     // "docker stack" fills an empty value from the shell, but has no `.env`.
@@ -32,7 +40,12 @@ export function environmentOf(service: Section, context: ServiceContext): readon
   const place = service.place("environment");
   const at = context.isCompose && isMapping ? inMainFile(place) : place;
   for (const [name, value] of service.pairs("environment")) set(name, value, at);
-  const entries = [...values]
+  return values;
+}
+
+/** Sorted `KEY=value` entries, or bare names. */
+export function environmentOf(service: Section, context: ServiceContext): readonly string[] {
+  const entries = [...variablesOf(service, context)]
     .map(([name, value]) => (value === null ? name : `${name}=${value}`))
     .map((entry) => (context.isCompose ? withoutOtherTemplates(entry) : entry))
     .toSorted();
@@ -63,7 +76,7 @@ function readEnvFile(text: string): readonly { readonly line: number; readonly t
 function fileEntries(
   item: Value,
   service: Section,
-  { problems, readText, isCompose, variable }: ServiceContext,
+  { problems, readText, isCompose, variable }: Context,
   earlier: ReadonlyMap<string, string | null>,
 ): readonly FileEntry[] {
   const section =

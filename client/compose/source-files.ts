@@ -48,6 +48,8 @@ export interface Surroundings {
   readonly project?: Project | undefined;
   /** Absolute paths of files that are read instead of `.env`. */
   readonly envFiles?: readonly string[] | undefined;
+  /** Whether variables stay as they are written, except in the name. @default false */
+  readonly keepsVariables?: boolean;
 }
 
 /** Where the paths and variables of a file are looked up. */
@@ -66,14 +68,6 @@ interface Extended {
   /** The length of its `extends` chain. */
   readonly length: number;
 }
-
-/** Names that are looked for when none is given, in the order of the Compose specification. */
-export const FILE_NAMES = [
-  "compose.yaml",
-  "compose.yml",
-  "docker-compose.yaml",
-  "docker-compose.yml",
-];
 
 const INCLUDES_MAX = 100;
 /** Gives the name of the stack, as in Compose. */
@@ -285,7 +279,9 @@ export class SourceFiles {
 
   /** A document with its variables replaced and its includes merged in. */
   #complete(document: Mapping): Mapping {
-    const tree = this.#interpolated(document, this.#problems);
+    const tree = this.#around.keepsVariables
+      ? document
+      : this.#interpolated(document, this.#problems);
     this.inputs.document(tree);
     const include = tree.entries.get("include");
     if (!include) return tree;

@@ -13,6 +13,7 @@ import { make } from "../../proto/codec.ts";
 import {
   TaskState,
   type ControlApi,
+  type LogsApi,
   type NodeVolume,
   type ReachApi,
   type Task,
@@ -42,6 +43,7 @@ export class PocketCluster {
   readonly removedVolumes: string[] = [];
   /** Answers all requests for access to tasks and nodes, in place of {@link volumes}. */
   access: ReachApi | undefined;
+  logs: LogsApi | undefined;
   readonly #raft = new LocalRaft(this.store);
   readonly #abort = new AbortController();
   #running: Promise<unknown> = Promise.resolve();
@@ -87,7 +89,7 @@ export class PocketCluster {
       { hosts: [`unix://${socketPath}`] },
       {
         control: () => (cluster.node.state.controlAvailable ? cluster.#control : undefined),
-        logs: () => undefined,
+        logs: () => cluster.logs,
         taskAccess: () => cluster.#taskAccess(),
         node: cluster.node,
         clock: systemClock,

@@ -20,6 +20,7 @@ export interface World {
   readonly isTTY?: boolean;
   readonly signal?: AbortSignal;
   readonly answer?: string;
+  readonly connect?: Context["connect"];
   readonly daemon?: DaemonStarter;
   readonly proveBackup?: Context["proveBackup"];
   readonly socket?: string;
@@ -94,7 +95,7 @@ export function contextOf(
     readFile,
     openFile: async (path) => Readable.from([await readFile(path)]),
     ask: async () => world.answer ?? "",
-    connect: openApi,
+    connect: world.connect ?? openApi,
     client: "tester@here",
     proveBackup: world.proveBackup ?? (() => Promise.reject(new SwarmError("internal", "unasked"))),
     machineRoot: NO_PLACE,

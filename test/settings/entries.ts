@@ -322,6 +322,25 @@ swarm compose build
   cli/compose-images: --build-arg --builder --memory=-m --no-cache --progress --pull --push --quiet=-q --ssh --with-dependencies
 swarm compose pull
   cli/compose-images: --ignore-buildable --ignore-pull-failures --include-deps --policy --quiet=-q
+swarm compose
+  cli/compose-show: --ansi --progress
+swarm compose config
+  cli/compose-config: --format --services --volumes --networks --profiles --images --output --quiet
+  cli/compose-config: --no-consistency --no-env-resolution --no-interpolate --no-normalize --no-path-resolution
+swarm compose ls
+  cli/compose-show: --all --filter --format --quiet
+swarm compose version
+  cli/compose-show: --format --short
+swarm compose port
+  cli/compose-show: --index --protocol
+swarm compose images
+  cli/compose-show: --format --quiet
+swarm compose volumes
+  cli/compose-show: --format --quiet
+swarm compose ps
+  cli/compose-show: --all --filter --format --no-trunc --orphans --quiet --services --status
+swarm compose logs
+  cli/compose-show: --follow --index --no-color --no-log-prefix --since --tail --timestamps --until
 swarm up
   cli/compose: --no-deps
   cli/project-edits: --data

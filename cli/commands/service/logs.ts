@@ -4,7 +4,7 @@ import { callTo, type Api } from "../../../client/api.ts";
 import { slotOf } from "../../../client/views/task-place.ts";
 import { readTask } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../contract/api/types.ts";
-import { apiOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, givenFlags, UsageError, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { QuietExit } from "../../exit.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
@@ -12,6 +12,7 @@ import { sinceSeconds } from "../../flags/since.ts";
 import { FrameReader } from "../../logs/frames.ts";
 import { parseLogLine } from "../../../client/logs/line.ts";
 import { openLogNames, type LogNameFlags, type LogNames } from "../../logs/names.ts";
+import { mayBeInProject } from "../../short-names.ts";
 import { findTarget } from "../../task-access/find-task.ts";
 import { forAllNames } from "../../verbs/each.ts";
 import { type Service } from "../../../contract/api/service-types.ts";
@@ -30,23 +31,55 @@ type LogNoun = "SERVICE|TASK" | "TASK";
 
 export function addLogs(parent: SwarmCommand, context: Context, noun: LogNoun): void {
   const whose = noun === "TASK" ? "tasks" : "services or tasks";
-  completeLogs(parent.command("logs").description(`Fetch the logs of ${whose}`), context, noun);
+  const command = parent.command("logs").description(`Fetch the logs of ${whose}`);
+  addNamedFlags(command).actionOnNames(noun, (names, flags: LogFlags) =>
+    printNamed(command, noun, names, flags, context),
+  );
 }
 
-/** Adds arguments, flags and the action to a command that prints logs. */
-export function completeLogs(command: SwarmCommand, context: Context, noun: LogNoun): void {
-  command.argument(noun).argument(`[${noun}...]`);
-  command.addOption(
-    textFlag("container", "Show only this container: main, a sidecar or an init step"),
+/** `swarm logs`. Without names, it is `swarm compose logs`. */
+export function addProjectOrServiceLogs(command: SwarmCommand, context: Context): void {
+  addNamedFlags(command.argument("[SERVICE|TASK...]")).action(
+    async (names: readonly string[], flags: LogFlags) => {
+      if (names.length > 0) return printNamed(command, "SERVICE|TASK", names, flags, context);
+      const stray = givenFlags(command).find(
+        (flag) => !/^--(follow|since|tail|timestamps)$/.test(flag),
+      );
+      if (stray) throw invalid(`${stray} needs the name of a service or task`);
+      if (!(await mayBeInProject(context)))
+        throw new UsageError(
+          command,
+          "name a service or task, or run this in the folder of a Compose file",
+        );
+      const { openProject, servicesNamed } = await import("../../compose/project.ts");
+      const { printProjectLogs } = await import("../../compose/logs.ts");
+      const project = await openProject(command, context);
+      await printProjectLogs(project, servicesNamed(project, []), flags, context);
+    },
   );
-  addLogFlags(command).action(async (first: string, rest: readonly string[], flags: LogFlags) => {
-    const api = await apiOf(command, context);
-    await forAllNames([first, ...rest], context, async (name) => {
-      const source = await (noun === "TASK"
-        ? taskSource(await readTask(api, name))
-        : findSource(api, name));
-      await runLogs(source, flags, api, context);
-    });
+}
+
+function addNamedFlags(command: SwarmCommand): SwarmCommand {
+  return addLogFlags(
+    command.addOption(
+      textFlag("container", "Show only this container: main, a sidecar or an init step"),
+    ),
+  );
+}
+
+async function printNamed(
+  command: SwarmCommand,
+  noun: LogNoun,
+  names: readonly string[],
+  flags: LogFlags,
+  context: Context,
+): Promise<void> {
+  const api = await apiOf(command, context);
+  await forAllNames(names, context, async (name) => {
+    const source = await (noun === "TASK"
+      ? taskSource(await readTask(api, name))
+      : findSource(api, name));
+    await runLogs(source, flags, api, context);
   });
 }
 

@@ -6,6 +6,7 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
+import { stackOrProject } from "../../short-names.ts";
 
 function serviceJson(spec: ServiceSpec): object {
   const settings = Object.entries(spec.Labels ?? {}).filter(([label]) => isSetting(label));
@@ -26,8 +27,9 @@ export function addStackInspect(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("inspect")
     .description("Show what the swarm has recorded about a stack, also about a removed one")
-    .argument("STACK");
-  command.action(async (name: string) => {
+    .argument("[STACK]", "by default the project in this folder");
+  command.action(async (named: string | undefined) => {
+    const name = await stackOrProject(named, context);
     const { present, recorded } = await readDeployed(await apiOf(command, context), name);
     const { record, services, previous } = recorded;
     if (!record)

@@ -3,6 +3,7 @@ import { listServices } from "../../../client/calls/services.ts";
 import { readKeptFiles } from "../../../client/stack/read-kept.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
+import { stackOrProject } from "../../short-names.ts";
 import { readKnownStack, stackFilters } from "../../../client/stack/stack-objects.ts";
 import { textOf } from "../../../lib/text-file.ts";
 import { addListFlags, groupFilters, type ListFlags } from "../../flags/list.ts";
@@ -17,8 +18,12 @@ import {
 import { addLogFlags, runLogs, serviceSource, type LogFlags } from "../service/logs.ts";
 
 export function addStackPs(parent: SwarmCommand, context: Context): void {
-  const command = parent.command("ps").description("List the tasks in the stack").argument("STACK");
-  addTaskListFlags(command).action(async (name: string, flags: TaskListFlags) => {
+  const command = parent
+    .command("ps")
+    .description("List the tasks in the stack")
+    .argument("[STACK]", "by default the project in this folder");
+  addTaskListFlags(command).action(async (named: string | undefined, flags: TaskListFlags) => {
+    const name = await stackOrProject(named, context);
     const api = await apiOf(command, context);
     const { services } = await readKnownStack(api, name);
     const tasks = await findTasks(api, flags, { service: services.map(({ ID }) => ID) });
@@ -30,8 +35,9 @@ export function addStackServices(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("services")
     .description("List the services in the stack")
-    .argument("STACK");
-  addListFlags(command).action(async (name: string, flags: ListFlags) => {
+    .argument("[STACK]", "by default the project in this folder");
+  addListFlags(command).action(async (named: string | undefined, flags: ListFlags) => {
+    const name = await stackOrProject(named, context);
     const api = await apiOf(command, context);
     await readKnownStack(api, name);
     const given = groupFilters(flags.filter);
@@ -49,8 +55,9 @@ export function addStackLogs(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("logs")
     .description("Fetch the logs of all services in the stack")
-    .argument("STACK");
-  addLogFlags(command).action(async (name: string, flags: LogFlags) => {
+    .argument("[STACK]", "by default the project in this folder");
+  addLogFlags(command).action(async (named: string | undefined, flags: LogFlags) => {
+    const name = await stackOrProject(named, context);
     const api = await apiOf(command, context);
     const { services } = await readKnownStack(api, name);
     const sources = services.map(serviceSource);
@@ -63,8 +70,9 @@ export function addStackCat(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("cat")
     .description("Print the Compose files that a stack was deployed from")
-    .argument("STACK");
-  command.action(async (name: string) => {
+    .argument("[STACK]", "by default the project in this folder");
+  command.action(async (named: string | undefined) => {
+    const name = await stackOrProject(named, context);
     const files = await readKeptFiles(await apiOf(command, context), name);
     const texts = files.map(({ Path, Data }) => textOf(Buffer.from(Data, "base64"), Path));
     context.out.write(
