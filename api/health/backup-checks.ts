@@ -14,6 +14,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { aboutService, CLUSTER, type Check } from "./check.ts";
 import type { FindingCode } from "../../contract/api/finding-codes.ts";
+import { isStopped } from "../../client/views/stopped.ts";
 
 /** A backup is overdue after a grace period of one schedule interval, within these limits. */
 const GRACE_MS = { min: 120_000, max: 3 * 3_600_000 };
@@ -37,6 +38,8 @@ function scheduleOf({ Spec: { Labels } }: Service): Schedule | undefined {
 /** Why the next backup should have been made by now; empty if it is not overdue. */
 function lateness(service: Service, schedule: Schedule, nowMs: number): string {
   const { LastSuccessAt, TriedAt } = service.BackupStatus ?? {};
+  // One that was created stopped has nothing to back up yet.
+  if (!service.BackupStatus && isStopped(service.Spec)) return "";
   const lastMs = Date.parse(LastSuccessAt ?? TriedAt ?? service.UpdatedAt);
   if (lastMs > nowMs + GRACE_MS.min)
     return LastSuccessAt === undefined

@@ -33,6 +33,7 @@ import {
 } from "./failures.ts";
 import { neededBy } from "../../client/stack/order.ts";
 import { completedOf, entranceOf } from "../../client/views/completion.ts";
+import { isStopped } from "../../client/views/stopped.ts";
 
 /** A service that exits with 0 after a longer time was probably a server. */
 const ONE_SHOT_MS_MAX = 3_600_000;
@@ -351,6 +352,7 @@ export const services: Check = (facts) => {
   const needed = new Set(all.flatMap(({ Spec }) => neededBy(Spec)));
   const replicas = operations.flatMap(({ Stopped = [] }) => Stopped);
   const findings = all.flatMap((service) => {
+    if (isStopped(service.Spec)) return [];
     const name = serviceName(service);
     const slots = slotsOf(byService.get(service.ID) ?? []);
     const stopped = replicas.filter((one) => one.slice(0, one.lastIndexOf(".")) === name).length;

@@ -6,6 +6,7 @@ import { areKeptApart, databaseFilesOf, keepsRunning } from "../../contract/data
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, CLUSTER, type Check } from "./check.ts";
+import { isStopped } from "../../client/views/stopped.ts";
 
 type Words = Pick<KnownFinding, "Code" | "Cause" | "Evidence" | "Next">;
 
@@ -69,7 +70,7 @@ export const stackNotices: Check = ({ stacks = [], services = [] }) => {
 export const databaseTwins: Check = ({ services = [] }) => {
   // Outside Compose mode, services with one volume name may have a copy each, on different nodes.
   const entries = services
-    .filter(({ Spec }) => Spec.Labels?.[COMPOSE_LABEL] && keepsRunning(Spec))
+    .filter(({ Spec }) => Spec.Labels?.[COMPOSE_LABEL] && keepsRunning(Spec) && !isStopped(Spec))
     .flatMap((service) => databaseFilesOf(service.Spec).map((files) => ({ ...files, service })));
   const findings = [...groupBy(entries, ({ key }) => key).values()].flatMap(
     ([first, ...rest]): readonly KnownFinding[] =>
@@ -85,7 +86,7 @@ export const databaseTwins: Check = ({ services = [] }) => {
           Cause: `services ${serviceName(first.service)} and ${serviceName(service)} run two database servers on ${source}`,
           Evidence:
             "neither sees the other's lock, so they overwrite each other's data. Stop one, take it out of the files, and check the data",
-          Next: `swarm service scale ${shellWord(serviceName(service))}=0`,
+          Next: `swarm stop ${shellWord(serviceName(service))}`,
         })),
   );
   return { well: "", findings };

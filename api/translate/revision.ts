@@ -4,6 +4,7 @@ import type { Service, ServiceRevision } from "../../proto/generated.ts";
 import { askerJson } from "./change.ts";
 import { timeText } from "./common.ts";
 import { serviceSpecJson } from "./service-spec.ts";
+import { withoutStop } from "../../model/stopped.ts";
 
 type Revision = Pick<ServiceRevision, "number" | "timeMs" | "askedBy">;
 
@@ -13,8 +14,10 @@ function revisionJson(revision: Revision): Omit<Skep.Revision, "Current" | "Spec
 }
 
 /** `Revisions` of `GET /skep/v1/services/ID/history`. A service that was never updated has one. */
-export function revisionsJson({ revisions, spec, meta }: Service): readonly Skep.Revision[] {
-  if (!spec) return [];
+export function revisionsJson(service: Service): readonly Skep.Revision[] {
+  const { revisions, meta } = service;
+  if (!service.spec) return [];
+  const spec = withoutStop(service.spec);
   const first = { number: 1, timeMs: meta?.createdAtMs ?? 0, askedBy: null };
   if (revisions.length === 0)
     return [{ ...revisionJson(first), Current: true, Spec: serviceSpecJson(spec) }];

@@ -6,6 +6,7 @@ import { familiarImage } from "./image.ts";
 import { labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 import { formatPorts } from "../../client/views/ports.ts";
+import { isStopped } from "../../client/views/stopped.ts";
 
 export const SERVICE_LISTING: Listing<Service> = {
   table: "{{.ID}}\t{{.Name}}\t{{.Mode}}\t{{.Replicas}}\t{{.Image}}\t{{.Ports}}",
@@ -52,6 +53,7 @@ export function modeName({ Spec: { Mode } }: Pick<Service, "Spec">): string {
 
 function replicas({ Spec, ServiceStatus: status }: Service): string {
   const running = `${status?.RunningTasks ?? 0}/${status?.DesiredTasks ?? 0}`;
+  if (isStopped(Spec)) return `${running} (stopped)`;
   const job = Spec.Mode?.ReplicatedJob;
   if (job) {
     const total = job.TotalCompletions ?? job.MaxConcurrent ?? 1;

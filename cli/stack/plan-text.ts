@@ -11,6 +11,7 @@ import type { ObjectChange, ServiceChange, StackPlan } from "../../contract/api/
 import { counted } from "../../lib/counted.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { printable } from "../render/printable.ts";
+import { isStopChange, isStopped } from "../../client/views/stopped.ts";
 
 interface Needs {
   readonly tasks: number;
@@ -155,7 +156,8 @@ function serviceLines({
     return [
       `~ service ${Name}`,
       ...indented([
-        ...Fields.map(changeText),
+        ...(Fields.some(isStopChange) ? [isStopped(Spec) ? "stops" : "is stopped, and starts"] : []),
+        ...Fields.filter((field) => !isStopChange(field)).map(changeText),
         ...(Retry ? [`retries ${Retry}`] : []),
         ...hostAccessLines(HostAccess),
         ...taskLines(Spec, Tasks, placesOf(Running)),

@@ -7,6 +7,7 @@ import { HTTPS_LABEL } from "../../contract/options/sites.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
 import { printable } from "../render/printable.ts";
+import { wantsNoTasks } from "../../client/views/stopped.ts";
 
 const POLL_MS = 500;
 const WAIT_MS = 120_000;
@@ -20,7 +21,7 @@ export async function watchSites(
   if (signal.aborted) return;
   const services = await listServices(api, stackFilters(stack), false);
   const ids = services
-    .filter(({ Spec }) => Spec.Labels?.[HTTPS_LABEL] && Spec.Mode?.Replicated?.Replicas !== 0)
+    .filter(({ Spec }) => Spec.Labels?.[HTTPS_LABEL] && !wantsNoTasks(Spec))
     .map(({ ID }) => ID);
   if (ids.length === 0) return;
   const read = async (): Promise<readonly Site[]> =>

@@ -17,6 +17,7 @@ import { failureAdvice } from "../progress/failure.ts";
 import { EXIT_UNPLACEABLE } from "../progress/watch.ts";
 import { printable } from "../render/printable.ts";
 import { workOf } from "../work.ts";
+import { isStopped } from "../../client/views/stopped.ts";
 
 const EXIT_FAILED = 1;
 
@@ -84,11 +85,13 @@ function end(services: readonly ServiceProgress[], { out, err }: Context): void 
       const release = service && releaseText(service);
       if (release !== undefined) out.write(`${name}: ${printable(release)}\n`);
     }
-    const complete = services.filter(({ isComplete }) => isComplete);
+    const stopped = services.filter(({ service }) => service && isStopped(service.Spec));
+    for (const { name } of stopped) out.write(`${name} is stopped.\n`);
+    const complete = services.filter((one) => one.isComplete && !stopped.includes(one));
     for (const { name } of complete) out.write(`${name} has completed.\n`);
-    const count = services.length - complete.length;
-    const other = complete.length > 0 ? "other " : "";
-    if (count > 0 || complete.length === 0)
+    const count = services.length - complete.length - stopped.length;
+    const other = count < services.length ? "other " : "";
+    if (count > 0 || other === "")
       out.write(
         count === 1 ? `The ${other}service runs.\n` : `All ${count} ${other}services run.\n`,
       );

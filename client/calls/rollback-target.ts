@@ -3,6 +3,7 @@ import type { Requests } from "../api.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import { specChanges } from "../views/spec-changes.ts";
 import { revisionsIfKept, type WriteOptions } from "./services.ts";
+import { startedSpec } from "../views/stopped.ts";
 
 /**
  * The default rollback target: the previous specification or, if that was only restarted since, the latest revision
@@ -19,14 +20,14 @@ export async function revisionBefore(
   return before?.Revision ?? "previous";
 }
 
-/** Whether the specs differ in more than the count of restarts. */
+/** Whether the specs differ in more than a stop and the count of restarts. */
 export function differs(before: ServiceSpec, after: ServiceSpec): boolean {
-  return specChanges(before, after).some(({ Field }) => Field !== "ForceUpdate");
+  return specChanges(startedSpec(before), startedSpec(after)).some(({ Field }) => Field !== "ForceUpdate");
 }
 
-/** Whether the specs differ at most in the counts of restarts and replicas. */
+/** Whether the specs differ at most in a stop, and in the counts of restarts and replicas. */
 export function isSameRelease(a: ServiceSpec, b: ServiceSpec): boolean {
-  return serviceChanges(a, b, new Map()).every(
+  return serviceChanges(startedSpec(a), startedSpec(b), new Map()).every(
     ({ Field }) => Field === "ForceUpdate" || Field === "Replicated.Replicas",
   );
 }

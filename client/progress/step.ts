@@ -18,7 +18,7 @@ import {
 } from "./snapshot.ts";
 import { tally, jobTotal } from "./tally.ts";
 import { findTrouble, type Trouble } from "./trouble.ts";
-import { wantsNoTasks } from "../views/stopped.ts";
+import { isStopped, wantsNoTasks } from "../views/stopped.ts";
 
 const MS_PER_SECOND = 1000;
 
@@ -103,7 +103,9 @@ export function stepProgress(before: ProgressState, snapshot: Snapshot, now: num
       overall: overallText(counted.done, counted.total, isJob, next.isRollingBack),
       lines: counted.lines.length > LINES_MAX ? [] : counted.lines,
       note: next.rollbackNote,
-      release: releaseText(snapshot.service),
+      release: isStopped(snapshot.service.Spec)
+        ? `the service is stopped. Next: swarm start ${snapshot.service.Spec.Name}`
+        : releaseText(snapshot.service),
       verify:
         isJob && !isIdle ? jobText(final) : verifyText(before, next, left, endOf(final, snapshot)),
     },

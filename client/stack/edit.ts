@@ -24,6 +24,7 @@ import { mergeSpec } from "./merge-spec.ts";
 import type { StackObjects } from "./stack-objects.ts";
 import { CREATE_PATHS_LABEL, FORMER_NAME_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { withKeptSettings } from "./planner/settings.ts";
+import { keepingStop, startedSpec } from "../views/stopped.ts";
 
 /** Where an edit began. */
 export interface StackEdit {
@@ -250,14 +251,14 @@ export async function applyEdit(
       onWarning(`Service ${Name} was removed outside the files, and is not created again.`);
       return [];
     }
-    if (!old || !now) return [wanted];
+    if (!old || !now) return [keepingStop(wanted, now)];
     const spec = mergeSpec(old, wanted, now);
     // Sites and backups beside the files are no drift: every deployment keeps them.
     const source = { spec: now, written: Object.keys(old.Labels ?? {}) };
-    const drift = driftOf(spec, withKeptSettings(wanted, [source], false, around)).join(", ");
+    const drift = driftOf(startedSpec(spec), withKeptSettings(wanted, [source], false, around)).join(", ");
     if (drift) onWarning(`Service ${Name} keeps changes made outside the files: ${drift}.`);
     hasDrift ||= drift !== "";
-    return [spec];
+    return [keepingStop(spec, now)];
   });
   if (hasDrift && repeated.length > 0)
     onWarning(

@@ -18,6 +18,7 @@ import {
   type Previous,
 } from "./previous.ts";
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
+import { isStopChange, isStopped, keepingStop } from "../views/stopped.ts";
 
 type Action = "write" | "remove";
 
@@ -27,6 +28,7 @@ function isUnproven(live: Live): boolean {
   const state = service.UpdateStatus?.State;
   if (isPaused(service)) return true;
   if (service.Spec.Labels?.[SCHEDULE_LABEL]) return false;
+  if (isStopped(service.Spec)) return state === "updating" || (tasks.length === 0 && live.newest.size > 0);
   const { total, isConverged } = tally(live, new Map());
   if (isJobSpec(service.Spec) || state === "updating") return !isConverged;
   if (state !== undefined) return false;
@@ -65,7 +67,7 @@ function entryOf(
     return { ...carried, Spec: carried.Spec ?? Spec, Deployed };
   }
   if (!live || !action) return { Name, ID: live?.service.ID, Deployed };
-  const target = action === "write" ? { Revision: current } : { Spec: live.spec };
+  const target = action === "write" ? { Revision: current } : { Spec: keepingStop(live.spec, live.service.Spec) };
   return { Name, ID: live.service.ID, ...target, Deployed, IsUnproven: isUnproven(live) };
 }
 
@@ -115,7 +117,7 @@ export async function nextPrevious(
   const { present, services, recorded } = prepared;
   const actions = new Map<string, Action>();
   for (const { name, service, changes } of services)
-    if (!service || changes.length > 0) actions.set(name, "write");
+    if (!service || !changes.every(isStopChange)) actions.set(name, "write");
   for (const service of removedBy(prepared)) actions.set(serviceName(service), "remove");
   const last = parsePrevious(recorded.previous);
   if (actions.size === 0) return { previous: last, text: recorded.previous };

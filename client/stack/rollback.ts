@@ -42,6 +42,7 @@ import {
 import { adoptedServices, readDeployed, type Recorded } from "./record.ts";
 import { mustExist, type StackObjects } from "./stack-objects.ts";
 import type { StackWork } from "./steps.ts";
+import { keepingStop } from "../views/stopped.ts";
 
 /** A service that goes back to a revision, or without `service` is created again. */
 interface Return {
@@ -130,7 +131,7 @@ async function planReturn(
   if (live && earlier.Spec) return "it was removed and has been created again";
   if (!live && hasSteps(target)) return "its init steps would run again";
   if (!live && distrust) return distrust;
-  const spec = live ? target : requestFor(target);
+  const spec = live ? keepingStop(target, live.service.Spec) : requestFor(target);
   try {
     const tasks = await planService(api, live?.service, withoutHeldClaims(spec, present));
     return { name, spec, service: live?.service, revision, tasks };

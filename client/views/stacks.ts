@@ -17,6 +17,7 @@ import {
   type Count,
   type Swarm,
 } from "./swarm.ts";
+import { isStopped } from "./stopped.ts";
 
 /** `Met` only says that tasks may start, and the replacement of a task waits for no job. So it does not tell a job's result. */
 export interface Dependency extends DependencyStatus {
@@ -63,6 +64,7 @@ export function dependencyText(
 
 /** Why a service is not ready, dependencies aside; empty when it is. */
 function waitsFor(service: Service, all: readonly Task[], swarm: Swarm): string {
+  if (isStopped(service.Spec)) return "";
   const { State = "", Message = "" } = service.UpdateStatus ?? {};
   if (State.endsWith("paused")) return Message || "its update is paused";
   const tasks = all.filter((task) => isOfThisRun(task, { service }));

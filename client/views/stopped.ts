@@ -25,3 +25,14 @@ export function startedSpec(spec: ServiceSpec): ServiceSpec {
 export function wantsNoTasks(spec: ServiceSpec): boolean {
   return isStopped(spec) || spec.Mode?.Replicated?.Replicas === 0;
 }
+
+/** `spec`, stopped if `present` is. Only `start` and a deployment of the files start a service. */
+export function keepingStop(spec: ServiceSpec, present: ServiceSpec | undefined): ServiceSpec {
+  const own = Object.entries(present?.Labels ?? {}).filter(([key]) => key.startsWith(STOPPED_LABEL));
+  return own.length === 0 ? spec : { ...spec, Labels: { ...spec.Labels, ...Object.fromEntries(own) } };
+}
+
+/** Whether a change only stops or starts the service, which is no release. */
+export function isStopChange({ Field }: { readonly Field: string }): boolean {
+  return Field.startsWith(`Labels.${STOPPED_LABEL}`);
+}

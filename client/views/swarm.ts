@@ -7,6 +7,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { NodeLoad } from "../../contract/api/skep-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
 import { completedOf } from "./completion.ts";
+import { isStopped } from "./stopped.ts";
 
 export interface Swarm {
   readonly nodes: readonly Node[];
@@ -118,6 +119,7 @@ export function countOf(
   swarm: Pick<Swarm, "loads">,
 ): Count {
   const { Spec, ServiceStatus } = service;
+  if (isStopped(Spec)) return { running: 0, goal: 0 };
   if (swarm.loads && ServiceStatus && !isJob(service))
     return {
       running: ServiceStatus.RunningTasks,

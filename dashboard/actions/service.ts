@@ -20,6 +20,7 @@ import { failedPrecondition } from "../../lib/errors.ts";
 import { changedEntries, changesOf, editable, linesText, pairOf } from "../core/pairs.ts";
 import { clockText, jsonWithoutBidi } from "../core/text.ts";
 import { pairFlags, swarmLine, type Action, type ActionWork } from "./action.ts";
+import { isStopped, startedSpec } from "../../client/views/stopped.ts";
 
 const UPDATE = "POST /services/:id/update";
 
@@ -38,6 +39,7 @@ function stackNote(service: Service): readonly string[] {
 }
 
 function replaces(service: Service): string {
+  if (isStopped(service.Spec)) return "The service stays stopped.";
   const tasks = counted(service.ServiceStatus?.DesiredTasks ?? 0, "task");
   return isJob(service) ? "The job runs again." : `A rolling update replaces ${tasks}.`;
 }
@@ -128,7 +130,7 @@ async function targetLines(
     target
       ? `This restores revision ${target.Revision}, made ${clockText(target.Time)}${by}.`
       : "This restores the previous spec, which is not among the kept revisions.",
-    ...serviceChanges(present, target?.Spec ?? previous, new Map()).map(changeText),
+    ...serviceChanges(startedSpec(present), target?.Spec ?? previous, new Map()).map(changeText),
   ];
 }
 
@@ -155,6 +157,18 @@ export function rollBack(service: Service, revision?: number): Action {
         const rollback = revision ?? (await revisionBefore(work.api, now));
         (await writeService(work.api, now, now.Spec, { rollback })).forEach(work.onWarning);
       }, work),
+  };
+}
+
+function start(service: Service): Action {
+  const name = serviceName(service);
+  return {
+    label: "Start",
+    title: `Start ${name}`,
+    needs: UPDATE,
+    affects: ["It starts with its replicas and data. Other stopped services stay stopped."],
+    command: () => swarmLine("start", name),
+    run: (_, work) => edit(service, work, startedSpec),
   };
 }
 
@@ -194,7 +208,7 @@ export function serviceActions(service: Service): readonly Action[] {
     ...(service.Spec.Mode?.Replicated ? [scale(service)] : []),
     editEnvironment(service),
     ...(service.Spec.Labels?.["skep.runtime"] === "process" ? [] : [changeImage(service, Image)]),
-    restart(service),
+    isStopped(service.Spec) ? start(service) : restart(service),
     ...(service.PreviousSpec ? [rollBack(service)] : []),
     remove(service),
   ];

@@ -8,6 +8,7 @@ import type { Finding, NodeLoss } from "../../contract/api/skep-types.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { Receiver } from "../../contract/api/notify-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
+import { isStopped } from "../../client/views/stopped.ts";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
 
@@ -39,6 +40,7 @@ export function serviceState(
   run: Run | undefined,
 ): State {
   if (level === "broken") return { tone: "bad", text: "broken" };
+  if (isStopped(service.Spec) && level !== "warning") return { tone: "idle", text: "stopped" };
   const rollout = ROLLOUTS[service.UpdateStatus?.State ?? ""];
   if (rollout) return rollout;
   if (run?.state === "failed") return { tone: "warn", text: "failed" };

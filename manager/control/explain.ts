@@ -170,6 +170,10 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
   }));
   if (!nodes) return make("PlanServiceResponse", { quota });
   const present = [...store.view.task.by("service", planned.id)].filter(isActive);
+  if (planned.spec?.stopped) {
+    const explanation = "it runs no tasks until it is started";
+    return make("PlanServiceResponse", { quota, removed: present.length, explanation });
+  }
   const isDirty = dirtyTest(planned, (id) => store.view.node.get(id));
   const run = planned.jobStatus?.jobIteration?.index;
   // A job finishes the tasks it has started, until it is run again.

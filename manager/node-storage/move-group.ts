@@ -60,7 +60,7 @@ export interface Group {
   readonly left: readonly LeftData[];
 }
 
-function isLatest(view: StoreView, task: Task): boolean {
+export function isLatest(view: StoreView, task: Task): boolean {
   return newestOf([...view.task.by("slot", slotKey(task))])?.id === task.id;
 }
 

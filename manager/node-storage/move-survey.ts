@@ -23,6 +23,7 @@ import { volumeLookupOf } from "../store/volume-lookup.ts";
 import type { DataModules } from "./modules.ts";
 import {
   groupOf,
+  isLatest,
   leftOf,
   machineOf,
   residentsOf,
@@ -193,7 +194,8 @@ function plainDrainOf({ store: { view }, records }: DataModules, node: Node): Mo
   const lookup = volumeLookupOf(view);
   for (const task of view.task.by("node", node.id)) {
     const service = view.service.get(task.serviceId);
-    if (!service || task.slot === 0 || !isLive(task)) continue;
+    if (!service || task.slot === 0) continue;
+    if (!(service.spec?.stopped ? isLatest(view, task) : isLive(task))) continue;
     const kind = staysWithData({ service, cluster }) ? "waits-for-bind" : "leaves-bind";
     const serviceName = task.serviceAnnotations?.name ?? "";
     for (const name of storageAt(task, lookup, service.spec?.task).directories)

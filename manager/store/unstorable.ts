@@ -119,7 +119,8 @@ export function inUse(keys: ReadonlySet<FieldKey>, view: StoreView): ReadonlyMap
 
 function refuse({ key, name }: FoundField, missing: Unstorable): never {
   const [message, field] = name.split(".");
-  const what = message === "StoreObject" ? `a ${nounOf(field as Kind)}` : name;
+  const setting = key === "ServiceSpec.1010" ? "a stopped service" : name;
+  const what = message === "StoreObject" ? `a ${nounOf(field as Kind)}` : setting;
   const managers = (missing.get(key) ?? []).join(", ");
   throw failedPrecondition(
     `${what} cannot be stored yet: ${managers} would lose it, as an older version of swarmd runs there. Upgrade all ` +

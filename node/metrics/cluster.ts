@@ -186,7 +186,7 @@ function serviceFamilies(
     desired.push({ labels, value: isJob ? tally.due : tally.desired - completed });
     running.push({ labels, value: tally.running });
     restarts.push({ labels, value: counts.restartsOf(service.id) });
-    const state = updateStateOf(service);
+    const state = service.spec?.stopped ? undefined : updateStateOf(service);
     if (state !== undefined) updates.push({ labels: { ...labels, state }, value: 1 });
   }
   return [

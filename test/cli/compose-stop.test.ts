@@ -4,6 +4,11 @@ import { containersOf } from "../../model/containers.ts";
 import { hasEnded, keepsRunning } from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
+import { send } from "../../client/api.ts";
+import { restartServices } from "../../client/stack/stopping.ts";
+import { stopWorkOf } from "../../cli/compose/stopping.ts";
+import { systemClock } from "../../lib/clock.ts";
+import { contextOf } from "./harness.ts";
 
 const PROJECT = `
   db: { image: db, restart: always }
@@ -83,6 +88,38 @@ describe("swarm compose stop, start, restart and kill", function () {
       keyOf(task) === "migrate" ? { ends: { state: TaskState.FAILED, afterMs: 0 } } : undefined;
     assert.match(await rig.compose("start", 1), /shop_migrate did not complete/);
     assert.equal(running(), "db");
+  });
+
+  it("raises no alarm, and stays stopped through a rollback of the stack", async () => {
+    await deploy("  db: { image: db, restart: always }");
+    await deploy("  db: { image: db:2, restart: always }");
+    await rig.compose("stop");
+    assert.match(await rig.swarm("service ls"), /shop_db .* 0\/0 \(stopped\)/);
+    const { Findings } = await send(rig.admin, "GET /skep/v1/health");
+    assert.deepEqual(Findings.filter(({ Subject }) => Subject.Name === "shop_db"), []);
+    assert.match(await rig.deploy("--plan"), /is stopped, and starts/);
+    await rig.deploy();
+    await rig.compose("start --wait");
+    await rig.compose("stop");
+    // Neither the stops nor the deployment that only started it have become the target.
+    await rig.swarm("stack rollback --yes shop");
+    assert.equal(await rig.labels("com.docker.stack.image"), "shop_db=db");
+    assert.equal(await rig.labels("skep.stopped"), "shop_db=true");
+    assert.equal(running(), "");
+  });
+
+  it("lets the operators of a team restart its services, and no others", async () => {
+    await deploy("  db: { image: db, restart: always }");
+    await rig.swarm("team assign stack shop red");
+    const db = await readService(rig.admin, "shop_db");
+    const restartAs = async (team: string): Promise<void> => {
+      const work = stopWorkOf(await rig.as("operator", team), contextOf(undefined));
+      await restartServices({ ...work, clock: systemClock }, [db], { timeoutSeconds: 1 });
+    };
+    await assert.rejects(restartAs("blue"));
+    assert.equal(tasks("db").length, 1);
+    await restartAs("red");
+    assert.equal(tasks("db").length, 2);
   });
 
   it("kills at once, orphans too, and no sidecar alone", async () => {

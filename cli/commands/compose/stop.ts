@@ -8,7 +8,7 @@ import { serviceName } from "../../../client/views/swarm.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { depthFirst } from "../../../lib/depth-first.ts";
-import { failedPrecondition, invalid, isSwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import { projectSourceOf } from "../../compose/project-flags.ts";
 import {
@@ -35,6 +35,16 @@ type Choose = (project: Project, named: readonly ProjectService[]) => readonly P
 
 const TIMEOUT_HELP = "Seconds until the tasks are killed, instead of their stop grace period";
 
+/** A short name such as `db` must not be taken for the beginning of an ID. */
+async function readNamed(api: Api, name: string): Promise<Service> {
+  const service = await ifFound(readService(api, name));
+  if (service && (serviceName(service) === name || service.ID === name)) return service;
+  throw new SwarmError(
+    "not-found",
+    `no such service: ${name}. This folder has no Compose file, so give its full name (swarm service ls), or its project with -p`,
+  );
+}
+
 /** The deployed services that a command means. Outside a project's folder, the names are those of the swarm. */
 async function find(
   command: SwarmCommand,
@@ -49,7 +59,7 @@ async function find(
     const hasFile = Boolean(projectSourceOf(command).composeFile?.length);
     if (keys.length === 0 || hasFile || !isSwarmError(error, "not-found")) throw error;
     const api = await apiOf(command, context);
-    return { api, services: await Promise.all(keys.map((key) => readService(api, key))) };
+    return { api, services: await Promise.all(keys.map((key) => readNamed(api, key))) };
   }
   return { api: project.api, services: deployedOf(choose(project, servicesNamed(project, keys))) };
 }

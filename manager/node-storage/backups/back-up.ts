@@ -30,6 +30,7 @@ import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { mustSupportPause, PausedReplicas } from "./paused-replicas.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 import { archiveOf, tarOf, type Source } from "./transfer.ts";
+import { storageOf } from "../../../model/task-storage.ts";
 
 /** The schedule that requests a backup. It has rights only over its own service. */
 export interface Scheduled {
@@ -178,6 +179,9 @@ export class Backup {
     );
     const task = taskForCommand(users, scheduled?.replica);
     if (!task && scheduled) {
+      // The files of a stopped service are at rest, and need no dump. Its directories are in no set, though.
+      const spec = store.view.service.get(scheduled.replica.serviceId)?.spec;
+      if (spec?.stopped && storageOf(spec.task).directories.length === 0) return false;
       this.#warn(this.#volumes, "its replica does not run, so the command was not run");
       return false;
     }

@@ -12,6 +12,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { DataModules } from "../modules.ts";
 import type { Operations } from "./operations.ts";
+import { replicaVolumesOf } from "./replica-volumes.ts";
 
 /** Clocks of managers may differ by this much without an extra backup. */
 export const AHEAD_MS_MAX = 60_000;
@@ -54,6 +55,8 @@ export async function runBackupSchedules(
       const lastMs =
         last?.dueAtMs ?? service.backupStatus?.triedAtMs ?? sinceMs.get(service.id) ?? 0;
       if (!rule || last?.phase === Phase.RUNNING || !isDue(rule, lastMs, clock.now())) continue;
+      // One that was created stopped has no data yet.
+      if (service.spec?.stopped && replicaVolumesOf(store.view, service).length === 0) continue;
       await operations.begin(backupOf(service), signal).catch((error: unknown) => {
         if (signal.aborted || !isSwarmError(error) || error.code === "not-leader") throw error;
         log.warn(
