@@ -247,6 +247,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm compose stop -t 60 db", "give db a minute to end"],
   ["swarm compose start --wait", "start the project, and fail if a service does"],
   ["swarm compose restart --no-deps db", "restart only db"],
+  ["swarm compose kill -s HUP proxy", "let proxy read its configuration again"],
   ["swarm compose kill worker", "stop worker at once"],
   ["swarm task exec -it web.2 sh", "a shell in the task in slot 2"],
   ["swarm task inspect web.2", "show everything about a task"],

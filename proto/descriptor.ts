@@ -12108,6 +12108,14 @@ export const descriptor = JSON.parse(`{
       "TopAsk": {
        "fields": {}
       },
+      "SignalAsk": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
       "StatsAsk": {
        "fields": {
         "periodMs": {
@@ -12169,7 +12177,8 @@ export const descriptor = JSON.parse(`{
           "run",
           "nodeWork",
           "attach",
-          "direct"
+          "direct",
+          "signal"
          ]
         }
        },
@@ -12218,6 +12227,10 @@ export const descriptor = JSON.parse(`{
         "direct": {
          "type": "DirectWork",
          "id": 600
+        },
+        "signal": {
+         "type": "SignalAsk",
+         "id": 1010
         },
         "nodeId": {
          "type": "string",

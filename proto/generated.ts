@@ -5149,6 +5149,12 @@ export interface ExecAsk {
 
 export interface TopAsk {}
 
+/** Sends a signal to the main process of a task. The answer is `started`. */
+export interface SignalAsk {
+  /** Such as SIGHUP. */
+  readonly name: string;
+}
+
 export interface StatsAsk {
   /** Milliseconds between samples; 0 = only one sample. */
   readonly periodMs: number;
@@ -5187,7 +5193,7 @@ export type AccessRequest = {
   readonly client: string;
   /** For exec and top: a sidecar or init step; empty = the main container. */
   readonly container: string;
-} & ({ readonly kind: "exec"; readonly exec: ExecAsk } | { readonly kind: "top"; readonly top: TopAsk } | { readonly kind: "stats"; readonly stats: StatsAsk } | { readonly kind: "dial"; readonly dial: DialAsk } | { readonly kind: "networks"; readonly networks: NetworksAsk } | { readonly kind: "work"; readonly work: SwarmWork } | { readonly kind: "run"; readonly run: RunAsk } | { readonly kind: "nodeWork"; readonly nodeWork: NodeWork } | { readonly kind: "attach"; readonly attach: ExecAsk } | { readonly kind: "direct"; readonly direct: DirectWork } | { readonly kind?: undefined });
+} & ({ readonly kind: "exec"; readonly exec: ExecAsk } | { readonly kind: "top"; readonly top: TopAsk } | { readonly kind: "stats"; readonly stats: StatsAsk } | { readonly kind: "dial"; readonly dial: DialAsk } | { readonly kind: "networks"; readonly networks: NetworksAsk } | { readonly kind: "work"; readonly work: SwarmWork } | { readonly kind: "run"; readonly run: RunAsk } | { readonly kind: "nodeWork"; readonly nodeWork: NodeWork } | { readonly kind: "attach"; readonly attach: ExecAsk } | { readonly kind: "direct"; readonly direct: DirectWork } | { readonly kind: "signal"; readonly signal: SignalAsk } | { readonly kind?: undefined });
 
 /** Messages to the node. The first one is the request (`ask`). */
 export type AccessInput = {
@@ -6029,6 +6035,7 @@ export interface Messages {
   TerminalWindow: TerminalWindow;
   ExecAsk: ExecAsk;
   TopAsk: TopAsk;
+  SignalAsk: SignalAsk;
   StatsAsk: StatsAsk;
   DialAsk: DialAsk;
   NetworksAsk: NetworksAsk;

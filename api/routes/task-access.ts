@@ -5,12 +5,12 @@ import type { ExecAsk } from "../../proto/generated.ts";
 import type { Decoded } from "../route-input.ts";
 import { dialTakeover } from "../task-access/dial.ts";
 import { execTakeover } from "../task-access/exec.ts";
-import { openAccess } from "../task-access/open.ts";
+import { openAccess, started } from "../task-access/open.ts";
 import { sampleLines } from "../task-access/samples.ts";
 import { privilegesIn } from "../access/operator-rules.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest, forbidden } from "../request-error.ts";
-import { json, type Handlers } from "../route.ts";
+import { empty, json, type Handlers } from "../route.ts";
 import { selectedContainer } from "../translate/extra-containers.ts";
 import { findService } from "./services.ts";
 import { findTask } from "./tasks.ts";
@@ -49,6 +49,17 @@ export const taskAccessRoutes = {
       return json({ Titles: titles, Processes: rows.map(({ cells }) => cells) });
     }
     throw new SwarmError("internal", "the node did not list the processes of the task");
+  },
+
+  "POST /skep/v1/tasks/:id/signal": async (request, { id: ref, query }) => {
+    const { id, spec } = await findTask(request, ref);
+    const container = selectedContainer(spec, query.container);
+    const signal = { name: query.signal };
+    const rest = await started(
+      openAccess(request, { kind: "signal", signal, taskIds: [id], container }),
+    );
+    await rest.next();
+    return empty();
   },
 
   "GET /skep/v1/stats": async (request, { query }) => {

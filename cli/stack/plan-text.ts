@@ -156,7 +156,9 @@ function serviceLines({
     return [
       `~ service ${Name}`,
       ...indented([
-        ...(Fields.some(isStopChange) ? [isStopped(Spec) ? "stops" : "is stopped, and starts"] : []),
+        ...(Fields.some(isStopChange)
+          ? [isStopped(Spec) ? "stops" : "is stopped, and starts"]
+          : []),
         ...Fields.filter((field) => !isStopChange(field)).map(changeText),
         ...(Retry ? [`retries ${Retry}`] : []),
         ...hostAccessLines(HostAccess),

@@ -22,7 +22,9 @@ export async function revisionBefore(
 
 /** Whether the specs differ in more than a stop and the count of restarts. */
 export function differs(before: ServiceSpec, after: ServiceSpec): boolean {
-  return specChanges(startedSpec(before), startedSpec(after)).some(({ Field }) => Field !== "ForceUpdate");
+  return specChanges(startedSpec(before), startedSpec(after)).some(
+    ({ Field }) => Field !== "ForceUpdate",
+  );
 }
 
 /** Whether the specs differ at most in a stop, and in the counts of restarts and replicas. */

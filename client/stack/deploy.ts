@@ -79,7 +79,9 @@ export async function deployStack(
     work.onWarning(
       "The Compose files are not kept with the stack, because they contain the content of a secret.",
     );
-  const hasChanges = services.some(({ service, changes }) => !service || !changes.every(isStopChange)) || removed.length > 0;
+  const hasChanges =
+    services.some(({ service, changes }) => !service || !changes.every(isStopChange)) ||
+    removed.length > 0;
   // The kept files of an edit differ in form from those that they were read from, even if nothing was edited.
   const before = edit?.base ? keptText(edit.base, edit.baseVersions ?? {}) : recorded.files;
   const isRelease = hasChanges || Files !== before;

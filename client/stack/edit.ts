@@ -255,7 +255,10 @@ export async function applyEdit(
     const spec = mergeSpec(old, wanted, now);
     // Sites and backups beside the files are no drift: every deployment keeps them.
     const source = { spec: now, written: Object.keys(old.Labels ?? {}) };
-    const drift = driftOf(startedSpec(spec), withKeptSettings(wanted, [source], false, around)).join(", ");
+    const drift = driftOf(
+      startedSpec(spec),
+      withKeptSettings(wanted, [source], false, around),
+    ).join(", ");
     if (drift) onWarning(`Service ${Name} keeps changes made outside the files: ${drift}.`);
     hasDrift ||= drift !== "";
     return [keepingStop(spec, now)];

@@ -28,7 +28,8 @@ function isUnproven(live: Live): boolean {
   const state = service.UpdateStatus?.State;
   if (isPaused(service)) return true;
   if (service.Spec.Labels?.[SCHEDULE_LABEL]) return false;
-  if (isStopped(service.Spec)) return state === "updating" || (tasks.length === 0 && live.newest.size > 0);
+  if (isStopped(service.Spec))
+    return state === "updating" || (tasks.length === 0 && live.newest.size > 0);
   const { total, isConverged } = tally(live, new Map());
   if (isJobSpec(service.Spec) || state === "updating") return !isConverged;
   if (state !== undefined) return false;
@@ -67,7 +68,10 @@ function entryOf(
     return { ...carried, Spec: carried.Spec ?? Spec, Deployed };
   }
   if (!live || !action) return { Name, ID: live?.service.ID, Deployed };
-  const target = action === "write" ? { Revision: current } : { Spec: keepingStop(live.spec, live.service.Spec) };
+  const target =
+    action === "write"
+      ? { Revision: current }
+      : { Spec: keepingStop(live.spec, live.service.Spec) };
   return { Name, ID: live.service.ID, ...target, Deployed, IsUnproven: isUnproven(live) };
 }
 

@@ -28,8 +28,12 @@ export function wantsNoTasks(spec: ServiceSpec): boolean {
 
 /** `spec`, stopped if `present` is. Only `start` and a deployment of the files start a service. */
 export function keepingStop(spec: ServiceSpec, present: ServiceSpec | undefined): ServiceSpec {
-  const own = Object.entries(present?.Labels ?? {}).filter(([key]) => key.startsWith(STOPPED_LABEL));
-  return own.length === 0 ? spec : { ...spec, Labels: { ...spec.Labels, ...Object.fromEntries(own) } };
+  const own = Object.entries(present?.Labels ?? {}).filter(([key]) =>
+    key.startsWith(STOPPED_LABEL),
+  );
+  return own.length === 0
+    ? spec
+    : { ...spec, Labels: { ...spec.Labels, ...Object.fromEntries(own) } };
 }
 
 /** Whether a change only stops or starts the service, which is no release. */

@@ -136,6 +136,11 @@ export const SKEP_ROUTES = {
   "DELETE /skep/v1/tasks/:id": route(operate("task"), 204),
   /** listProcesses: The processes of a running task. */
   "GET /skep/v1/tasks/:id/top": route<Get<Skep.Processes, { container?: string }>>(operate("task")),
+  /** signalTask: Sends a signal, such as `SIGHUP`, to the main process of a running task. */
+  "POST /skep/v1/tasks/:id/signal": route<{ query: { signal: string; container?: string } }>(
+    operate("task"),
+    204,
+  ),
   /** execCommand: Runs a command in a task. */
   "POST /skep/v1/tasks/:id/exec": route<{ body: Ask.ExecRequest; query: { container?: string } }>(
     operate("task", "command"),

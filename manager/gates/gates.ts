@@ -26,7 +26,8 @@ export interface GateModules extends CommandGateModules {
 
 /** Identifies the service's pending gate check by the time when the release requested it; 0 if there is none. */
 function questionOf({ spec, updateStatus }: Service): number {
-  if (updateStatus?.state !== UpdateStatusState.UPDATING || !spec?.release || spec.stopped) return 0;
+  if (updateStatus?.state !== UpdateStatusState.UPDATING || !spec?.release || spec.stopped)
+    return 0;
   return updateStatus.release?.gatesSinceMs ?? 0;
 }
 

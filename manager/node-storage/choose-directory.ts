@@ -179,7 +179,9 @@ export async function chooseDirectory(
       !tasksOf(store.view, one).some((task) => isWanted(task) && task.nodeId === node.id),
   );
   const stopping = replicas.find(
-    (one) => (one.service.spec?.stopped || slotCount(one.service) === 0) && !tasksOf(store.view, one).every(hasEnded),
+    (one) =>
+      (one.service.spec?.stopped || slotCount(one.service) === 0) &&
+      !tasksOf(store.view, one).every(hasEnded),
   );
   if (stopping)
     throw failedPrecondition(

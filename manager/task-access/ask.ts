@@ -1,3 +1,4 @@
+import { constants } from "node:os";
 import { PORT_MAX } from "../../lib/host-port.ts";
 import { failedPrecondition, invalid, noSuchObject, type SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
@@ -24,6 +25,7 @@ const CLIENT_CHARS_MAX = 128;
 const ACTIONS = {
   exec: "exec",
   top: "top",
+  signal: "signal",
   stats: "stats",
   dial: "port-forward",
   networks: "network-doctor",
@@ -101,6 +103,10 @@ function checkKind(ask: AccessRequest): AuditEntry["action"] {
       if (ask.dial.port < 1 || ask.dial.port > PORT_MAX)
         throw invalid(`port ${ask.dial.port} is not between 1 and ${PORT_MAX}`);
       return ACTIONS.dial;
+    case "signal":
+      if (!Object.hasOwn(constants.signals, ask.signal.name))
+        throw invalid("unknown signal: use a name such as SIGHUP");
+      return ACTIONS.signal;
     case "networks":
     case "top":
     case "stats":
@@ -165,6 +171,7 @@ export function auditFields({
     ...(ask.container !== "" && { subject: ask.container }),
   };
   if (ask.kind === "dial") return { ...fields, port: ask.dial.port };
+  if (ask.kind === "signal") return { ...fields, command: auditCommand([ask.signal.name]) };
   if (ask.kind === "work") return { ...fields, ...workFields(ask.work) };
   const exec = ask.kind === "run" ? ask.run.exec : ask.kind === "exec" ? ask.exec : null;
   if (!exec) return fields;

@@ -96,7 +96,10 @@ describe("swarm compose stop, start, restart and kill", function () {
     await rig.compose("stop");
     assert.match(await rig.swarm("service ls"), /shop_db .* 0\/0 \(stopped\)/);
     const { Findings } = await send(rig.admin, "GET /skep/v1/health");
-    assert.deepEqual(Findings.filter(({ Subject }) => Subject.Name === "shop_db"), []);
+    assert.deepEqual(
+      Findings.filter(({ Subject }) => Subject.Name === "shop_db"),
+      [],
+    );
     assert.match(await rig.deploy("--plan"), /is stopped, and starts/);
     await rig.deploy();
     await rig.compose("start --wait");

@@ -79,6 +79,10 @@ export class FakeTaskAccess implements TaskAccess {
     return session;
   }
 
+  async kill(): Promise<void> {
+    this.#check();
+  }
+
   async top(): Promise<ProcessList> {
     this.#check();
     return { titles: ["PID", "CMD"], processes: [["1", "fake"]] };

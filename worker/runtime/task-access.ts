@@ -85,6 +85,8 @@ export interface TaskAccess {
   exec(request: ExecRequest, signal: AbortSignal): Promise<ExecSession>;
   /** Attaches to the task's main program, which has been waiting for a client. @default not supported */
   attach?(request: ExecRequest, signal: AbortSignal): Promise<ExecSession>;
+  /** Sends a signal to the main process. */
+  kill(name: NodeJS.Signals, signal: AbortSignal): Promise<void>;
   top(signal: AbortSignal): Promise<ProcessList>;
   usage(signal: AbortSignal): Promise<TaskUsage>;
   /**

@@ -37,6 +37,8 @@ export function createAnswer(
       return new DialAnswer(ask.dial.port, () => accessOf(tasks, taskId), signal);
     case "top":
       return speaking(() => processes(taskId, ask.container, modules, signal));
+    case "signal":
+      return speaking(() => signalled(ask.signal.name, ask, modules, signal));
     case "stats":
       return speaking(() => samples(ask.taskIds, ask.stats, modules, signal));
     case "networks":
@@ -74,6 +76,17 @@ async function* report(
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {
   yield { kind: "networks", networks: await network.examine(isRepair, signal) };
+}
+
+/** The leader has checked the name. */
+async function* signalled(
+  name: string,
+  { taskIds: [taskId = ""], container }: AccessRequest,
+  { tasks }: AnswerModules,
+  signal: AbortSignal,
+): AsyncIterable<AccessOutput> {
+  await accessOf(tasks, taskId, container).kill(name as NodeJS.Signals, signal);
+  yield { kind: "started", started: true };
 }
 
 async function* processes(

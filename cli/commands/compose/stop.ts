@@ -21,6 +21,7 @@ import {
 import { deployedOf, stopWorkOf } from "../../compose/stopping.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, textFlag, uintFlag } from "../../flags/option.ts";
+import { signalName, signalService } from "../../compose/signal.ts";
 
 interface Flags {
   readonly deps?: boolean;
@@ -88,16 +89,23 @@ export function addComposeKill(command: SwarmCommand, context: Context): void {
     .argument("[SERVICE...]")
     .addOptions(
       boolFlag("remove-orphans", "Also kill the services that are not in the files"),
-      textFlag("s,signal", "Signal to send, by default SIGKILL"),
+      textFlag(
+        "s,signal",
+        "Signal to send, by default SIGKILL. Only that and SIGTERM stop the service",
+      ),
     );
   command.action(async (keys: readonly string[], { removeOrphans, signal = "KILL" }: Flags) => {
-    if (!/^((SIG)?KILL|9)$/i.test(signal))
-      throw invalid(`only SIGKILL can be sent. Next: swarm exec SERVICE kill -s ${signal} 1`);
+    const name = signalName(signal);
     const { api, services } = await find(command, keys, context, (project, named) => [
       ...withoutLoneSidecar(named),
       ...project.services.filter(({ isOrphan }) => isOrphan && removeOrphans),
     ]);
-    await stopServices(stopWorkOf(api, context), services, { timeoutSeconds: 0 });
+    // As in Docker, these two also keep the restart policy from starting the service again.
+    if (name === "SIGKILL" || name === "SIGTERM") {
+      const timeoutSeconds = name === "SIGKILL" ? 0 : undefined;
+      return stopServices(stopWorkOf(api, context), services, { timeoutSeconds });
+    }
+    for (const service of services) await signalService(api, service, name, context);
   });
 }
 

@@ -162,6 +162,7 @@ describe("the OpenAPI document and a real swarmd", () => {
     const ref = (await cluster.running(web.ref, 2))[0]?.ID ?? "";
     assertFilled((await call("GET /skep/v1/tasks/:id/top", { ref })).Processes);
     assert((await call("GET /skep/v1/stats", { query: { task: [ref] } })).Time);
+    await call("POST /skep/v1/tasks/:id/signal", { ref, query: { signal: "SIGCONT" } });
     await call("POST /skep/v1/tasks/:id/exec", { ref, body: { Command: ["true"] } });
     await call("POST /skep/v1/tasks/:id/dial", { ref, query: { port: port() } });
     await call("POST /skep/v1/services/:id/run", { ...web, body: { Command: ["true"] } });

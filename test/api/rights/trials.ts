@@ -143,6 +143,7 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "GET /skep/v1/tasks/:id/why": view({ on: "task" }),
   "DELETE /skep/v1/tasks/:id": operate({ on: "task" }),
   "GET /skep/v1/tasks/:id/top": operate({ on: "task" }),
+  "POST /skep/v1/tasks/:id/signal": operate({ on: "task" }),
   "POST /skep/v1/tasks/:id/exec": operate({ on: "task" }),
   "POST /skep/v1/tasks/:id/dial": operate({ on: "task" }),
   "GET /skep/v1/stats": operate({ on: "task", input: ({ ref }) => ({ query: { task: ref } }) }),

@@ -138,6 +138,17 @@ export function itCanBeReached(subject: () => AccessSubject): void {
     );
   });
 
+  it("sends a signal to the main process", async () => {
+    await start("trap 'exit 5' HUP; sleep 1234 & wait");
+    await eventually(async () => {
+      const { processes } = await task.taskAccess().top(signal);
+      return processes.some((row) => row.includes("sleep 1234"));
+    });
+    await task.taskAccess().kill("SIGHUP", signal);
+    await task.wait(signal);
+    assert.equal((await task.facts(signal))?.exitCode, 5);
+  });
+
   it("lists processes and measures them", async () => {
     await start("i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done\nsleep 1234; true");
     const commands = async (): Promise<readonly string[]> => {

@@ -90,6 +90,11 @@ export class DockerTaskAccess implements TaskAccess {
     return session;
   }
 
+  async kill(name: NodeJS.Signals, signal: AbortSignal): Promise<void> {
+    await this.#running(signal);
+    await engineCall(() => this.#container.kill({ signal: name }), signal);
+  }
+
   async top(signal: AbortSignal): Promise<ProcessList> {
     await this.#running(signal);
     const found = await engineCall(() => this.#container.top(), signal);

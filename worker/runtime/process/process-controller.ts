@@ -176,6 +176,7 @@ export class ProcessController implements TaskController {
     const { table, isolation } = this.#modules;
     const { id } = this.#task;
     const taskProcess = {
+      kill: (name: NodeJS.Signals) => this.#modules.table.signal(this.#task.id, name),
       pid: () => table.pid(id),
       ended: () => table.ended(id),
       ports: () => this.#modules.ports.of(id),

@@ -25,6 +25,7 @@ const ENTERS_PIDS = "--pid";
 export interface TaskProcess {
   /** Pid of the leader of the task's processes; null if none runs. */
   readonly pid: () => number | null;
+  readonly kill: (name: NodeJS.Signals) => void;
   readonly ended: () => Promise<unknown>;
   /**
    * The command line that runs the request in the task whose first process is `init`. Throws if that is not
@@ -72,6 +73,11 @@ export class ProcessTaskAccess implements TaskAccess {
     const session = new ProcessExec(child, shape, this.#modules.clock);
     closeWith(this.#task.ended(), session, child);
     return session;
+  }
+
+  async kill(name: NodeJS.Signals): Promise<void> {
+    this.#pid();
+    this.#task.kill(name);
   }
 
   async top(): Promise<ProcessList> {
