@@ -61,7 +61,16 @@ const CONFUSABLE: readonly Readonly<Record<string, string>>[] = [
     "access invite": "let a person log in",
     "join-token create": "let a machine join",
   },
-  { top: "watch the whole swarm", "task top": "list the processes of one task" },
+  {
+    top: "watch the whole swarm",
+    "task top": "list the processes of one task",
+    "compose top": "list the processes of a project",
+  },
+  { ps: "list the tasks of the swarm", "compose ps": "list the containers of a project" },
+  {
+    "service wait": "wait until a service runs",
+    "compose wait": "wait until a service has ended",
+  },
   { unlock: "enter the key on a locked manager", "unlock-key": "print or rotate the key" },
 ];
 

@@ -2,7 +2,7 @@
 import { join, resolve } from "node:path";
 import { send, type Api } from "../client/api.ts";
 import { FILE_NAMES } from "../client/compose/file-names.ts";
-import type { Outline } from "../client/compose/outline.ts";
+import type { Outline, OutlinedService } from "../client/compose/outline.ts";
 import { onCode, SwarmError } from "../lib/errors.ts";
 import { connectionFlags, type SwarmCommand } from "./command.ts";
 import { isOfCompose } from "./commands/compose/index.ts";
@@ -82,9 +82,10 @@ export async function expandShortNames(command: SwarmCommand, context: Context):
     const meaning = await meaningOf(await connecting, name, mayBeTask);
     if (meaning === "named") return word;
     const { name: project, services } = await (reading ??= outlineHere(context));
-    const service =
-      services.find(({ key }) => key === name) ??
-      services.find(({ key }) => key === withoutPlace(name));
+    // In the swarm's names, and so in hints, a key has dashes for its dots.
+    const called = (text: string): OutlinedService | undefined =>
+      services.find(({ key }) => key === text || key.replaceAll(".", "-") === text);
+    const service = called(name) ?? called(withoutPlace(name));
     if (!service) return word;
     const { key, owner } = service;
     const full = (await import("../client/compose/objects.ts")).serviceNameOf(project, owner);

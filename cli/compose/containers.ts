@@ -5,6 +5,7 @@ import { tasksOf } from "../../client/calls/tasks.ts";
 import { hasEnded, isOfThisRun } from "../../client/progress/snapshot.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { byTime } from "../../client/views/by-time.ts";
+import { isStopped } from "../../client/views/stopped.ts";
 import { currentTask, isLive, nodeName, withLostTasks } from "../../client/views/swarm.ts";
 import { slotOf } from "../../client/views/task-place.ts";
 import { containersIn, MAIN_CONTAINER } from "../../contract/api/extra-containers.ts";
@@ -103,7 +104,7 @@ function factsOf(container: string, deployed: Service, history: readonly Task[])
   const hasFailed = ["failed", "rejected"].includes(isMain ? last.State : own.State);
   const exitCode = reported || (hasFailed ? EXIT_NOT_STARTED : 0);
   if (state !== "running" && state !== "paused")
-    return { ...idle, id, state, exitCode, isActive: isLive(task) };
+    return { ...idle, id, state, exitCode, isActive: isLive(task) && !isStopped(deployed.Spec) };
   const health = healthOf(own.State, task, spec);
   return {
     ...idle,

@@ -51,6 +51,8 @@ export async function deployProject(
   context: Context,
 ): Promise<Stack> {
   const { api, stack } = await openProjectStack(command, deployment, context);
-  await applyStack(api, stack, { ...deployment, compose: true }, context);
+  const { name, composeFile, projectDirectory, envFile } = projectSourceOf(command);
+  const isInProject = !name && !composeFile && !projectDirectory && !envFile;
+  await applyStack(api, stack, { ...deployment, isInProject, compose: true }, context);
   return stack;
 }

@@ -33,6 +33,8 @@ import { copyEngineVolumes, engineVolumesOf } from "./engine-volumes.ts";
 
 /** How a stack is deployed; the flags of `stack deploy` and `apply`. */
 export interface ApplyFlags {
+  /** Whether the stack is the project in this folder, so that hints may use short names. */
+  readonly isInProject?: boolean;
   readonly compose?: boolean;
   readonly data?: readonly string[];
   readonly detach?: boolean;
@@ -120,7 +122,7 @@ export async function applyStack(
     if (flags.plan) return context.out.write(shownText(plan));
     if (isEmpty(plan)) {
       context.out.write(`Nothing has to change in stack ${stack.name}.\n${planText(plan)}`);
-      if (!flags.detach) await watch(api, stack, await unchanged(api, stack), context);
+      if (!flags.detach) await watch(api, stack, await unchanged(api, stack), flags, context);
       return;
     }
     if (!(await confirm?.(plan))) return;
@@ -150,16 +152,21 @@ export async function applyStack(
     });
   const [deployed] = await withAnswers(answers, context, deploy);
   await noteUnpinned(api, stack, context);
-  if (!flags.detach) await watch(api, stack, deployed, context);
+  if (!flags.detach) await watch(api, stack, deployed, flags, context);
 }
 
 async function watch(
   api: Api,
   { name, compose }: Stack,
   deployed: readonly Deployed[],
+  { isInProject }: ApplyFlags,
   context: Context,
 ): Promise<void> {
-  await watchStack(api, deployed, context, { stack: name, wayBack: () => wayBack(api, name) });
+  await watchStack(api, deployed, context, {
+    stack: name,
+    isInProject,
+    wayBack: () => wayBack(api, name),
+  });
   if (compose) await noteImageVolumes(api, name, context);
   await watchSites(api, name, context);
 }

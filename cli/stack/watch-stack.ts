@@ -9,6 +9,7 @@ import { releaseText } from "../../client/views/rollout.ts";
 import { byName } from "../../lib/by-name.ts";
 import { onCode } from "../../lib/errors.ts";
 import type { Deployed } from "../../contract/api/stack-types.ts";
+import { withShortNames } from "../compose/short-hints.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
 import { adviceOn } from "../progress/advice.ts";
@@ -26,6 +27,8 @@ interface StackWatch {
   readonly isRollback?: boolean;
   /** The stack, if the services are one. @default they are not */
   readonly stack?: string;
+  /** Whether the user is in the folder of `stack`, where its short names work. @default false */
+  readonly isInProject?: boolean | undefined;
   /** Gives a line that is printed unless all services run. */
   readonly wayBack?: () => Promise<string | undefined>;
 }
@@ -38,16 +41,21 @@ export async function watchStack(
   api: Api,
   deployed: readonly Deployed[],
   context: Context,
-  { isRollback = false, stack, wayBack }: StackWatch = {},
+  { isRollback = false, stack, isInProject, wayBack }: StackWatch = {},
 ): Promise<void> {
   const told = new Set<string>();
   const changed = new Set(deployed.flatMap(({ Name, Changed }) => (Changed ? Name : [])));
   const display = openDisplay(context);
+  const names = deployed.map(({ Name }) => Name);
+  const advise = (lines: readonly string[]): void =>
+    display.print(
+      isInProject && stack ? lines.map((line) => withShortNames(line, stack, names)) : lines,
+    );
   const show = async (services: readonly ServiceProgress[]): Promise<void> => {
     for (const { name, trouble, service } of services) {
       if (!trouble || !service || told.has(`${name} ${trouble.kind}`)) continue;
       told.add(`${name} ${trouble.kind}`);
-      display.print(await adviceOn(trouble, service, api));
+      advise(await adviceOn(trouble, service, api));
     }
     display.show(viewOf(services, changed));
   };
@@ -55,7 +63,7 @@ export async function watchStack(
     const services = await waitForStack(workOf(api, context), deployed, show, isRollback);
     for (const { state, service, reason } of services)
       if (state === "failed" && service)
-        display.print(await failureAdvice(api, service.ID, reason, false));
+        advise(await failureAdvice(api, service.ID, reason, false));
     const hasFailed = services.some(({ state }) => state !== "running");
     const served = hasFailed && stack ? await stillServed(api, stack) : [];
     if (served.length > 0) display.print(served);

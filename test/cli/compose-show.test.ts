@@ -264,6 +264,12 @@ describe("swarm compose: the commands that show a project", function () {
       ]);
     });
 
+    it("ps shows a stopped service only with -a", async () => {
+      await rig.compose("stop web");
+      assert.equal(await states("web"), "");
+      assert.equal(await states("-a web"), "shop-web-1=exited\nshop-web-2=exited\n");
+    });
+
     it("works for the operator of a team", async () => {
       const api = await rig.as("operator", "red");
       const world = { connect: async () => api };

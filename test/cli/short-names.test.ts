@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { withShortNames } from "../../cli/compose/short-hints.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import { runSwarm, words } from "./harness.ts";
 
@@ -85,6 +86,15 @@ describe("short names in the folder of a project", function () {
     assert.deepEqual(asked.toSorted(), ["shop_cache", "shop_web"]);
     assert.match((await swarm("logs", {})).err, /name a service or task/);
     assert.match((await swarm("stack ps", {})).err, /name the stack/);
+  });
+
+  it("are used in hints, but not in the quoted output of a task", () => {
+    const hint = "Full output: swarm service logs shop_web. Or: swarm service rollback other_web";
+    assert.equal(
+      withShortNames(hint, "shop", ["shop_web"]),
+      "Full output: swarm logs web. Or: swarm service rollback other_web",
+    );
+    assert.equal(withShortNames(`  ${hint}`, "shop", ["shop_web"]), `  ${hint}`);
   });
 
   it("are completed for swarm compose", async () => {
