@@ -277,7 +277,7 @@ describe("progress of a service", () => {
 
   it("is converged at zero replicas", () => {
     const step = stepProgress(PROGRESS_START, snapshot(0, []), 0);
-    assert.match(step.view.verify ?? "", /Waiting 5 seconds/);
+    assert.match(step.view.verify ?? "", /Service web converged/);
   });
 
   it("counts a global service by node and names the nodes", () => {
