@@ -1,4 +1,5 @@
 /** When `depends_on` lets a task start. New code asks more of its dependencies than a task that replaces another. */
+import { COMPOSE_LABEL } from "../contract/api/labels.ts";
 import { groupBy } from "../lib/group-by.ts";
 import {
   RestartPolicyCondition,
@@ -10,6 +11,7 @@ import {
 } from "../proto/generated.ts";
 import { importedCompletions } from "./imported.ts";
 import { newestOf } from "./newest-task.ts";
+import { labelOf } from "./owner.ts";
 import { awaitsSteps, isRolledBack } from "./pre-start.ts";
 import { replicasOf } from "./scale.ts";
 import { slotIdOf } from "./stop-rule.ts";
@@ -59,6 +61,8 @@ export function unmetDependencies(dependent: Service, view: DependencyView): rea
   const isStarting = isStartingAgain(dependent, view);
   return dependencies.flatMap((dependency) => {
     const [service] = view.service.named(dependency.serviceName);
+    // `down` can remove a dependency alone. The others still have to come back after a crash or a reboot.
+    if (!service && !holdsRelease && labelOf(dependent.spec, COMPOSE_LABEL) === "true") return [];
     if (!service) return { dependency, holdsRelease, failure: "", sinceMs: 0, isBusy: false };
     // Nothing would end the wait for a stopped service. Only new code still needs its migration to have run.
     const needsRun = holdsRelease && dependency.condition === Condition.COMPLETED;

@@ -28,14 +28,14 @@ describe("swarm compose down", function () {
     assert.equal(await rig.names(), "");
   });
 
-  it("takes the dependents of a named service along, and nothing else", async () => {
+  it("removes a named service, but neither its dependencies nor its dependents", async () => {
     rig.project(
       service("db") + service("web", "depends_on: [db]") + service("cdn", "depends_on: [web]"),
     );
     await rig.deploy();
     await rig.compose("down web wbe", 1);
     assert.doesNotMatch(await rig.compose("down web"), /network/);
-    assert.equal(await rig.names(), "db");
+    assert.equal(await rig.names(), "cdn db");
   });
 
   it("names the orphans and the services of other profiles that it leaves", async () => {

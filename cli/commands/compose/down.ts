@@ -1,7 +1,6 @@
 import { removeServices, removeStackObjects } from "../../../client/stack/remove.ts";
 import { readStackObjects } from "../../../client/stack/stack-objects.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
-import { depthFirst } from "../../../lib/depth-first.ts";
 import { invalid } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { confirmDeletion, deleteVolumes, planVolumes } from "../../compose/delete-volumes.ts";
@@ -23,7 +22,7 @@ interface Flags {
   readonly yes?: boolean;
 }
 
-/** As in Compose, the services that depend on a named one go with it. */
+/** As in Compose, the services that depend on a named one stay. */
 function goingServices(
   project: Project,
   keys: readonly string[],
@@ -37,10 +36,8 @@ function goingServices(
     throw invalid(
       `${sidecar.key} is a sidecar in the tasks of ${sidecar.owner}: name that, or take ${sidecar.key} out of the files`,
     );
-  const dependentsOf = ({ key }: ProjectService): readonly ProjectService[] =>
-    project.services.filter((one) => one.isActive && !one.isOrphan && one.dependsOn.includes(key));
   const orphans = project.services.filter(({ isOrphan }) => isOrphan && flags.removeOrphans);
-  return [...new Set([...depthFirst(named, dependentsOf).order, ...orphans])];
+  return [...new Set([...named, ...orphans])];
 }
 
 const deployedOf = (services: readonly ProjectService[]): readonly Service[] => [

@@ -64,6 +64,24 @@ describe("service dependencies", () => {
     assert.equal(cluster.running("web").length, 2);
   });
 
+  it("replaces a task of a Compose project whose dependency was removed, but holds its first", async () => {
+    fates.web = { ends: { state: TaskState.FAILED, afterMs: 60_000 } };
+    const annotations = make("Annotations", { name: "web", labels: { "skep.compose": "true" } });
+    const spec = { annotations, dependsOn: [{ serviceName: "db", condition: STARTED }] };
+    await cluster.add(aService("web", { spec }));
+    await cluster.clock.advance(10_000);
+    assert.equal(cluster.running("web").length, 0);
+    await cluster.add(aService("db"));
+    await cluster.converged("web", 1);
+    const first = cluster.running("web")[0]?.id;
+    await cluster.store.update((tx) => tx.remove("service", cluster.service("db")));
+    await cluster.clock.advance(90_000);
+    assert.deepEqual(
+      cluster.running("web").map(({ id }) => id === first),
+      [false],
+    );
+  });
+
   it("keeps running tasks when the dependency is removed", async () => {
     await cluster.add(dependsOn("db", STARTED), aService("db"));
     await cluster.converged("web", 2);
