@@ -2,7 +2,6 @@
 import { COMPOSE_LABEL } from "../contract/api/labels.ts";
 import {
   RestartPolicyCondition,
-  TaskState,
   type Service,
   type ServiceSpec,
   type Task,
@@ -31,8 +30,8 @@ export function endedAsMeant(task: Task, { spec }: Service): boolean {
 }
 
 /** Whether the task, which is not a job's, gets a successor after every end but an exit with 0 by itself. */
-export function restartsUnlessComplete({ spec, desiredState, serviceAnnotations }: Task): boolean {
-  if (desiredState !== TaskState.RUNNING) return false;
+export function restartsUnlessComplete({ spec, jobIteration, serviceAnnotations }: Task): boolean {
+  if (jobIteration) return false;
   if (spec?.restart) return spec.restart.condition === RestartPolicyCondition.ON_FAILURE;
   return serviceAnnotations?.labels[COMPOSE_LABEL] === "true";
 }

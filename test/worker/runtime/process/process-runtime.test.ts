@@ -243,9 +243,10 @@ for (const sandbox of [true, false])
       await runtime.adopt(new Set(["t1"]), signal);
       const serviceAnnotations = make("Annotations", { labels: { "skep.compose": "true" } });
       const task = { ...processTask("t1", { command: ["true"] }), serviceAnnotations };
-      const job = runtime.controller({ ...task, desiredState: TaskState.COMPLETE }, noFiles);
+      const job = runtime.controller({ ...task, jobIteration: { index: 1 } }, noFiles);
       assert.equal((await job.wait(signal)).code, 0);
-      const server = runtime.controller({ ...task, desiredState: TaskState.RUNNING }, noFiles);
+      // A controller keeps the task as it first saw it, which for a successor is before it may start.
+      const server = runtime.controller({ ...task, desiredState: TaskState.READY }, noFiles);
       started.splice(0, 1, server);
       await assert.rejects(server.wait(signal), /ended while swarmd was down/);
     });
