@@ -1105,6 +1105,11 @@ export const descriptor = JSON.parse(`{
         "ipv6": {
          "type": "string",
          "id": 80
+        },
+        "fixed": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 940
         }
        }
       },
@@ -7604,6 +7609,11 @@ export const descriptor = JSON.parse(`{
         "stopTimeoutNs": {
          "type": "OptionalInt64",
          "id": 1011
+        },
+        "fixedAddresses": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 940
         }
        }
       },
@@ -11051,6 +11061,11 @@ export const descriptor = JSON.parse(`{
         "holdsClients": {
          "type": "bool",
          "id": 141
+        },
+        "otherVirtualIps": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 940
         }
        }
       },

@@ -908,6 +908,8 @@ export interface VirtualIp {
   readonly addr: string;
   /** The IPv6 address, as CIDR; empty if there is none. */
   readonly ipv6: string;
+  /** Those of the spec's `fixed_addresses` that it has been given on this network, as CIDR. */
+  readonly fixed: readonly string[];
 }
 
 export interface VolumeAttachment {
@@ -3435,6 +3437,8 @@ export type ServiceSpec = {
   readonly stopped: boolean;
   /** The grace period of the tasks that this stop ends; 0 kills them. Null = the one in the task's spec. */
   readonly stopTimeoutNs: OptionalInt64 | null;
+  /** IP addresses on its overlays that lead to it, like its virtual addresses. Changing them replaces no task. */
+  readonly fixedAddresses: readonly string[];
 } & ({ readonly mode: "replicated"; readonly replicated: ReplicatedMode } | { readonly mode: "global"; readonly global: GlobalMode } | { readonly mode: "replicatedJob"; readonly replicatedJob: ReplicatedJobMode } | { readonly mode: "globalJob"; readonly globalJob: GlobalJobMode } | { readonly mode?: undefined });
 
 export interface Site {
@@ -4784,6 +4788,8 @@ export interface OverlayService {
   readonly counted: boolean;
   /** Clients of its published TCP ports wait while no task serves. */
   readonly holdsClients: boolean;
+  /** Further virtual addresses of both IP versions, to which no name resolves. */
+  readonly otherVirtualIps: readonly string[];
 }
 
 /** One item that was added to an overlay, changed or removed. For removed items only the id is filled. */

@@ -69,7 +69,7 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
     any:
       "annotations task replicated global replicatedJob globalJob update rollback endpoint schedule " +
       "dependsOn networksBesideTask release clientPolicy autoscale replaceAfter volumeBackup " +
-      "priority preemptible minAvailable needsNoBackup stopped stopTimeoutNs https",
+      "priority preemptible minAvailable needsNoBackup stopped stopTimeoutNs https fixedAddresses",
   },
   // The leader checks the names against what the team has been granted.
   Https: { any: "sites redirectsWww certificate" },

@@ -1,6 +1,7 @@
 /** What the members of a team see of other owners' objects, and which names they may take on a shared network. */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { composeName } from "../../model/compose-names.ts";
+import { addressesOn } from "../../model/fixed-addresses.ts";
 import { isShared, labelOf, ownerOf } from "../../model/owner.ts";
 import { networkIds, workloadOf, secretIds, configIds } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
@@ -141,6 +142,16 @@ export async function withFreeNames(
       throw forbidden(
         `the name ${domain} on network ${where} could capture requests of other teams: ` +
           "use a name without dots there, or ask an admin",
+      );
+    // Others may still send to an address that a removed service had.
+    const fresh = spec.fixedAddresses.filter(
+      (one) => had.size === 0 || !stored?.fixedAddresses.includes(one),
+    );
+    const [address] = network && !isOwn ? addressesOn(network, fresh) : [];
+    if (address)
+      throw forbidden(
+        `the fixed address ${address} on network ${where} could capture requests of other teams: ` +
+          "remove it, or ask an admin",
       );
     const reserved = isOwn || added.length === 0 ? [] : await nodeNames(request);
     // The services of another stack may not all exist yet.

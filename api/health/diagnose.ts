@@ -9,7 +9,7 @@ import type { Facts } from "./facts.ts";
 import { answers, dataTools, disks, dockerEngine, dockerSwarm, membership } from "./host-checks.ts";
 import { images } from "./image-checks.ts";
 import { clocks, lag, ports, quorum, state, versions } from "./manager-checks.ts";
-import { addresses, overlays } from "./network-checks.ts";
+import { addresses, fixedAddresses, overlays } from "./network-checks.ts";
 import { certificates, nodesUp } from "./node-checks.ts";
 import { beyondOperators } from "./operator-checks.ts";
 import { receivers } from "./receiver-checks.ts";
@@ -43,6 +43,7 @@ const CHECKS: readonly Check[] = [
   whileLed(services),
   whileLed(pauses),
   whileLed(addresses),
+  whileLed(fixedAddresses),
   whileLed(sites),
   stackNotices,
   databaseTwins,

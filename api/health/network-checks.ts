@@ -1,5 +1,7 @@
 import { scarcities } from "../../client/views/scarcity.ts";
 import { nodeName } from "../../client/views/swarm.ts";
+import { entriesOf } from "../../contract/api/host-access.ts";
+import { FIXED_ADDRESSES_LABEL } from "../../contract/fixed-address.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Check } from "./check.ts";
@@ -29,3 +31,22 @@ export const addresses: Check = ({ addressUsage }) =>
     well: `networks (${addressUsage.Networks.length})`,
     findings: scarcities(addressUsage),
   };
+
+/** Finds services that run without an address which others may be configured with. */
+export const fixedAddresses: Check = ({ services = [] }) => ({
+  well: "",
+  findings: services.flatMap(({ ID, Spec: { Name = "", Labels }, Endpoint }) => {
+    const given = Endpoint?.VirtualIPs?.map(({ Addr = "" }) => Addr.split("/")[0]) ?? [];
+    return entriesOf(Labels?.[FIXED_ADDRESSES_LABEL])
+      .filter((address) => !given.includes(address))
+      .map((address): KnownFinding => ({
+        Code: "fixed-address-missing",
+        Level: "warning",
+        Subject: { Kind: "service", ID, Name },
+        Cause: `service ${Name} does not answer at its fixed address ${address}`,
+        Evidence:
+          "the address is in use, or on none of its overlays. An update without changes says which",
+        Next: `swarm service update ${shellWord(Name)}`,
+      }));
+  }),
+});

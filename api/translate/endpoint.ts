@@ -120,11 +120,13 @@ export function endpointJson(
     Spec: (asked && isUsed && endpointSpecJson(endpoint?.spec ?? null)) || {},
     Ports: some((endpoint?.ports ?? []).map(portJson)),
     VirtualIPs: some(
-      virtualIps.flatMap(({ networkId, addr, ipv6 }) =>
-        [addr, ...(ipv6 === "" ? [] : [ipv6])].map((each): Docker.VirtualIp => ({
-          NetworkID: some(networkId),
-          Addr: some(each),
-        })),
+      virtualIps.flatMap(({ networkId, addr, ipv6, fixed }) =>
+        [...new Set([...fixed, addr, ...(ipv6 === "" ? [] : [ipv6])])].map(
+          (each): Docker.VirtualIp => ({
+            NetworkID: some(networkId),
+            Addr: some(each),
+          }),
+        ),
       ),
     ),
   };

@@ -1,5 +1,6 @@
 import type { EndpointSpec, NetworkAttachment } from "../../contract/api/service-types.ts";
 import type { Port } from "../../contract/api/types.ts";
+import { ADDRESS_KEYS } from "./fixed-addresses.ts";
 import { comparePorts, onAddress, readPortRange, type PortJson, type PortRange } from "./ports.ts";
 import type { Place } from "./problems.ts";
 import { filled, pick } from "./present.ts";
@@ -38,9 +39,10 @@ export function networksOf(
       }
       const aliases = section?.texts("aliases") ?? [];
       const options = { ...interfaceOf(section), ...section?.labels("driver_opts") };
+      for (const address of ADDRESS_KEYS)
+        if (context.isCompose) section?.value(address);
+        else section?.ignore({ [address]: "has no effect outside Compose mode" });
       section?.ignore({
-        ipv4_address: "has no effect in a swarm: tasks get addresses by themselves",
-        ipv6_address: "has no effect in a swarm: tasks get addresses by themselves",
         link_local_ips: "has no effect in a swarm",
         mac_address: "has no effect in a swarm",
         priority: "has no effect in a swarm",

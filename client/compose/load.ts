@@ -10,6 +10,7 @@ import { awaitedIn, findCircle } from "./dependencies.ts";
 import type { StackInputs } from "./inputs.ts";
 import type { KeyFacts } from "./keys/index.ts";
 import { withoutResets } from "./merge.ts";
+import { withFixedAddresses, withKeptAddresses } from "./fixed-addresses.ts";
 import { mountsOf } from "./mounts.ts";
 import {
   readFiles,
@@ -178,6 +179,7 @@ function readStack(
       project && (owners.get(key) ?? key) === key ? otherNamesOf(key, sections) : [],
     relativePaths,
     shortPaths: new Set(),
+    askedAddresses: [],
     variable,
     pathOf,
     readText: (path, place) => {
@@ -200,7 +202,8 @@ function readStack(
   const read = [...sections].map(([key, section]): ReadService => {
     const build = options.build ? buildOf(key, section, around) : undefined;
     if (build) builds.push(build);
-    return { key, section, ...serviceSpec(key, section, around, build) };
+    const { spec, facts } = serviceSpec(key, section, around, build);
+    return { key, section, facts, spec: withFixedAddresses(spec, section, around) };
   });
   const services = withSidecars(read, around);
   const plain = services.map(({ spec }) => withImageLabels(spec));
@@ -237,7 +240,9 @@ function readStack(
     keys,
     shortPaths: around.shortPaths,
     ...(options.build && { builds }),
-    networks: [...networks.values()].filter(({ name }) => used.has(name)),
+    networks: [...networks.values()]
+      .filter(({ name }) => used.has(name))
+      .map((network) => withKeptAddresses(network, around.askedAddresses)),
     secrets: [...secrets.values(), ...(relocated?.secrets ?? [])],
     configs: [...configs.values()],
     ...(relocated && {

@@ -2,6 +2,13 @@ import type { Budget } from "./budget.ts";
 import type { StackFile, StackNetwork, StackVolume } from "./objects.ts";
 import type { Place, Problems } from "./problems.ts";
 
+/** An address that a service asks for. */
+export interface AskedAddress {
+  readonly address: string;
+  readonly network: string;
+  readonly service: string;
+}
+
 /** What the functions that read a service need from the rest of the stack. */
 export interface ServiceContext {
   readonly stack: string;
@@ -16,6 +23,8 @@ export interface ServiceContext {
   readonly relativePaths: Map<string, Place>;
   /** Collects the sources of bind mounts in the short form, which Compose creates if they are missing. */
   readonly shortPaths: Set<string>;
+  /** In Compose mode, collects the fixed addresses of the services. */
+  readonly askedAddresses: AskedAddress[];
   readonly volume: (key: string) => StackVolume | undefined;
   readonly network: (key: string) => StackNetwork | undefined;
   readonly file: (kind: "secrets" | "configs", key: string) => StackFile | undefined;

@@ -1,4 +1,5 @@
 import { mapContainers, withContainer } from "../../contract/api/extra-containers.ts";
+import { FIXED_ADDRESSES_LABEL } from "../../contract/fixed-address.ts";
 import type { FieldChange, HostAccessChange } from "../../contract/api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
 import { entriesOf, NODE_NETWORKS } from "../../contract/api/host-access.ts";
@@ -116,6 +117,16 @@ function withoutTurnedDependencies(spec: ServiceSpec, { services }: StackObjects
   return { ...spec, Labels };
 }
 
+/** Whether another service of the stack has one of the fixed addresses of `spec` now. */
+function takesAddress({ Name, Labels }: ServiceSpec, { services }: StackObjects): boolean {
+  const wanted = entriesOf(Labels?.[FIXED_ADDRESSES_LABEL]);
+  return services.some(
+    ({ Spec }) =>
+      Spec.Name !== Name &&
+      entriesOf(Spec.Labels?.[FIXED_ADDRESSES_LABEL]).some((one) => wanted.includes(one)),
+  );
+}
+
 /**
  * The spec for validation before the deployment: without objects that do not exist yet, and without what another
  * service of the stack is about to give up. The leader checks those when it gets the whole deployment.
@@ -125,7 +136,13 @@ export function judgeable(plain: ServiceSpec, { present, versions }: Prepared): 
   const { Networks = [], ...task } = TaskTemplate;
   const known = new Set([...NODE_NETWORKS, ...present.networkNames.values()]);
   const networks = Networks.filter(({ Target = "" }) => known.has(Target));
-  const joined = { ...spec, TaskTemplate: { ...task, Networks: networks } };
+  const isEarly = networks.length < Networks.length || takesAddress(plain, present);
+  // The label itself stays, so that a manager which does not know it refuses before anything is written.
+  const withoutAddresses = isEarly &&
+    spec.Labels?.[FIXED_ADDRESSES_LABEL] && {
+      Labels: { ...spec.Labels, [FIXED_ADDRESSES_LABEL]: "" },
+    };
+  const joined = { ...spec, ...withoutAddresses, TaskTemplate: { ...task, Networks: networks } };
   return withoutHeldClaims(withoutTurnedDependencies(joined, present), present);
 }
 

@@ -39,6 +39,7 @@ export type FindingCode =
   | "address-lost"
   | "listener-waits"
   | "managers-not-found"
+  | "fixed-address-missing"
   | "addresses-scarce"
   | "subnets-scarce"
   | "image-missing"

@@ -345,6 +345,12 @@ export const SERVICE_OPTIONS: OptionTable = {
     help: "One of the service's secrets, with your own certificate and its key",
     needs: "skep.https",
   },
+  "skep.network.addresses": {
+    field: "fixedAddresses",
+    type: values.LIST,
+    help: "Fixed addresses at which its one replica answers on its overlays, as ipv4_address in Compose mode",
+    blocksExport: "give a service a fixed address",
+  },
   "skep.network.external-policy": {
     field: "clientPolicy.externalPolicy",
     type: values.choice("cluster", "local"),

@@ -1,4 +1,8 @@
+import { entriesOf } from "../../contract/api/host-access.ts";
+import { KEPT_ADDRESSES_LABEL } from "../../contract/fixed-address.ts";
 import { isScarce, type Subnet } from "../../lib/subnet.ts";
+import { chosenNetworkIds, givenAddresses } from "../../model/fixed-addresses.ts";
+import { labelOf } from "../../model/owner.ts";
 import type { Network, NetworkAttachment, Node, Service, Task } from "../../proto/generated.ts";
 import { heldNetworks } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -73,6 +77,8 @@ export class AddressBook {
   readonly #present = new Set<string>();
   readonly #holdings = new Map<string, Holding>();
   readonly #capable = new Set<string>();
+  /** The fixed addresses that each service asks for or still has, by network. */
+  readonly #fixed = new Map<string, ReadonlyMap<string, readonly string[]>>();
   /** Networks where addresses may have become free. */
   readonly freed = new Set<string>();
   /** Nodes that tasks with addresses were assigned to or have left. */
@@ -82,7 +88,10 @@ export class AddressBook {
     const book = new AddressBook();
     for (const network of view.network.all()) book.putNetwork(network);
     for (const node of view.node.all()) book.putNode(node);
-    for (const service of view.service.all()) book.put(holdingOfService(service, view));
+    for (const service of view.service.all()) {
+      book.put(holdingOfService(service, view));
+      book.keepFixed(service.id, service);
+    }
     for (const { id } of view.handover.all()) book.put(holdingNow(`service/${id}`, view));
     for (const task of view.task.all()) {
       if (task.networks.length === 0) continue;
@@ -147,12 +156,38 @@ export class AddressBook {
       return;
     }
     const name = spec?.annotations?.name ?? "";
-    this.#networks.set(id, new NetworkAddresses(name, network, this.#capable));
+    const addresses = new NetworkAddresses(name, network, this.#capable);
+    addresses.keep(id, entriesOf(labelOf(spec, KEPT_ADDRESSES_LABEL)));
+    for (const [serviceId, fixed] of this.#fixed) addresses.keep(serviceId, fixed.get(id) ?? []);
+    this.#networks.set(id, addresses);
     this.#present.add(id);
     this.freed.add(id);
   }
 
+  /** Keeps a service's fixed addresses from being assigned, before it has got them. `service` is undefined once it is gone. */
+  keepFixed(id: string, service: Service | undefined): void {
+    const { spec = null, endpoint = null } = service ?? {};
+    const fixed = new Map<string, readonly string[]>();
+    if (spec && spec.fixedAddresses.length > 0)
+      for (const networkId of chosenNetworkIds(spec.task))
+        fixed.set(networkId, spec.fixedAddresses);
+    for (const { networkId, fixed: given } of endpoint?.virtualIps ?? [])
+      if (given.length > 0)
+        fixed.set(networkId, [
+          ...(fixed.get(networkId) ?? []),
+          ...givenAddresses(endpoint, networkId),
+        ]);
+    for (const networkId of new Set([...(this.#fixed.get(id)?.keys() ?? []), ...fixed.keys()])) {
+      this.network(networkId)?.keep(id, fixed.get(networkId) ?? []);
+      this.freed.add(networkId);
+    }
+    if (fixed.size === 0) this.#fixed.delete(id);
+    else this.#fixed.set(id, fixed);
+  }
+
   removeNetwork(id: string): void {
+    // What is only kept must not hold the subnet.
+    for (const owner of [id, ...this.#fixed.keys()]) this.network(id)?.keep(owner, []);
     this.#present.delete(id);
     this.#forgetIdle(id);
   }

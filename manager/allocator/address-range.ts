@@ -3,6 +3,9 @@ import { capacityOf, isGiven, type AddressSpace } from "../../model/address-spac
 /** Size of the blocks whose used addresses are counted, so that the search skips full blocks. */
 const BLOCK = 256;
 
+/** The holder of an address that is kept for a service. */
+export const KEPT = "kept";
+
 export class AddressRange {
   readonly space: AddressSpace;
   readonly capacity: number;
@@ -12,6 +15,7 @@ export class AddressRange {
   /** Where the next search starts. A freed address is reused only after all others. */
   #next: number;
   #inUse = 0;
+  #kept: ReadonlySet<number> = new Set();
 
   constructor(space: AddressSpace) {
     this.space = space;
@@ -48,7 +52,15 @@ export class AddressRange {
     if (!isNew) return;
     if (!this.space.reserved.has(address)) this.#count(address, 1);
     if (isGiven(this.space, address)) this.#inUse++;
-    this.continueAfter(address);
+    if (holder !== KEPT) this.continueAfter(address);
+  }
+
+  /** Replaces the addresses that are never assigned. One that is held now is kept as soon as it is released. */
+  keep(addresses: ReadonlySet<number>): void {
+    const before = this.#kept;
+    this.#kept = addresses;
+    for (const address of before) if (!addresses.has(address)) this.release(address, KEPT);
+    for (const address of addresses) if (!this.#holders.has(address)) this.hold(address, KEPT);
   }
 
   /** Continues the search after an address that was assigned last. */
@@ -62,6 +74,7 @@ export class AddressRange {
     this.#holders.delete(address);
     if (!this.space.reserved.has(address)) this.#count(address, -1);
     if (isGiven(this.space, address)) this.#inUse--;
+    if (this.#kept.has(address)) this.hold(address, KEPT);
   }
 
   #isFree(address: number): boolean {

@@ -18,7 +18,7 @@ import type { Transaction } from "../store/transaction.ts";
 import { holdingNow, holdingOfService, holdingOfTask } from "./address-book.ts";
 import { Ledger } from "./ledger.ts";
 import { NodeAllocator } from "./node-allocator.ts";
-import { planEndpoint, planTask, type PlanState } from "./plan-addresses.ts";
+import { lacksFixed, planEndpoint, planTask, type PlanState } from "./plan-addresses.ts";
 import { PortSpace } from "./ports.ts";
 import { ScarcityWarnings } from "./scarcity-warnings.ts";
 import { SubnetAllocator } from "./subnet-allocator.ts";
@@ -51,6 +51,8 @@ class Allocator implements Controller {
   readonly #services = new Set<string>();
   /** Services that lack a port or an address, with the reason. Retried when one may have become free. */
   readonly #blocked = new Map<string, string>();
+  /** Services that run without a fixed address until it is free. */
+  readonly #lacking = new Set<string>();
   readonly #tasks = new Set<string>();
   readonly #waiting = new WaitingTasks();
   #reclaimAtMs = 0;
@@ -121,6 +123,9 @@ class Allocator implements Controller {
   #markService(service: Service): void {
     this.#ports.hold(service);
     this.#ledger.book.put(holdingOfService(service, this.#modules.store.view));
+    this.#ledger.book.keepFixed(service.id, service);
+    if (lacksFixed(service, this.#modules.store.view)) this.#lacking.add(service.id);
+    else this.#lacking.delete(service.id);
     this.#nodes.notePublisher(service.id, usesIngress(service.spec?.endpoint));
     const hasOld = (service.endpoint?.virtualIps.length ?? 0) > 0;
     if (hasOld || hasAddresses(service.spec) || !isAllocated(service))
@@ -130,7 +135,9 @@ class Allocator implements Controller {
   #serviceRemoved({ id }: Service): void {
     this.#ports.release(id);
     this.#ledger.book.put(holdingNow(`service/${id}`, this.#modules.store.view));
+    this.#ledger.book.keepFixed(id, undefined);
     this.#blocked.delete(id);
+    this.#lacking.delete(id);
     this.#nodes.notePublisher(id, false);
     this.#markWaiting(id);
   }
@@ -178,7 +185,7 @@ class Allocator implements Controller {
     const freed = [...this.#ledger.book.freed];
     this.#ledger.book.freed.clear();
     if (freed.length === 0) return freed;
-    for (const id of this.#blocked.keys()) this.#services.add(id);
+    for (const id of [...this.#blocked.keys(), ...this.#lacking]) this.#services.add(id);
     this.#nodes.retry();
     return freed;
   }

@@ -9,7 +9,7 @@ import {
   namesOf,
   withPrefix,
 } from "../../model/address-space.ts";
-import { AddressRange } from "./address-range.ts";
+import { AddressRange, KEPT } from "./address-range.ts";
 
 export interface Holder {
   /** `kind/id`. */
@@ -39,6 +39,8 @@ export class NetworkAddresses {
   readonly #capable: ReadonlySet<string>;
   /** Number of capable nodes that have tasks here but no address. */
   #nodesWithoutAddress = 0;
+  /** Fixed addresses of both IP versions, by the object that asks for them or has them. */
+  readonly #fixed = new Map<string, readonly string[]>();
 
   constructor(name: string, network: Pick<Network, "ipam" | "ipv6">, capable: ReadonlySet<string>) {
     this.name = name;
@@ -57,7 +59,32 @@ export class NetworkAddresses {
   grow(network: Pick<Network, "ipam" | "ipv6">): boolean {
     const added = addressSpaces(network).filter(({ subnet: { first } }) => !this.#rangeOf(first));
     this.#ranges.push(...added.map((space) => new AddressRange(space)));
+    if (added.length > 0) this.#keepFixed();
     return added.length > 0;
+  }
+
+  /** Keeps the fixed addresses of `owner`, and those paired with them, from being assigned. Others are skipped. */
+  keep(owner: string, addresses: readonly string[]): void {
+    if (addresses.length === 0) this.#fixed.delete(owner);
+    else this.#fixed.set(owner, addresses);
+    this.#keepFixed();
+  }
+
+  #keepFixed(): void {
+    const all = [...this.#fixed.values()].flat().flatMap((one) => this.#numberOf(one) ?? []);
+    for (const range of this.#ranges)
+      range.keep(new Set(all.filter((address) => this.#rangeOf(address) === range)));
+  }
+
+  /** Whether a fixed address was assigned to another object than `owner`, by itself or as one of a pair. */
+  isAssigned(fixed: string, owner: string): boolean {
+    const address = this.#numberOf(fixed) ?? -1;
+    const holder = this.#rangeOf(address)?.holderOf(address);
+    return holder !== undefined && holder !== KEPT && holder !== owner;
+  }
+
+  #numberOf(address: string): number | undefined {
+    return parseAddress(address) ?? this.#addressWith(address);
   }
 
   get subnets(): readonly Subnet[] {
@@ -109,7 +136,7 @@ export class NetworkAddresses {
   }
 
   #pickAsked(asked: string): string | Refused {
-    const address = parseAddress(asked) ?? this.#addressWith(asked);
+    const address = this.#numberOf(asked);
     const range = address === undefined ? undefined : this.#rangeOf(address);
     if (address === undefined || !range)
       return {
@@ -119,6 +146,7 @@ export class NetworkAddresses {
     if (isReserved(range.space, address)) return { reason: `${what} is reserved: request another` };
     const holder = range.holderOf(address);
     if (holder === undefined) return withPrefix(address, range.space.subnet);
+    if (holder === KEPT) return { reason: `${what} is kept for a service: request another` };
     const owner = holder.replace("/", " ");
     return { reason: `${what} is in use by ${owner}: remove it, or request another address` };
   }

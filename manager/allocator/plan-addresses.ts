@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { refusalInSubnet, subnetWith } from "../../contract/fixed-address.ts";
 import { make } from "../../proto/codec.ts";
 import {
   EndpointSpecMode,
@@ -12,6 +13,7 @@ import {
   type VirtualIp,
 } from "../../proto/generated.ts";
 import { wantedEndpoint } from "../../model/endpoint.ts";
+import { addressesOn, chosenNetworkIds, givenAddresses } from "../../model/fixed-addresses.ts";
 import { ingressOf, isOverlay, usesIngress } from "../../model/overlay.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { AddressBook } from "./address-book.ts";
@@ -103,9 +105,42 @@ export function planTask(
   return attachments;
 }
 
+/** The fixed addresses that the service has or can get on a network, as CIDR. It runs without those that are taken. */
+function planFixed(
+  service: Service,
+  network: Network,
+  { view, book }: PlanState,
+): readonly string[] {
+  const { fixedAddresses = [], task = null } = service.spec ?? {};
+  if (fixedAddresses.length === 0 || !chosenNetworkIds(task).includes(network.id)) return [];
+  const had = givenAddresses(service.endpoint, network.id);
+  const isFree = (address: string): boolean =>
+    book.network(network.id)?.isAssigned(address, `service/${service.id}`) === false &&
+    ![...view.service.all()].some(({ endpoint }) =>
+      givenAddresses(endpoint, network.id).includes(address),
+    );
+  return fixedAddresses.flatMap((address) => {
+    const config = subnetWith(address, network.ipam?.configs ?? []);
+    if (!config || refusalInSubnet(address, config) !== "") return [];
+    return had.includes(address) || isFree(address)
+      ? `${address}/${config.subnet.split("/")[1]}`
+      : [];
+  });
+}
+
+/** Whether the service waits for a fixed address on one of its overlays. */
+export function lacksFixed({ spec, endpoint }: Service, view: StoreView): boolean {
+  if (!spec || spec.fixedAddresses.length === 0) return false;
+  return overlaysOf(view, spec.task, false).some(
+    ({ network }) =>
+      addressesOn(network, spec.fixedAddresses).length >
+      givenAddresses(endpoint, network.id).length,
+  );
+}
+
 /**
  * Plans the endpoint of a service: its ports, and a virtual address on each of its overlays. In DNS round-robin
- * mode there are no virtual addresses. Existing ports and addresses are kept; if nothing changes, the existing
+ * mode it has them only where it has a fixed address. Existing ports and addresses are kept; if nothing changes, the existing
  * endpoint object is returned.
  */
 export function planEndpoint(service: Service, state: PlanState): Endpoint | Refused {
@@ -122,7 +157,9 @@ export function planEndpoint(service: Service, state: PlanState): Endpoint | Ref
   // A giver that gets a site back does so at the address that the proxies still use.
   const kept = state.view.handover.get(service.id)?.virtualIp ?? [];
   const known = (service.endpoint?.virtualIps ?? []).concat(kept);
-  for (const { network } of hasVirtual ? overlaysOf(state.view, task, usesIngress(spec)) : []) {
+  for (const { network } of overlaysOf(state.view, task, usesIngress(spec))) {
+    const fixed = planFixed(service, network, state);
+    if (!hasVirtual && fixed.length === 0) continue;
     const before = known.find(({ networkId }) => networkId === network.id);
     const holder = { owner: `service/${service.id}`, kind: "service", nodeId: "" } as const;
     const addr = before?.addr || pick(state, { network, config: INGRESS }, holder);
@@ -130,7 +167,7 @@ export function planEndpoint(service: Service, state: PlanState): Endpoint | Ref
     // No DNS name resolves to a virtual address on the ingress network.
     const isNamed = !network.spec?.ingress;
     const ipv6 = isNamed ? (state.book.network(network.id)?.ipv6With(addr) ?? "") : "";
-    virtualIps.push({ networkId: network.id, addr, ipv6 });
+    virtualIps.push({ networkId: network.id, addr, ipv6, fixed });
   }
   const endpoint: Endpoint = { spec, ports, virtualIps };
   return service.endpoint && isDeepStrictEqual(endpoint, service.endpoint)

@@ -32,7 +32,8 @@ export class HeldAddresses {
   addOthers(view: StoreView): void {
     for (const { attachments } of view.node.all()) this.#addAll(attachments);
     for (const { endpoint } of view.service.all())
-      for (const { networkId, addr } of endpoint?.virtualIps ?? []) this.#add(networkId, addr);
+      for (const { networkId, addr, fixed } of endpoint?.virtualIps ?? [])
+        for (const cidr of new Set([addr, ...fixed])) this.#add(networkId, cidr);
   }
 
   #addAll(attachments: readonly NetworkAttachment[]): void {

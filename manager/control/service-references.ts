@@ -15,6 +15,7 @@ import { isOnLan, nativeNetworksOf, refusalOfProcess } from "../../model/native-
 import { ingressOf, usesIngress } from "../../model/overlay.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { StoreView } from "../store/tables.ts";
+import { checkFixedAddresses } from "./fixed-addresses.ts";
 import { checkOwnPorts } from "./own-ports.ts";
 import { checkRestrictedPorts } from "./restricted-ports.ts";
 import { behindProxy, checkSites } from "./service-sites.ts";
@@ -179,6 +180,7 @@ export function checkReferences(
   checkSize(view, resolved, before);
   checkOwnPorts(view, members, resolved, before);
   checkNativeNetworks(view, resolved);
+  checkFixedAddresses(view, resolved, selfId);
   checkPorts(view, resolved, selfId);
   checkRestrictedPorts(view, resolved, selfId);
   if (usesIngress(resolved.endpoint) && !ingressOf(view.network.all()))

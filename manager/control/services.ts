@@ -16,6 +16,7 @@ import { STACK_FIELD } from "../store/unstorable.ts";
 import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { splitOwnerWarnings, withDataAccess } from "./data-access.ts";
 import { withServiceDefaults } from "./defaults.ts";
+import { addressWarnings } from "./fixed-addresses.ts";
 import { listObjects } from "./list.ts";
 import { redactService } from "./redact.ts";
 import { withRevision } from "./revisions.ts";
@@ -69,7 +70,11 @@ async function writeOne(
     return writeDraft(tx, draft, { modules, call, view: tx.view });
   };
   const written = await retryOnConflict(() => store.update(write, call));
-  const warnings = [...notes, ...splitOwnerWarnings(store.view, written)];
+  const warnings = [
+    ...notes,
+    ...splitOwnerWarnings(store.view, written),
+    ...addressWarnings(store.view, written),
+  ];
   return { service: current(modules, written), warnings };
 }
 

@@ -109,7 +109,9 @@ function hostPorts(service: Service): readonly string[] {
 function serviceLeases(service: Service): readonly string[] {
   const ports = portsOf(service, PublishMode.INGRESS);
   const vips = (service.endpoint?.virtualIps ?? [])
-    .flatMap(({ networkId, addr, ipv6 }) => [addr, ipv6].map((cidr) => ({ networkId, cidr })))
+    .flatMap(({ networkId, addr, ipv6, fixed }) =>
+      [...new Set([addr, ipv6, ...fixed])].map((cidr) => ({ networkId, cidr })),
+    )
     .filter(({ cidr }) => cidr !== "")
     .map(({ networkId, cidr }) => address(networkId, cidr));
   const sites = sitesOf(service.spec).map(({ name, path }) => `site/${name}${path}`);

@@ -22,6 +22,7 @@ import { HANDOVER_FIELD, STACK_FIELD } from "../../store/unstorable.ts";
 import { checkVersion, readView, type ControlModules, type Rpc } from "../context.ts";
 import { splitOwnerWarnings } from "../data-access.ts";
 import { hasLabel } from "../filter.ts";
+import { addressWarnings } from "../fixed-addresses.ts";
 import {
   newDraft,
   retryOnConflict,
@@ -167,7 +168,10 @@ function deploy(
   const origin = { end, person: call.caller.person ?? "", timeMs: modules.clock.now() };
   return {
     serviceIds: steps.map((step) => subjectOf(step).id),
-    warnings: written.flatMap((service) => splitOwnerWarnings(view, service)),
+    warnings: written.flatMap((service) => [
+      ...splitOwnerWarnings(view, service),
+      ...addressWarnings(view, service),
+    ]),
     isRecorded: spec !== null && writeRecord(tx, request, spec, origin),
   };
 }

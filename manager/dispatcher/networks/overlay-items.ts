@@ -18,10 +18,12 @@ import {
   type Service,
   type Task,
   type TaskSpec,
+  type VirtualIp,
 } from "../../../proto/generated.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { parseSubnet } from "../../../lib/subnet.ts";
 import { portKey } from "../../../model/endpoint.ts";
+import { hostOf } from "../../../model/fixed-addresses.ts";
 import { openPorts } from "../../../model/handover.ts";
 import { currentShare } from "../../../model/release.ts";
 import { countsConnections, holdsClients } from "../../../model/scale.ts";
@@ -42,12 +44,6 @@ export type OverlayItem =
 export type ItemKind = Exclude<OverlayItem["item"], "network">;
 
 const NO_PORTS: readonly PortConfig[] = [];
-
-/** The address of a CIDR string, without the prefix length. */
-function hostOf(cidr: string): string {
-  const end = cidr.indexOf("/");
-  return end < 0 ? cidr : cidr.slice(0, end);
-}
 
 function ingressPorts(ports: readonly PortConfig[] | undefined): readonly PortConfig[] {
   if (!ports || ports.length === 0) return NO_PORTS;
@@ -276,6 +272,18 @@ function giverOn(
   return { ...item, name: serviceId, virtualIp: hostOf(addr), virtualIpv6: hostOf(ipv6) };
 }
 
+/** Names resolve to the fixed addresses. The assigned ones go on answering: a client may have looked them up before. */
+function virtualAddresses(
+  given: VirtualIp | undefined,
+): Pick<OverlayService, "virtualIp" | "virtualIpv6" | "otherVirtualIps"> {
+  const { addr = "", ipv6 = "", fixed = [] } = given ?? {};
+  const all = [...new Set([...fixed, addr, ipv6])].filter(Boolean).map(hostOf);
+  const virtualIp = all.find((one) => !one.includes(":")) ?? "";
+  const virtualIpv6 = all.find((one) => one.includes(":")) ?? "";
+  const otherVirtualIps = all.filter((one) => one !== virtualIp && one !== virtualIpv6);
+  return { virtualIp, virtualIpv6, otherVirtualIps };
+}
+
 function serviceOn(
   network: OverlayNetwork,
   service: Service,
@@ -290,8 +298,7 @@ function serviceOn(
     serviceId: id,
     name: isForSites(spec?.task, network) ? id : (spec?.annotations?.name ?? ""),
     aliases: wanted?.aliases ?? [],
-    virtualIp: hostOf(given?.addr ?? ""),
-    virtualIpv6: hostOf(given?.ipv6 ?? ""),
+    ...virtualAddresses(given),
     ports,
     release: releaseOn(service),
     clientPolicy: spec?.clientPolicy ?? null,

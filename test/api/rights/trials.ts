@@ -254,6 +254,8 @@ export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, strin
   "skep.update.gate.command": { hook: "true" },
   "skep.update.gate.metric": { admin: "http://metrics.invalid < 1" },
   "skep.update.steps": { operator: "50%, wait" },
+  // An address needs a network with its subnet: see test/cli/fixed-addresses.test.ts.
+  "skep.network.addresses": { operator: "" },
   "skep.network.external-policy": { operator: "local" },
   "skep.network.proxy-protocol": { operator: "v2" },
   "skep.network.session-affinity": { operator: "client-address" },

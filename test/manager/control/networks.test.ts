@@ -199,7 +199,7 @@ describe("control: networks", () => {
     const at = (host: number) => [
       make("NetworkAttachment", { networkId: id, addresses: [`10.5.0.${host}/29`] }),
     ];
-    const virtualIps = [{ networkId: id, addr: "10.5.0.2/29", ipv6: "" }];
+    const virtualIps = [{ networkId: id, addr: "10.5.0.2/29", ipv6: "", fixed: [] }];
     await harness.put("service", {
       ...attached("web", id),
       endpoint: make("Endpoint", { virtualIps }),

@@ -346,6 +346,15 @@ describe("the plan of the fabric's nft table", () => {
     });
   });
 
+  it("leads all virtual addresses of a service to the same tasks", () => {
+    const otherVirtualIps = ["10.0.1.11", "fd00:1::11"];
+    const overlay = web().service("web", { virtualIp: "10.0.1.10", otherVirtualIps });
+    assert.deepEqual(
+      [...(overlayRules(seen(overlay)).elements.get("services") ?? [])],
+      ["10", "11"].map((last) => [`4097 . 10.0.1.${last}`, "goto service-4097-10.0.1.10"]),
+    );
+  });
+
   it("contains no user-supplied names", () => {
     const name = "x; flush ruleset #";
     const overlay = web({ name }).service("web", { name, aliases: [name], virtualIp: name });

@@ -63,7 +63,7 @@ export interface FabricCalls {
    * current run, which may have missed changes.
    */
   follow(input: { readonly run: string; readonly patches: readonly OverlayPatch[] }): boolean;
-  /** Sets the resolvers of a task that is a process (`--dns`). */
+  /** Sets the resolvers of a task (`--dns`). */
   resolvers(input: { readonly taskId: string; readonly servers: readonly string[] }): null;
   /** Milliseconds since each of these addresses last sent a query; those that never did are left out. */
   heard(addresses: readonly string[]): Readonly<Record<string, number>>;

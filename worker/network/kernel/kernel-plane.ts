@@ -1,3 +1,4 @@
+import { workloadOf } from "../../../model/workload.ts";
 import { sleep, type Cancel } from "../../../lib/clock.ts";
 import { Condition } from "../../../lib/condition.ts";
 import { deadline } from "../../../lib/deadline.ts";
@@ -268,8 +269,7 @@ export class KernelPlane implements DataPlane {
     const { file: fabric, keeper } = parts.fabric;
     const mtuOf = (overlay: LocalOverlay): number => parts.devices.mtuOf(overlay);
     const interfaces = taskInterfaces(task, maps, { nodeId: this.#options.nodeId, fabric, mtuOf });
-    const servers =
-      task.spec?.runtime === "process" ? (task.spec.process.dnsConfig?.nameservers ?? []) : [];
+    const servers = workloadOf(task.spec)?.dnsConfig?.nameservers ?? [];
     if (servers.length > 0) await client.call("resolvers", { taskId: task.id, servers });
     return { interfaces, nodePorts: [], ...(outside && { namespace: keeper }) };
   }

@@ -33,7 +33,7 @@ export interface NameServerModules extends BaseModules {
   readonly containers: Containers;
   /** Asks a resolver on an overlay, which the host's namespace cannot reach. @default like any other */
   readonly askOnOverlay?: AskResolver;
-  /** Resolvers configured for a process (`--dns`); empty if it uses those of the node. */
+  /** Resolvers configured for a task (`--dns`); empty if it uses those of the node. */
   readonly nameserversOf: (taskId: string) => readonly string[];
 }
 
@@ -41,6 +41,10 @@ export const DNS_PORT = 53;
 const RESOLV_CONF = "/etc/resolv.conf";
 /** Maximum remembered senders that are not tasks. They include the other nodes, which probe each other this way. */
 const HEARD_MAX = 10_000;
+
+function isOnOverlay({ overlays }: Asker, address: string): boolean {
+  return overlays.some((names) => !names.network.ingress && names.contains(address));
+}
 
 /**
  * The DNS server of a node. It recognises a task by the source address of the query, and answers from the overlays that
@@ -86,10 +90,10 @@ export class OverlayNameServer {
     if (found.kind === "addresses")
       return addressResponse(query, question, found.addresses, { isStream, random });
     if (found.kind === "name") return nameResponse(query, question, found.name);
-    if (found.kind === "none" || asker.isInternal)
+    if (found.kind === "none" || (asker.isInternal && this.#resolversOf(asker).length === 0))
       return emptyResponse(query, Rcode.NO_SUCH_NAME, question);
     const forwarded = { query, question, client: address, isStream };
-    if (!isContainer) return this.#forward(asker, forwarded, signal);
+    if (!isContainer || asker.isInternal) return this.#forward(asker, forwarded, signal);
     return this.#forwarder.forward(
       forwarded,
       [{ address, port: DNS_PORT }],
@@ -98,22 +102,23 @@ export class OverlayNameServer {
     );
   };
 
-  async #forward(
-    { taskId, overlays }: Asker,
-    forwarded: ForwardedQuery,
-    signal: AbortSignal,
-  ): Promise<Buffer> {
-    const { nameserversOf, askOnOverlay = askDirectly } = this.#modules;
-    const given = nameserversOf(taskId).filter((server) => isIP(server) !== 0);
+  /** The resolvers configured for a task. One that is only on internal overlays may use only those on them. */
+  #resolversOf(asker: Asker): readonly string[] {
+    return this.#modules
+      .nameserversOf(asker.taskId)
+      .filter((server) => isIP(server) !== 0 && (!asker.isInternal || isOnOverlay(asker, server)));
+  }
+
+  async #forward(asker: Asker, forwarded: ForwardedQuery, signal: AbortSignal): Promise<Buffer> {
+    const { askOnOverlay = askDirectly } = this.#modules;
+    const given = this.#resolversOf(asker);
     const servers = given.length > 0 ? given : await this.#nodeResolvers.addresses();
     // Forwarding back to the asking task would cause a loop.
     const others = servers.filter((address) => address !== forwarded.client);
     const resolvers = others.map((address) => ({ address, port: this.#resolverPort }));
-    const isOnOverlay = (address: string): boolean =>
-      given.length > 0 &&
-      overlays.some((names) => !names.network.ingress && names.contains(address));
+    const isInside = (address: string): boolean => given.length > 0 && isOnOverlay(asker, address);
     const ask: AskResolver = (query, resolver, ...rest) =>
-      (isOnOverlay(resolver.address) ? askOnOverlay : askDirectly)(query, resolver, ...rest);
+      (isInside(resolver.address) ? askOnOverlay : askDirectly)(query, resolver, ...rest);
     return this.#forwarder.forward(forwarded, resolvers, ask, signal);
   }
 }

@@ -36,6 +36,7 @@ const REFUSED: readonly RegExp[] = [
   /cannot share .* across nodes/,
   /is a sidecar in each task of|a sidecar is restarted|init steps run before all containers|can have at most \d+ sidecars/,
   /cannot be limited to an address with network_mode: host/,
+  /ipv[46]_address: .*(has no subnet|choose another address|is for one replica)/,
   /is published twice, on different addresses/,
 ];
 

@@ -179,6 +179,20 @@ describe("queries for names outside the overlays", () => {
     assert.deepEqual(await open.resolve4("example.com"), ["192.0.2.1"]);
   });
 
+  it("go from an internal network only to the task's own resolvers on that network", async () => {
+    const [outer = "", inner = ""] = await setUp(says("192.0.2.1"), says("192.0.2.2"));
+    const { overlay, addresses } = fixture;
+    const inside = new OverlayFixture({ name: "inside", internal: true, subnets: [`${inner}/32`] });
+    inside.task("closed", { address: addresses.at(6) });
+    fixture.directory.follow(mapsOf([overlay, inside]), [inside.whole()]);
+    const resolve = () => fixture.resolver(addresses.at(6)).resolve4("example.com");
+    given.set("closed", [outer]);
+    await assert.rejects(resolve(), { code: "ENOTFOUND" });
+    given.set("closed", [outer, inner]);
+    assert.deepEqual(await resolve(), ["192.0.2.2"]);
+    assert.deepEqual(resolvers[0]?.asked, []);
+  });
+
   it("are limited in number while pending, with a separate quota per task", async () => {
     const slow: Say = (query) => (query.includes("slow") ? [] : [addressFor(query, "192.0.2.1")]);
     await nodeUses(await setUp(slow));

@@ -174,8 +174,11 @@ function addOverlay(overlay: LocalOverlay, family: Family, elements: Elements): 
     if (virtualIp === "") continue;
     const chain = `service-${vni}-${virtualIp.replaceAll(":", "-")}`;
     found.set(chain, serviceSpread(overlay, service, serving, family));
-    elements.put("services", `${vni} . ${virtualIp}`, `goto ${chain}`);
-    elements.put("virtual-addresses", `${vni} . ${virtualIp}`);
+    const others = service.otherVirtualIps.filter((one) => one.includes(":") === (family === IPV6));
+    for (const address of [virtualIp, ...others]) {
+      elements.put("services", `${vni} . ${address}`, `goto ${chain}`);
+      elements.put("virtual-addresses", `${vni} . ${address}`);
+    }
   }
   return found;
 }
