@@ -20,6 +20,7 @@ import type { History, StepName } from "./history.ts";
 import { qualityOf, serves, type Quality } from "./machines.ts";
 import type { Event } from "./oracle.ts";
 import { PROJECT, STACK } from "./shapes.ts";
+import { startedSpec, stoppedSpec } from "../../client/views/stopped.ts";
 
 export interface Choices {
   /** Chooses the node or the replica. */
@@ -168,6 +169,20 @@ export const OPERATIONS = {
         work,
       ),
     );
+  },
+
+  "stop and start": async (history, { lastsMs }) => {
+    const name = history.nameOf(history.main);
+    // A start tries a bad release again.
+    history.releases.push(...history.releases.filter((one) => qualityOf(one) !== "good").slice(-1));
+    const end = history.oracle.begin(history.main, "stopped", "halted");
+    const isDone = await history.command("", (work) =>
+      editService(work.api, name, (spec) => stoppedSpec(spec), work),
+    );
+    await history.cluster.sleep(lastsMs);
+    await history.insist("start", (work) => editService(work.api, name, startedSpec, work));
+    end();
+    return isDone;
   },
 
   drain: drain(false),

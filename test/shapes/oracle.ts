@@ -31,6 +31,8 @@ export type Event =
   | "forced"
   /** The service is scaled, moved or backed up. */
   | "stopped"
+  /** A user has stopped the whole service, so no replica has to stay. */
+  | "halted"
   /** There is no leader, or its disk is full. */
   | "leaderless"
   /** The state or a machine has gone back in time. From then on, only the promises about data hold. */
@@ -352,7 +354,7 @@ export class Oracle {
     const { service, replica, node } = program;
     const role = this.#shape.services[service];
     const noticeMs = this.#lately("", "leaderless") ? NOTICE_MS : REPORT_MS;
-    if (this.#lately("", "rewound")) return;
+    if (this.#lately("", "rewound") || this.#lately(service, "halted")) return;
     // Skep did not know that it served, or had given it up.
     if (!role || servesSinceMs > this.#nowMs() - noticeMs || this.#lately(node.id, "silent"))
       return;
