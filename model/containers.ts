@@ -81,6 +81,17 @@ export function stepContainer(main: ContainerSpec, step: ExtraContainer): Contai
     ...mergeVariables(main, own),
     mounts: overlaid(mounts, own.mounts, ({ target }) => target),
     secrets: overlaid(main.secrets, own.secrets, ({ file }) => file?.name),
+    writableSecrets: [
+      ...main.writableSecrets.filter(
+        (name) => !own.secrets.some(({ file }) => file?.name === name),
+      ),
+      ...own.writableSecrets,
+    ],
+    readOnlyDirectories: overlaid(
+      main.readOnlyDirectories,
+      own.readOnlyDirectories,
+      ({ name }) => name,
+    ),
     configs: overlaid(main.configs, own.configs, (one) => one.target === "file" && one.file.name),
     healthcheck: make("HealthConfig", { test: ["NONE"] }),
     // Proxies find their backends by labels.

@@ -1,5 +1,5 @@
 import type { Node, TaskSpec } from "../proto/generated.ts";
-import { isEssential, taskExtrasOf } from "./containers.ts";
+import { containersOf, isEssential, taskExtrasOf } from "./containers.ts";
 
 /**
  * Settings that an older version of swarmd would ignore instead of refusing. A node lists those that it supports in its
@@ -26,6 +26,7 @@ export const NODE_FEATURES = [
   "builds",
   "confinement",
   "sites",
+  "project-files",
 ] as const;
 
 export type NodeFeature = (typeof NODE_FEATURES)[number];
@@ -47,4 +48,10 @@ export function needsProbeHeaders(spec: TaskSpec | null): boolean {
 
 export function needsSidecarOptions(spec: TaskSpec | null): boolean {
   return spec?.sidecars.some((one) => !isEssential(one) || one.container?.sidecarStop) ?? false;
+}
+
+export function needsProjectFiles(spec: TaskSpec | null): boolean {
+  return containersOf(spec).some(
+    (one) => one.writableSecrets.length + one.readOnlyDirectories.length > 0,
+  );
 }

@@ -506,6 +506,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 507
+        },
+        "changedFiles": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 640
         }
        }
       },
@@ -6740,6 +6745,16 @@ export const descriptor = JSON.parse(`{
         "sidecarEssential": {
          "type": "OptionalBool",
          "id": 503
+        },
+        "writableSecrets": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 640
+        },
+        "readOnlyDirectories": {
+         "rule": "repeated",
+         "type": "FileTarget",
+         "id": 641
         }
        },
        "nested": {

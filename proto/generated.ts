@@ -666,6 +666,8 @@ export interface ContainerStatus {
   readonly extras: readonly ExtraContainerStatus[];
   /** In Compose mode: the names of the volumes that only the images of its containers declare. */
   readonly imageVolumes: readonly string[];
+  /** The targets of writable secrets whose content on this node differs from the secret's. */
+  readonly changedFiles: readonly string[];
 }
 
 export interface ExtraContainerStatus {
@@ -3136,6 +3138,10 @@ export interface ContainerSpec {
   readonly sidecarStop: ContainerSpecSidecarStop;
   /** For a sidecar: whether its task needs it to start and to be ready. Absent = true. */
   readonly sidecarEssential: OptionalBool | null;
+  /** Targets of `secrets` that the container may write to. Its node keeps what was written. */
+  readonly writableSecrets: readonly string[];
+  /** A tmpfs whose target is listed becomes a read-only directory, with the listed directories below it. */
+  readonly readOnlyDirectories: readonly FileTarget[];
 }
 
 /** A command that runs inside a container. */

@@ -89,7 +89,8 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
   ContainerSpec: {
     any:
       `${WORKLOAD_FIELDS} image mounts args user groups privileges init tty openStdin registryAuth isolation ` +
-      "ownEngineSocket awaitsAttach postStart preStop secretEnv sidecarStop sidecarEssential",
+      "ownEngineSocket awaitsAttach postStart preStop secretEnv sidecarStop sidecarEssential " +
+      "writableSecrets readOnlyDirectories",
     ...WORKLOAD,
     privileged: never("a privileged container"),
     hostNamespaces: each((namespace) => `the node's ${namespace} namespace`),

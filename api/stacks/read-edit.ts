@@ -65,6 +65,8 @@ function fallbackOf(inputs: StackInputs, directory: string, images: Images): Fal
     project: Paths && {
       kindOf: (path) => keptAt(path)?.Kind,
       filesIn: (path) => keptAt(path)?.Files ?? refuseChanged(path),
+      directoriesIn: (path) => keptAt(path)?.Directories,
+      isLink: (path) => keptAt(path)?.IsLink ?? false,
     },
     variable: (name, scope) => own(own(Variables, scope), name) ?? own(Variables[MAIN_SCOPE], name),
     text: (path) => own(Texts, relative(directory, path)) ?? own(Texts, relative(Directory, path)),

@@ -1,5 +1,13 @@
-/** Copies the data directories of a project into their volumes, once. The folder itself is only read. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+/** Copies the data directories and data files of a project into their volumes, once. The folder itself is only read. */
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
@@ -8,7 +16,7 @@ import { operate } from "../../client/calls/operation.ts";
 import { planService } from "../../client/calls/services.ts";
 import { keepsToOneMachine } from "../../client/compose/compose-mode.ts";
 import type { Stack } from "../../client/compose/load.ts";
-import type { DataDirectory } from "../../client/compose/project-paths.ts";
+import { FILE_SUBPATH, type DataDirectory } from "../../client/compose/project-paths.ts";
 import { answerFor } from "../../client/stack/planner/answers.ts";
 import type { Wishes } from "../../client/stack/planner/facts.ts";
 import type { Plan } from "../../client/stack/planner/planner.ts";
@@ -78,7 +86,7 @@ export async function explainDirectories(
     const newer = Number.isFinite(copiedMs) && (await newerFile(path, copiedMs + 1_000, context));
     say(
       newer
-        ? `${kept}. ${newer} has changed since, which does not reach the swarm. Only if the directory has code or settings and no data, mount it with :ro to send it along`
+        ? `${kept}. ${newer} has changed since, which does not reach the swarm. Only if it has code or settings and no data, mount it with :ro to send it along`
         : kept,
     );
   }
@@ -103,19 +111,23 @@ export async function checkComposeIsDown(
   err.write(`Note: ${text}\n`);
 }
 
-/** The directory as a tar stream, with the subpaths that it lacks. A stream that ends with an error is not committed. */
+/** The file, or the directory, as a tar stream, with the subpaths that it lacks. A stream that ends with an error is not committed. */
 async function* archiveOf(
-  { path, subpaths }: DataDirectory,
+  { path, subpaths, isFile }: DataDirectory,
   { env, signal }: Context,
 ): AsyncIterable<Uint8Array> {
   const empty = mkdtempSync(join(tmpdir(), "skep-up-"));
   try {
     const missing = subpaths.filter((one) => !existsSync(join(path, one))).map((one) => `./${one}`);
     for (const one of missing) mkdirSync(join(empty, one), { recursive: true });
-    const parts = [
-      ...(existsSync(path) ? ["-C", path, "."] : []),
-      ...(missing.length > 0 ? ["-C", empty, ...missing] : []),
-    ];
+    // Every tar can follow a link, but each renames a file in its own way.
+    if (isFile) symlinkSync(path, join(empty, FILE_SUBPATH));
+    const parts = isFile
+      ? ["-h", "-C", empty, `./${FILE_SUBPATH}`]
+      : [
+          ...(existsSync(path) ? ["-C", path, "."] : []),
+          ...(missing.length > 0 ? ["-C", empty, ...missing] : []),
+        ];
     // The variable keeps macOS from adding files with its own attributes.
     const options = { env: { ...env, COPYFILE_DISABLE: "1" }, signal };
     const tar = startProgram(["tar", "--numeric-owner", "-cf", "-", ...parts], options);

@@ -1,5 +1,5 @@
 /** The project's folder on this machine. */
-import { readdirSync, statSync, type Stats } from "node:fs";
+import { lstatSync, readdirSync, statSync, type Stats } from "node:fs";
 import { join } from "node:path";
 import {
   PROJECT_FILES_MAX,
@@ -7,6 +7,7 @@ import {
   type Project,
   type ProjectFile,
 } from "../../client/compose/project-paths.ts";
+import { BYTES_LIMITS } from "../../contract/api/object-rules.ts";
 import { invalid, messageOf } from "../../lib/errors.ts";
 
 /** Ends the search in a folder with very many directories, or with links in a circle. */
@@ -27,22 +28,39 @@ function kindOf(path: string): PathKind {
   return stat.isFile() ? "file" : "other";
 }
 
-function filesIn(root: string, except: readonly string[]): readonly ProjectFile[] {
+function sizeOf({ size }: Stats): Pick<ProjectFile, "Size"> {
+  if (size === 0) return { Size: "empty" };
+  return size >= BYTES_LIMITS.secrets ? { Size: "large" } : {};
+}
+
+function entriesIn(
+  root: string,
+  except: readonly string[],
+): { readonly files: readonly ProjectFile[]; readonly directories: readonly ProjectFile[] } {
   const files: ProjectFile[] = [];
+  const directories: ProjectFile[] = [];
   const paths = [""];
   // The loop also visits the paths that it appends.
   for (const Path of paths) {
     const full = join(root, Path);
     const stat = except.includes(full) ? undefined : statOf(full);
-    if (stat?.isFile()) files.push({ Path, Mode: stat.mode & 0o777, UID: stat.uid, GID: stat.gid });
+    if (!stat) continue;
+    const entry = { Path, Mode: stat.mode & 0o777, UID: stat.uid, GID: stat.gid };
+    if (stat.isFile()) files.push({ ...entry, ...sizeOf(stat) });
     if (files.length > PROJECT_FILES_MAX) break;
-    for (const name of stat?.isDirectory() ? readdirSync(full).toSorted() : [])
-      paths.push(join(Path, name));
+    if (!stat.isDirectory()) continue;
+    directories.push(entry);
+    for (const name of readdirSync(full).toSorted()) paths.push(join(Path, name));
     if (paths.length > ENTRIES_MAX)
       throw invalid(`${root} has more than ${ENTRIES_MAX} entries: build it into an image`);
   }
-  return files;
+  return { files, directories };
 }
 
 /** Reads the files of this machine. Links are followed. */
-export const PROJECT_FOLDER: Project = { kindOf, filesIn };
+export const PROJECT_FOLDER: Project = {
+  kindOf,
+  filesIn: (path, except) => entriesIn(path, except).files,
+  directoriesIn: (path, except) => entriesIn(path, except).directories,
+  isLink: (path) => lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ?? false,
+};

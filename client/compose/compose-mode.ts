@@ -88,12 +88,13 @@ export function inferredIn(spec: ServiceSpec, written: ServiceSpec | undefined):
   return [...added("Labels"), ...added("UpdateConfig"), ...added("RollbackConfig")];
 }
 
-/** Adds the defaults of Compose mode, wherever the files say nothing else. */
+/** Adds the defaults of Compose mode, wherever the files say nothing else. `all` are the services of the stack. */
 export function withComposeDefaults(
   specs: readonly ServiceSpec[],
   stack: string,
+  all: readonly ServiceSpec[] = specs,
 ): readonly ServiceSpec[] {
-  const together = specs.some(needsOneMachine) && { "skep.affinity": `${STACK_LABEL}=${stack}` };
+  const together = all.some(needsOneMachine) && { "skep.affinity": `${STACK_LABEL}=${stack}` };
   return specs.map((spec) => {
     const hasData = mountsIn(spec).some(
       (mount) =>

@@ -31,6 +31,9 @@ export interface StackInputs {
 export interface KeptPath {
   readonly Kind: PathKind | undefined;
   readonly Files?: readonly ProjectFile[];
+  /** From format 4 on, beside `Files`. */
+  readonly Directories?: readonly ProjectFile[];
+  readonly IsLink?: true;
 }
 
 /** The scope of the Compose files that the user has named. */
@@ -154,16 +157,23 @@ export class InputRecorder {
   /** `project`, with a record of its answers. Each path is asked about once. */
   project(project: Project): Project {
     const paths = (this.#paths = new Map<string, KeptPath>());
-    const keptAt = (path: string, except?: readonly string[]): KeptPath => {
+    const keptAt = (path: string, more?: (kept: KeptPath) => Partial<KeptPath>): KeptPath => {
       const key = relative(this.#directory, path);
-      const { Kind, Files } = paths.get(key) ?? { Kind: project.kindOf(path) };
-      const kept = { Kind, Files: Files ?? (except && project.filesIn(path, except)) };
+      const known = paths.get(key) ?? { Kind: project.kindOf(path) };
+      const kept = { ...known, ...more?.(known) };
       paths.set(key, kept);
       return kept;
     };
     return {
       kindOf: (path) => keptAt(path).Kind,
-      filesIn: (path, except) => keptAt(path, except).Files ?? [],
+      filesIn: (path, except) =>
+        keptAt(path, ({ Files }) => ({ Files: Files ?? project.filesIn(path, except) })).Files ??
+        [],
+      directoriesIn: (path, except) =>
+        keptAt(path, ({ Directories = project.directoriesIn?.(path, except) }) => ({ Directories }))
+          .Directories,
+      isLink: (path) =>
+        Boolean(project.isLink?.(path) && keptAt(path, () => ({ IsLink: true })).IsLink),
     };
   }
 

@@ -60,7 +60,7 @@ export interface Stack {
   readonly secrets: readonly StackFile[];
   readonly configs: readonly StackFile[];
   /** Set in Compose mode: the directories that have become volumes, and what has become of each relative path. */
-  readonly compose?: Pick<Relocated, "directories" | "notes">;
+  readonly compose?: Pick<Relocated, "directories" | "notes" | "plain">;
   /** In Compose mode: the fields of each service that do not come from the files, by its name. */
   readonly inferred?: ReadonlyMap<string, readonly string[]>;
   readonly warnings: readonly Problem[];
@@ -246,7 +246,14 @@ function readStack(
     secrets: [...secrets.values(), ...(relocated?.secrets ?? [])],
     configs: [...configs.values()],
     ...(relocated && {
-      compose: { directories: relocated.directories, notes: relocated.notes },
+      compose: {
+        directories: relocated.directories,
+        notes: relocated.notes,
+        plain: {
+          ...relocated.plain,
+          services: withComposeDefaults(relocated.plain.services, stack, relocated.services),
+        },
+      },
       inferred: new Map(
         specs.map((spec, at) => [spec.Name ?? "", inferredIn(spec, relocated.services[at])]),
       ),

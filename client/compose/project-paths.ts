@@ -1,6 +1,7 @@
 /**
  * In Compose mode, relative paths do not refer to the nodes. Files and read-only directories travel with the release, as
- * secrets, because viewers can read configs and such files often have passwords. Writable directories become volumes.
+ * secrets, because viewers can read configs and such files often have passwords. Writable directories become volumes,
+ * and so do files with data.
  */
 import { basename, join, relative } from "node:path/posix";
 import { mapContainers, withContainer } from "../../contract/api/extra-containers.ts";
@@ -9,20 +10,33 @@ import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
 import { isProcess, mountsIn } from "./keys/edit.ts";
 import { digestOf } from "./name-digest.ts";
 import { entriesOf } from "../../contract/api/host-access.ts";
-import { isDeclaredData } from "../../contract/bind-mount.ts";
-import { DATA_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
+import { cleanPath, isDeclaredData, mayHoldData } from "../../contract/bind-mount.ts";
+import {
+  DATA_LABEL,
+  DIRECTORIES_LABEL,
+  STACK_LABEL,
+  WRITABLE_SECRETS_LABEL,
+} from "../../contract/api/labels.ts";
+import {
+  DIRECTORIES,
+  DIRECTORIES_MAX,
+  TARGETS,
+  type Directory,
+} from "../../contract/options/files.ts";
 import type { StackFile } from "./objects.ts";
 import type { Place, Problems } from "./problems.ts";
 
 /** The most files that one directory may send along. Each becomes an object of the swarm, and a mount. */
 export const PROJECT_FILES_MAX = 200;
 
-/** A file, by its path below the one that is mounted; empty if that is the file itself. This is a stored format. */
+/** A file or a directory, by its path below the one that is mounted; empty if that is the file itself. This is a stored format. */
 export interface ProjectFile {
   readonly Path: string;
   readonly Mode: number;
   readonly UID: number;
   readonly GID: number;
+  /** Set for a file that is empty, or too large for a secret. Absent before format 4. */
+  readonly Size?: "empty" | "large";
 }
 
 /** What is at a path of the project. `other` is a socket, a pipe or a device. This is a stored format. */
@@ -34,16 +48,28 @@ export interface Project {
   readonly kindOf: (path: string) => PathKind | undefined;
   /** The files at or below `path` but not below `except`, sorted. It may stop after more than {@link PROJECT_FILES_MAX}. */
   readonly filesIn: (path: string, except: readonly string[]) => readonly ProjectFile[];
+  /** The same for directories. Undefined for a path that was kept before format 4, which therefore gets plain copies. */
+  readonly directoriesIn?: (
+    path: string,
+    except: readonly string[],
+  ) => readonly ProjectFile[] | undefined;
+  /** @default no path is a symbolic link */
+  readonly isLink?: (path: string) => boolean;
 }
 
-/** A directory of the project that has become a volume. */
+/** The name of a data file in its own volume. It is always the same, so that the file can be renamed and keep its data. */
+export const FILE_SUBPATH = "file";
+
+/** A directory or a file of the project that has become a volume. */
 export interface DataDirectory {
   readonly path: string;
   /** The path as the files would write it. */
   readonly shown: string;
   readonly volume: string;
-  /** The directories in it that are mounted by themselves. */
+  /** The paths in it that are mounted by themselves. */
   readonly subpaths: readonly string[];
+  /** The volume has only this file, as {@link FILE_SUBPATH}. @default false */
+  readonly isFile?: boolean;
 }
 
 export interface PathContext {
@@ -55,7 +81,7 @@ export interface PathContext {
   /** Those of services whose profiles are off. They count, so that a directory is the same thing with any profiles. */
   readonly inactiveMounts: readonly Mount[];
   readonly readFile: (path: string, at: Place) => Uint8Array | undefined;
-  readonly problems: Problems;
+  readonly problems: Pick<Problems, "error">;
 }
 
 /** The services without their relative bind mounts, and what has taken their place. */
@@ -65,19 +91,41 @@ export interface Relocated {
   readonly directories: readonly DataDirectory[];
   /** A sentence about each path that is sent along. */
   readonly notes: readonly string[];
+  readonly plain: PlainCopies;
+}
+
+/** The services as releases before 0.6.0 made them, where that is possible: each file is a read-only copy, and each read-only directory a tmpfs. */
+export interface PlainCopies {
+  readonly services: readonly ServiceSpec[];
+  readonly secrets: readonly StackFile[];
 }
 
 /** A file as a container gets it. */
 interface Sent {
   readonly name: string;
   readonly File: { Name: string; UID: string; GID: string; Mode: number };
+  readonly isWritable: boolean;
 }
+
+/** What takes the place of a mount. */
+interface Parts {
+  readonly mounts?: readonly Mount[];
+  readonly sent?: readonly Sent[];
+  readonly directories?: readonly Directory[];
+}
+
+/** Names that databases and stores of certificates have, and settings hardly ever. */
+const DATA_FILE =
+  /(?:\.(?:db3?|s3db|sqlite3?|duckdb|rdb|aof|kdbx)|\/(?:acme[^/]*|db|database)\.json)$/i;
 
 /** Leaves room in a name for a digest and a version. */
 const STEM_CHARS_MAX = 48;
 const TOO_MUCH = "build it into an image, or mount an absolute path of the nodes";
 /** A swarm stores no empty secret, but a template can yield one. */
 const EMPTY_FILE = { data: Buffer.from('{{""}}'), templating: { Name: "golang" } };
+
+/** As the engine creates it for Compose. */
+const MISSING_DIRECTORY: ProjectFile = { Path: "", Mode: 0o755, UID: 0, GID: 0 };
 
 const isWithin = (path: string, dir: string): boolean => !/^\.\.(\/|$)/.test(relative(dir, path));
 
@@ -88,11 +136,25 @@ export function volumeNameOf(stack: string, path: string): string {
   return `${stack}_dir-${digestOf(path)}.${plain.replaceAll(/[^\w.-]/g, "-")}`;
 }
 
+const declaredIn = ({ Labels }: ServiceSpec): readonly string[] =>
+  entriesOf(Labels?.[DATA_LABEL] ?? "");
+
+/** Whether the tasks of the service may be on several nodes, each with volumes of its own. */
+function isSpread({ Mode, TaskTemplate }: ServiceSpec): boolean {
+  const count = Mode?.Replicated?.Replicas ?? Mode?.ReplicatedJob?.TotalCompletions ?? 1;
+  const isPinned = TaskTemplate.Placement?.Constraints?.some((one) =>
+    /^node\.(id|hostname) *==/.test(one),
+  );
+  return !isPinned && (count > 1 || Boolean(Mode?.Global || Mode?.GlobalJob));
+}
+
 class Relocation {
   readonly files = new Map<string, StackFile>();
   readonly notes = new Set<string>();
   /** The outermost writable directories, with their subpaths. Whatever is mounted from within one shares its volume. */
   readonly #roots: ReadonlyMap<string, Set<string>>;
+  /** The files that are in a volume, each with its root. A file outside the writable directories is its own. */
+  readonly #dataFiles = new Map<string, string>();
   readonly #used = new Set<string>();
   readonly #context: PathContext;
 
@@ -104,58 +166,97 @@ class Relocation {
     const isOuter = (path: string): boolean =>
       writable.every((other) => other === path || !isWithin(path, other));
     this.#roots = new Map(writable.filter(isOuter).map((path) => [path, new Set()]));
+    for (const spec of services)
+      for (const mount of mountsIn(spec)) this.#judgeFile(mount, declaredIn(spec));
+    for (const mount of context.inactiveMounts) this.#judgeFile(mount, []);
   }
 
   get directories(): readonly DataDirectory[] {
-    return [...this.#roots]
-      .filter(([path]) => this.#used.has(path))
-      .map(([path, subpaths]) => {
-        const shown = this.#shown(path);
-        return { path, shown, volume: this.#volumeOf(path), subpaths: [...subpaths] };
-      });
+    const files = [...this.#dataFiles].filter(([path, root]) => path === root);
+    return [...this.#roots.keys(), ...files.map(([path]) => path)]
+      .filter((path) => this.#used.has(path))
+      .map((path) => ({
+        path,
+        shown: this.#shown(path),
+        volume: this.#volumeOf(path),
+        subpaths: [...(this.#roots.get(path) ?? [])],
+        ...(this.#dataFiles.has(path) && { isFile: true }),
+      }));
   }
 
-  container(spec: ServiceSpec): ServiceSpec {
+  service(spec: ServiceSpec): ServiceSpec {
+    this.#checkReplicas(spec);
+    return withoutRelocatedData(
+      spec,
+      mapContainers(spec, (one) => this.#container(one, spec)),
+    );
+  }
+
+  #container(spec: ServiceSpec, service: ServiceSpec): ServiceSpec {
     const { Mounts: given = [], Secrets = [] } = spec.TaskTemplate.ContainerSpec ?? {};
     if (!given.some((mount) => this.#placeOf(mount))) return spec;
-    const parts = given.map((mount) => this.#mount(mount));
+    const parts = given.map((mount) => this.#mount(mount, service));
     // A mount inside a directory hides the directory's own files there.
     const isHidden = (path: string, at: number): boolean =>
       given.some(
         ({ Target = "" }, other) =>
           other !== at && isWithin(path, Target) && isWithin(Target, given[at]?.Target ?? ""),
       );
-    const sent = parts.flatMap((part, at) =>
-      part.sent.filter(({ File }) => !isHidden(File.Name, at)),
+    const sent = parts.flatMap(({ sent: own = [] }, at) =>
+      own.filter(({ File }) => !isHidden(File.Name, at)),
     );
-    const mounts = parts.flatMap((part, at) =>
-      part.mounts.filter(({ Target = "" }) => !isHidden(Target, at)),
+    const mounts = parts.flatMap(({ mounts: own = [] }, at) =>
+      own.filter(({ Target = "" }) => !isHidden(Target, at)),
+    );
+    const directories = parts.flatMap(({ directories: own = [] }, at) =>
+      own.filter(({ name }) => !isHidden(name, at)),
     );
     const files = sent.map(({ File, name }) => ({ File, SecretID: "", SecretName: name }));
-    return withContainer(spec, { Mounts: mounts, Secrets: [...Secrets, ...files] });
+    const writable = sent.filter(({ isWritable }) => isWritable).map(({ File }) => File.Name);
+    const labels = {
+      ...(writable.length > 0 && { [WRITABLE_SECRETS_LABEL]: TARGETS.format(writable) }),
+      ...(directories.length > 0 && { [DIRECTORIES_LABEL]: DIRECTORIES.format(directories) }),
+    };
+    const labelled =
+      Object.keys(labels).length > 0 ? { ...spec, Labels: { ...spec.Labels, ...labels } } : spec;
+    return withContainer(labelled, { Mounts: mounts, Secrets: [...Secrets, ...files] });
   }
 
   /** In Compose, replicas share a directory. Here each node would get a volume of its own. */
-  checkReplicas(spec: ServiceSpec): void {
-    const { Mode, TaskTemplate, Name } = spec;
-    const count = Mode?.Replicated?.Replicas ?? Mode?.ReplicatedJob?.TotalCompletions ?? 1;
-    const isPinned = TaskTemplate.Placement?.Constraints?.some((one) =>
-      /^node\.(id|hostname) *==/.test(one),
-    );
-    if (isPinned || (count <= 1 && !Mode?.Global && !Mode?.GlobalJob)) return;
+  #checkReplicas(spec: ServiceSpec): void {
+    if (!isSpread(spec)) return;
     for (const mount of mountsIn(spec)) {
-      const { Source: source = "" } = mount;
-      const at = this.#isDirectory(mount) && this.#placeOf(mount);
-      if (
-        at &&
-        [...this.#roots.keys()].some((root) => isWithin(source, root) || isWithin(root, source))
-      )
+      const { Source: source = "", Target: target = "" } = mount;
+      const at = this.#placeOf(mount);
+      const hasData = this.#isDirectory(mount)
+        ? [...this.#roots.keys()].some((root) => isWithin(source, root) || isWithin(root, source))
+        : isDeclaredData(target, declaredIn(spec));
+      if (at && hasData)
         this.#context.problems.error(
           at,
-          `the replicas of ${Name} cannot share ${this.#shown(source)} across nodes: ` +
+          `the replicas of ${spec.Name} cannot share ${this.#shown(source)} across nodes: ` +
             "mount it read-only everywhere, or add a constraint such as node.hostname==NAME",
         );
     }
+  }
+
+  /** Notes a writable file that is in a writable directory, or holds data. Any other one counts as settings. */
+  #judgeFile(mount: Mount, declared: readonly string[]): void {
+    const { Source: source = "", Target: target = "", ReadOnly } = mount;
+    const { project } = this.#context;
+    if (ReadOnly || !this.#placeOf(mount) || project.kindOf(source) !== "file") return;
+    if (!project.directoriesIn?.(source, [])) return;
+    const root = [...this.#roots.keys()].find((one) => isWithin(source, one));
+    // A link is copied into the volume as it is, and may lead out of it.
+    const names = relative(root ?? source, source).split("/");
+    const isLinked = (): boolean =>
+      names.some((_, up) => project.isLink?.(join(source, "../".repeat(up), ".")));
+    const isData =
+      isDeclaredData(target, declared) ||
+      DATA_FILE.test(source) ||
+      (project.filesIn(source, [])[0]?.Size !== undefined && mayHoldData(source, target));
+    if (root && !isLinked()) this.#dataFiles.set(source, root);
+    else if (isData) this.#dataFiles.set(source, source);
   }
 
   #placeOf({ Type, Source = "" }: Mount): Place | undefined {
@@ -174,10 +275,12 @@ class Relocation {
   }
 
   #volumeOf(root: string): string {
-    return volumeNameOf(this.#context.stack, relative(this.#context.directory, root));
+    const name = volumeNameOf(this.#context.stack, relative(this.#context.directory, root));
+    // While the file was missing, its path may have got the volume of a directory.
+    return this.#dataFiles.has(root) ? `${name}.file` : name;
   }
 
-  #mount(mount: Mount): { readonly mounts: readonly Mount[]; readonly sent: readonly Sent[] } {
+  #mount(mount: Mount, service: ServiceSpec): Parts {
     const { Source: source = "", Target: target = "", ReadOnly } = mount;
     const { project, problems } = this.#context;
     const at = this.#placeOf(mount);
@@ -187,30 +290,100 @@ class Relocation {
         at,
         `${this.#shown(source)} is new: deploy it from the project's folder with swarm up`,
       );
-    if (!at || !kind || kind === "other") return { mounts: [mount], sent: [] };
-    if (kind === "file") {
-      const sent = this.#send(source, target, [], at);
-      if (!ReadOnly && this.#context.readFile(source, at)?.length === 0)
-        problems.error(
-          at,
-          `${this.#shown(source)} is empty, and a task could not write to it: mount its directory instead`,
-        );
-      return { mounts: [], sent };
-    }
+    if (!at || !kind || kind === "other") return { mounts: [mount] };
+    if (kind === "file") return this.#file(mount, service, at);
     const root = [...this.#roots.keys()].find((one) => isWithin(source, one));
-    if (root) return { mounts: [this.#volumeMount(root, source, target, ReadOnly)], sent: [] };
+    if (root) return { mounts: [this.#volumeMount(root, source, target, ReadOnly)] };
+    return this.#readOnlyDirectory(source, target, service, at);
+  }
+
+  #file(mount: Mount, service: ServiceSpec, at: Place): Parts {
+    const { Source: source = "", Target: target = "", ReadOnly } = mount;
+    const { project, problems, readFile } = this.#context;
+    const root = this.#dataFiles.get(source);
+    if (root && !isSpread(service))
+      return { mounts: [this.#volumeMount(root, source, target, ReadOnly)] };
+    const isExact = project.directoriesIn?.(source, []) !== undefined;
+    const isWritable = isExact && !ReadOnly && !root;
+    const shown = this.#shown(source);
+    const files = project.filesIn(source, []);
+    const sent = files.map((file) => ({
+      ...this.#sendFile(source, join(target), file, isExact, at),
+      isWritable,
+    }));
+    const isEmpty = files[0]?.Size !== "large" && readFile(source, at)?.length === 0;
+    if (!ReadOnly && !isWritable && (isEmpty || isDeclaredData(target, declaredIn(service))))
+      problems.error(
+        at,
+        root
+          ? `the replicas of ${service.Name} cannot share ${shown} across nodes: ` +
+              "mount it read-only everywhere, or add a constraint such as node.hostname==NAME"
+          : `a task could not write to ${shown}: deploy it from the project's folder with swarm up`,
+      );
+    const around = [...this.#roots.keys()].find((one) => isWithin(source, one));
+    if (isWritable)
+      this.notes.add(
+        `${shown} is sent along as settings. If it holds data, add ${DATA_LABEL}: ${target} to deploy.labels`,
+      );
+    else if (root)
+      this.notes.add(
+        `${shown} is a read-only copy in ${service.Name}, whose replicas cannot share a volume across nodes`,
+      );
+    else if (around)
+      this.notes.add(
+        `${shown} is sent along, and is read-only. What is written to ${this.#shown(around)} does not reach that copy`,
+      );
+    else this.notes.add(`${shown} is sent along, and is read-only`);
+    return { sent };
+  }
+
+  #readOnlyDirectory(source: string, target: string, service: ServiceSpec, at: Place): Parts {
+    const { project, problems } = this.#context;
+    const shown = this.#shown(source);
     const inner = [...this.#roots.keys()].filter((one) => isWithin(one, source));
+    const data = [...this.#dataFiles.keys()].filter(
+      (path) =>
+        isWithin(path, source) && !isSpread(service) && !inner.some((one) => isWithin(path, one)),
+    );
     // Like the directory in Compose, the tmpfs hides what the image has there.
     const cover = { Type: "tmpfs", Target: target, TmpfsOptions: { Mode: 0o755 } };
-    const volumes = inner.map((one) =>
+    const volumes = [...inner, ...data].map((one) =>
       this.#volumeMount(one, one, join(target, relative(source, one)), true),
     );
-    return { mounts: [cover, ...volumes], sent: this.#send(source, target, inner, at) };
+    const mounts = [cover, ...volumes];
+    const files = project.filesIn(source, inner);
+    if (files.length > PROJECT_FILES_MAX) {
+      problems.error(at, `${shown} has more than ${PROJECT_FILES_MAX} files: ${TOO_MUCH}`);
+      return { mounts };
+    }
+    const found = project.directoriesIn?.(source, inner);
+    if (found && found.length > DIRECTORIES_MAX)
+      this.notes.add(
+        `${shown} has more than ${DIRECTORIES_MAX} directories, so those without files are left out, and the others get the usual owner and mode`,
+      );
+    const listed = found && found.length > DIRECTORIES_MAX ? found.slice(0, 1) : found;
+    const directories = (listed?.length === 0 ? [MISSING_DIRECTORY] : (listed ?? [])).map(
+      ({ Path, UID, GID, Mode }): Directory => {
+        const name = cleanPath(join(target, Path));
+        return { name, uid: String(UID), gid: String(GID), mode: Mode };
+      },
+    );
+    this.notes.add(
+      project.kindOf(source) === "missing"
+        ? `${shown} does not exist, so ${target} is an empty directory`
+        : `${shown} is sent along (${files.length} file${files.length === 1 ? "" : "s"}), and is read-only`,
+    );
+    const sent = files
+      .filter(({ Path }) => !data.includes(join(source, Path)))
+      .map((file) =>
+        this.#sendFile(join(source, file.Path), join(target, file.Path), file, Boolean(found), at),
+      );
+    return { mounts, sent, directories };
   }
 
   #volumeMount(root: string, source: string, Target: string, isReadOnly?: boolean): Mount {
     const Source = this.#volumeOf(root);
-    const Subpath = relative(root, source);
+    const Subpath = this.#dataFiles.has(root) ? FILE_SUBPATH : relative(root, source);
     this.#used.add(root);
     if (Subpath !== "") this.#roots.get(root)?.add(Subpath);
     // An image's files do not appear in a directory that Compose mounts.
@@ -222,36 +395,12 @@ class Relocation {
     return { Type: "volume", Source, Target, ...(isReadOnly && { ReadOnly: true }), VolumeOptions };
   }
 
-  #send(source: string, target: string, except: readonly string[], at: Place): readonly Sent[] {
-    const { project, problems } = this.#context;
-    const files = project.filesIn(source, except);
-    if (files.length > PROJECT_FILES_MAX) {
-      problems.error(
-        at,
-        `${this.#shown(source)} has more than ${PROJECT_FILES_MAX} files: ${TOO_MUCH}`,
-      );
-      return [];
-    }
-    const count =
-      files[0]?.Path === "" ? "" : ` (${files.length} file${files.length === 1 ? "" : "s"})`;
-    this.notes.add(
-      project.kindOf(source) === "missing"
-        ? `${this.#shown(source)} does not exist, so ${target} is an empty directory`
-        : `${this.#shown(source)} is sent along${count}, and is read-only`,
-    );
-    return files.map((file) =>
-      this.#sendFile(join(source, file.Path), join(target, file.Path), file, at),
-    );
-  }
-
-  /** A file that not everybody may read keeps its owner. */
-  #sendFile(path: string, Name: string, { Mode, UID, GID }: ProjectFile, at: Place): Sent {
+  #sendFile(path: string, Name: string, file: ProjectFile, isExact: boolean, at: Place): Sent {
     const { stack, directory, problems, readFile } = this.#context;
-    const isPublic = (Mode & 0o004) !== 0;
     const stem = `${stack}_${basename(path).replaceAll(/[^\w-]/g, "-")}`.slice(0, STEM_CHARS_MAX);
     const name = `${stem}-${digestOf(relative(directory, path))}`;
-    const read = readFile(path, at);
-    if (read && read.length >= BYTES_LIMITS.secrets)
+    const read = file.Size === "large" ? undefined : readFile(path, at);
+    if (file.Size === "large" || (read && read.length >= BYTES_LIMITS.secrets))
       problems.error(
         at,
         `${this.#shown(path)} has ${BYTES_LIMITS.secrets >> 10} KiB or more: ${TOO_MUCH}`,
@@ -259,14 +408,18 @@ class Relocation {
     const content = read?.length ? { data: read } : EMPTY_FILE;
     const labels = { [STACK_LABEL]: stack };
     this.files.set(name, { key: name, name, isExternal: false, labels, ...content });
-    const access = isPublic
-      ? { UID: "0", GID: "0", Mode: Mode & 0o111 ? 0o555 : 0o444 }
-      : { UID: String(UID), GID: String(GID), Mode: Mode & 0o555 };
-    return { name, File: { Name, ...access } };
+    const { UID, GID, Mode } = isExact ? file : plainAccess(file);
+    return { name, File: { Name, UID: String(UID), GID: String(GID), Mode }, isWritable: false };
   }
 }
 
-/** A directory that was declared to be data and has become a volume needs no declaration, which only bind mounts may have. */
+/** A plain copy keeps its owner only if not everybody may read it. */
+function plainAccess(file: ProjectFile): ProjectFile {
+  if ((file.Mode & 0o004) === 0) return { ...file, Mode: file.Mode & 0o555 };
+  return { ...file, UID: 0, GID: 0, Mode: file.Mode & 0o111 ? 0o555 : 0o444 };
+}
+
+/** A path that was declared to be data and has become a volume needs no declaration, which only bind mounts may have. */
 function withoutRelocatedData(given: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const { [DATA_LABEL]: declared, ...others } = spec.Labels ?? {};
   if (!declared) return spec;
@@ -283,25 +436,36 @@ function withoutRelocatedData(given: ServiceSpec, spec: ServiceSpec): ServiceSpe
   };
 }
 
+function plainCopies(specs: readonly ServiceSpec[], context: PathContext): PlainCopies {
+  let errors = 0;
+  const { kindOf, filesIn } = context.project;
+  const problems = { error: (): void => void errors++ };
+  const relocation = new Relocation(specs, { ...context, project: { kindOf, filesIn }, problems });
+  const services = specs.flatMap((spec) => {
+    const before = errors;
+    const plain = relocation.service(spec);
+    return errors === before ? plain : [];
+  });
+  return { services, secrets: [...relocation.files.values()] };
+}
+
 /** Replaces the relative bind mounts of containers. A process runs among its node's files, so it keeps them. */
-export function relocatePaths(specs: readonly ServiceSpec[], context: PathContext): Relocated {
-  const relocation = new Relocation(
-    specs.filter((spec) => !isProcess(spec)),
-    context,
-  );
-  for (const spec of specs.filter((one) => !isProcess(one))) relocation.checkReplicas(spec);
-  const services = specs.map((spec) =>
-    isProcess(spec)
-      ? spec
-      : withoutRelocatedData(
-          spec,
-          mapContainers(spec, (one) => relocation.container(one)),
-        ),
-  );
+export function relocatePaths(specs: readonly ServiceSpec[], given: PathContext): Relocated {
+  // Each reading counts against the budget.
+  const contents = new Map<string, Uint8Array | undefined>();
+  const readFile: PathContext["readFile"] = (path, at) => {
+    if (!contents.has(path)) contents.set(path, given.readFile(path, at));
+    return contents.get(path);
+  };
+  const context = { ...given, readFile };
+  const containers = specs.filter((spec) => !isProcess(spec));
+  const relocation = new Relocation(containers, context);
+  const services = specs.map((spec) => (isProcess(spec) ? spec : relocation.service(spec)));
   return {
     services,
     secrets: [...relocation.files.values()],
     directories: relocation.directories,
     notes: [...relocation.notes],
+    plain: plainCopies(containers, context),
   };
 }

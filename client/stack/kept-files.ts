@@ -12,10 +12,11 @@ export interface Kept {
   readonly Versions?: VersionNames;
 }
 
-/** Format 1 has no inputs, and format 3 is for Compose mode. A version that ignored either would deploy something else. */
+/** Format 1 has no inputs, format 3 is for Compose mode, and format 4 for its files that are more than plain copies. A version that ignored one of these would deploy something else. */
 function formatOf(inputs: StackInputs | undefined): number {
   if (!inputs) return 1;
-  return inputs.Paths ? 3 : 2;
+  if (!inputs.Paths) return 2;
+  return Object.values(inputs.Paths).some((path) => path?.Directories) ? 4 : 3;
 }
 
 /** Empty for files that are not kept. */

@@ -25,6 +25,8 @@ import { findVersions, withVersions, type FileVersions } from "./file-versions.t
 import { hostAccessChange } from "./host-access.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { inOrder } from "./order.ts";
+import { checkFilled, findPlainCopies, withPlainCopies } from "./plain-copies.ts";
+import { warnOfReplacedFiles } from "./replaced-files.ts";
 import { withRetries } from "./retries.ts";
 import { needsVolumes, type Wishes } from "./planner/facts.ts";
 import { planDeployment, type Plan } from "./planner/planner.ts";
@@ -206,21 +208,28 @@ async function readLagging(
 /** Gathers the facts for the planner, and asks it. */
 async function makePlan(
   work: Work,
-  loaded: Stack,
+  given: Stack,
   { present, recorded }: { readonly present: StackObjects; readonly recorded: Recorded },
   options: DeployOptions,
 ): Promise<Planned> {
   const { edit, hasFiles } = options;
-  if (edit && edit.revision !== recorded.revision) throw editConflict(loaded.name);
+  if (edit && edit.revision !== recorded.revision) throw editConflict(given.name);
   const live = present.services.map(({ Spec }) => Spec);
+  const facts = { live, canStore: recorded.canStore, isEdit: Boolean(edit?.base) };
+  const formed = async (one: Stack): Promise<Stack> =>
+    withPlainCopies(one, await findPlainCopies(work, one, facts));
+  const loaded = await formed(given);
+  const kept = edit?.base && (await formed(edit.base));
+  if (kept) checkFilled(loaded, kept);
   const removed = recorded.record?.Removed ?? [];
   const namesOf = (one: Stack) => volumeNamesOf(one, recorded.volumes, [...live, ...removed]);
   const names = namesOf(loaded);
   const located = withVolumeNames(loaded, names);
-  const base = edit?.base && withVolumeNames(edit.base, namesOf(edit.base));
-  const { stack, versions, untouched } = base
-    ? await applyEdit(work, located, { ...edit, base }, present)
-    : { stack: located, versions: await findVersions(work.api, loaded), untouched: undefined };
+  const base = kept && withVolumeNames(kept, namesOf(kept));
+  const { stack, versions, untouched } =
+    edit && base
+      ? await applyEdit(work, located, { ...edit, base }, present)
+      : { stack: located, versions: await findVersions(work.api, loaded), untouched: undefined };
   const inUse = sourcesOf(live);
   const directories = stack.compose?.directories ?? [];
   const filled = new Set(directories.map(({ path }) => path).filter((path) => hasFiles?.(path)));
@@ -312,5 +321,6 @@ export async function prepare(
     absorbed,
   };
   await validate(work, prepared, limit);
+  await warnOfReplacedFiles(work, prepared);
   return prepared;
 }

@@ -3,7 +3,8 @@ import { FIXED_ADDRESSES_LABEL } from "../../contract/fixed-address.ts";
 import type { FieldChange, HostAccessChange } from "../../contract/api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
 import { entriesOf, NODE_NETWORKS } from "../../contract/api/host-access.ts";
-import { DEPENDS_LABEL } from "../../contract/api/labels.ts";
+import { TARGETS } from "../../contract/options/files.ts";
+import { DEPENDS_LABEL, WRITABLE_SECRETS_LABEL } from "../../contract/api/labels.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Absorbed } from "./absorbed.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
@@ -103,6 +104,11 @@ function withoutNewFiles(spec: ServiceSpec): ServiceSpec {
   const variables = entriesOf(Labels["skep.secret-env"]);
   const known = variables.filter((entry) => !missing.has(entry.slice(entry.indexOf("=") + 1)));
   if (variables.length > 0) Labels["skep.secret-env"] = known.join(",");
+  const writable = Labels[WRITABLE_SECRETS_LABEL];
+  if (writable)
+    Labels[WRITABLE_SECRETS_LABEL] = TARGETS.format(
+      TARGETS.parse(writable).filter((target) => !missing.has(target)),
+    );
   if (missing.has(Labels["skep.https.certificate"] ?? "")) delete Labels["skep.https.certificate"];
   return { ...existing, Labels };
 }

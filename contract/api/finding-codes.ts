@@ -69,6 +69,7 @@ export type FindingCode =
   | "volume-deleted"
   | "volume-node-removed"
   | "volume-options-outdated"
+  | "file-changed"
   | "volumes-unpinned"
   | "directory-left-behind"
   | "shared-storage-unguarded"

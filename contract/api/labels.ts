@@ -75,3 +75,12 @@ export function createdPaths(
 ): string[] {
   return (labels?.[label] ?? "").split(":").filter(Boolean);
 }
+
+/** On a container of a service: the targets of the secrets that it may write to, as a JSON array. */
+export const WRITABLE_SECRETS_LABEL = "skep.writable-secrets";
+
+/** On a container of a service: the directories that replace its tmpfs mounts, as a JSON array. */
+export const DIRECTORIES_LABEL = "skep.read-only-directories";
+
+/** The label of a task whose writable secrets have been changed on its node. Its value has their targets, as a JSON array. */
+export const CHANGED_FILES_LABEL = "skep.changed-files";

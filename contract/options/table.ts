@@ -2,6 +2,7 @@
 import { INIT_STEPS, SIDECARS } from "../api/extra-containers.ts";
 import { briefDuration } from "../../lib/units.ts";
 import { AUTOSCALE } from "./autoscale.ts";
+import { DIRECTORIES, TARGETS } from "./files.ts";
 import { HOOKS } from "./hooks.ts";
 import { METRIC_GATE, STEPS } from "./release.ts";
 import { SITES } from "./sites.ts";
@@ -169,6 +170,16 @@ export const SERVICE_OPTIONS: OptionTable = {
     blocksExport: "run sidecars",
     explicitRemoval: true,
   },
+  "skep.writable-secrets": {
+    field: "task.container.writableSecrets",
+    type: TARGETS,
+    help: "Targets of secrets that the container may write to, as a JSON array. Each node keeps its own copy on disk",
+  },
+  "skep.read-only-directories": {
+    field: "task.container.readOnlyDirectories",
+    type: DIRECTORIES,
+    help: "Directories that replace a tmpfs or lie in one, as a JSON array of Name, UID, GID and Mode",
+  },
   "skep.sidecar.stop": {
     field: "task.container.sidecarStop",
     type: values.choice("auto", "before", "after"),
@@ -248,7 +259,7 @@ export const SERVICE_OPTIONS: OptionTable = {
   "skep.data": {
     field: "task.dataTargets",
     type: values.LIST,
-    help: "Targets of writable bind mounts that hold data, although their paths suggest logs or settings",
+    help: "Targets of writable bind mounts, or of files of a project, that hold data, although their paths suggest logs or settings",
   },
   "skep.min-available": {
     field: "minAvailable",

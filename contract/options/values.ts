@@ -135,6 +135,7 @@ export const JSON_ENTRIES_MAX = 16;
 export function jsonObjects(
   text: string,
   keys: readonly string[],
+  entriesMax: number = JSON_ENTRIES_MAX,
 ): readonly Readonly<Record<string, unknown>>[] {
   let list: unknown;
   try {
@@ -145,7 +146,7 @@ export function jsonObjects(
   }
   if (!Array.isArray(list) || !list.every((one) => one && typeof one === "object"))
     refuse("it must be a JSON array of objects");
-  if (list.length > JSON_ENTRIES_MAX) refuse(`it has more than ${JSON_ENTRIES_MAX} entries`);
+  if (list.length > entriesMax) refuse(`it has more than ${entriesMax} entries`);
   const unknown = list.flatMap(Object.keys).find((key) => !keys.includes(key));
   if (unknown !== undefined) refuse(`unknown key "${unknown}": use ${keys.join(", ")}`);
   return list;

@@ -26,6 +26,7 @@ type Cause =
   | "unready"
   | "volumes"
   | "options"
+  | "files"
   | "sidecar"
   | "restarted";
 
@@ -39,7 +40,9 @@ function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
   const open = tasks.filter(isLive);
   const runs = open.length > 0 && open.every((task) => stateOf(task) === TaskState.RUNNING);
   if (!runs && tasks.some(hasFailed)) return "failed";
-  if (open.length === 0) return tasks.some((task) => hasExited(task, view)) ? "exited" : undefined;
+  const hasChangedFiles = tasks.some(({ status }) => status?.container?.changedFiles.length);
+  if (open.length === 0 && tasks.some((task) => hasExited(task, view))) return "exited";
+  if (open.length === 0) return hasChangedFiles ? "files" : undefined;
   if (!runs) return "waits";
   if (open.some(({ nodeId }) => isLost(view.node.get(nodeId)))) return "lost";
   if (open.some(({ status }) => status?.container?.paused)) return "paused";
@@ -48,6 +51,7 @@ function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
     return "volumes";
   if (open.some(({ status }) => status?.container?.outdatedVolumes.length)) return "options";
   if (open.some(({ status }) => status?.container?.extras.some(({ err }) => err))) return "sidecar";
+  if (hasChangedFiles) return "files";
   return tasks.some(hasFailed) ? "restarted" : undefined;
 }
 

@@ -11,6 +11,7 @@ import {
   hasFeature,
   needsExtraContainers,
   needsProbeHeaders,
+  needsProjectFiles,
   needsSidecarOptions,
 } from "../../model/node-features.ts";
 import { isBehindProxy } from "../../model/sites.ts";
@@ -29,6 +30,7 @@ export function stoppedIfUnsupported(task: Task, node: Node | undefined): Task {
   const isUnsupported =
     (needsExtraContainers(spec) && !hasFeature(node, "extra-containers")) ||
     (needsSidecarOptions(spec) && !hasFeature(node, "sidecar-options")) ||
+    (needsProjectFiles(spec) && !hasFeature(node, "project-files")) ||
     (isBehindProxy(spec) && !hasFeature(node, "sites")) ||
     (needsProbeHeaders(spec) && !hasFeature(node, "probe-headers")) ||
     ((spec?.readiness ?? spec?.liveness) && !hasFeature(node, "probes"));

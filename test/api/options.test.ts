@@ -25,6 +25,8 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   "skep.sidecar.essential": ["true", "false"],
   "skep.backup.pause": ["true"],
   "skep.stopped": ["true"],
+  "skep.writable-secrets": ['["/a,b","c"]'],
+  "skep.read-only-directories": ['[{"Name":"/a","UID":"1","GID":"2","Mode":448}]'],
   "skep.live": ["tcp:5432"],
   "skep.depends-on": ["a,b:healthy,c:completed"],
   "skep.post-start": ['[{"Command":["a","b"],"Env":["A=1"],"User":"u","Dir":"/d"}]'],

@@ -148,7 +148,11 @@ export class PocketCluster {
       systemRandom,
     );
     const { description: plain, status } = aNode("host1");
-    const description = plain && { ...plain, networking: make("NodeNetworking") };
+    const description = plain && {
+      ...plain,
+      networking: make("NodeNetworking"),
+      features: ["project-files"],
+    };
     await this.store.update((tx) => createObjects(tx, objects));
     await this.store.update((tx) => {
       for (const node of tx.view.node.all()) tx.update("node", { ...node, description, status });

@@ -15,7 +15,7 @@ import { assertHasExcerpt } from "../docs/example.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { IMAGE_PATH_LABEL } from "../../contract/image-volume.ts";
 
-const GOLDEN = new URL("../golden/stack-files-3/shop.json", import.meta.url);
+const GOLDEN = new URL("../golden/stack-files-4/shop.json", import.meta.url);
 
 const WEB = `services:
   web: { image: "web:1", volumes: ["./site.conf:/etc/site.conf", "./key.pem:/key.pem:ro"] }
@@ -79,7 +79,7 @@ describe("swarm up", function () {
     const { Mounts = [], Configs = [], Secrets } = await containerOf("myshop_web");
     assert.deepEqual(
       [Mounts, Configs, Secrets!.map(({ File }) => File!.Mode)],
-      [[], [], [0o444, 0o400]],
+      [[], [], [0o644, 0o600]],
     );
     assert.match(await succeeds(`${UP} --plan -f`), /Nothing would change/);
     write("site.conf", "two");
@@ -207,7 +207,7 @@ describe("swarm up", function () {
     ]);
   });
 
-  it("keeps its files in format 3", async () => {
+  it("keeps its files in format 4", async () => {
     await succeeds(`${UP} -p golden -f`);
     const { Record } = await send(swarm.admin, "GET /skep/v1/stacks/:name", { name: "golden" });
     const kept = JSON.parse(

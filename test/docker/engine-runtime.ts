@@ -29,6 +29,7 @@ export function openEngineRuntime(
     imageRecords: join(dir, "images.json"),
     freezeDir: join(dir, "freezes"),
     images,
+    writableFileDir: join(dir, "writable-files"),
     lastOutputDir: join(dir, "last-output"),
     node: NODE,
     apiSocket,

@@ -390,6 +390,7 @@ export class TaskRunner {
           exitCode: facts.exitCode,
           outdatedVolumes: facts.outdatedVolumes ?? [],
           imageVolumes: facts.imageVolumes ?? [],
+          changedFiles: facts.changedFiles ?? [],
           paused: facts.isPaused ?? false,
           notReady: facts.notReady ?? "",
           extras: facts.extras ?? [],

@@ -82,9 +82,13 @@ async function openContainers(
   const names = [path, USUAL_SOCKET, ...ownSockets];
   const apiSocket = api === null ? null : { path: api, engine: path, names };
   const imageRecords = join(dir, "images.json");
-  const logs = { lastOutputDir: join(dir, "last-output"), limitTaskLogs: options.limitTaskLogs };
+  const kept = {
+    lastOutputDir: join(dir, "last-output"),
+    writableFileDir: join(dir, "writable-files"),
+    limitTaskLogs: options.limitTaskLogs,
+  };
   const files = { taskFileDir, imageRecords, freezeDir: join(dir, "freezes") };
-  const engine = { dockerHost, images, node, apiSocket, ...files, ...logs };
+  const engine = { dockerHost, images, node, apiSocket, ...files, ...kept };
   const note = join(dir, ENGINE_NOTE);
   const isKnown = existsSync(note) && readFileSync(note, "utf8") === dockerHost;
   try {

@@ -120,6 +120,8 @@ export interface TaskFacts {
   readonly outdatedVolumes?: readonly string[];
   /** See `ContainerStatus.imageVolumes`. @default none */
   readonly imageVolumes?: readonly string[];
+  /** See `ContainerStatus.changedFiles`. @default none */
+  readonly changedFiles?: readonly string[];
   /** Whether its processes are frozen. @default false */
   readonly isPaused?: boolean;
   /** Why it must get no new connections although it runs. @default it is ready */

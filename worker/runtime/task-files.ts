@@ -102,6 +102,8 @@ export function taskFileDirOf(dir: string): string {
 export interface PlacedFile {
   readonly file: TaskFile;
   readonly path: string;
+  /** @default false */
+  readonly isWritable?: boolean;
 }
 
 export interface TaskFilePaths {

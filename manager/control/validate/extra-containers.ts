@@ -32,6 +32,8 @@ const STEP_FIELDS: readonly string[] = [
   "mounts",
   "secrets",
   "configs",
+  "writableSecrets",
+  "readOnlyDirectories",
 ] satisfies (keyof ContainerSpec)[];
 
 function fieldsSet(container: ContainerSpec): readonly string[] {

@@ -33,6 +33,7 @@ import { checkCounts } from "./counts.ts";
 import { checkDataTargets } from "./data-targets.ts";
 import { checkGrace } from "./grace.ts";
 import { checkDnsName } from "./names.ts";
+import { checkProjectFiles } from "./project-files.ts";
 import { checkUsable } from "./unusable.ts";
 import { checkNumbers } from "./numbers.ts";
 import { checkRelease } from "./release.ts";
@@ -176,6 +177,7 @@ function checkTask(task: TaskSpec, before: TaskSpec | null): void {
   checkRuntime(task);
   checkExtraContainers(task);
   checkDataTargets(task);
+  checkProjectFiles(task);
   checkEffects(task, before);
 }
 

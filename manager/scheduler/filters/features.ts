@@ -4,6 +4,7 @@ import {
   type NodeFeature,
   needsExtraContainers,
   needsProbeHeaders,
+  needsProjectFiles,
   needsSidecarOptions,
 } from "../../../model/node-features.ts";
 import { hasNetworks } from "../../../model/overlay.ts";
@@ -26,6 +27,7 @@ const PURPOSES = {
   "probe-headers": "headers of probes",
   "extra-containers": "sidecars, init steps, hooks and secret variables",
   "sidecar-options": "sidecars that are not essential or have a stop order",
+  "project-files": "writable secrets and read-only directories",
   data: "one-off tasks",
   "container-options": "host namespaces, device cgroup rules and tmpfs options",
 } as const satisfies Partial<Record<NodeFeature, string>>;
@@ -61,6 +63,7 @@ function lackOf(task: Task, { node, facts }: NodeInfo): keyof typeof PURPOSES | 
     return "extra-containers";
   if (!hasFeature(node, "sidecar-options") && needsSidecarOptions(task.spec))
     return "sidecar-options";
+  if (!hasFeature(node, "project-files") && needsProjectFiles(task.spec)) return "project-files";
   if (awaitsAttach(task) && !hasFeature(node, "data")) return "data";
   if (!hasFeature(node, "container-options") && hasContainerOptions(task))
     return "container-options";
@@ -78,6 +81,7 @@ export const featureFilter: Filter = {
       !task.confinement &&
       !awaitsAttach(task) &&
       !hasProbes(task) &&
+      !needsProjectFiles(task.spec) &&
       !hasContainerOptions(task) &&
       !hasGuardedVolume(task) &&
       !needsExtraContainers(task.spec);

@@ -93,12 +93,13 @@ function specWith(name: string, label: string, value: string, SecretID = "") {
     Image: "process",
     Args: ["true"],
     User: "nobody",
-    ...(/secret-env|certificate/.test(label) && {
+    ...(/secret-env|writable-secrets|certificate/.test(label) && {
       Secrets: [{ SecretID, SecretName: "of-red", File: { Name: "password" } }],
     }),
     ...(label.startsWith("skep.backup") && {
       Mounts: [{ Type: "volume", Source: "red_data", Target: "/data" }],
     }),
+    ...(label === "skep.read-only-directories" && { Mounts: [{ Type: "tmpfs", Target: "/c" }] }),
     ...(label === "skep.data" && { Mounts: [{ Type: "bind", Source: "/srv", Target: "/data" }] }),
   };
   return {

@@ -220,6 +220,8 @@ export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, strin
   "skep.device-cgroup-rules": { admin: "c 189:* rwm" },
   "skep.engine-socket": { operator: "own" },
   "skep.secret-env": { operator: "PASSWORD=password" },
+  "skep.writable-secrets": { operator: '["password"]' },
+  "skep.read-only-directories": { operator: '[{"Name":"/c","UID":"0","GID":"0","Mode":493}]' },
   "skep.sidecars": extraTrials({ Name: "proxy" }),
   "skep.sidecar.stop": { operator: "after" },
   "skep.sidecar.essential": { operator: "false" },

@@ -84,8 +84,8 @@ services:
         contentOf(SecretName),
       ]),
       [
-        ["/conf/bin/run.sh", 0o555, "run"],
-        ["/conf/a.conf", 0o444, "own"],
+        ["/conf/bin/run.sh", 0o775, "run"],
+        ["/conf/a.conf", 0o664, "own"],
       ],
     );
   });
@@ -111,6 +111,86 @@ services:
       ["tmpfs /all", "volume app_dir.var.data /all/data ro"],
     ]);
     assert.deepEqual(compose!.directories[0]!.subpaths, ["static"]);
+  });
+
+  it("mounts a writable file from the volume of its directory, unless it is a link or the replicas cannot share it", () => {
+    fs.mkdirSync(join(directory, "conf"));
+    fs.symlinkSync("../own.conf", join(directory, "conf/link.conf"));
+    const { mounts, containers, compose } = load(
+      `
+services:
+  admin: { image: a, volumes: ["./conf/sub/rules:/rules", "./conf/link.conf:/link"] }
+  server: { image: a, volumes: ["./conf:/etc/server"] }
+  reader: { image: a, volumes: ["./conf/sub/rules:/rules:ro", "./conf/other:/other:ro"] }
+  many: { image: a, volumes: ["./conf/sub/rules:/rules"], deploy: { replicas: 2 } }`,
+      { "conf/sub/rules": "1", "conf/other": "2", "own.conf": "3" },
+    );
+    assert.deepEqual(mounts, [
+      ["volume app_dir.conf sub/rules /rules"],
+      ["volume app_dir.conf /etc/server"],
+      ["volume app_dir.conf sub/rules /rules ro"],
+      [],
+    ]);
+    assert.deepEqual(
+      containers.map(({ Secrets = [] }) => Secrets.map(({ File }) => File!.Name)),
+      [["/link"], [], ["/other"], ["/rules"]],
+    );
+    assert.match(
+      compose!.notes.join(),
+      /written to .\/conf does not reach.*read-only copy in app_many/,
+    );
+  });
+
+  it("gives a file with data a volume, and leaves a service with settings free to move", () => {
+    const { mounts, services } = load(
+      `
+services:
+  named: { image: a, volumes: ["./var/db.sqlite3:/d"] }
+  empty: { image: a, volumes: ["./state:/d"] }
+  large: { image: a, volumes: ["./large:/d"] }
+  declared: { image: a, volumes: ["./users:/d"], deploy: { labels: { skep.data: /d } } }
+  backup: { image: a, volumes: ["./var:/all:ro"] }
+  web: { image: a, volumes: ["./nginx.conf:/n", "./empty.conf:/e,f"] }`,
+      {
+        "var/db.sqlite3": "1",
+        state: "",
+        large: "x".repeat(1 << 20),
+        users: "1",
+        "nginx.conf": "1",
+        "empty.conf": "",
+      },
+    );
+    const database = mounts[0]![0]!.split(" ")[1];
+    assert.deepEqual(mounts, [
+      [`volume ${database} file /d`],
+      ["volume app_dir.state.file file /d"],
+      ["volume app_dir.large.file file /d"],
+      ["volume app_dir.users.file file /d"],
+      ["tmpfs /all", `volume ${database} file /all/db.sqlite3 ro`],
+      [],
+    ]);
+    const [declared, web] = [services[3]!, services[5]!].map(({ Labels, UpdateConfig }) => [
+      UpdateConfig!.Order,
+      ...["volume", "data", "writable-secrets"].map((name) => Labels![`skep.${name}`]),
+    ]);
+    assert.deepEqual(declared, ["stop-first", "sticky", undefined, undefined]);
+    assert.deepEqual(web, ["start-first", undefined, undefined, '["/n","/e,f"]']);
+  });
+
+  it("lists the directories of a read-only one, also the empty ones, but none that a mount hides", () => {
+    for (const path of ["conf/empty", "conf/hidden/below"])
+      fs.mkdirSync(join(directory, path), { recursive: true });
+    fs.chmodSync(join(directory, "conf"), 0o750);
+    fs.chmodSync(join(directory, "conf/empty"), 0o700);
+    const { services } = load(
+      'services: { web: { image: a, volumes: ["./conf:/c/:ro", "./data:/c/hidden"] } }',
+    );
+    const { uid, gid } = fs.statSync(directory);
+    const owner = { UID: String(uid), GID: String(gid) };
+    assert.deepEqual(JSON.parse(services[0]!.Labels!["skep.read-only-directories"]!), [
+      { Name: "/c", ...owner, Mode: 0o750 },
+      { Name: "/c/empty", ...owner, Mode: 0o700 },
+    ]);
   });
 
   it("keeps a directory a volume while its writer's profile is off", () => {
@@ -163,12 +243,8 @@ services:
     const many = Object.fromEntries(Array.from({ length: 201 }, (_, at) => [`many/${at}`, "x"]));
     assert.throws(() => load(mounting("./many:/m:ro"), many), /more than 200 files/);
     assert.throws(
-      () => load(mounting("./big:/b"), { big: "x".repeat(1 << 20) }),
+      () => load(mounting("./big:/b:ro"), { big: "x".repeat(1 << 20) }),
       /500 KiB or more/,
-    );
-    assert.throws(
-      () => load(mounting("./acme.json:/a"), { "acme.json": "" }),
-      /mount its directory/,
     );
   });
 

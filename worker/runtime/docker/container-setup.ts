@@ -32,6 +32,7 @@ import type { ControllerContext, DockerModules } from "./docker-modules.ts";
 import { isEngineAnswer } from "./engine-client.ts";
 import { fileSecurity, relabel } from "./file-security.ts";
 import { keepingExec, refuseSubpaths, bindSources, toMounts } from "./mounts.ts";
+import { withDirectories } from "./read-only-directories.ts";
 import { TaskVolumes } from "./task-volumes.ts";
 import { checkLogOptions } from "../../../model/secret-env.ts";
 import { ImageVolumes } from "./image-volumes.ts";
@@ -205,8 +206,12 @@ export class ContainerSetup {
     await refuseSubpaths(containerSpec(this.#task).mounts, docker, signal);
     await this.volumes.prepare(signal);
     const rendered = this.#taskFiles();
-    const { root, hasSelinux } = await fileSecurity(docker, rendered, signal);
-    const files = this.#modules.fileDir.write(keyOf(this.#task), rendered, root, root);
+    const { readOnlyDirectories: directories, writableSecrets } = containerSpec(this.#task);
+    const { root, hasSelinux } = await fileSecurity(docker, [...rendered, ...directories], signal);
+    const { fileDir, writableFiles } = this.#modules;
+    const written = fileDir.write(keyOf(this.#task), rendered, root, root);
+    const files =
+      writableSecrets.length > 0 ? writableFiles.place(this.#task, written, root) : written;
     const { mounts, links } = this.#mounts();
     const options = toContainer(
       this.#with(await keepingExec(mounts, docker, signal)),
@@ -217,7 +222,14 @@ export class ContainerSetup {
     );
     const adapted = (await this.#context.adapt?.(options, signal)) ?? options;
     const mounted = await this.imageVolumes.mountedIn(adapted, signal);
-    const limited = (await this.#modules.logLimit?.apply(mounted, signal)) ?? mounted;
+    const base = directories.length > 0 ? fileDir.notePath(keyOf(this.#task), "directories") : "";
+    const built = await withDirectories(
+      mounted,
+      { directories, base, shift: root },
+      docker,
+      signal,
+    );
+    const limited = (await this.#modules.logLimit?.apply(built.options, signal)) ?? built.options;
     const create = async (): Promise<void> => {
       this.#deleted = false;
       const { id } = await this.#unlessFailing(
@@ -238,8 +250,9 @@ export class ContainerSetup {
         await create();
       }
     }
+    const labelled = [...files, ...built.paths.map((path) => ({ path }))];
     if (hasSelinux)
-      await relabel(files, await this.#view.inspect(signal), this.#modules.log, signal);
+      await relabel(labelled, await this.#view.inspect(signal), this.#modules.log, signal);
     await this.#link(links, signal);
     await this.#connect(networks, signal);
   }

@@ -1,4 +1,5 @@
 import { SwarmError, isRetryable, messageOf, onCode } from "../../../lib/errors.ts";
+import { sleep } from "../../../lib/clock.ts";
 import { Scope } from "../../../lib/scope.ts";
 import { hasNetworks } from "../../../model/overlay.ts";
 import { type Task, TaskState, type ExtraContainer } from "../../../proto/generated.ts";
@@ -22,6 +23,9 @@ import type { ControllerContext, DockerModules } from "./docker-modules.ts";
 import { ExtraRunner, type Report } from "./extra-runner.ts";
 import { sidecarsToStopFirst } from "./stop-order.ts";
 import { TaskContainer } from "./task-container.ts";
+
+/** How often the writable files of a running task are compared with their secrets. */
+const FILES_PERIOD_MS = 5_000;
 
 /** Runs one task on the local engine: its init steps, then its main container, then its sidecars. */
 export class DockerController implements TaskController {
@@ -123,10 +127,12 @@ export class DockerController implements TaskController {
     const found = await this.#main.view.look(signal);
     const hasRun = found && (found.State.Status !== "created" || found.State.ExitCode !== 0);
     const imageVolumes = hasRun ? await this.#imageVolumes(signal) : [];
+    const changedFiles = hasRun ? await this.#changedFiles(signal) : [];
     const own = hasRun
       ? {
           ...(await this.#main.factsOf(found, signal)),
           ...(imageVolumes.length > 0 && { imageVolumes }),
+          ...(changedFiles.length > 0 && { changedFiles }),
         }
       : null;
     const warning = this.#containers.find(({ stopFailure }) => stopFailure)?.stopFailure;
@@ -224,14 +230,40 @@ export class DockerController implements TaskController {
     await this.#network?.untilListening?.((ports) => containerListensOn(found, ports), signal);
   }
 
-  /** Keeps the sidecars running during `work`. */
+  async #changedFiles(signal: AbortSignal): Promise<readonly string[]> {
+    const changed = new Set<string>();
+    for (const one of this.#containers)
+      for (const target of await one.changedFiles(signal)) changed.add(target);
+    return [...changed].toSorted();
+  }
+
+  /** Nothing announces a write to a file. */
+  async #watchFiles(report: Report, signal: AbortSignal): Promise<void> {
+    let reported: string | undefined;
+    for (;;) {
+      await sleep(this.#modules.clock, FILES_PERIOD_MS, signal);
+      try {
+        const changed = JSON.stringify(await this.#changedFiles(signal));
+        if (changed !== reported) await report();
+        reported = changed;
+      } catch (error) {
+        signal.throwIfAborted();
+        const fields = { err: error, task: this.#task.id };
+        this.#modules.log.warn(fields, "the writable files of a task could not be compared");
+      }
+    }
+  }
+
+  /** Keeps the sidecars running during `work`, and reports the files that are changed. */
   async #supervising<T>(
     work: (signal: AbortSignal) => Promise<T>,
     report: Report,
     signal: AbortSignal,
   ): Promise<T> {
-    if (this.#sidecars.length === 0) return work(signal);
+    const hasFiles = this.#containers.some(({ hasWritableFiles }) => hasWritableFiles);
+    if (this.#sidecars.length === 0 && !hasFiles) return work(signal);
     const scope = new Scope(signal);
+    if (hasFiles) scope.run((inner) => this.#watchFiles(report, inner));
     for (const sidecar of this.#sidecars) scope.run((inner) => sidecar.supervise(report, inner));
     try {
       return await work(scope.signal);

@@ -16,6 +16,7 @@ import type { OverlayNetworks } from "./overlay-networks.ts";
 import type { Pauses } from "./pauses.ts";
 import type { Logger } from "../../../lib/log.ts";
 import type { Stops } from "./stops.ts";
+import type { WritableFiles } from "./writable-files.ts";
 
 export interface DockerModules extends DockerTaskAccessModules {
   readonly docker: Docker;
@@ -27,6 +28,7 @@ export interface DockerModules extends DockerTaskAccessModules {
   readonly adoption: Pick<Adoption, "untilDone">;
   readonly images: Images;
   readonly fileDir: TaskFileDir;
+  readonly writableFiles: WritableFiles;
   /** @default nothing is kept of failed tasks */
   readonly lastOutput?: LastOutput;
   /** @default logs are as the task and the engine configure them */

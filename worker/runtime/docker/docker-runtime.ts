@@ -1,5 +1,5 @@
 import { availableParallelism, networkInterfaces } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { cancelled } from "../../../lib/abort.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { taskIdOf } from "../../../contract/api/extra-containers.ts";
@@ -50,6 +50,7 @@ import { startWatchdog } from "./pause-watchdog.ts";
 import { Pauses } from "./pauses.ts";
 import { watchRunning } from "./running-containers.ts";
 import { Stops } from "./stops.ts";
+import { WritableFiles } from "./writable-files.ts";
 import { EngineVolumeStore } from "./volume-store.ts";
 
 /**
@@ -85,6 +86,8 @@ export interface DockerRuntimeOptions {
   readonly images: ImageOptions;
   /** Private directory for the last lines of failed tasks. */
   readonly lastOutputDir: string;
+  /** For the copies of secrets that containers write to. */
+  readonly writableFileDir: string;
   /** Whether logs get a size limit if nothing else sets one. @default false */
   readonly limitTaskLogs?: boolean | undefined;
   readonly node: NodeScope;
@@ -233,6 +236,7 @@ export async function openDockerRuntime(
     freezeDir,
     images,
     lastOutputDir,
+    writableFileDir,
     limitTaskLogs,
     node,
     apiSocket,
@@ -270,6 +274,7 @@ export async function openDockerRuntime(
     adoption: new Adoption(modules),
     images: new Images(images, imageParts),
     fileDir: new TaskFileDir(taskFileDir),
+    writableFiles: new WritableFiles(resolve(writableFileDir)),
     lastOutput: new LastOutput(lastOutputDir, { docker, ...modules }),
     logLimit: limitTaskLogs
       ? new LogLimit(node.nodeId, { docker, events, ...modules }, scope.signal)

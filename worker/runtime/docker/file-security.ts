@@ -2,7 +2,9 @@
 import type Docker from "dockerode";
 import type { ContainerInspectInfo } from "dockerode";
 import { failedPrecondition, messageOf } from "../../../lib/errors.ts";
+import { groupBy } from "../../../lib/group-by.ts";
 import type { Logger } from "../../../lib/log.ts";
+import type { FileTarget } from "../../../proto/generated.ts";
 import { runTool } from "../../data/tool.ts";
 import type { Identity } from "../identity.ts";
 import type { PlacedFile, TaskFile } from "../task-files.ts";
@@ -23,7 +25,7 @@ export interface FileSecurity {
 /** Asks the engine, unless there are no `files`. Throws `failed-precondition` if it hides its remapping. */
 export async function fileSecurity(
   docker: Pick<Docker, "info">,
-  files: readonly TaskFile[],
+  files: readonly (TaskFile | FileTarget)[],
   signal: AbortSignal,
 ): Promise<FileSecurity> {
   if (files.length === 0) return { root: null, hasSelinux: false };
@@ -46,14 +48,18 @@ function remappedRoot({ DockerRootDir: dir = "" }: SecurityInfo): Identity {
 
 /** Gives files the SELinux label of their container. As in Docker, a failure is only logged: the policy may not be enforced. */
 export async function relabel(
-  files: readonly PlacedFile[],
+  files: readonly Pick<PlacedFile, "path" | "isWritable">[],
   { MountLabel: label, Id: containerId }: Pick<ContainerInspectInfo, "MountLabel" | "Id">,
   log: Logger,
   signal: AbortSignal,
 ): Promise<void> {
   if (!label) return;
   try {
-    await runTool(["chcon", "--", label, ...files.map(({ path }) => path)], signal);
+    // Several containers share a writable file, so its label has no categories.
+    const labelOf = ({ isWritable }: (typeof files)[number]): string =>
+      isWritable ? label.replace(/:c\d[^:]*$/, "") : label;
+    for (const [one, own] of groupBy(files, labelOf))
+      await runTool(["chcon", "--", one, ...own.map(({ path }) => path)], signal);
   } catch (error) {
     signal.throwIfAborted();
     const fields = { containerId, reason: messageOf(error) };

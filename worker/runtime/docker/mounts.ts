@@ -108,7 +108,7 @@ export function toTmpfs(mounts: readonly Mount[], scope: TemplateScope): Pick<Ho
 }
 
 /**
- * The engine's mounts: those of a spec, with the templates in source and target expanded, and read-only binds for
+ * The engine's mounts: those of a spec, with the templates in source and target expanded, and binds for
  * `files`. Throws `invalid` for what swarm mode refuses.
  */
 export function toMounts(
@@ -119,10 +119,10 @@ export function toMounts(
   const own = mounts
     .filter((mount) => !isCustomTmpfs(mount))
     .map((mount) => toMount(checked(withCreation(mount, scope), scope), scope));
-  const given = files.map(({ file, path }): MountSettings => {
+  const given = files.map(({ file, path, isWritable }): MountSettings => {
     const base = file.kind === "secret" ? SECRETS_DIR : "/";
     const Target = posix.resolve(base, file.target.name);
-    return { Type: "bind", Source: path, Target, ReadOnly: true };
+    return { Type: "bind", Source: path, Target, ReadOnly: !isWritable };
   });
   return [...own, ...given];
 }

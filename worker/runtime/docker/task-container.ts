@@ -176,6 +176,18 @@ export class TaskContainer {
     this.view.unwatch();
     this.#modules.fileDir.remove(keyOf(this.#task));
     await this.#modules.lastOutput?.remove(keyOf(this.#task));
+    if (this.hasWritableFiles)
+      await this.#modules.writableFiles.release(this.#task, this.#modules.docker, signal);
+  }
+
+  get hasWritableFiles(): boolean {
+    return containerSpec(this.#task).writableSecrets.length > 0;
+  }
+
+  /** See `ContainerStatus.changedFiles`. */
+  async changedFiles(signal: AbortSignal): Promise<readonly string[]> {
+    const found = this.hasWritableFiles && (await this.view.look(signal));
+    return found ? this.#modules.writableFiles.changed(found.Mounts) : [];
   }
 
   async factsOf(found: ContainerInspectInfo, signal: AbortSignal): Promise<TaskFacts> {

@@ -1,0 +1,48 @@
+/** Warns before a deployment takes from a service what it has written to a file of the project. */
+import { containersIn } from "../../contract/api/extra-containers.ts";
+import { WRITABLE_SECRETS_LABEL } from "../../contract/api/labels.ts";
+import { send } from "../api.ts";
+import { listTasks } from "../calls/tasks.ts";
+import { changedFiles, originOf, WRITABLE_FILES_DIR } from "../views/changed-files.ts";
+import { nodeName, tasksByService } from "../views/swarm.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import { TARGETS } from "../../contract/options/files.ts";
+import type { Work } from "../work.ts";
+import { withVersions } from "./file-versions.ts";
+import { removedBy, type Prepared } from "./prepared.ts";
+
+function writableIn(spec: ServiceSpec): readonly string[] {
+  return [...containersIn(spec).values()].flatMap(({ Labels }) =>
+    TARGETS.parse(Labels?.[WRITABLE_SECRETS_LABEL] || "[]"),
+  );
+}
+
+export async function warnOfReplacedFiles(
+  { api, onWarning }: Work,
+  prepared: Prepared,
+): Promise<void> {
+  const next = [
+    ...prepared.services.flatMap(({ service, spec }) =>
+      service ? { service, wanted: withVersions(spec, prepared.versions) } : [],
+    ),
+    ...removedBy(prepared).map((service) => ({ service, wanted: { TaskTemplate: {} } })),
+  ];
+  const losses = next.flatMap(({ service, wanted }) => {
+    const kept = writableIn(wanted);
+    const targets = writableIn(service.Spec).filter(
+      (one) => !kept.includes(one) || originOf(wanted, one) !== originOf(service.Spec, one),
+    );
+    return targets.length > 0 ? { service, targets } : [];
+  });
+  if (losses.length === 0) return;
+  const ids = losses.map(({ service }) => service.ID);
+  const tasks = tasksByService(await listTasks(api, { service: ids }));
+  const names = new Map((await send(api, "GET /nodes")).map((one) => [one.ID, nodeName(one)]));
+  for (const { service, targets } of losses)
+    for (const { target, nodeId } of changedFiles(service.Spec, tasks.get(service.ID) ?? []))
+      if (targets.includes(target))
+        onWarning(
+          `Service ${service.Spec.Name} has written to ${target}, and goes on without those changes. ` +
+            `Node ${names.get(nodeId) ?? nodeId} keeps them in ${WRITABLE_FILES_DIR} of its state directory.`,
+        );
+}

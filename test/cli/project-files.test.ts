@@ -1,0 +1,169 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { join } from "node:path";
+import { PROJECT_FOLDER } from "../../cli/stack/project-folder.ts";
+import { send } from "../../client/api.ts";
+import { loadStack } from "../../client/compose/load.ts";
+import { deployStack } from "../../client/stack/deploy.ts";
+import { keptText, parseKept } from "../../client/stack/kept-files.ts";
+import { systemClock } from "../../lib/clock.ts";
+import { make, type Fields } from "../../proto/codec.ts";
+import type { EngineDescription } from "../../proto/generated.ts";
+import { eventually } from "../fakes/eventually.ts";
+import { openProjectRig, type ProjectRig } from "./project-rig.ts";
+
+const FORMAT_3 = new URL("../golden/stack-files-3/shop.json", import.meta.url);
+
+const WEB = '  web: { image: "web:1", volumes: ["./site.conf:/site.conf", "./html:/html:ro"] }\n';
+const db = (more = "", path = "./db.sqlite3") =>
+  `  db: { image: "db:1", volumes: ["${path}:/db"], ${more} }\n`;
+
+describe("the files of a project", function () {
+  this.timeout(60_000);
+  let rig: ProjectRig;
+
+  beforeEach(async () => {
+    rig = await openProjectRig();
+    for (const name of ["site.conf", "html/index.html", "db.sqlite3"])
+      rig.write(`shop/${name}`, "one");
+  });
+  afterEach(() => rig.close());
+
+  /** The stack as release 0.5.0 read it, which knew nothing of directories. */
+  function loadAsBefore(text: string, stack = "shop") {
+    const { kindOf, filesIn } = PROJECT_FOLDER;
+    return loadStack([{ path: join(rig.root, rig.file), bytes: Buffer.from(text) }], {
+      stack,
+      profiles: [],
+      directory: join(rig.root, "shop"),
+      variables: {},
+      readFile: (path) => (fs.existsSync(path) ? fs.readFileSync(path) : undefined),
+      project: { kindOf, filesIn },
+    });
+  }
+  async function deployAsBefore(services: string): Promise<void> {
+    const { signal } = new AbortController();
+    const work = { api: rig.admin, clock: systemClock, signal, onWarning() {}, onStep() {} };
+    await deployStack(work, loadAsBefore(`services:\n${services}`), { resolveImage: "never" });
+  }
+  async function edit(services: string): Promise<void> {
+    const name = "shop";
+    const { Revision: Base, Files } = await send(rig.admin, "GET /skep/v1/stacks/:name/files", {
+      name,
+    });
+    const { Path } = Files[0]!;
+    const Data = btoa(`services:\n${services}`);
+    const body = { Base, Revert: true, Files: [{ Path, Data }], ComposeFiles: [Path] };
+    await send(rig.admin, "POST /skep/v1/stacks/:name", {
+      name,
+      body: { ...body, ResolveImage: "never" },
+    });
+  }
+  async function describeWorker(engine: Fields<EngineDescription>): Promise<void> {
+    await rig.cluster.store.update((tx) => {
+      const node = tx.view.node.get("w".repeat(25))!;
+      const description = { ...node.description!, engine: make("EngineDescription", engine) };
+      tx.update("node", { ...node, description });
+    });
+  }
+  /** Lets a node have the volume of `./db.sqlite3`, and returns its name. */
+  async function fillDatabase(): Promise<string> {
+    const volume = /is the volume (\S+)/.exec(await rig.up(db(), "--plan"))![1]!;
+    await rig.fill(volume);
+    return volume;
+  }
+
+  it("are still read and kept in format 3 as release 0.5.0 did", () => {
+    const kept = parseKept(fs.readFileSync(FORMAT_3, "utf8"))!;
+    rig.write("shop/key.pem", "private", 0o600);
+    const stack = loadAsBefore(atob(kept.Files[0]!.Data), "golden");
+    const text = keptText(stack, kept.Versions!).replaceAll(join(rig.root, "shop"), "/srv/shop");
+    assert.deepEqual(JSON.parse(text.replaceAll(/"([UG]ID)":\d+/g, '"$1":0')), kept);
+    const { Secrets } = stack.services[0]!.TaskTemplate.ContainerSpec!;
+    assert.deepEqual(
+      Secrets!.map(({ File }) => File!.Mode),
+      [0o444, 0o400],
+    );
+  });
+
+  it("stay plain copies in a deployed service until one changes, or is declared to be data", async () => {
+    await deployAsBefore(WEB + db());
+    const before = await rig.specs();
+    await edit(WEB + db());
+    assert.match(await rig.up(WEB + db()), /shop_db has plain read-only copies.*skep.data: \/db/);
+    await edit(WEB + db());
+    assert.deepEqual(await rig.specs(), before);
+    const declared = db("deploy: { labels: { skep.data: /db } }");
+    await assert.rejects(edit(WEB + declared), /changes what .\/db.sqlite3 becomes/);
+    for (const name of ["site.conf", "db.sqlite3"]) rig.write(`shop/${name}`, "two");
+    await rig.up(WEB + db());
+    assert.equal(await rig.labels("skep.writable-secrets"), 'shop_web=["/site.conf"]');
+    assert.equal(await rig.mounts(), "shop_web");
+    assert.match(await rig.up(WEB + declared, "--plan"), /db.sqlite3 is copied into the volume/);
+  });
+
+  it("stay plain copies while a node is too old for more, but do not go back to that", async () => {
+    await describeWorker({ engineVersion: "20.10.24" });
+    assert.match(await rig.up(WEB + db()), /shop_db has plain .* has Docker Engine 20\.10\.24/);
+    assert.equal(await rig.mounts(), "shop_web");
+    await describeWorker({ labels: { "skep.version": "0.4.0" } });
+    assert.match(
+      await rig.up(WEB + WEB.replace("web:", "new:")),
+      /shop_new has plain .* runs Skep 0\.4\.0/,
+    );
+    assert.equal(await rig.labels("skep.writable-secrets"), 'shop_web=["/site.conf"]');
+  });
+
+  it("are guarded if they hold data", async () => {
+    const volume = await fillDatabase();
+    await rig.up(db(), `--data ${volume}=keep`);
+    rig.write("shop/other.sqlite3", "one");
+    const renamed = db("", "./other.sqlite3");
+    for (const changed of [renamed, db().replace(":/db", ":/db:ro")])
+      assert.match(await rig.up(changed, "", 1), /instead of its data in file in the volume/);
+    await rig.up(renamed, "--data keep");
+    assert.equal(await rig.mounts(), `shop_db:${volume}:file`);
+  });
+
+  it("are named by the doctor once a task has written to a copy, and by a deployment that replaces it", async () => {
+    const { store } = rig.cluster;
+    const findings = async () =>
+      (await send(rig.admin, "GET /skep/v1/health")).Findings.filter(
+        ({ Code }) => Code === "file-changed",
+      );
+    await rig.up(WEB);
+    const running = () =>
+      [...store.view.task.all()].find(
+        ({ serviceAnnotations, nodeId }) => serviceAnnotations?.name === "shop_web" && nodeId,
+      );
+    await eventually("the task runs", async () =>
+      /running/i.test(await rig.swarm("service ps --format {{.CurrentState}} shop_web")),
+    );
+    assert.deepEqual(await findings(), []);
+    await store.update((tx) => {
+      const task = running()!;
+      const container = make("ContainerStatus", { changedFiles: ["/site.conf"] });
+      tx.update("task", { ...task, status: { ...task.status!, container } });
+    });
+    assert.match((await findings())[0]!.Cause, /shop_web has written to \/site.conf/);
+    assert.doesNotMatch(await rig.up(WEB.replace('"web:1"', '"web:2"')), /has written/);
+    assert.equal((await findings()).length, 1);
+    rig.write("shop/site.conf", "two");
+    assert.match(
+      await rig.up(WEB),
+      /has written to \/site.conf, and goes on without those changes/,
+    );
+    assert.deepEqual(await findings(), []);
+  });
+
+  it("cannot be named in a label that would have no effect", async () => {
+    const create = (label: string) =>
+      rig.swarm(`service create -d --no-resolve-image --label '${label}' a`, 1);
+    assert.match(await create('skep.writable-secrets=["/a"]'), /not the target of a secret/);
+    const directory = '[{"Name":"/a","UID":"0","GID":"0","Mode":493}]';
+    assert.match(
+      await create(`skep.read-only-directories=${directory}`),
+      /neither the target of a tmpfs/,
+    );
+  });
+});

@@ -1,0 +1,105 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { make, type Fields } from "../../../proto/codec.ts";
+import { MountType, type ContainerSpec } from "../../../proto/generated.ts";
+import type { Runtime, TaskFiles } from "../../../worker/runtime/runtime.ts";
+import { containerTask, noFiles } from "../../worker/runtime/tasks.ts";
+import { linesOf } from "../../worker/runtime/wait.ts";
+import { IMAGE } from "../busybox-image.ts";
+import { openEngineRuntime } from "../engine-runtime.ts";
+import { useEngine } from "../engine.ts";
+
+const { signal } = new AbortController();
+
+/** The content of each secret is its ID. */
+const files: TaskFiles = {
+  ...noFiles,
+  secret: (id) => make("Secret", { spec: make("SecretSpec", { data: Buffer.from(`${id}\n`) }) }),
+};
+
+const target = (name: string, mode: number) =>
+  make("FileTarget", { name, uid: "1000", gid: "1001", mode });
+const secret = (secretId: string, name: string) =>
+  make("SecretReference", { secretId, secretName: "app_file", file: target(name, 0o640) });
+
+describe("the files of a project in a container", function () {
+  this.timeout(60_000);
+  const engine = useEngine();
+  let dir: string;
+  let runtime: Runtime;
+  let number = 0;
+
+  beforeEach(async () => {
+    dir = fs.mkdtempSync(join(tmpdir(), "skep-files-"));
+    runtime = await openEngineRuntime(engine().host, dir);
+  });
+  afterEach(async () => {
+    await runtime.adopt(new Set(), signal);
+    await runtime.close();
+    fs.rmSync(dir, { recursive: true });
+  });
+
+  async function run(script: string, spec: Fields<ContainerSpec>) {
+    const command = ["sh", "-c", `exec 2>&1; ${script}`];
+    const task = containerTask(`t${++number}`, { image: IMAGE, command, ...spec });
+    const controller = runtime.controller(task, files);
+    await controller.prepare(signal);
+    await controller.start(signal);
+    await controller.wait(signal);
+    const lines = (await linesOf(controller)).map((line) => line.replace("stdout ", ""));
+    const changed = (await controller.facts(signal))?.changedFiles ?? [];
+    await controller.remove(signal);
+    return { lines, changed };
+  }
+
+  it("keeps and reports what is written to a secret, until that has other content", async () => {
+    const using = (id: string) => ({
+      secrets: [secret(id, "/a")],
+      writableSecrets: ["/a"],
+      user: "1000",
+    });
+    assert.deepEqual(await run("echo more >>/a; stat -c '%u:%g %a' /a", using("one")), {
+      lines: ["1000:1001 640"],
+      changed: ["/a"],
+    });
+    assert.deepEqual(await run("cat /a", using("one")), {
+      lines: ["one", "more"],
+      changed: ["/a"],
+    });
+    assert.deepEqual(await run("cat /a", using("two")), { lines: ["two"], changed: [] });
+  });
+
+  it("makes a directory read-only, with its modes and the mounts inside it", async () => {
+    const data = { type: MountType.VOLUME, source: "data", target: "/c/new/data" };
+    await run("echo row >/c/new/data/rows", { mounts: [make("Mount", data)] });
+    const volume = make("MountVolumeOptions", { subpath: "rows", noCopy: true });
+    const { lines } = await run(
+      "stat -c '%n %u:%g %a' /c /c/empty /c/sub/a; touch /c/x /c/empty/x /c/sub/a /c/tmp/x; " +
+        "echo more >>/c/rows; echo own >/c/own; cat /c/new/data/rows /c/sub/a /c/own",
+      {
+        dir: "/c/work",
+        secrets: [secret("a", "/c/sub/a"), secret("b", "/c/own")],
+        writableSecrets: ["/c/own"],
+        readOnlyDirectories: [target("/c", 0o750), target("/c/empty", 0o700)],
+        mounts: [
+          make("Mount", { type: MountType.TMPFS, target: "/c" }),
+          make("Mount", { type: MountType.TMPFS, target: "/c/tmp" }),
+          make("Mount", data),
+          make("Mount", { ...data, target: "/c/rows", volume }),
+        ],
+      },
+    );
+    assert.deepEqual(lines, [
+      "/c 1000:1001 750",
+      "/c/empty 1000:1001 700",
+      "/c/sub/a 1000:1001 640",
+      ...["/c/x", "/c/empty/x", "/c/sub/a"].map((path) => `touch: ${path}: Read-only file system`),
+      "row",
+      "more",
+      "a",
+      "own",
+    ]);
+  });
+});

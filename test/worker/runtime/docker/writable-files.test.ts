@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type Docker from "dockerode";
+import { make } from "../../../../proto/codec.ts";
+import type { Task } from "../../../../proto/generated.ts";
+import { WritableFiles } from "../../../../worker/runtime/docker/writable-files.ts";
+import { containerTask } from "../tasks.ts";
+
+const { signal } = new AbortController();
+const target = make("FileTarget", { name: "/a", mode: 0o644 });
+
+function taskOf(id: string, team: string = "red"): Task {
+  const secrets = [make("SecretReference", { secretName: "shop_a.2", file: target })];
+  const labels = { "com.docker.stack.namespace": "shop", "skep.team": team };
+  const task = containerTask(id, { image: "a", secrets, writableSecrets: ["/a"] });
+  return { ...task, serviceAnnotations: make("Annotations", { name: `shop_${id}`, labels }) };
+}
+
+/** An engine with a container that mounts these paths. */
+const engineWith = (...paths: string[]): Docker =>
+  ({
+    listContainers: () => Promise.resolve([{ Mounts: paths.map((Source) => ({ Source })) }]),
+  }) as unknown as Docker;
+
+describe("a node's copy of a writable secret", () => {
+  let dir: string;
+  let files: WritableFiles;
+  const restart = () => (files = new WritableFiles(join(dir, "copies")));
+  beforeEach(() => {
+    dir = fs.mkdtempSync(join(tmpdir(), "skep-writable-"));
+    restart();
+  });
+  afterEach(() => fs.rmSync(dir, { recursive: true }));
+
+  function place(task: Task, content: string = "first"): string {
+    const path = join(dir, "secret");
+    fs.writeFileSync(path, content);
+    const file = { kind: "secret", target, data: Buffer.from(content) } as const;
+    return files.place(task, [{ file, path }], null)[0]!.path;
+  }
+
+  it("outlasts its task and swarmd once it was changed, for its own stack and content only", async () => {
+    const Source = place(taskOf("t1"));
+    const changed = () => files.changed([{ Source, Destination: "/a" }]);
+    assert.deepEqual(changed(), []);
+    fs.writeFileSync(Source, "written");
+    await files.release(taskOf("t1"), engineWith(), signal);
+    restart();
+    assert.deepEqual(changed(), ["/a"]);
+    const paths = [place(taskOf("t2")), place(taskOf("t3", "blue")), place(taskOf("t4"), "second")];
+    assert.deepEqual(
+      paths.map((path) => fs.readFileSync(path, "utf8")),
+      ["written", "first", "second"],
+    );
+  });
+
+  it("is deleted if it is unchanged, but not while a container has it or is being created", async () => {
+    const path = place(taskOf("t1"));
+    place(taskOf("t2"));
+    await files.release(taskOf("t1"), engineWith(), signal);
+    assert.ok(fs.existsSync(path));
+    await restart().release(taskOf("t1"), engineWith(path), signal);
+    assert.ok(fs.existsSync(path));
+    await files.release(taskOf("t2"), engineWith(), signal);
+    assert.ok(!fs.existsSync(path));
+  });
+});

@@ -1,0 +1,95 @@
+/**
+ * The copies of secrets that containers may write to. The tasks of a stack share one on each node for as long as the secret
+ * has the same content, so what they write outlasts restarts, updates and reboots. A copy that was changed is never deleted.
+ */
+import { createHash } from "node:crypto";
+import fs from "node:fs";
+import { basename, dirname, join } from "node:path";
+import type Docker from "dockerode";
+import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
+import { syncPathSync, UNFINISHED_SUFFIX } from "../../../lib/durable-file.ts";
+import type { Task } from "../../../proto/generated.ts";
+import type { Identity } from "../identity.ts";
+import type { PlacedFile } from "../task-files.ts";
+import { containerSpec, keyOf } from "./container-config.ts";
+import { engineCall } from "./engine-client.ts";
+
+/** No secret is as large, so a larger copy has been changed. */
+const COMPARED_BYTES_MAX = 1 << 20;
+
+const digestOf = (data: string | Uint8Array): string =>
+  createHash("sha256").update(data).digest("hex").slice(0, 24);
+
+/** The name of a copy ends with the digest of its first content. */
+function isChanged(path: string): boolean {
+  const stat = fs.statSync(path, { throwIfNoEntry: false });
+  if (!stat) return false;
+  return stat.size > COMPARED_BYTES_MAX || !path.endsWith(`.${digestOf(fs.readFileSync(path))}`);
+}
+
+export class WritableFiles {
+  readonly #dir: string;
+  /** The copies of containers that the engine may not list yet, by their keys. */
+  readonly #held = new Map<string, readonly string[]>();
+
+  constructor(dir: string) {
+    this.#dir = dir;
+  }
+
+  /** `files`, with the node's copies in place of the writable secrets. `shift` is as in `TaskFileDir.write`. */
+  place(task: Task, files: readonly PlacedFile[], shift: Identity | null): readonly PlacedFile[] {
+    const { secrets, writableSecrets } = containerSpec(task);
+    const { name: service = "", labels = {} } = task.serviceAnnotations ?? {};
+    const owner = [labels[TEAM_LABEL], labels[STACK_LABEL] ?? service, shift];
+    const placed = files.map(({ file, path }): PlacedFile => {
+      const { name, uid, gid, mode } = file.target;
+      if (file.kind !== "secret" || !writableSecrets.includes(name)) return { file, path };
+      const { secretName = "" } = secrets.find((one) => one.file?.name === name) ?? {};
+      // A stack numbers the versions of a secret, and starts again after it was removed.
+      const stem = basename(secretName).replace(/\.\d+$/, "");
+      const access = digestOf(JSON.stringify([...owner, uid, gid, mode]));
+      const copy = join(this.#dir, `${stem}.${access}.${digestOf(file.data)}`);
+      if (!fs.existsSync(copy)) this.#copy(path, copy);
+      return { file, path: copy, isWritable: true };
+    });
+    this.#held.set(
+      keyOf(task),
+      placed.map(({ path }) => path),
+    );
+    return placed;
+  }
+
+  /** The targets of those of a container's mounts that are changed copies. */
+  changed(mounts: readonly { Source: string; Destination: string }[]): readonly string[] {
+    return mounts
+      .filter(({ Source }) => dirname(Source) === this.#dir && isChanged(Source))
+      .map(({ Destination }) => Destination);
+  }
+
+  /** Call it when the container of `task` is gone. Deletes the unchanged copies that no container has. */
+  async release(task: Task, docker: Docker, signal: AbortSignal): Promise<void> {
+    this.#held.delete(keyOf(task));
+    if (!fs.existsSync(this.#dir)) return;
+    // A container that is created or removed meanwhile is listed, is held, or needs its copies no more.
+    const all = await engineCall(() => docker.listContainers({ all: true }), signal);
+    const mounted = all.flatMap(({ Mounts }) => (Mounts ?? []).map(({ Source }) => Source));
+    const used = new Set([...mounted, ...[...this.#held.values()].flat()]);
+    for (const path of fs.readdirSync(this.#dir).map((name) => join(this.#dir, name)))
+      if (!used.has(path) && (path.endsWith(UNFINISHED_SUFFIX) || !isChanged(path)))
+        fs.rmSync(path);
+  }
+
+  /** A partial copy would count as a changed one. */
+  #copy(from: string, to: string): void {
+    // Tasks can make their copies setuid, so other users of the node must not reach them.
+    fs.mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
+    const partial = to + UNFINISHED_SUFFIX;
+    const { uid, gid } = fs.statSync(from);
+    fs.rmSync(partial, { force: true });
+    fs.copyFileSync(from, partial);
+    fs.chownSync(partial, uid, gid);
+    syncPathSync(partial);
+    fs.renameSync(partial, to);
+    syncPathSync(this.#dir);
+  }
+}
