@@ -44,6 +44,8 @@ export interface ApplyFlags {
   readonly planned?: string;
   readonly prune?: boolean;
   readonly resolveImage?: ResolveImage;
+  /** Seconds after which the services must run. @default no limit */
+  readonly waitTimeout?: number;
   readonly withRegistryAuth?: boolean;
   readonly yes?: boolean;
 }
@@ -159,12 +161,13 @@ async function watch(
   api: Api,
   { name, compose }: Stack,
   deployed: readonly Deployed[],
-  { isInProject }: ApplyFlags,
+  { isInProject, waitTimeout }: ApplyFlags,
   context: Context,
 ): Promise<void> {
   await watchStack(api, deployed, context, {
     stack: name,
     isInProject,
+    limitSeconds: waitTimeout,
     wayBack: () => wayBack(api, name),
   });
   if (compose) await noteImageVolumes(api, name, context);

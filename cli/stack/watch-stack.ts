@@ -7,7 +7,8 @@ import { waitForStack } from "../../client/stack/watch.ts";
 import { outdatedWarning } from "../../client/views/outdated-volumes.ts";
 import { releaseText } from "../../client/views/rollout.ts";
 import { byName } from "../../lib/by-name.ts";
-import { onCode } from "../../lib/errors.ts";
+import { deadline } from "../../lib/deadline.ts";
+import { failedPrecondition, onCode } from "../../lib/errors.ts";
 import type { Deployed } from "../../contract/api/stack-types.ts";
 import { withShortNames } from "../compose/short-hints.ts";
 import type { Context } from "../context.ts";
@@ -29,6 +30,8 @@ interface StackWatch {
   readonly stack?: string;
   /** Whether the user is in the folder of `stack`, where its short names work. @default false */
   readonly isInProject?: boolean | undefined;
+  /** After this time it fails, and the deployment goes on. @default no limit */
+  readonly limitSeconds?: number | undefined;
   /** Gives a line that is printed unless all services run. */
   readonly wayBack?: () => Promise<string | undefined>;
 }
@@ -41,7 +44,7 @@ export async function watchStack(
   api: Api,
   deployed: readonly Deployed[],
   context: Context,
-  { isRollback = false, stack, isInProject, wayBack }: StackWatch = {},
+  { isRollback = false, stack, isInProject, limitSeconds, wayBack }: StackWatch = {},
 ): Promise<void> {
   const told = new Set<string>();
   const changed = new Set(deployed.flatMap(({ Name, Changed }) => (Changed ? Name : [])));
@@ -59,8 +62,15 @@ export async function watchStack(
     }
     display.show(viewOf(services, changed));
   };
+  const late = failedPrecondition(
+    `not all services run after ${limitSeconds} seconds, and the deployment goes on. Next: swarm compose ps`,
+  );
+  using limit = limitSeconds
+    ? deadline(context.clock, limitSeconds * 1_000, context.signal, late)
+    : undefined;
+  const work = { ...workOf(api, context), signal: limit?.signal ?? context.signal };
   try {
-    const services = await waitForStack(workOf(api, context), deployed, show, isRollback);
+    const services = await waitForStack(work, deployed, show, isRollback);
     for (const { state, service, reason } of services)
       if (state === "failed" && service)
         advise(await failureAdvice(api, service.ID, reason, false));

@@ -64,7 +64,9 @@ function specOver(
   spec: ServiceSpec,
   keepsImage: (container: string) => boolean,
 ): ServiceSpec {
-  const { ForceUpdate, Placement } = Spec.TaskTemplate;
+  const { Placement } = Spec.TaskTemplate;
+  // The files have none. `up --force-recreate` gives the spec the next number.
+  const ForceUpdate = spec.TaskTemplate.ForceUpdate || Spec.TaskTemplate.ForceUpdate;
   const live = containersIn(Spec);
   const kept = withImages(spec, (_, name) =>
     keepsImage(name)

@@ -53,6 +53,26 @@ describe("swarm compose down", function () {
     assert.equal(await rig.names(), "");
   });
 
+  it("kills the tasks sooner with -t, and starts them again with up", async () => {
+    rig.project(service("web"));
+    await rig.deploy();
+    assert.match(await rig.compose("down -t 1"), /shop_web Stopped/);
+    await rig.deploy();
+    assert.equal(await rig.labels("skep.stopped"), "");
+  });
+
+  it("has rm for the services that are stopped", async () => {
+    rig.project(service("db") + service("web"));
+    await rig.deploy();
+    assert.match(await rig.compose("rm -f"), /No stopped services/);
+    await rig.compose("stop web");
+    assert.match(await rig.compose("rm", 1), /add --force/);
+    await rig.compose("rm -f");
+    assert.equal(await rig.names(), "db");
+    await rig.compose("rm -s -f db");
+    assert.equal(await rig.names(), "");
+  });
+
   describe("--volumes", () => {
     const VOLUMES = "volumes: { rows: , up: , theirs: { external: true } }";
     const db = service("db", 'volumes: ["rows:/rows", "./data:/data", "theirs:/t", /cache]');

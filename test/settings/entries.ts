@@ -308,8 +308,13 @@ swarm stack deploy
   cli/stack: --planned
 swarm compose
   cli/compose: --project-directory
+swarm compose create
+  cli/compose-up: --dry-run --force-recreate --no-build --no-recreate --pull --quiet-pull --remove-orphans --scale --yes
+  docker/lab/up: --build
+swarm compose rm
+  cli/compose-down: --force=-f --stop=-s
 swarm down
-  cli/compose-down: --remove-orphans --volumes=-v --yes
+  cli/compose-down: --remove-orphans --timeout=-t --volumes=-v --yes
 swarm stop
   cli/compose-stop: --timeout
 swarm start
@@ -343,6 +348,9 @@ swarm compose logs
   cli/compose-show: --follow --index --no-color --no-log-prefix --since --tail --timestamps --until
 swarm up
   cli/compose: --no-deps
+  cli/compose-up: --abort-on-container-exit --abort-on-container-failure --always-recreate-deps --attach --attach-dependencies --detailed-exit
+    --dry-run --exit-code-from --force-recreate --no-attach --no-build --no-color --no-log-prefix --no-recreate --no-start --pull --quiet-pull
+    --scale --timestamps --wait-timeout
   cli/project-edits: --data
   cli/up: --planned
 swarm stack rollback

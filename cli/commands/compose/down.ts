@@ -1,6 +1,5 @@
 import { removeServices, removeStackObjects } from "../../../client/stack/remove.ts";
 import { readStackObjects } from "../../../client/stack/stack-objects.ts";
-import type { Service } from "../../../contract/api/service-types.ts";
 import { invalid } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { confirmDeletion, deleteVolumes, planVolumes } from "../../compose/delete-volumes.ts";
@@ -10,14 +9,18 @@ import {
   type Project,
   type ProjectService,
 } from "../../compose/project.ts";
+import { quietly } from "../../compose/quietly.ts";
+import { deployedOf, stopProjectServices } from "../../compose/stopping.ts";
 import type { Context } from "../../context.ts";
-import { boolFlag } from "../../flags/option.ts";
+import { boolFlag, uintFlag } from "../../flags/option.ts";
 import { refusedFlags } from "../../flags/refused.ts";
 import { noteRemoval } from "../../stack/note-removal.ts";
 import { stackWorkOf } from "../../stack/stack-work.ts";
 
 interface Flags {
+  readonly quiet?: boolean;
   readonly removeOrphans?: boolean;
+  readonly timeout?: number;
   readonly volumes?: boolean;
   readonly yes?: boolean;
 }
@@ -40,10 +43,6 @@ function goingServices(
   return [...new Set([...named, ...orphans])];
 }
 
-const deployedOf = (services: readonly ProjectService[]): readonly Service[] => [
-  ...new Set(services.flatMap(({ deployed }) => deployed ?? [])),
-];
-
 function noteStaying(staying: readonly ProjectService[], { err }: Context): void {
   for (const { key, isOrphan } of staying)
     err.write(
@@ -53,10 +52,38 @@ function noteStaying(staying: readonly ProjectService[], { err }: Context): void
     );
 }
 
+async function takeDown(
+  command: SwarmCommand,
+  keys: readonly string[],
+  flags: Flags,
+  context: Context,
+): Promise<void> {
+  const project = await openProject(command, context, keys);
+  const going = goingServices(project, keys, flags);
+  const plan = flags.volumes && (await planVolumes(project, going, keys.length === 0, context));
+  if (plan) await confirmDeletion(plan, flags, context);
+  const removed = deployedOf(going);
+  const staying = project.services.filter(
+    ({ key, owner, deployed }) => key === owner && deployed && !removed.includes(deployed),
+  );
+  const work = stackWorkOf(project.api, context);
+  if (flags.timeout !== undefined)
+    await stopProjectServices(project, going, context, { timeoutSeconds: flags.timeout });
+  await removeServices(work, project.name, removed, "all");
+  if (staying.length === 0)
+    await removeStackObjects(work, await readStackObjects(project.api, project.name));
+  if (plan) await deleteVolumes(project, plan, context);
+  if (removed.length === 0)
+    context.err.write(`No service of project ${project.name} had to be removed\n`);
+  if (keys.length === 0) noteStaying(staying, context);
+  noteRemoval(project.name, removed, { hasVolumes: !plan }, context);
+}
+
 /** `swarm compose down` and `swarm down`. The stack's record keeps the sites and backup settings for the next `up`. */
 export function addComposeDown(command: SwarmCommand, context: Context): void {
   command.argument("[SERVICE...]").addOptions(
     boolFlag("remove-orphans", "Also remove the services that are not in the files"),
+    uintFlag("t,timeout", "Seconds until the tasks are killed, instead of their stop grace period"),
     boolFlag("v,volumes", "Also delete the data in their volumes, but not directories or backups"),
     boolFlag("y,yes", "Do not ask before deleting volumes"),
     ...refusedFlags({
@@ -64,23 +91,7 @@ export function addComposeDown(command: SwarmCommand, context: Context): void {
         "other services may use the images of a node. Remove one there with docker rmi",
     }),
   );
-  command.action(async (keys: readonly string[], flags: Flags) => {
-    const project = await openProject(command, context, keys);
-    const going = goingServices(project, keys, flags);
-    const plan = flags.volumes && (await planVolumes(project, going, keys.length === 0, context));
-    if (plan) await confirmDeletion(plan, flags, context);
-    const removed = deployedOf(going);
-    const staying = project.services.filter(
-      ({ key, owner, deployed }) => key === owner && deployed && !removed.includes(deployed),
-    );
-    const work = stackWorkOf(project.api, context);
-    await removeServices(work, project.name, removed, "all");
-    if (staying.length === 0)
-      await removeStackObjects(work, await readStackObjects(project.api, project.name));
-    if (plan) await deleteVolumes(project, plan, context);
-    if (removed.length === 0)
-      context.err.write(`No service of project ${project.name} had to be removed\n`);
-    if (keys.length === 0) noteStaying(staying, context);
-    noteRemoval(project.name, removed, { hasVolumes: !plan }, context);
-  });
+  command.action((keys: readonly string[], flags: Flags) =>
+    quietly(flags, context, (inner) => takeDown(command, keys, flags, inner)),
+  );
 }

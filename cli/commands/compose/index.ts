@@ -14,6 +14,14 @@ const COMMANDS: Readonly<Record<string, ComposeCommand>> = {
     description: "Build the images of this project for the next swarm up",
     load: async () => (await import("./build.ts")).addComposeBuild,
   },
+  create: {
+    description: "Deploy services without starting them",
+    load: async () => (await import("./up.ts")).addComposeCreate,
+  },
+  rm: {
+    description: "Remove stopped services, but not their data",
+    load: async () => (await import("./rm.ts")).addComposeRm,
+  },
   down: {
     description: "Remove the services of this project, but not their data",
     hasShortForm: true,

@@ -1,53 +1,214 @@
+/** `swarm compose up`, `swarm up` and `swarm compose create`: `stack deploy --compose` with the flags of Compose. */
+import type { Option } from "commander";
+import type { Stack } from "../../../client/compose/load.ts";
+import type { ResolveImage } from "../../../client/stack/prepare.ts";
 import { invalid } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
-import { deployProject, type Selection } from "../../compose/deploy.ts";
-import { openProject, servicesNamed, withDependencies } from "../../compose/project.ts";
+import {
+  parseScale,
+  withoutStarts,
+  withRecreated,
+  withScales,
+  type Scale,
+} from "../../compose/adjustments.ts";
+import {
+  attachFlags,
+  Attachment,
+  isAborting,
+  wantsLogs,
+  type AttachFlags,
+} from "../../compose/attach.ts";
+import { deployProject } from "../../compose/deploy.ts";
+import {
+  openProject,
+  servicesNamed,
+  withDependencies,
+  type Project,
+  type ProjectService,
+} from "../../compose/project.ts";
+import { quietly } from "../../compose/quietly.ts";
+import { startProjectServices } from "../../compose/stopping.ts";
 import type { Context } from "../../context.ts";
-import { boolFlag, listFlag } from "../../flags/option.ts";
+import { boolFlag, choiceFlag, listFlag, repeatedFlag, uintFlag } from "../../flags/option.ts";
 import { refusedFlags } from "../../flags/refused.ts";
 import type { ApplyFlags } from "../../stack/apply.ts";
+import { detailedExitFlag, withDetailedExit } from "../../stack/detailed-exit.ts";
 import { addApplyFlags, buildingFor } from "../stack/deploy.ts";
 
-interface Flags extends ApplyFlags {
+interface Flags extends ApplyFlags, AttachFlags {
+  readonly alwaysRecreateDeps?: boolean;
+  /** False for `--no-build`. */
   readonly build?: boolean;
-  readonly deps: boolean;
+  readonly deps?: boolean;
+  readonly detailedExit?: boolean;
+  readonly dryRun?: boolean;
+  readonly forceRecreate?: boolean;
+  readonly pull?: string;
+  readonly quiet?: boolean;
+  readonly recreate: boolean;
   readonly removeOrphans?: boolean;
+  readonly scale?: readonly Scale[];
+  readonly start?: boolean;
   readonly wait?: boolean;
 }
 
-async function select(
+/** The services that the command line names, and those with what they depend on. */
+interface Scope {
+  readonly project: Project;
+  readonly named: readonly ProjectService[];
+  readonly services: readonly ProjectService[];
+  /** Those that run again although they are complete. @default none */
+  readonly again?: readonly ProjectService[];
+}
+
+/** A node always pulls an image that it lacks, so these say only when a tag is looked up again. */
+const PULLS: Readonly<Record<string, ResolveImage>> = {
+  always: "always",
+  missing: "changed",
+  never: "never",
+};
+
+async function scopeOf(
   command: SwarmCommand,
   keys: readonly string[],
   flags: Flags,
   context: Context,
-): Promise<Selection | undefined> {
-  if (keys.length === 0) return undefined;
+): Promise<Scope> {
   const project = await openProject(command, context, keys, "required");
   const named = servicesNamed(project, keys);
   const orphan = named.find(({ isOrphan }) => isOrphan);
   if (orphan) throw invalid(`no such service: ${orphan.key} is deployed, but not in the files`);
-  return { project, services: flags.deps ? withDependencies(project, named) : named };
+  return {
+    project,
+    named,
+    services: flags.deps === false ? named : withDependencies(project, named),
+  };
 }
 
-/** `swarm compose up` and `swarm up`: `stack deploy --compose` with the flags of `docker compose up`. */
+function adjusted(stack: Stack, flags: Flags, scope: Scope | undefined): Stack {
+  const { named = [], services = [], again = [] } = scope ?? {};
+  const recreated = services.filter((one) =>
+    named.includes(one) ? flags.forceRecreate : flags.alwaysRecreateDeps,
+  );
+  const next = withRecreated(withScales(stack, flags.scale ?? []), [...recreated, ...again]);
+  return flags.start === false ? withoutStarts(next, services) : next;
+}
+
+/** @param scope undefined for all services, if no flag depends on what is deployed */
+async function deploy(
+  command: SwarmCommand,
+  flags: Flags,
+  { scope, isWhole }: { readonly scope: Scope | undefined; readonly isWhole: boolean },
+  context: Context,
+): Promise<void> {
+  const { project, services = [] } = scope ?? {};
+  const kept = flags.recreate ? [] : services.filter(({ deployed }) => deployed);
+  if (project && flags.start !== false && !flags.plan)
+    await startProjectServices(project, kept, context);
+  const only =
+    project && (!isWhole || kept.length > 0)
+      ? { project, services: services.filter((one) => !kept.includes(one)) }
+      : undefined;
+  if (only?.services.length === 0 && !flags.prune && !flags.plan) return;
+  const building = flags.build === false ? "none" : buildingFor(flags);
+  const adjust = (stack: Stack): Stack => adjusted(stack, flags, scope);
+  await deployProject(command, { ...flags, building, only, adjust }, context);
+}
+
+async function bringUp(
+  command: SwarmCommand,
+  keys: readonly string[],
+  given: Flags,
+  context: Context,
+): Promise<void> {
+  const isLong = command.parent?.name() === "compose";
+  const plan = given.plan || given.dryRun;
+  // `swarm up` has never shown logs, and its --detach has never waited.
+  const isForeground = !given.detach && !given.wait && !plan && given.start !== false;
+  const isAttached = isForeground && (isLong || wantsLogs(given));
+  const detach = isAborting(given) || (given.detach && !given.wait && !isLong);
+  const resolveImage = given.pull ? PULLS[given.pull] : given.resolveImage;
+  const flags = { ...given, plan, detach, resolveImage, prune: given.prune || given.removeOrphans };
+  const needsScope =
+    keys.length > 0 ||
+    isAttached ||
+    flags.forceRecreate ||
+    !flags.recreate ||
+    flags.start === false;
+  const scope = needsScope ? await scopeOf(command, keys, flags, context) : undefined;
+  const attachment =
+    scope && isAttached ? new Attachment(scope.project, scope, flags, context) : undefined;
+  const ended = (await attachment?.begin()) ?? [];
+  const again = isAborting(flags) ? ended : [];
+  await quietly(flags, context, (inner) =>
+    deploy(
+      command,
+      flags,
+      { scope: scope && { ...scope, again }, isWhole: keys.length === 0 },
+      inner,
+    ),
+  );
+  if (context.signal.aborted) return;
+  if (isAborting(flags)) await attachment?.abortOnExit();
+  else await attachment?.showLogs(context.out.isTTY);
+}
+
+function commonFlags(): readonly Option[] {
+  return [
+    boolFlag("build", "Build all images again, not only those that are missing"),
+    boolFlag("no-build", "Build no image, even if it is missing"),
+    boolFlag("dry-run", "The same as --plan").conflicts("planned"),
+    boolFlag("force-recreate", "Replace the tasks even if nothing has changed"),
+    boolFlag(
+      "no-recreate",
+      "Leave deployed services as they are, even if the files have changed",
+    ).conflicts(["forceRecreate", "alwaysRecreateDeps"]),
+    choiceFlag(
+      "pull",
+      "When to look for a newer image (default always)",
+      Object.keys(PULLS),
+    ).conflicts("resolveImage"),
+    boolFlag("quiet-pull", "Accepted for scripts: the nodes pull, and print nothing here"),
+    boolFlag("remove-orphans", "The same as --prune"),
+    repeatedFlag(
+      "scale",
+      "scale",
+      "Replicas instead of those in the files, as SERVICE=REPLICAS",
+      parseScale,
+    ),
+  ];
+}
+
 export function addComposeUp(command: SwarmCommand, context: Context): void {
   command.argument("[SERVICE...]").addOptions(
-    boolFlag("build", "Build all images again, not only those that are missing"),
+    ...commonFlags(),
+    ...attachFlags(),
+    boolFlag("always-recreate-deps", "Also replace the tasks of what the named services depend on"),
+    detailedExitFlag(),
     listFlag("https", "Serve a service at a name, as SERVICE=NAME:PORT. The stack remembers this"),
     boolFlag("no-deps", "Do not deploy the services that the named ones depend on"),
-    boolFlag("remove-orphans", "The same as --prune"),
+    boolFlag("no-start", "Create the services, but do not start them"),
+    boolFlag("wait", "Wait for the services to run, even with --detach, and show no logs"),
+    uintFlag("wait-timeout", "Fail if the services do not run after this many seconds"),
     ...refusedFlags({
       "-w, --watch": "a swarm runs images. Deploy a change with swarm up --build",
       "--menu": "there are no keyboard shortcuts. swarm top has some",
+      "--quiet-build": "build first with swarm compose build --quiet, and leave out --build",
+      "-t, --timeout <seconds>":
+        "nodes replace tasks by themselves. Set stop_grace_period in the file",
       "-V, --renew-anon-volumes": "only down --volumes deletes data",
     }),
-    boolFlag("wait", "Wait for the services to run, even with --detach"),
   );
-  addApplyFlags(command).action(async (keys: readonly string[], flags: Flags) => {
-    const detach = flags.detach && !flags.wait && command.parent?.name() !== "compose";
-    const prune = flags.prune || flags.removeOrphans;
-    const building = buildingFor(flags);
-    const only = await select(command, keys, flags, context);
-    await deployProject(command, { ...flags, detach, prune, building, only }, context);
-  });
+  addApplyFlags(command).action((keys: readonly string[], flags: Flags) =>
+    withDetailedExit(flags, context, () => bringUp(command, keys, flags, context)),
+  );
+}
+
+export function addComposeCreate(command: SwarmCommand, context: Context): void {
+  command
+    .argument("[SERVICE...]")
+    .addOptions(...commonFlags(), boolFlag("y,yes", "Do not ask for confirmation"));
+  command.action((keys: readonly string[], flags: Flags) =>
+    bringUp(command, keys, { ...flags, start: false }, context),
+  );
 }

@@ -1,0 +1,56 @@
+import { removeServices } from "../../../client/stack/remove.ts";
+import { serviceName } from "../../../client/views/swarm.ts";
+import { cancelled } from "../../../lib/abort.ts";
+import type { SwarmCommand } from "../../command.ts";
+import { readContainers } from "../../compose/containers.ts";
+import { openProject, servicesNamed } from "../../compose/project.ts";
+import { quietly } from "../../compose/quietly.ts";
+import { deployedOf } from "../../compose/stopping.ts";
+import { confirm } from "../../confirm.ts";
+import type { Context } from "../../context.ts";
+import { boolFlag } from "../../flags/option.ts";
+import { refusedFlags } from "../../flags/refused.ts";
+import { noteRemoval } from "../../stack/note-removal.ts";
+import { stackWorkOf } from "../../stack/stack-work.ts";
+import { isStopped } from "../../../client/views/stopped.ts";
+import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
+
+interface Flags {
+  readonly force?: boolean;
+  readonly quiet?: boolean;
+  readonly stop?: boolean;
+}
+
+/** `swarm compose rm`: removes the services that are stopped or have ended. */
+export function addComposeRm(command: SwarmCommand, context: Context): void {
+  command.argument("[SERVICE...]").addOptions(
+    boolFlag("f,force", "Do not ask for confirmation"),
+    boolFlag("s,stop", "Also remove those that run"),
+    ...refusedFlags({
+      "-v, --volumes": "volumes without a name are kept. swarm down --volumes SERVICE deletes them",
+    }),
+  );
+  command.action(async (keys: readonly string[], flags: Flags) => {
+    const project = await openProject(command, context, keys);
+    const owners = servicesNamed(project, keys).filter(({ key, owner }) => key === owner);
+    const containers = await readContainers(project, owners);
+    const hasEnded = (service: Service): boolean => {
+      const own = containers.filter((one) => one.service.deployed === service);
+      const isOver =
+        own.length > 0 && own.every(({ state, isActive }) => state === "exited" && !isActive);
+      return isOver && !service.Spec.Labels?.[SCHEDULE_LABEL];
+    };
+    const removed = deployedOf(owners).filter(
+      (one) => flags.stop || isStopped(one.Spec) || hasEnded(one),
+    );
+    if (removed.length === 0) return context.err.write("No stopped services\n");
+    const question = `Remove ${removed.map(serviceName).join(", ")}?`;
+    if (!flags.force && !(await confirm(question, "--force", context)))
+      throw cancelled("nothing was removed");
+    await quietly(flags, context, (inner) =>
+      removeServices(stackWorkOf(project.api, inner), project.name, removed, "all"),
+    );
+    noteRemoval(project.name, removed, { hasVolumes: true }, context);
+  });
+}

@@ -1,0 +1,204 @@
+/** What `swarm compose up` does without `--detach`: it shows the logs, and may stop the project when a container exits. */
+import type { Option } from "commander";
+import { listServices } from "../../client/calls/services.ts";
+import { polls } from "../../client/progress/poll.ts";
+import { hasEnded } from "../../client/progress/snapshot.ts";
+import { stackFilters } from "../../client/stack/stack-objects.ts";
+import { stopServices } from "../../client/stack/stopping.ts";
+import { Verdicts } from "../../client/stack/verdicts.ts";
+import { readSnapshots } from "../../client/stack/watch.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Task } from "../../contract/api/types.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
+import { Scope } from "../../lib/scope.ts";
+import type { Context } from "../context.ts";
+import { QuietExit } from "../exit.ts";
+import { boolFlag, listFlag, textFlag } from "../flags/option.ts";
+import { workOf } from "../work.ts";
+import { tasksOfAll } from "./containers.ts";
+import { printProjectLogs, type ProjectLogOptions } from "./logs.ts";
+import { servicesNamed, type Project, type ProjectService } from "./project.ts";
+import { deployedOf, stopWorkOf } from "./stopping.ts";
+
+export interface AttachFlags extends Pick<ProjectLogOptions, "color" | "logPrefix" | "timestamps"> {
+  readonly abortOnContainerExit?: boolean;
+  readonly abortOnContainerFailure?: boolean;
+  readonly attach?: readonly string[];
+  readonly attachDependencies?: boolean;
+  readonly exitCodeFrom?: string;
+  readonly unattached?: readonly string[];
+}
+
+/** The status of a container that was killed, or that has none because it never ran. */
+const EXIT_KILLED = 137;
+
+export function attachFlags(): readonly Option[] {
+  const unattached = listFlag("no-attach", "Do not show the logs of a service", "service");
+  // Commander would take it for the negation of --attach.
+  Object.assign(unattached, { negate: false, attributeName: () => "unattached" });
+  const exclusive = [
+    boolFlag("abort-on-container-exit", "Stop the services when a container exits"),
+    boolFlag("abort-on-container-failure", "Stop the services when a container fails"),
+    listFlag("attach", "Show only the logs of this service", "service"),
+    boolFlag("attach-dependencies", "Also show the logs of what the named services depend on"),
+    textFlag(
+      "exit-code-from",
+      "Stop the services when a container exits, and exit as this one did",
+      "service",
+    ),
+    unattached,
+    boolFlag("timestamps", "Show timestamps in the logs"),
+  ];
+  return [
+    ...exclusive.map((option) => option.conflicts(["detach", "wait", "plan", "dryRun"])),
+    boolFlag("no-color", "Do not colour the logs"),
+    boolFlag("no-log-prefix", "Do not print the containers' names in the logs"),
+  ];
+}
+
+export function isAborting(flags: AttachFlags): boolean {
+  return Boolean(flags.abortOnContainerExit || flags.abortOnContainerFailure || flags.exitCodeFrom);
+}
+
+/** Whether a flag asks for logs. */
+export function wantsLogs(flags: AttachFlags): boolean {
+  const { attach, attachDependencies, unattached, timestamps } = flags;
+  return isAborting(flags) || Boolean(attach ?? attachDependencies ?? unattached ?? timestamps);
+}
+
+/** Begins before the deployment, so that it knows what had ended earlier. */
+export class Attachment {
+  readonly #project: Project;
+  readonly #services: readonly ProjectService[];
+  readonly #shown: readonly ProjectService[];
+  readonly #judged: ProjectService | undefined;
+  readonly #flags: AttachFlags;
+  readonly #context: Context;
+  readonly #logs: ProjectLogOptions;
+  #earlier: ReadonlySet<string> = new Set();
+
+  /**
+   * @param services those that are deployed, of which the command line has `named` some
+   * @throws SwarmError `not-found` for a wrong name in a flag
+   */
+  constructor(
+    project: Project,
+    { named, services }: Readonly<Record<"named" | "services", readonly ProjectService[]>>,
+    flags: AttachFlags,
+    context: Context,
+  ) {
+    const find = (keys: readonly string[] = []) =>
+      keys.length > 0 ? servicesNamed(project, keys) : [];
+    const hidden = find(flags.unattached);
+    const wanted = flags.attach ? find(flags.attach) : flags.attachDependencies ? services : named;
+    this.#project = project;
+    this.#services = services;
+    this.#shown = wanted.filter((one) => !hidden.includes(one));
+    [this.#judged] = find(flags.exitCodeFrom === undefined ? [] : [flags.exitCodeFrom]);
+    if (this.#judged && !services.includes(this.#judged))
+      throw failedPrecondition(
+        `--exit-code-from names ${this.#judged.key}, which this command does not start`,
+      );
+    this.#flags = flags;
+    this.#context = context;
+    const { color, logPrefix, timestamps } = flags;
+    this.#logs = {
+      color,
+      logPrefix,
+      timestamps,
+      since: new Date(context.clock.now()).toISOString(),
+    };
+  }
+
+  /** Returns the services whose tasks have all ended. A deployment alone would not run them again. */
+  async begin(): Promise<readonly ProjectService[]> {
+    const tasks = await tasksOfAll(this.#project.api, deployedOf(this.#services));
+    this.#earlier = new Set(tasks.filter(hasEnded).map(({ ID }) => ID));
+    const busy = new Set(tasks.flatMap((task) => (hasEnded(task) ? [] : task.ServiceID)));
+    return this.#services.filter(({ deployed }) => deployed && !busy.has(deployed.ID));
+  }
+
+  /** Prints what the services have written since the beginning. With `follow`, until they have ended or the user leaves. */
+  async showLogs(follow: boolean): Promise<void> {
+    const { err, signal } = this.#context;
+    if (follow) err.write("Following the logs. Ctrl-C leaves the services running.\n");
+    await printProjectLogs(this.#project, this.#shown, { ...this.#logs, follow }, this.#context);
+    if (signal.aborted) err.write('\nThe services keep running. "swarm stop" stops them.\n');
+  }
+
+  /** Follows the logs until a container exits, and then stops the services. Throws {@link QuietExit} for a status other than 0. */
+  async abortOnExit(): Promise<void> {
+    const { api } = this.#project;
+    const names = new Set(this.#services.map(({ name }) => name));
+    const all = await listServices(api, stackFilters(this.#project.name), false);
+    const live = all.filter(({ Spec }) => names.has(Spec.Name ?? ""));
+    const logs = { ...this.#logs, follow: true };
+    const scope = new Scope(this.#context.signal);
+    scope.run(async (signal) => {
+      // A log in which nothing runs yet would end at once.
+      const work = { ...workOf(api, this.#context), signal };
+      for await (const tasks of polls(() => tasksOfAll(api, live), work))
+        if (tasks.some(({ ID }) => !this.#earlier.has(ID))) break;
+      await printProjectLogs(this.#project, this.#shown, logs, this.#context, signal);
+    });
+    let first: Task | undefined;
+    try {
+      first = await this.#firstExit(live);
+      this.#context.err.write("Aborting on container exit\n");
+      await stopServices(stopWorkOf(api, this.#context), live);
+      // The log ends by itself once nothing runs, after its last lines.
+      await scope.join();
+    } finally {
+      await scope.close();
+    }
+    const judged = live.filter(({ Spec }) => Spec.Name === this.#judged?.name);
+    const isJudged = judged.length === 0 || judged.some(({ ID }) => ID === first?.ServiceID);
+    const last = isJudged ? first : (await this.#exits(judged)).at(0);
+    const status = last ? statusOf(last) : isJudged ? 0 : EXIT_KILLED;
+    if (status !== 0) throw new QuietExit(status);
+  }
+
+  async #exits(services: readonly Service[]): Promise<readonly Task[]> {
+    const tasks = await tasksOfAll(this.#project.api, services);
+    return tasks.filter((task) => hasEnded(task) && !this.#earlier.has(task.ID));
+  }
+
+  /** The first task that ends by itself and aborts the run; undefined if all have completed and none does. */
+  async #firstExit(live: readonly Service[]): Promise<Task | undefined> {
+    const { api } = this.#project;
+    const { abortOnContainerFailure, abortOnContainerExit } = this.#flags;
+    const states =
+      abortOnContainerFailure && !abortOnContainerExit ? ["failed"] : ["failed", "complete"];
+    const verdicts = new Verdicts(
+      live.map(({ ID, Spec }) => ({ ID, Name: Spec.Name ?? "", Changed: true })),
+    );
+    const read = () =>
+      Promise.all([
+        readSnapshots(
+          api,
+          live.map(({ ID }) => ID),
+        ),
+        this.#exits(live),
+      ]);
+    for await (const [snapshots, exits] of polls(read, workOf(api, this.#context))) {
+      const exit = exits.find(({ Status }) => states.includes(Status.State));
+      if (exit) return exit;
+      const stuck = verdicts
+        .see(snapshots, this.#context.clock.monotonic())
+        .find(({ state }) => state === "failed" || state === "unplaceable");
+      if (stuck) throw failedPrecondition(`${stuck.name} ${stuck.state}: ${stuck.reason}`);
+      const isOver = [...snapshots.values()].every(
+        ({ tasks }) =>
+          tasks.length > 0 &&
+          tasks.every(({ Status }) => Status.State !== "failed") &&
+          tasks.every(hasEnded),
+      );
+      if (isOver && exits.length > 0) break;
+    }
+    return undefined;
+  }
+}
+
+function statusOf({ Status }: Task): number {
+  return Status.ContainerStatus?.ExitCode || (Status.State === "failed" ? 1 : 0);
+}

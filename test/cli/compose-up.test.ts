@@ -1,0 +1,183 @@
+import assert from "node:assert/strict";
+import { onAbort } from "../../lib/abort.ts";
+import { systemClock, type Clock } from "../../lib/clock.ts";
+import { make } from "../../proto/codec.ts";
+import { LogStream, TaskState, type Task } from "../../proto/generated.ts";
+import { eventually } from "../fakes/eventually.ts";
+import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
+import { runSwarm } from "./harness.ts";
+
+const service = (name: string, more = "", version = 1) =>
+  `  ${name}: { image: "${name}:${version}", deploy: { update_config: { monitor: 10ms } }, ${more} }\n`;
+const SHOP = service("db") + service("web", "depends_on: [db]");
+
+/** Time passes fifty times as fast, so that no test waits for a monitor period. */
+const HASTY: Clock = {
+  ...systemClock,
+  monotonic: () => systemClock.monotonic() * 50,
+  after: (ms, run) => systemClock.after(ms / 50, run),
+};
+
+describe("the flags of swarm compose up", function () {
+  this.timeout(30_000);
+  let rig: ComposeRig;
+  let followers: number;
+
+  const tasks = (): readonly Task[] =>
+    [...rig.cluster.store.view.task.all()].filter((one) =>
+      one.serviceAnnotations?.name.startsWith("shop_"),
+    );
+  const nameOf = ({ serviceAnnotations }: Task) =>
+    serviceAnnotations?.name.slice("shop_".length) ?? "";
+  const wanted = () => tasks().filter(({ desiredState }) => desiredState === TaskState.RUNNING);
+  const running = () => wanted().map(nameOf).toSorted().join(" ");
+  const up = (flags: string, expected = 0) =>
+    rig.compose(`up --pull never ${flags}`, expected, { clock: HASTY });
+
+  beforeEach(async () => {
+    rig = await openComposeRig();
+    rig.project(SHOP);
+    followers = 0;
+    // Each task writes one line, at the moment it is created.
+    rig.cluster.logs = {
+      async *subscribeLogs({ selector, options }, { signal }) {
+        const own = tasks().filter(({ serviceId }) => selector?.serviceIds.includes(serviceId));
+        const messages = own.map((task) =>
+          make("LogMessage", {
+            context: {
+              taskId: task.id,
+              serviceId: task.serviceId,
+              nodeId: task.nodeId,
+              container: "",
+            },
+            timestamp: new Date(task.meta?.createdAtMs ?? 0).toISOString(),
+            stream: LogStream.STDOUT,
+            data: Buffer.from(`${nameOf(task)} is here`),
+          }),
+        );
+        yield make("SubscribeLogsMessage", { messages });
+        if (!options?.follow) return;
+        followers++;
+        await new Promise<void>((resolve) => onAbort(signal, resolve));
+      },
+    };
+  });
+  afterEach(() => rig.close());
+
+  it("waits with -d until the services run, and fails after --wait-timeout", async () => {
+    assert.match(await up("-d --quiet-pull"), /All 2 services run/);
+    rig.cluster.fate = () => ({ stuckAt: TaskState.PREPARING });
+    assert.match(
+      await up("--wait --wait-timeout 2 --scale web=2", 1),
+      /not all services run after 2 seconds/,
+    );
+  });
+
+  it("changes nothing with --dry-run, and no wrong service with --scale", async () => {
+    assert.match(await up("--dry-run"), /\+ service shop_web/);
+    assert.match(await up("-d --scale wbe=2", 1), /no such service: wbe/);
+    assert.equal(await rig.names(), "");
+    await up("-d --scale web=3");
+    assert.equal(running(), "db web web web");
+  });
+
+  it("replaces only the named tasks with --force-recreate", async () => {
+    const replacedBy = async (flags: string) => {
+      const before = new Set(tasks().map(({ id }) => id));
+      await up(`-d ${flags}`);
+      return wanted()
+        .filter(({ id }) => !before.has(id))
+        .map(nameOf)
+        .toSorted()
+        .join(" ");
+    };
+    await up("-d");
+    assert.equal(await replacedBy("--force-recreate web"), "web");
+    assert.equal(await replacedBy("--always-recreate-deps web"), "db");
+    assert.equal(await replacedBy(""), "");
+  });
+
+  it("only starts and adds services with --no-recreate", async () => {
+    await up("-d");
+    await rig.compose("stop web");
+    rig.project(service("db", "", 2) + service("web", "", 2) + service("new"));
+    await up("-d --no-recreate");
+    await up("-d --no-recreate --remove-orphans");
+    assert.equal(
+      await rig.labels("com.docker.stack.image"),
+      "shop_db=db:1 shop_new=new:1 shop_web=web:1",
+    );
+    assert.equal(running(), "db new web");
+  });
+
+  it("starts nothing with --no-start or create, and stops nothing", async () => {
+    await up("--no-start");
+    assert.deepEqual([await rig.names(), tasks()], ["db web", []]);
+    await up("-d db");
+    await rig.compose("create --pull never --yes", 0, { clock: HASTY });
+    assert.equal(running(), "db");
+  });
+
+  it("builds nothing with --no-build", async () => {
+    rig.project("  web: { build: . }");
+    assert.match(await rig.deploy("--no-build"), /shop-web has not been built yet/);
+  });
+
+  it("has a status of its own for a swarm that does not answer", async () => {
+    const world = {
+      env: { SWARM_HOST: "unix:///nowhere/swarm.sock" },
+      files: { "compose.yaml": `services:\n${SHOP}` },
+    };
+    assert.equal(
+      (await runSwarm(["up", "-p", "shop", "--detailed-exit"], undefined, world)).status,
+      75,
+    );
+  });
+
+  describe("without --detach", () => {
+    const logsOf = async (flags: string) => {
+      await rig.compose("down");
+      return ((await up(flags)).match(/^.*is here$/gm) ?? []).toSorted().join(", ");
+    };
+
+    it("prints the logs of the named services, and returns in a script", async () => {
+      assert.match(await logsOf("--no-color"), /^db-1 +\| db is here, web-1 +\| web is here$/);
+      assert.equal(await logsOf("--no-log-prefix web"), "web is here");
+      assert.equal(
+        await logsOf("--no-log-prefix --attach-dependencies --no-attach web web"),
+        "db is here",
+      );
+      assert.match(await logsOf("--attach db --timestamps"), /^db-1 +\| \d{4}-\S+ db is here$/);
+      assert.equal(running(), "db web");
+      await up("-d --attach db", 125);
+    });
+
+    it("follows them on a terminal, where Ctrl-C stops no service", async () => {
+      const interrupt = new AbortController();
+      const done = rig.compose("up --pull never", 0, {
+        clock: HASTY,
+        isTTY: true,
+        signal: interrupt.signal,
+      });
+      await eventually("it follows", () => followers > 0);
+      interrupt.abort();
+      assert.match(await done, /The services keep running/);
+      assert.equal(running(), "db web");
+    });
+
+    it("stops the project when its tests end, each time, and exits as they did", async () => {
+      rig.project(SHOP + service("tests", "depends_on: [web]"));
+      const endIn = (state: TaskState) =>
+        (rig.cluster.fate = (task) =>
+          nameOf(task) === "tests" ? { ends: { state, afterMs: 10 } } : undefined);
+      endIn(TaskState.FAILED);
+      assert.match(await up("--exit-code-from tests", 1), /tests is here[^]*shop_db Stopped/);
+      assert.equal(running(), "");
+      await up("--abort-on-container-failure", 1);
+      endIn(TaskState.COMPLETE);
+      await up("-d");
+      await up("--abort-on-container-exit");
+      assert.equal(running(), "");
+    });
+  });
+});
