@@ -15,6 +15,7 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/swarmd.md", words: "backup-every: 1h", test: "test/node/config-file.test.ts" },
   { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
   { page: "docs/up.md", test: "test/cli/up.test.ts" },
+  { page: "docs/project.md", test: "test/docker/lab/story/chapters/daily.ts" },
   { page: "docs/sidecars.md", test: "test/docker/lab/sidecars.test.ts" },
   { page: "docs/tutorial.md", test: "test/docker/lab/tutorial.test.ts" },
   { page: "README.md", words: "swarm node add", test: "test/docker/lab/tutorial.test.ts" },

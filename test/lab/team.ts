@@ -16,7 +16,7 @@ const IMPORT_BUSYBOX = `set -e; cd "$(mktemp -d)"; mkdir bin; cp /usr/bin/busybo
   tar -c . | docker import - busybox`;
 
 /** Does what the entrypoint of the official image does. */
-const DATABASE = `data=/var/lib/postgresql/data
+const startOf = (data: string): string => `data=${data}; mkdir -p $data
 echo nobody:x:65534:65534::/:/bin/sh >>/etc/passwd; chmod 1777 /tmp; chown nobody $data; chmod 700 $data
 [ -e $data/PG_VERSION ] || {
   su nobody -s /bin/sh -c "${postgresProgram("initdb")} -N -A trust -U postgres $data"
@@ -28,7 +28,7 @@ export interface Team {
   readonly site: Site;
   /** It runs no engine, and its `curl` trusts the certificates in /root/root.crt. */
   readonly laptop: Machine;
-  /** machine1 and so on. They have rsync, and the images `busybox`, `postgres:17` and `caddy:2`, but no Skep. */
+  /** machine1 and so on. They have rsync, and the images `busybox`, `postgres:17`, `postgres:18` and `caddy:2`, but no Skep. */
   readonly nodes: readonly Machine[];
   /** Make `swarm proxy enable` use the laptop's ACME server. */
   readonly acmeFlags: string;
@@ -40,8 +40,13 @@ async function equip(node: Machine, dir: string, postgres: string): Promise<void
   await node.run(IMPORT_BUSYBOX);
   await node.copy([postgres]);
   const settings = `-c 'STOPSIGNAL SIGINT' -c 'CMD ["sh", "-e", "/start"]'`;
-  node.write("/root/start", DATABASE);
-  await node.run(`tar -rf image.tar start && docker import ${settings} image.tar postgres:17`);
+  // Both have the same server, and differ only in where they keep its files.
+  for (const [tag, data] of Object.entries({ 17: "data", 18: "18/docker" })) {
+    node.write("/root/start", startOf(`/var/lib/postgresql/${data}`));
+    await node.run(
+      `tar -rf image.tar start && docker import ${settings} image.tar postgres:${tag}`,
+    );
+  }
 }
 
 /** Adds the laptop and `count` machines to an empty site, and boots them. */
@@ -53,7 +58,7 @@ export async function setUpTeam(site: Site, count: number): Promise<Team> {
   await Promise.all(site.machines.map((one) => one.boot()));
   for (const { disk } of site.machines) disk.resize(DISK_MEGABYTES);
   const dir = fs.mkdtempSync(path.join(site.dir, "postgres-"));
-  const postgres = await makePostgresTar(dir, [postgresProgram("psql")]);
+  const postgres = await makePostgresTar(dir, ["psql", "pg_dump"].map(postgresProgram));
   await Promise.all(nodes.map((node) => equip(node, site.dir, postgres)));
   const records = nodes.map(({ address }) => `${address} ${DOMAIN}\n`);
   for (const one of site.machines) fs.appendFileSync(one.file("/etc/hosts"), records.join(""));

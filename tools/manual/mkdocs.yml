@@ -28,6 +28,7 @@ nav:
   - Guides:
       - Applications:
           - docs/up.md
+          - docs/project.md
           - docs/services.md
           - docs/stacks.md
           - docs/jobs.md

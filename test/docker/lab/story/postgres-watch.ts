@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import fs from "node:fs";
 import { systemClock } from "../../../../lib/clock.ts";
 import { tryOr } from "../../../../lib/errno.ts";
@@ -30,6 +31,15 @@ export class PostgresWatch {
     });
     if (homes.length > this.most.length) this.most = homes;
     return homes;
+  }
+
+  /** Allows one more server, with data of its own, while `work` runs. */
+  async withSecondServer<T>(work: () => Promise<T>): Promise<T> {
+    const before = this.most;
+    const result = await work();
+    assert.deepEqual([before.length, this.most.length, this.homes().length], [1, 2, 1]);
+    this.most = before;
+    return result;
   }
 
   stop(): void {

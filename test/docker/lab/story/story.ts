@@ -14,8 +14,10 @@ import { until } from "../../../system/until.ts";
 import { Customer, type Mark } from "./customer.ts";
 import { PostgresWatch } from "./postgres-watch.ts";
 
-/** From Debian's package `restic`. */
+/** From Debian's packages of these names. */
 const RESTIC = "/usr/bin/restic";
+const MAKE = "/usr/bin/make";
+const GIT = "/usr/bin/git";
 /** The off-site repository, on the laptop's disk, and the file with its password. */
 export const OFF_SITE = { directory: "/root/off-site", passwordFile: "/root/password" } as const;
 const RESTIC_PAUSE_MS = 5_000;
@@ -31,6 +33,8 @@ export class Story {
   up = "swarm up";
   /** The name of the database's service. */
   database = "shop_db";
+  /** The project's directory with the database's files. */
+  directory = "data";
   /** The services that must have a backup schedule. */
   scheduled: readonly string[] = [];
   /** What the last backup has at least. */
@@ -62,6 +66,8 @@ export class Story {
     this.#team = team;
     this.#watch = new PostgresWatch(team.nodes);
     for (const machine of team.site.machines) await machine.copy([RESTIC], "/usr/local/bin");
+    await team.laptop.copy([MAKE, GIT], "/usr/local/bin");
+    await team.laptop.run("ln -s git /usr/local/bin/git-upload-pack");
     await team.laptop.run(`mkdir ${this.folder} ${this.folder}/data`);
     await team.laptop.copy([`${path.join(import.meta.dirname, "project")}/.`], this.folder);
   }

@@ -1,7 +1,8 @@
 import { backups } from "./chapters/backups.ts";
+import { daily } from "./chapters/daily.ts";
 import { edits } from "./chapters/edits.ts";
 import { firstDay } from "./chapters/first-day.ts";
 import { lostNode } from "./chapters/lost-node.ts";
 import { tell } from "./story.ts";
 
-tell("a shop on three machines", 3, [firstDay, backups, edits, lostNode]);
+tell("a shop on three machines", 3, [firstDay, backups, daily, edits, lostNode]);

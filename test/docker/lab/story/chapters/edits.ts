@@ -45,8 +45,11 @@ export function edits(story: Story): void {
       await story.assertAllIsWell();
     });
 
-    it("renames ./data", async () => {
-      await story.type("mv data pgdata && sed -i 's|\\./data:|./pgdata:|' compose.yaml");
+    it("renames the database's directory", async () => {
+      const { directory } = story;
+      await story.type(
+        `mv ${directory} pgdata && sed -i 's|/${directory}:|/pgdata:|' compose.yaml`,
+      );
       await assertRefused(/instead of its data in the volume shop_dir\.data/);
       await story.type(`${story.up} --data keep`);
       await story.assertAllIsWell();
