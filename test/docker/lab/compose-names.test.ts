@@ -66,7 +66,10 @@ describe("Compose's names and fixed addresses on two machines", function () {
   }
   async function answers(release: number): Promise<void> {
     for (const address of ["172.29.5.200", "[fd00:29::200]", "shop-resolver-1"])
-      await everyNodeSees(`wget -qO- -T 2 'http://${address}'`, new RegExp(`^${release}$`, "m"));
+      await everyNodeSees(
+        `timeout 5 busybox wget -qO- 'http://${address}'`,
+        new RegExp(`^${release}$`, "m"),
+      );
     await everyNodeSees("nslookup -type=a outside.test", /192\.0\.2\.7/);
     // The C library repeats a query by TCP if the answer is cut.
     await everyNodeSees("ping -c 1 -w 1 long.test", /192\.0\.2\.7/);
@@ -80,7 +83,7 @@ describe("Compose's names and fixed addresses on two machines", function () {
     )!;
     await up(project(FIXED));
     await answers(1);
-    await everyNodeSees(`wget -qO- -T 2 http://${former}`, /^1$/m);
+    await everyNodeSees(`timeout 5 busybox wget -qO- http://${former}`, /^1$/m);
     await everyNodeSees("nslookup -type=a resolver", /172\.29\.5\.200/);
     assert.match(
       await host().run("swarm service exec shop_closed busybox nslookup -type=a outside.test"),

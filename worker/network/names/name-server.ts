@@ -112,7 +112,11 @@ export class OverlayNameServer {
   async #forward(asker: Asker, forwarded: ForwardedQuery, signal: AbortSignal): Promise<Buffer> {
     const { askOnOverlay = askDirectly } = this.#modules;
     const given = this.#resolversOf(asker);
-    const servers = given.length > 0 ? given : await this.#nodeResolvers.addresses();
+    // The kernel translates virtual addresses only for tasks, not for what the node itself sends.
+    const direct = given.flatMap(
+      (server) => asker.overlays.map((names) => names.tasksBehind(server)).find(Boolean) ?? server,
+    );
+    const servers = given.length > 0 ? direct : await this.#nodeResolvers.addresses();
     // Forwarding back to the asking task would cause a loop.
     const others = servers.filter((address) => address !== forwarded.client);
     const resolvers = others.map((address) => ({ address, port: this.#resolverPort }));

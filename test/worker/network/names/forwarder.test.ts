@@ -193,6 +193,16 @@ describe("queries for names outside the overlays", () => {
     assert.deepEqual(resolvers[0]?.asked, []);
   });
 
+  it("go to the task behind a virtual address that is given as a resolver", async () => {
+    const [address = ""] = await setUp(says("192.0.2.1"));
+    const { overlay, addresses } = fixture;
+    overlay.service("dns", { virtualIp: addresses.at(100) });
+    overlay.task("dns.1", { serviceId: "dns", address, serves: true });
+    fixture.directory.follow(mapsOf([overlay]), [overlay.whole()]);
+    given.set("asker", [addresses.at(100)]);
+    assert.deepEqual(await fixture.resolver().resolve4("example.com"), ["192.0.2.1"]);
+  });
+
   it("are limited in number while pending, with a separate quota per task", async () => {
     const slow: Say = (query) => (query.includes("slow") ? [] : [addressFor(query, "192.0.2.1")]);
     await nodeUses(await setUp(slow));

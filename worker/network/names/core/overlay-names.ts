@@ -93,6 +93,14 @@ export class OverlayNames {
     return first(this.#tasksByAddress.ids(address));
   }
 
+  /** The addresses of the serving tasks behind a virtual address, of its IP version; undefined for any other address. */
+  tasksBehind(address: string): readonly string[] | undefined {
+    const serviceId = first(this.#servicesByAddress.ids(address));
+    if (serviceId === undefined) return undefined;
+    const isIpv6 = address.includes(":");
+    return this.#addressesOfTasks(serviceId).filter((one) => one.includes(":") === isIpv6);
+  }
+
   /** The first name of the task or service that has an address; undefined if none has. */
   nameAt(address: string): string | undefined {
     if (this.network.ingress) return undefined;
