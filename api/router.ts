@@ -28,6 +28,7 @@ import { nodeRoutes } from "./routes/nodes.ts";
 import { networkRoutes } from "./routes/networks.ts";
 import { pruneImageRoutes } from "./routes/prune-images.ts";
 import { pruneNetworkRoutes } from "./routes/prune-networks.ts";
+import { runSpecRoutes } from "./routes/run-spec.ts";
 import { taskAccessRoutes } from "./routes/task-access.ts";
 import { receiverRoutes } from "./routes/receivers.ts";
 import { secretRoutes } from "./routes/secrets.ts";
@@ -82,6 +83,7 @@ const HANDLERS: Required<Handlers> = {
   ...stackRecordRoutes,
   ...nodeLoadRoutes,
   ...nodeNetworkRoutes,
+  ...runSpecRoutes,
   ...taskAccessRoutes,
   ...dataRoutes,
   ...volumeBackupRoutes,

@@ -2,7 +2,7 @@
 export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Set up a swarm": ["install", "init", "join-token", "join", "node", "migrate"],
   "Work with a project": ["up", "down", "stop", "start", "restart", "exec", "compose"],
-  "Run applications": ["service", "stack", "apply", "run"],
+  "Run applications": ["service", "stack", "apply", "run", "cp"],
   "Provide what applications need": ["proxy", "network", "volume", "image", "secret", "config"],
   "See what is running": ["ps", "logs", "top", "dashboard", "info"],
   "Find problems": ["doctor", "task", "events", "history", "notify"],

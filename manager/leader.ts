@@ -25,6 +25,7 @@ import { Leases } from "./node-storage/leases.ts";
 import { NodeCalls } from "./node-storage/node-calls.ts";
 import { runOffsiteSchedule } from "./node-storage/offsite/schedule.ts";
 import { VolumeRecords } from "./node-storage/records/volume-records.ts";
+import { runChecks } from "./control/one-off.ts";
 import { DataWork } from "./node-storage/work.ts";
 import { Dispatcher } from "./dispatcher/dispatcher.ts";
 import { widenedTimes, type DispatcherTimes } from "./dispatcher/options.ts";
@@ -207,7 +208,7 @@ export class Leader implements StandbyApi {
       taskAccess: { open: (...args) => taskAccess.open(...args) },
     });
     const operations = new Operations(data, handler);
-    const work = new DataWork(data, operations, signal);
+    const work = new DataWork({ ...data, checks: runChecks(modules) }, operations, signal);
     const taskAccess: AccessBroker = new AccessBroker({}, { ...modules, work });
     const schedulers = new ExternalSchedulers(modules);
     this.#serving = { dispatcher, autoscaler, logs, taskAccess, schedulers };

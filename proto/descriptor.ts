@@ -12194,6 +12194,50 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "RunSpecAsk": {
+       "fields": {
+        "spec": {
+         "type": "ServiceSpec",
+         "id": 1
+        },
+        "serviceId": {
+         "type": "string",
+         "id": 2
+        },
+        "exec": {
+         "type": "ExecAsk",
+         "id": 3
+        },
+        "publishesPorts": {
+         "type": "bool",
+         "id": 4
+        },
+        "usesAliases": {
+         "type": "bool",
+         "id": 5
+        }
+       }
+      },
+      "ArchiveAsk": {
+       "fields": {
+        "action": {
+         "type": "string",
+         "id": 1
+        },
+        "path": {
+         "type": "string",
+         "id": 2
+        },
+        "copiesOwner": {
+         "type": "bool",
+         "id": 3
+        },
+        "isPlain": {
+         "type": "bool",
+         "id": 4
+        }
+       }
+      },
       "AccessRequest": {
        "oneofs": {
         "kind": {
@@ -12203,8 +12247,10 @@ export const descriptor = JSON.parse(`{
           "stats",
           "dial",
           "networks",
+          "archive",
           "work",
           "run",
+          "runSpec",
           "nodeWork",
           "attach",
           "direct",
@@ -12238,6 +12284,10 @@ export const descriptor = JSON.parse(`{
          "type": "NetworksAsk",
          "id": 40
         },
+        "archive": {
+         "type": "ArchiveAsk",
+         "id": 701
+        },
         "work": {
          "type": "SwarmWork",
          "id": 230
@@ -12245,6 +12295,10 @@ export const descriptor = JSON.parse(`{
         "run": {
          "type": "RunAsk",
          "id": 231
+        },
+        "runSpec": {
+         "type": "RunSpecAsk",
+         "id": 700
         },
         "nodeWork": {
          "type": "NodeWork",

@@ -5195,6 +5195,27 @@ export interface RunAsk {
   readonly volumesOfSlot: number;
 }
 
+/** Runs the command of a spec in a new task, with the data of the service that has its name. That need not exist. */
+export interface RunSpecAsk {
+  readonly spec: ServiceSpec | null;
+  /** The service with that name when the caller's rights were checked; empty if there was none. */
+  readonly serviceId: string;
+  /** Its command and user repeat those of the spec, for the audit log. */
+  readonly exec: ExecAsk | null;
+  readonly publishesPorts: boolean;
+  readonly usesAliases: boolean;
+}
+
+/** Copies files out of a task or into it. */
+export interface ArchiveAsk {
+  /** stat, read or write. */
+  readonly action: string;
+  readonly path: string;
+  readonly copiesOwner: boolean;
+  /** The sender is no admin, so the node passes on only plain files. */
+  readonly isPlain: boolean;
+}
+
 /** A request for one or more tasks on the same node, or for the node itself. */
 export type AccessRequest = {
   /** One task; several for stats; none for the node itself. */
@@ -5203,9 +5224,9 @@ export type AccessRequest = {
   readonly nodeId: string;
   /** The client's description of itself, for the audit log. It is not verified. */
   readonly client: string;
-  /** For exec and top: a sidecar or init step; empty = the main container. */
+  /** For exec, archive and top: a sidecar or init step; empty = the main container. */
   readonly container: string;
-} & ({ readonly kind: "exec"; readonly exec: ExecAsk } | { readonly kind: "top"; readonly top: TopAsk } | { readonly kind: "stats"; readonly stats: StatsAsk } | { readonly kind: "dial"; readonly dial: DialAsk } | { readonly kind: "networks"; readonly networks: NetworksAsk } | { readonly kind: "work"; readonly work: SwarmWork } | { readonly kind: "run"; readonly run: RunAsk } | { readonly kind: "nodeWork"; readonly nodeWork: NodeWork } | { readonly kind: "attach"; readonly attach: ExecAsk } | { readonly kind: "direct"; readonly direct: DirectWork } | { readonly kind: "signal"; readonly signal: SignalAsk } | { readonly kind?: undefined });
+} & ({ readonly kind: "exec"; readonly exec: ExecAsk } | { readonly kind: "top"; readonly top: TopAsk } | { readonly kind: "stats"; readonly stats: StatsAsk } | { readonly kind: "dial"; readonly dial: DialAsk } | { readonly kind: "networks"; readonly networks: NetworksAsk } | { readonly kind: "archive"; readonly archive: ArchiveAsk } | { readonly kind: "work"; readonly work: SwarmWork } | { readonly kind: "run"; readonly run: RunAsk } | { readonly kind: "runSpec"; readonly runSpec: RunSpecAsk } | { readonly kind: "nodeWork"; readonly nodeWork: NodeWork } | { readonly kind: "attach"; readonly attach: ExecAsk } | { readonly kind: "direct"; readonly direct: DirectWork } | { readonly kind: "signal"; readonly signal: SignalAsk } | { readonly kind?: undefined });
 
 /** Messages to the node. The first one is the request (`ask`). */
 export type AccessInput = {
@@ -6052,6 +6073,8 @@ export interface Messages {
   DialAsk: DialAsk;
   NetworksAsk: NetworksAsk;
   RunAsk: RunAsk;
+  RunSpecAsk: RunSpecAsk;
+  ArchiveAsk: ArchiveAsk;
   AccessRequest: AccessRequest;
   AccessInput: AccessInput;
   TaskProcesses: TaskProcesses;

@@ -83,6 +83,21 @@ export const taskAccessRoutes = {
     return execTakeover(openAccess(request, ask));
   },
 
+  "POST /skep/v1/tasks/:id/archive": async (request, { id: ref, body, query }) => {
+    const { id, spec } = await findTask(request, ref);
+    if (body.Action === "") throw badRequest("Action must be stat, read or write");
+    const container = selectedContainer(spec, query.container);
+    const archive = make("ArchiveAsk", {
+      action: body.Action,
+      path: body.Path,
+      copiesOwner: body.CopyOwner,
+      isPlain: request.person.role !== "admin",
+    });
+    return execTakeover(
+      openAccess(request, { kind: "archive", archive, taskIds: [id], container }),
+    );
+  },
+
   "POST /skep/v1/tasks/:id/dial": async (request, { id: ref, query: { port } }) => {
     const { id } = await findTask(request, ref);
     const ask = make("DialAsk", { port });

@@ -1,6 +1,6 @@
 import type { Duplex, Readable, Writable } from "node:stream";
 import { linked, onAbort } from "../../lib/abort.ts";
-import { SwarmError, unavailable } from "../../lib/errors.ts";
+import { hasReason, isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
 import {
   encodeFrame,
   EXEC_FRAMES,
@@ -12,6 +12,7 @@ import { write } from "../../lib/stream-write.ts";
 import { callTo, type Api } from "../api.ts";
 import { CLIENT_HEADER } from "../../contract/api/extensions.ts";
 import type { ExecRequest } from "../../contract/api/request-types.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 
 /** How the user's terminal is connected. */
 export interface ExecMode {
@@ -94,6 +95,38 @@ export function startRun(
   return api.upgrade(
     callTo("POST /skep/v1/services/:id/run", { id: command.service, body, headers }),
   );
+}
+
+/** A one-off task from a spec, which has the command. */
+export interface SpecCommand extends ExecMode, Pick<Command, "env"> {
+  readonly spec: ServiceSpec;
+  readonly publishesPorts: boolean;
+  readonly usesAliases: boolean;
+}
+
+/** Passes on an error, with advice if it is that of a manager or node that does not know the request. */
+export function refusedByOlder(what: string): (error: unknown) => never {
+  return (error) => {
+    const isNoRoute = isSwarmError(error, "not-found") && !hasReason(error, "no-such-object");
+    if (!isNoRoute && !isSwarmError(error, "unimplemented") && !hasReason(error, "unknown-request"))
+      throw error;
+    const text = `${error.message}. ${what} needs swarmd 0.6.0 or later. See: swarm version`;
+    throw new SwarmError(error.code, text, { details: error.details });
+  };
+}
+
+/** Like {@link startRun}, with the volumes of the service that the spec names. That service need not exist, and is not changed. */
+export function startSpecRun(
+  api: Pick<Api, "upgrade">,
+  { spec, env, stdin, tty, publishesPorts, usesAliases }: SpecCommand,
+  { rows: Rows, columns: Columns }: Size,
+  client: string,
+): Promise<Duplex> {
+  const extras = { PublishesPorts: publishesPorts, UsesAliases: usesAliases };
+  const body = { Spec: spec, Env: env, Stdin: stdin, Tty: tty, Rows, Columns, ...extras };
+  return api
+    .upgrade(callTo("POST /skep/v1/services/run", { body, headers: { [CLIENT_HEADER]: client } }))
+    .catch(refusedByOlder("This kind of run"));
 }
 
 /** Copies the user's input until it or the command ends. */

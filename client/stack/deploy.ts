@@ -139,7 +139,7 @@ function recordOf(
   };
 }
 
-async function createNetworks(
+export async function createNetworks(
   { api, onStep }: StackWork,
   { stack, present }: Prepared,
 ): Promise<void> {

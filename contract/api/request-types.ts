@@ -1,5 +1,6 @@
 /** The queries and bodies of Skep's own routes. An absent field is empty, 0 or false. */
 import type { OffsiteRequest } from "./offsite-types.ts";
+import type { ServiceRequest } from "./service-types.ts";
 import type { Labels } from "./base-types.ts";
 import type { EngineImage, PruneClass } from "./data-types.ts";
 
@@ -37,6 +38,14 @@ export interface RunRequest extends ExecRequest {
   readonly ReplacesEntrypoint?: boolean;
   /** The replica whose local volumes the task mounts. */
   readonly VolumesOfSlot?: Count;
+}
+
+export interface SpecRunRequest extends Omit<ExecRequest, "Command" | "User" | "Dir"> {
+  /** As for creating or updating the service. Its `Name` says whose volumes the task mounts. */
+  readonly Spec: ServiceRequest;
+  readonly PublishesPorts?: boolean;
+  /** Whether the task answers to the service's aliases. */
+  readonly UsesAliases?: boolean;
 }
 
 /** Of a request that stops replicas. */

@@ -1,5 +1,6 @@
 /** Skep's own routes. Each comment is the route's text in the API reference, and begins with its operation ID. */
 import type * as Access from "../api/access-types.ts";
+import type { ArchiveRequest } from "../api/archive-types.ts";
 import type * as Data from "../api/data-types.ts";
 import type { Receiver } from "../api/notify-types.ts";
 import type { Offsite, OffsiteRequest } from "../api/offsite-types.ts";
@@ -97,6 +98,12 @@ export const SKEP_ROUTES = {
     "upgrades",
     "untimed",
   ),
+  /** runSpec: Runs a one-off task from a spec, with the volumes of the service that has its name, and neither creates nor changes that service. It needs the rights for both. */
+  "POST /skep/v1/services/run": route<{ body: Ask.SpecRunRequest }>(
+    COMPOSITE,
+    "upgrades",
+    "untimed",
+  ),
   /** moveReplica: Moves a replica with its local volumes. */
   "POST /skep/v1/services/:id/move": route<{ body: Ask.MoveRequest }>(
     orMembers(operate("everything"), operate("service")),
@@ -143,6 +150,11 @@ export const SKEP_ROUTES = {
   ),
   /** execCommand: Runs a command in a task. */
   "POST /skep/v1/tasks/:id/exec": route<{ body: Ask.ExecRequest; query: { container?: string } }>(
+    operate("task", "command"),
+    "upgrades",
+  ),
+  /** copyFiles: Describes a path in a container, reads it as a tar archive, or unpacks one into it. The connection carries the frames of a command. */
+  "POST /skep/v1/tasks/:id/archive": route<{ body: ArchiveRequest; query: { container?: string } }>(
     operate("task", "command"),
     "upgrades",
   ),

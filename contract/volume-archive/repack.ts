@@ -38,7 +38,7 @@ async function pass(given: Headers, body: Readable, how: Repacking, pack: tar.Pa
  * The members of an archive, after a check of its structure. tar-stream takes any size for a header, accepts an archive
  * without its end, and overflows the stack on a chunk with many headers.
  */
-async function* checked(archive: Readable): AsyncIterable<Buffer> {
+export async function* checked(archive: Readable): AsyncIterable<Buffer> {
   const reader = new TarReader(archive);
   yield* reader.members();
   await reader.skipRest();

@@ -34,14 +34,23 @@ export function withVolumesOf(
   slot: number,
   view: StoreView,
 ): TaskSpec {
-  const { mode, task: original } = service.spec ?? {};
+  const { mode } = service.spec ?? {};
   if (mode === "global" || mode === "globalJob")
     throw failedPrecondition(
       "a global service has other volumes on each node: use swarm service exec",
     );
-  const nodeId = nodeWithData(service, slot, view);
+  return withVolumesOn(spec, service, { slot, nodeId: nodeWithData(service, slot, view) }, view);
+}
+
+/** The same on a given node, or without one on any. */
+export function withVolumesOn(
+  spec: TaskSpec,
+  service: Service,
+  { slot, nodeId }: { readonly slot: number; readonly nodeId: string | undefined },
+  view: StoreView,
+): TaskSpec {
   const scope = nodeScopeOf(view.node.get(nodeId ?? ""));
-  const mounts = (workloadOf(original)?.mounts ?? []).map((mount) =>
+  const mounts = (workloadOf(service.spec?.task)?.mounts ?? []).map((mount) =>
     // Templates would give the names of the one-off service.
     isLocalMount(mount)
       ? { ...mount, source: volumeAt(mount.source, replicaOf(service, slot), scope).name }

@@ -11,7 +11,9 @@ import {
   MountType,
   RestartPolicyCondition,
   TaskState,
+  type ExecAsk,
   type Mount,
+  type Service,
   type RunAsk,
   type ServiceSpec,
   type Task,
@@ -20,6 +22,7 @@ import {
 } from "../../proto/generated.ts";
 import { chargeQuota } from "../store/quota.ts";
 import type { StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { withVolumesOf, accessOfRun } from "./run-volumes.ts";
 import { untilStored } from "./until-stored.ts";
@@ -150,15 +153,61 @@ export function sidecarWarning(task: Task | undefined): string {
   return `Warning: sidecar ${failed.join(", ")} failed. Sidecars get no volumes in swarm run; to use the running ones: swarm service exec\n`;
 }
 
+/** Adds the one-off service for a run of `original` to the transaction. */
+export function createOneOff(
+  tx: Transaction,
+  own: Pick<Service, "id" | "volumeAccess"> & { readonly spec: ServiceSpec },
+  original: Service,
+  { store, caller }: Pick<DataModules, "store"> & Pick<Call, "caller">,
+): void {
+  const { spec } = own;
+  const { task } = spec;
+  const isOperators = caller.rank && task?.runtime === "process";
+  const confinedUsers = isOperators ? [task.process.user] : original.confinedUsers;
+  const fields = { ...own, confinedUsers, specVersion: { index: store.version }, isOneOff: true };
+  chargeQuota(tx, spec, null);
+  tx.create("service", make("Service", { ...fields, endpoint: plainEndpoint(spec) }));
+}
+
+/** Waits until the task of a one-off service is ready for its client. Its command has not started yet. */
+export async function untilReady(
+  modules: DataModules,
+  serviceId: string,
+  signal: AbortSignal,
+): Promise<Task> {
+  await untilPlaced(modules, serviceId, signal);
+  const isProcess = modules.store.view.service.get(serviceId)?.spec?.task?.runtime === "process";
+  const state = isProcess ? TaskState.RUNNING : TaskState.STARTING;
+  return untilTask(modules, { serviceId, state }, signal);
+}
+
+/** Starts the command of a one-off task, and passes its input and output until it ends. */
+export async function connect(
+  task: Task,
+  ask: ExecAsk,
+  { store, nodes }: DataModules,
+  client: Client,
+): Promise<void> {
+  const kind =
+    task.spec?.runtime === "process"
+      ? ({ kind: "exec", exec: ask } as const)
+      : ({ kind: "attach", attach: ask } as const);
+  const request = { ...kind, taskIds: [task.id] };
+  for await (const output of nodes.ask(task.nodeId, request, client.signal, client.inputs)) {
+    const warning = output.kind === "exit" ? sidecarWarning(store.view.task.get(task.id)) : "";
+    if (warning) await client.send({ kind: "stderr", stderr: Buffer.from(warning) });
+    await client.send(output);
+  }
+}
+
 /** Creates the task and connects the client to its command. The task is removed when the lease ends. */
 export async function runOnce(
   run: RunAsk,
   modules: DataModules,
   client: Client & Call,
 ): Promise<void> {
-  const { store, random, leases, nodes } = modules;
-  const { signal } = client;
-  const ask = run.exec ?? make("ExecAsk");
+  const { store, random, leases } = modules;
+  const { signal, caller } = client;
   const slot = run.volumesOfSlot;
   if (slot > 0) modules.records.mustBeKept();
   const id = newId(random);
@@ -169,39 +218,12 @@ export async function runOnce(
       const plain = oneOffSpec(service.spec ?? make("ServiceSpec"), id, run);
       const task =
         plain.task && slot > 0 ? withVolumesOf(plain.task, service, slot, tx.view) : plain.task;
-      const spec = { ...plain, task };
       const volumeAccess = slot > 0 ? accessOfRun(service, task) : null;
-      const isOperators = client.caller.rank && task?.runtime === "process";
-      const confinedUsers = isOperators ? [task.process.user] : service.confinedUsers;
-      const fields = {
-        id,
-        spec,
-        volumeAccess,
-        confinedUsers,
-        specVersion: { index: store.version },
-        isOneOff: true,
-      };
-      chargeQuota(tx, spec, null);
-      tx.create("service", make("Service", { ...fields, endpoint: plainEndpoint(spec) }));
+      createOneOff(tx, { id, spec: { ...plain, task }, volumeAccess }, service, { store, caller });
     },
     client,
     true,
   );
-  await untilPlaced(modules, id, signal);
-  const isProcess = store.view.service.get(id)?.spec?.task?.runtime === "process";
-  const state = isProcess ? TaskState.RUNNING : TaskState.STARTING;
-  const task = await untilTask(modules, { serviceId: id, state }, signal);
-  const kind = isProcess
-    ? ({ kind: "exec", exec: ask } as const)
-    : ({ kind: "attach", attach: ask } as const);
-  for await (const output of nodes.ask(
-    task.nodeId,
-    { ...kind, taskIds: [task.id] },
-    signal,
-    client.inputs,
-  )) {
-    const warning = output.kind === "exit" ? sidecarWarning(store.view.task.get(task.id)) : "";
-    if (warning) await client.send({ kind: "stderr", stderr: Buffer.from(warning) });
-    await client.send(output);
-  }
+  const task = await untilReady(modules, id, signal);
+  await connect(task, run.exec ?? make("ExecAsk"), modules, client);
 }

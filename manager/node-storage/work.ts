@@ -34,6 +34,7 @@ import { copyNow } from "./offsite/schedule.ts";
 import { setOffsite } from "./offsite/settings.ts";
 import { operate } from "./operation.ts";
 import { neededVolumes, removeVolume, withRemovals } from "./remove-volume.ts";
+import { runSpec, type SpecChecks } from "./run-spec.ts";
 import { runOnce } from "./run.ts";
 import { VolumeSizes } from "./volume-sizes.ts";
 import { listTeamImages, noteBuilt, teamPush } from "./team-images.ts";
@@ -74,20 +75,18 @@ async function sendInventory(
   }
 }
 
+type WorkModules = DataModules & Pick<LeaderParts, "nodeId"> & { readonly checks: SpecChecks };
+
 /** The requests about images, volumes and one-off tasks that the leader serves itself, during one leadership. */
 export class DataWork {
-  readonly #modules: DataModules & Pick<LeaderParts, "nodeId">;
+  readonly #modules: WorkModules;
   readonly #operations: Operations;
   readonly #images: ImageCopies;
   readonly #sizes: VolumeSizes;
   readonly #life: AbortSignal;
 
   /** @param life aborts when the leadership ends */
-  constructor(
-    modules: DataModules & Pick<LeaderParts, "nodeId">,
-    operations: Operations,
-    life: AbortSignal,
-  ) {
+  constructor(modules: WorkModules, operations: Operations, life: AbortSignal) {
     this.#modules = modules;
     this.#operations = operations;
     this.#images = new ImageCopies(modules, life);
@@ -95,7 +94,7 @@ export class DataWork {
     this.#life = life;
   }
 
-  /** Serves a request of the kind `work` or `run`. */
+  /** Serves a request of the kind `work`, `run` or `runSpec`. */
   async *serve(
     ask: AccessRequest,
     inputs: AsyncIterable<AccessInput>,
@@ -107,6 +106,8 @@ export class DataWork {
     const release = onAbort(this.#life, () => link.abort(gone));
     const work = async (client: Client): Promise<void> => {
       if (ask.kind === "run") await runOnce(ask.run, this.#modules, { ...client, caller });
+      else if (ask.kind === "runSpec")
+        await runSpec(ask.runSpec, this.#modules, this.#modules.checks, { ...client, caller });
       else if (ask.kind === "work") await this.#do(ask.work, client, caller);
     };
     try {

@@ -19,6 +19,7 @@ const TASKS_MAX = 1_000;
 const COMMAND_BYTES_MAX = 128 << 10;
 /** Maximum number of rows or columns of a terminal, which are 16-bit numbers. */
 const WINDOW_MAX = 65_535;
+const PATH_CHARS_MAX = 4_096;
 const CLIENT_CHARS_MAX = 128;
 
 /** The name of each kind of request in the audit log. */
@@ -30,6 +31,7 @@ const ACTIONS = {
   dial: "port-forward",
   networks: "network-doctor",
   run: "run",
+  archive: "copy",
 } as const;
 
 /** The audit log names of the leader's own operations. Listings are not recorded. */
@@ -78,8 +80,12 @@ function runningTask(view: StoreView, id: string): Task {
   throw failedPrecondition(`task ${id} does not run: it is ${name.toLowerCase()}`);
 }
 
-function checkCommand({ command, env, terminal }: ExecAsk): void {
-  if (!command[0]) throw invalid("a command is required");
+function checkCommand(ask: ExecAsk): void {
+  if (!ask.command[0]) throw invalid("a command is required");
+  checkLimits(ask);
+}
+
+function checkLimits({ command, env, terminal }: ExecAsk): void {
   const bytes = [...command, ...env].reduce((sum, word) => sum + Buffer.byteLength(word), 0);
   if (bytes > COMMAND_BYTES_MAX) throw invalid("the command and its environment are too long");
   if ([...command, ...env].some((word) => word.includes("\0")))
@@ -96,6 +102,13 @@ function checkKind(ask: AccessRequest): AuditEntry["action"] {
     case "run":
       checkCommand(ask.run.exec ?? make("ExecAsk"));
       return ACTIONS.run;
+    case "runSpec":
+      checkLimits(ask.runSpec.exec ?? make("ExecAsk"));
+      return ACTIONS.run;
+    case "archive":
+      if (!/^\/[^\0]*$/.test(ask.archive.path) || ask.archive.path.length > PATH_CHARS_MAX)
+        throw invalid(`the path must be absolute, with at most ${PATH_CHARS_MAX} characters`);
+      return ACTIONS.archive;
     case "work":
       if (ask.work.kind === undefined) throw unknownRequest();
       return WORK_ACTIONS[ask.work.kind];
@@ -122,7 +135,7 @@ function checkKind(ask: AccessRequest): AuditEntry["action"] {
  */
 export function checkAsk(view: StoreView, ask: AccessRequest): CheckedAsk {
   const action = checkKind(ask);
-  if (ask.kind === "work" || ask.kind === "run") return { ask, action, nodeId: "", tasks: [] };
+  if (ask.kind === "work" || action === ACTIONS.run) return { ask, action, nodeId: "", tasks: [] };
   if (action === ACTIONS.networks)
     return { ask, action, nodeId: view.node.resolve(ask.nodeId).id, tasks: [] };
   const ids = [...new Set(ask.taskIds)];
@@ -155,6 +168,12 @@ function workFields(work: SwarmWork): Pick<AuditEntry, "subject" | "command"> {
   return { subject: volume?.name, ...(command !== "" && { command: auditCommand([command]) }) };
 }
 
+function commandIn(ask: AccessRequest): ExecAsk | null {
+  if (ask.kind === "run") return ask.run.exec;
+  if (ask.kind === "runSpec") return ask.runSpec.exec;
+  return ask.kind === "exec" ? ask.exec : null;
+}
+
 /** The fields of an audit entry that are the same at the begin and the end of a request. */
 export function auditFields({
   ask,
@@ -172,13 +191,16 @@ export function auditFields({
   };
   if (ask.kind === "dial") return { ...fields, port: ask.dial.port };
   if (ask.kind === "signal") return { ...fields, command: auditCommand([ask.signal.name]) };
+  if (ask.kind === "archive")
+    return { ...fields, command: auditCommand([ask.archive.action, ask.archive.path]) };
   if (ask.kind === "work") return { ...fields, ...workFields(ask.work) };
-  const exec = ask.kind === "run" ? ask.run.exec : ask.kind === "exec" ? ask.exec : null;
+  const exec = commandIn(ask);
   if (!exec) return fields;
   const { command, env, user } = exec;
   return {
     ...fields,
     ...(ask.kind === "run" && { subject: ask.run.service }),
+    ...(ask.kind === "runSpec" && { subject: ask.runSpec.spec?.annotations?.name }),
     command: auditCommand(command),
     ...(env.length > 0 ? { env: env.map((entry) => entry.split("=", 1)[0] ?? "") } : {}),
     ...(user === "" ? {} : { user }),

@@ -1,4 +1,5 @@
-import type { Duplex, Writable } from "node:stream";
+import type { Duplex, Readable, Writable } from "node:stream";
+import type { PathInfo } from "../../contract/api/archive-types.ts";
 import type { Confinement, PortConfig, TerminalWindow } from "../../proto/generated.ts";
 
 export type TerminalSize = TerminalWindow;
@@ -76,6 +77,14 @@ export interface NetworkLocation {
   readonly ports?: readonly PortConfig[] | undefined;
 }
 
+/** The files of a task. Paths are absolute, and archives are in tar's format. */
+export interface TaskFiles {
+  stat(path: string): Promise<PathInfo>;
+  read(path: string): Promise<AsyncIterable<Uint8Array>>;
+  /** Unpacks `archive` into a directory. */
+  write(path: string, archive: Readable, copiesOwner: boolean): Promise<void>;
+}
+
 /** Access to a running task. Each method throws `failed-precondition` if the task does not run. */
 export interface TaskAccess {
   /**
@@ -87,6 +96,8 @@ export interface TaskAccess {
   attach?(request: ExecRequest, signal: AbortSignal): Promise<ExecSession>;
   /** Sends a signal to the main process. */
   kill(name: NodeJS.Signals, signal: AbortSignal): Promise<void>;
+  /** `signal` also ends the transfers. @default not supported */
+  files?(signal: AbortSignal): Promise<TaskFiles>;
   top(signal: AbortSignal): Promise<ProcessList>;
   usage(signal: AbortSignal): Promise<TaskUsage>;
   /**

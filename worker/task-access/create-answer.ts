@@ -6,6 +6,7 @@ import { dataAnswer } from "../data/data-answer.ts";
 import { directOutputs } from "../data/direct/direct-work.ts";
 import type { ExecRequest, ExecSession } from "../runtime/task-access.ts";
 import { accessOf, type Answer, type AnswerModules } from "./answer.ts";
+import { archiveAnswer } from "./archive-answer.ts";
 import { DialAnswer } from "./dial-answer.ts";
 import { ExecAnswer } from "./exec-answer.ts";
 
@@ -29,6 +30,8 @@ export function createAnswer(
       );
     case "attach":
       return new ExecAnswer(ask.attach, (run) => attach(taskId, run, modules, signal), signal);
+    case "archive":
+      return archiveAnswer(ask.archive, () => accessOf(tasks, taskId, ask.container), signal);
     case "nodeWork":
       return dataAnswer(ask.nodeWork, { ...modules, data }, signal);
     case "direct":

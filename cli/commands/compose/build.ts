@@ -54,7 +54,7 @@ async function quietly<T>(context: Context, act: (context: Context) => Promise<T
   }
 }
 
-async function buildServices(
+export async function buildServices(
   command: SwarmCommand,
   keys: readonly string[],
   flags: Flags,

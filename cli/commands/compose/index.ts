@@ -22,6 +22,11 @@ const COMMANDS: Readonly<Record<string, ComposeCommand>> = {
     description: "Remove stopped services, but not their data",
     load: async () => (await import("./rm.ts")).addComposeRm,
   },
+  cp: {
+    description: "Copy files between a service and this machine",
+    hasShortForm: true,
+    load: async () => (await import("./cp.ts")).addComposeCp,
+  },
   down: {
     description: "Remove the services of this project, but not their data",
     hasShortForm: true,
@@ -44,6 +49,10 @@ const COMMANDS: Readonly<Record<string, ComposeCommand>> = {
     description: "Stop services of this project, and start them again",
     hasShortForm: true,
     load: async () => (await import("./stop.ts")).addComposeRestart,
+  },
+  run: {
+    description: "Run a one-off command of a service, with its volumes and dependencies",
+    load: async () => (await import("./run.ts")).addComposeRun,
   },
   start: {
     description: "Start the stopped services of this project",

@@ -133,6 +133,10 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "POST /skep/v1/services/:id/pause": operate({ on: "service" }),
   "POST /skep/v1/services/:id/abort": operate({ on: "service" }),
   "POST /skep/v1/services/:id/run": operate({ on: "service" }),
+  "POST /skep/v1/services/run": operate({
+    on: "service",
+    input: ({ name }) => ({ body: { Spec: serviceOf(name) } }),
+  }),
   "POST /skep/v1/services/:id/move": operate({ limited: "teams", on: "service" }),
   "GET /skep/v1/services/:id/move-plan": view({ limited: "teams", on: "service" }),
   "POST /skep/v1/services/rebalance": operate({
@@ -145,6 +149,10 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "GET /skep/v1/tasks/:id/top": operate({ on: "task" }),
   "POST /skep/v1/tasks/:id/signal": operate({ on: "task" }),
   "POST /skep/v1/tasks/:id/exec": operate({ on: "task" }),
+  "POST /skep/v1/tasks/:id/archive": operate({
+    on: "task",
+    input: () => ({ body: { Action: "stat", Path: "/" } }),
+  }),
   "POST /skep/v1/tasks/:id/dial": operate({ on: "task" }),
   "GET /skep/v1/stats": operate({ on: "task", input: ({ ref }) => ({ query: { task: ref } }) }),
   "GET /skep/v1/nodes/what-if": UNLIMITED,

@@ -10,10 +10,12 @@ import type {
   NetworkLocation,
   ProcessList,
   TaskAccess,
+  TaskFiles,
   TaskUsage,
 } from "../task-access.ts";
 import type { Attachment } from "./docker-attach.ts";
 import { DockerExec } from "./docker-exec.ts";
+import { dockerFiles } from "./docker-files.ts";
 import { engineCall, engineCallIfFound } from "./engine-client.ts";
 
 export interface DockerTaskAccessModules {
@@ -93,6 +95,11 @@ export class DockerTaskAccess implements TaskAccess {
   async kill(name: NodeJS.Signals, signal: AbortSignal): Promise<void> {
     await this.#running(signal);
     await engineCall(() => this.#container.kill({ signal: name }), signal);
+  }
+
+  async files(signal: AbortSignal): Promise<TaskFiles> {
+    await this.#running(signal);
+    return dockerFiles(this.#container, signal);
   }
 
   async top(signal: AbortSignal): Promise<ProcessList> {

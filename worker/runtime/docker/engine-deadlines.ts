@@ -22,6 +22,7 @@ type Callback = (error: unknown, result?: unknown) => void;
 /** How long the engine may take for the request. For a stream, that is the time until it begins. */
 export function deadlineOf({ path, method, options }: EngineRequest): number {
   if (/^\/images\/(?:load|.+\/get)\??$/.test(path)) return TRANSFER_MS;
+  if (method === "PUT" && /^\/containers\/.+\/archive\??$/.test(path)) return TRANSFER_MS;
   // A stop also waits for the grace period.
   return method === "GET" ? READ_MS : CHANGE_MS + Math.max(0, options?.t ?? 0) * 1_000;
 }

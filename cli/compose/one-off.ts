@@ -1,0 +1,108 @@
+/** Prepares what a one-off task of a project needs. The service itself is neither deployed nor changed. */
+import type { Api } from "../../client/api.ts";
+import { isJobSpec, listServices, withRemovals } from "../../client/calls/services.ts";
+import { announceEffects } from "../../client/stack/announce.ts";
+import { createNetworks } from "../../client/stack/deploy.ts";
+import { withVersions, writeVersions } from "../../client/stack/file-versions.ts";
+import { prepare, type ResolveImage } from "../../client/stack/prepare.ts";
+import { stackFilters } from "../../client/stack/stack-objects.ts";
+import { isRunning } from "../../client/views/choose-task.ts";
+import { isStopped } from "../../client/views/stopped.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import type { RecordedVolume } from "../../contract/api/stack-record-types.ts";
+import { assert } from "../../lib/assert.ts";
+import type { SwarmCommand } from "../command.ts";
+import type { Context } from "../context.ts";
+import { answersIn, confirmEffects, withAnswers } from "../stack/answers.ts";
+import type { Building } from "../stack/build-stack.ts";
+import { checkComposeIsDown, copyDirectories, hasFiles } from "../stack/data-directories.ts";
+import { copyEngineVolumes, engineVolumesOf } from "../stack/engine-volumes.ts";
+import { stackWorkOf } from "../stack/stack-work.ts";
+import { watchStack } from "../stack/watch-stack.ts";
+import { deployProject, openProjectStack } from "./deploy.ts";
+import { withDependencies, type Project, type ProjectService } from "./project.ts";
+import { wantedTasks } from "./running-tasks.ts";
+import { startProjectServices } from "./stopping.ts";
+
+export interface OneOff {
+  readonly project: Project;
+  readonly service: ProjectService;
+  readonly building: Building;
+  readonly resolveImage: ResolveImage;
+  /** The values of `--data`. */
+  readonly data: readonly string[];
+}
+
+/** A task runs only once it is healthy, so one that runs meets every condition but that of having completed. */
+async function isReady(project: Project, service: ProjectService): Promise<boolean> {
+  if (!service.deployed || isJobSpec(service.deployed.Spec)) return false;
+  return (await wantedTasks(project, service)).some(isRunning);
+}
+
+async function waitFor(
+  api: Api,
+  stack: string,
+  services: readonly ProjectService[],
+  context: Context,
+): Promise<void> {
+  const names = new Set(services.map(({ name }) => name));
+  const awaited = (await listServices(api, stackFilters(stack), false))
+    .map(({ ID, Spec }) => ({ ID, Name: Spec.Name ?? "", Changed: false }))
+    .filter(({ Name }) => names.has(Name));
+  await watchStack(api, awaited, context);
+  // Ctrl-C only ends the watch.
+  context.signal.throwIfAborted();
+}
+
+/** Creates the dependencies that are missing, starts those that are stopped, and waits for them. The others stay as they are. */
+export async function startDependencies(
+  command: SwarmCommand,
+  { project, service, ...how }: OneOff,
+  context: Context,
+): Promise<void> {
+  const needed = withDependencies(project, [service]).filter(({ name }) => name !== service.name);
+  const ready = await Promise.all(needed.map((one) => isReady(project, one)));
+  const awaited = needed.filter((_, at) => !ready[at]);
+  if (awaited.length === 0) return;
+  const services = awaited.filter(({ deployed }) => !deployed);
+  if (services.length > 0)
+    await deployProject(command, { ...how, detach: true, only: { project, services } }, context);
+  // A job that has run is not run again: it would be an old migration, perhaps on a newer schema.
+  const idle = awaited.filter(
+    ({ deployed }) => deployed && (isStopped(deployed.Spec) || !isJobSpec(deployed.Spec)),
+  );
+  await startProjectServices(project, idle, context);
+  await waitFor(project.api, project.name, awaited, context);
+}
+
+/**
+ * Does what a deployment of the service does before it stores it: the planner's checks, and the images, directories, networks,
+ * secrets and configs. Returns the spec that it would store, and the project's volumes.
+ */
+export async function prepareRun(
+  command: SwarmCommand,
+  { project, service, building, resolveImage, data }: OneOff,
+  context: Context,
+): Promise<{ readonly spec: ServiceSpec; readonly volumes: readonly RecordedVolume[] }> {
+  const only = { project, services: [service] };
+  const { api, stack } = await openProjectStack(command, { building, only }, context);
+  if (!project.services.some(({ deployed }) => deployed)) await checkComposeIsDown(stack, context);
+  const work = stackWorkOf(api, context);
+  const options = { resolveImage, hasFiles, engineVolumes: engineVolumesOf(api, work, context) };
+  // A renamed service finds the data of its former self, which only a deployment removes.
+  const given = { ...answersIn({ data }), handsOverRenamed: true };
+  const [prepared, answers] = await withAnswers(given, context, (more) =>
+    prepare(work, stack, { ...options, ...more }),
+  );
+  const copies = prepared.plan.effects.filter(({ Action }) => Action === "copy-in");
+  announceEffects(work, copies);
+  await confirmEffects(copies, {}, context);
+  await copyDirectories(api, prepared, answers, context);
+  await copyEngineVolumes(api, prepared, context);
+  await createNetworks(work, prepared);
+  const versions = await writeVersions(work, prepared.stack, prepared.versions);
+  const own = prepared.services.find(({ name }) => name === service.name);
+  assert(own, "the selected service is prepared");
+  const spec = withRemovals(withVersions(own.spec, versions), service.deployed);
+  return { spec, volumes: prepared.plan.volumes };
+}

@@ -1,0 +1,190 @@
+/**
+ * Unpacks an archive that a task has sent, and which may be hostile.
+ * Invariant: nothing is written through a link. Each directory on the way to an entry is checked to be a real one, and
+ * each file is made under a new name and then renamed, which replaces a link and never follows it.
+ */
+import type { Stats } from "node:fs";
+import fs from "node:fs/promises";
+import { dirname, join, sep } from "node:path";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import tar, { type Headers } from "tar-stream";
+import { checked } from "../../contract/volume-archive/repack.ts";
+import { abortable } from "../../lib/abort.ts";
+import { isErrnoException } from "../../lib/errno.ts";
+import { failedPrecondition, invalid } from "../../lib/errors.ts";
+
+/** Without setuid, setgid and the sticky bit. */
+const PERMISSIONS = 0o777;
+const NAME_CHARS_SHOWN = 200;
+
+export interface Unpacking {
+  /** The name of the copied file or directory in the archive; `.` if the archive has a directory's content. */
+  readonly name: string;
+  /** The path that it gets. Nothing else is changed. */
+  readonly target: string;
+  /** Whether `target` may become a symbolic link. */
+  readonly mayBeLink: boolean;
+  readonly keepsOwners: boolean;
+  /** A name that no file has, for one that is not complete yet. */
+  readonly temporary: string;
+}
+
+const shown = (name: string): string => JSON.stringify(name.slice(0, NAME_CHARS_SHOWN));
+
+function refuse(name: string, why: string): never {
+  throw invalid(`the copy is incomplete: ${shown(name)} ${why}`);
+}
+
+export function lstatIfThere(path: string): Promise<Stats | undefined> {
+  return fs.lstat(path).catch((error: unknown) => {
+    if (isErrnoException(error, "ENOENT", "ENOTDIR")) return undefined;
+    throw error;
+  });
+}
+
+class Unpacker {
+  readonly #how: Unpacking;
+  readonly #failure: AbortSignal;
+  /** The new directories above the current entry. They get their mode and time when they are left. */
+  readonly #open: { readonly path: string; readonly header: Headers }[] = [];
+  #entries = 0;
+  #skipped = 0;
+  #firstSkipped = "";
+
+  /** @param failure aborts when the archive has failed, of which the stream of an entry may not tell */
+  constructor(how: Unpacking, failure: AbortSignal) {
+    this.#failure = failure;
+    this.#how = how;
+  }
+
+  async take(header: Headers, body: Readable): Promise<void> {
+    const { name, type } = header;
+    if (header.size && type !== "file") refuse(name, "has content, but is no file");
+    const path = await this.#pathOf(name);
+    await this.#leave(path);
+    this.#entries++;
+    const there = await lstatIfThere(path);
+    if (there && there.isDirectory() !== (type === "directory"))
+      refuse(name, `cannot replace ${shown(path)}: only one of them is a directory`);
+    if (type === "file" || type === "symlink" || type === "link")
+      await this.#replace(path, header, body);
+    else if (type !== "directory") this.#skip(name);
+    else if (!there) {
+      await fs.mkdir(path, { mode: 0o700 });
+      this.#open.push({ path, header });
+    }
+    body.resume();
+  }
+
+  async finish(): Promise<void> {
+    await this.#leave("");
+    if (this.#entries === 0) throw invalid("nothing was copied: the archive is empty");
+    if (this.#skipped > 0)
+      throw failedPrecondition(
+        `everything was copied except ${this.#skipped} devices or pipes, such as ${shown(this.#firstSkipped)}. To get them in an archive, copy to -`,
+      );
+  }
+
+  #skip(name: string): void {
+    if (this.#skipped++ === 0) this.#firstSkipped = name;
+  }
+
+  async #pathOf(name: string): Promise<string> {
+    const { name: root, target } = this.#how;
+    const parts = name.split("/").filter((part) => part !== "" && part !== ".");
+    const isOdd = (part: string): boolean => part === ".." || part.includes(sep);
+    if (name.startsWith("/") || parts.some(isOdd) || (root !== "." && parts.shift() !== root))
+      refuse(name, "is outside of what was asked for");
+    if (/[\0\uFFFD]/.test(name)) refuse(name, "is not a name in UTF-8. Copy to - instead");
+    let path = target;
+    for (const part of parts) {
+      if (!(await lstatIfThere(path))?.isDirectory()) refuse(name, "is not in a real directory");
+      path = join(path, part);
+    }
+    return path;
+  }
+
+  async #replace(path: string, header: Headers, body: Readable): Promise<void> {
+    const { name, type } = header;
+    const linkname = header.linkname ?? "";
+    const { temporary, target, mayBeLink } = this.#how;
+    if (type === "symlink" && path === target && !mayBeLink)
+      refuse(
+        name,
+        "is a symbolic link. Add -L to copy what it leads to, or copy it into a directory",
+      );
+    const fresh = join(dirname(path), temporary);
+    try {
+      if (type === "file") await this.#fill(fresh, header, body);
+      else if (type === "symlink") await fs.symlink(linkname, fresh);
+      else {
+        const original = await this.#pathOf(linkname);
+        if (!(await lstatIfThere(original))?.isFile()) refuse(name, "is a hard link to no file");
+        await fs.link(original, fresh);
+      }
+      // The file behind a hard link may have other names, also outside the target.
+      if (type !== "link") await this.#setAttributes(fresh, header);
+      await fs.rename(fresh, path);
+    } finally {
+      await fs.rm(fresh, { force: true });
+    }
+  }
+
+  async #fill(path: string, { name, size = 0 }: Headers, body: Readable): Promise<void> {
+    const file = await fs.open(path, "wx", 0o600);
+    try {
+      const chunks = body[Symbol.asyncIterator]();
+      for (let left = size; left > 0;) {
+        const next: IteratorResult<Buffer> = await abortable(chunks.next(), this.#failure);
+        if (next.done) refuse(name, "is cut off");
+        await file.appendFile(next.value);
+        left -= next.value.length;
+      }
+    } finally {
+      await file.close();
+    }
+  }
+
+  async #setAttributes(path: string, header: Headers): Promise<void> {
+    const { type, mode = 0, mtime } = header;
+    const { pax } = header as { readonly pax?: Readonly<Record<string, string>> | null };
+    if (type !== "symlink") await fs.chmod(path, mode & PERMISSIONS);
+    if (mtime && Number.isFinite(mtime.getTime())) await fs.lutimes(path, mtime, mtime);
+    if (this.#how.keepsOwners)
+      await fs.lchown(path, Number(pax?.["uid"] ?? header.uid), Number(pax?.["gid"] ?? header.gid));
+  }
+
+  /** Finishes the directories that `next` is not in. */
+  async #leave(next: string): Promise<void> {
+    for (let last = this.#open.at(-1); last; last = this.#open.at(-1)) {
+      if (next.startsWith(last.path + sep)) return;
+      this.#open.pop();
+      await this.#setAttributes(last.path, last.header);
+    }
+  }
+}
+
+/** Resolves only if the archive was whole, and all of it was written. A file is replaced whole or not at all. */
+export async function unpack(archive: AsyncIterable<Uint8Array>, how: Unpacking): Promise<void> {
+  const failure = new AbortController();
+  const unpacker = new Unpacker(how, failure.signal);
+  const extract = tar.extract();
+  let current: Promise<void> | undefined;
+  extract.on("entry", (header, body, next) => {
+    current = unpacker.take(header, body).then(
+      () => next(),
+      (error: Error) => void extract.destroy(error),
+    );
+  });
+  const source = checked(Readable.from(archive, { objectMode: false }));
+  try {
+    await pipeline(Readable.from(source, { objectMode: false }), extract);
+  } catch (error) {
+    failure.abort(error);
+    throw error;
+  } finally {
+    await current;
+  }
+  await unpacker.finish();
+}

@@ -1,0 +1,99 @@
+/** Where a run with a spec of its own goes, so that it and the service use the same data, whichever of them starts first. */
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
+import { nodeFits } from "../../model/constraint.ts";
+import { linkedServices } from "../../model/linked-services.ts";
+import { newestOf } from "../../model/newest-task.ts";
+import { labelOf, nameOf } from "../../model/owner.ts";
+import { isOnNode, isSchedulable, isWanted } from "../../model/task-state.ts";
+import { isSharedCopy, storageOf } from "../../model/task-storage.ts";
+import { claimOf, holdsData, isOutdated, replicaOfTask } from "../../model/volume-copies.ts";
+import { Locator } from "../../model/volume-location.ts";
+import { replicaOf, volumesOf } from "../../model/volume-mounts.ts";
+import { hasStarted } from "../../model/volume-use.ts";
+import type { Service, Task } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { CopyDraft } from "./records/copy-draft.ts";
+import { claimed } from "./records/task-use.ts";
+
+/** The slot whose data a run gets. The tasks of a global service have none. */
+export function firstSlotOf({ spec }: Service): number {
+  return spec?.mode === "global" || spec?.mode === "globalJob" ? 0 : 1;
+}
+
+/** The node on which the service's first replica runs, is about to, or ran last. */
+function homeOf(service: Service, view: StoreView): string | undefined {
+  const tasks = [...view.task.by("service", service.id)].filter(
+    ({ slot }) => slot === firstSlotOf(service),
+  );
+  const isPlaced = (task: Task): boolean => isWanted(task) && isOnNode(task);
+  return (newestOf(tasks, isPlaced) ?? newestOf(tasks, hasStarted))?.nodeId;
+}
+
+/** The nodes with data of the first replica. A copy that it has claimed counts even while it is empty. */
+function dataNodesOf(service: Service, view: StoreView): readonly string[] {
+  const locations = new Locator(service, volumeLookupOf(view)).locate(firstSlotOf(service));
+  const copies = locations.flatMap(({ own, found }) => own ?? found.filter(holdsData));
+  const local = copies.filter((copy) => !isSharedCopy(copy, service.spec?.task));
+  return [...new Set(local.map(({ nodeId }) => nodeId))];
+}
+
+/** Where the services are that this one will have to join. */
+function linkedNodeOf(service: Service, view: StoreView): string | undefined {
+  const constraints = service.spec?.task?.placement?.constraints ?? [];
+  return linkedServices(service, volumeLookupOf(view))
+    .flatMap((other) => homeOf(other, view) ?? dataNodesOf(other, view))
+    .find((id) => {
+      const node = view.node.get(id);
+      return node && isSchedulable(node) && nodeFits(node, constraints);
+    });
+}
+
+/**
+ * The node for a run of `service`, which need not be stored; undefined if it has no data yet, and any will do.
+ * @throws SwarmError `failed-precondition` if its data is on several nodes
+ */
+export function nodeForRun(service: Service, view: StoreView): string | undefined {
+  const { kind, directories } = storageOf(service.spec?.task);
+  const home = kind === "node" ? homeOf(service, view) : undefined;
+  const withData = dataNodesOf(service, view);
+  // Each node has independent data of a global service.
+  if (firstSlotOf(service) === 0) return home ?? withData[0];
+  const [nodeId, other] = new Set([...withData, ...(home && directories.length > 0 ? [home] : [])]);
+  if (other)
+    throw failedPrecondition(
+      `it is not clear which node has the data of ${nameOf(service)}. Next: swarm volume ls`,
+    );
+  return nodeId ?? home ?? linkedNodeOf(service, view);
+}
+
+/**
+ * Records that the service's first replica has its volumes on the node of the run. This comes before the command starts:
+ * the node reports its writes only later, and until then the service could start elsewhere on an empty copy.
+ * @throws SwarmError `failed-precondition` if the data has got another place since the run was placed
+ */
+export function claimForReplica(
+  tx: Transaction,
+  service: Service,
+  { nodeId }: Task,
+  newId: () => string,
+): void {
+  const { view } = tx;
+  const task = replicaOf(service, firstSlotOf(service));
+  const replica = replicaOfTask(task);
+  const draft = new CopyDraft(view);
+  const copies = volumesOf(task, view.node.resolve(nodeId))
+    .map((volume) => draft.getOrMake({ nodeId, volume }, newId))
+    .filter((copy) => !isSharedCopy(copy, task.spec));
+  const isElsewhere = task.slot > 0 && dataNodesOf(service, view).some((id) => id !== nodeId);
+  if (isElsewhere || copies.some(isOutdated))
+    throw failedPrecondition(
+      `the current data of ${replica.service} is not on the node of the run, so the command was not started. Try again, or see: swarm volume ls`,
+    );
+  const owner = labelOf(service.spec, STACK_LABEL) || replica.service;
+  for (const copy of copies.filter((one) => claimOf(one, replica)?.hasLeft !== false))
+    draft.put(claimed({ ...copy, owner: copy.owner || owner }, replica, false));
+  draft.write(tx);
+}

@@ -1,0 +1,99 @@
+/** `swarm compose run`: one task from a spec that the client brings, with the data of the service that has its name. */
+import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
+import { newId } from "../../lib/ids.ts";
+import { nameOf, ownerOf } from "../../model/owner.ts";
+import { isPerNode, volumeSources } from "../../model/volume-mounts.ts";
+import type { Call, Caller } from "../../proto/call.ts";
+import { make } from "../../proto/codec.ts";
+import type { ExecAsk, RunSpecAsk, Service, ServiceSpec } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
+import type { Client, DataModules } from "./modules.ts";
+import { untilConfirmed } from "./records/until-confirmed.ts";
+import { claimForReplica, firstSlotOf, nodeForRun } from "./run-place.ts";
+import { accessOfRun, withVolumesOn } from "./run-volumes.ts";
+import { connect, createOneOff, oneOffSpec, untilReady } from "./run.ts";
+
+/** The checks that control applies to every service. */
+export interface SpecChecks {
+  admit(tx: Transaction, spec: ServiceSpec, stored: Service | undefined, caller: Caller): Service;
+  resolve(view: StoreView, spec: ServiceSpec): ServiceSpec;
+}
+
+/** The command of the spec. The variables of the request are plain text, but those of a container are templates. */
+function commandOf({ task }: ServiceSpec, asked: ExecAsk): ExecAsk {
+  const plain = { ...asked, user: "", dir: "" };
+  if (task?.runtime === "process") return { ...plain, command: task.process.command };
+  const env = asked.env.map((entry) => entry.replaceAll("{{", '{{"{{"}}'));
+  return { ...plain, env, command: task?.runtime === "container" ? task.container.args : [] };
+}
+
+/** Unlike {@link oneOffSpec} alone, it has the volumes and the container's labels, and no sidecars. */
+function specOfRun(service: Service, id: string, run: RunSpecAsk, view: StoreView): ServiceSpec {
+  const given = service.spec ?? make("ServiceSpec");
+  const exec = commandOf(given, run.exec ?? make("ExecAsk"));
+  const base = oneOffSpec(given, id, make("RunAsk", { exec }));
+  const nodeId = nodeForRun(service, view);
+  if (!nodeId && volumeSources(given.task).some(isPerNode))
+    throw failedPrecondition(
+      `a volume of ${nameOf(service)} is named after its node, and it has none yet. Next: swarm up`,
+    );
+  const alone = { ...(base.task ?? make("TaskSpec")), sidecars: [] };
+  const own = withVolumesOn(alone, service, { slot: firstSlotOf(service), nodeId }, view);
+  const networks = own.networks.map((network) => {
+    const original = given.task?.networks.find(({ target }) => target === network.target);
+    return run.usesAliases ? { ...network, aliases: original?.aliases ?? [] } : network;
+  });
+  const labelled =
+    own.runtime === "container" && given.task?.runtime === "container"
+      ? { ...own, container: { ...own.container, labels: given.task.container.labels } }
+      : own;
+  const endpoint = run.publishesPorts ? given.endpoint : base.endpoint;
+  return { ...base, endpoint, task: { ...labelled, networks } };
+}
+
+/** The API has checked the caller's rights on the service with `serviceId`, or on a new one. */
+function storedFor(
+  view: StoreView,
+  spec: ServiceSpec,
+  { serviceId }: RunSpecAsk,
+): Service | undefined {
+  const name = spec.annotations?.name ?? "";
+  const [stored] = view.service.named(name);
+  if ((stored?.id ?? "") !== serviceId)
+    throw new SwarmError("out-of-sequence", `service ${name} has just changed: try again`);
+  if (stored && ownerOf(stored.spec) !== ownerOf(spec))
+    throw invalid(`service ${name} belongs to another team than this run. Next: swarm up`);
+  return stored;
+}
+
+/** Like `runOnce`. The service that the spec describes is neither created nor changed. */
+export async function runSpec(
+  run: RunSpecAsk,
+  modules: DataModules,
+  checks: SpecChecks,
+  client: Client & Call,
+): Promise<void> {
+  const { store, random, leases, records } = modules;
+  const { signal, caller } = client;
+  const given = run.spec ?? make("ServiceSpec");
+  let service = make("Service", { spec: given });
+  const hasVolumes = volumeSources(given.task).length > 0;
+  if (hasVolumes) {
+    records.mustBeKept();
+    await untilConfirmed(service, modules, signal);
+  }
+  const id = newId(random);
+  using _ = leases.take(id, "the service");
+  const create = (tx: Transaction): void => {
+    service = checks.admit(tx, given, storedFor(tx.view, given, run), caller);
+    const spec = checks.resolve(tx.view, specOfRun(service, id, run, tx.view));
+    const volumeAccess = accessOfRun(service, spec.task);
+    createOneOff(tx, { id, spec, volumeAccess }, service, { store, caller });
+  };
+  await store.update(create, client, true);
+  const task = await untilReady(modules, id, signal);
+  if (hasVolumes)
+    await store.update((tx) => claimForReplica(tx, service, task, () => newId(random)), client);
+  await connect(task, commandOf(given, run.exec ?? make("ExecAsk")), modules, client);
+}

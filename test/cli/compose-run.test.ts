@@ -1,0 +1,208 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { send } from "../../client/api.ts";
+import { linked } from "../../lib/abort.ts";
+import { systemClock } from "../../lib/clock.ts";
+import { silentLog } from "../../lib/log.ts";
+import { systemRandom } from "../../lib/random.ts";
+import { runChecks } from "../../manager/control/one-off.ts";
+import { Leases } from "../../manager/node-storage/leases.ts";
+import type { DataModules } from "../../manager/node-storage/modules.ts";
+import { operate } from "../../manager/node-storage/operation.ts";
+import { runSpec } from "../../manager/node-storage/run-spec.ts";
+import { runController } from "../../manager/store/controller.ts";
+import { make } from "../../proto/codec.ts";
+import { TaskState, type ExecAsk, type Task } from "../../proto/generated.ts";
+import type { RaftStatus } from "../../raft/index.ts";
+import { eventually } from "../fakes/eventually.ts";
+import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
+
+const SHOP = `  db: { image: db }
+  web: { image: "web:1", command: serve, depends_on: [db], volumes: ["media:/media"], ports: ["8080:80"], labels: [a=b] }
+  tool: { image: tool, profiles: [tools], deploy: { mode: replicated-job } }
+volumes: { media: {} }`;
+
+/** The leader's real work on a run. Its command prints `done`. */
+function serveRuns({ cluster }: ComposeRig, onRun: (task: Task, ask: ExecAsk) => void) {
+  const { store } = cluster;
+  const life = linked(new AbortController().signal);
+  const base = { store, clock: systemClock, random: systemRandom, log: silentLog };
+  const leases = new Leases(store);
+  const nodes = {
+    async *ask(_: string, { taskIds, attach }: { taskIds: string[]; attach: ExecAsk }) {
+      onRun(store.view.task.resolve(taskIds[0]!), attach);
+      yield { kind: "started", started: true };
+      yield { kind: "stdout", stdout: Buffer.from("done") };
+      yield { kind: "exit", exit: 0 };
+    },
+  };
+  const modules = {
+    ...base,
+    leases,
+    nodes,
+    records: { mustBeKept() {} },
+  } as unknown as DataModules;
+  const checks = runChecks({ raft: { status: () => ({ members: [] }) as unknown as RaftStatus } });
+  cluster.access = {
+    async *open(inputs, { caller, signal }) {
+      const { value: first } = await inputs[Symbol.asyncIterator]().next();
+      if (first.ask.kind !== "runSpec")
+        return yield {
+          kind: "inventory",
+          inventory: make("Inventory", { volumes: cluster.volumes }),
+        };
+      yield* operate(
+        (client) => runSpec(first.ask.runSpec, modules, checks, { ...client, caller }),
+        inputs,
+        systemClock,
+        signal,
+      );
+    },
+  };
+  const running = runController(leases, base, life.signal);
+  return () => (life.abort(), running);
+}
+
+describe("swarm compose run", function () {
+  this.timeout(30_000);
+  let rig: ComposeRig;
+  let stop: () => Promise<unknown>;
+  let task: Task;
+  let ask: ExecAsk;
+  let ports: readonly number[];
+  /** `volume node service` of each claim when the command started. */
+  let claims: readonly string[];
+
+  const view = () => rig.cluster.store.view;
+  const container = () =>
+    task.spec?.runtime === "container" ? task.spec.container : assert.fail();
+  const runningOf = (name: string) =>
+    [...view().task.all()].find(
+      (one) => one.serviceAnnotations?.name === name && one.status?.state === TaskState.RUNNING,
+    );
+
+  beforeEach(async () => {
+    rig = await openComposeRig();
+    rig.project(SHOP);
+    stop = serveRuns(rig, (one, asked) => {
+      [task, ask] = [one, asked];
+      const { spec } = view().service.resolve(one.serviceId);
+      ports = spec?.endpoint?.ports.map(({ publishedPort }) => publishedPort) ?? [];
+      claims = [...view().volumeCopy.all()].flatMap(({ name, nodeId, claims: all }) =>
+        all.map(({ service }) => `${name} ${nodeId} ${service}`),
+      );
+    });
+  });
+  afterEach(() => stop().then(() => rig.close()));
+
+  it("starts only the dependencies, and claims the volumes for the service before the command starts", async () => {
+    await rig.compose("run --rm web");
+    assert.equal(await rig.names(), "db");
+    assert.ok(runningOf("shop_db"));
+    assert.deepEqual([container().args, container().labels, ports], [["serve"], {}, []]);
+    assert.deepEqual(claims, [`shop_media ${task.nodeId} shop_web`]);
+    await rig.deploy();
+    await eventually("web runs", () => runningOf("shop_web") !== undefined);
+    assert.equal(runningOf("shop_web")?.volumeNodeId, task.nodeId);
+  });
+
+  it("goes to the node with the data, and refuses if that is not clear", async () => {
+    const copyOn = (nodeId: string) => {
+      const fields = { runtime: "docker", name: "shop_media", nodeId, isPresent: true };
+      return make("VolumeCopy", { id: `${nodeId}/docker/shop_media`, ...fields });
+    };
+    const [first = "", second = ""] = [...view().node.all()].map(({ id }) => id);
+    await rig.cluster.store.update((tx) => {
+      for (const id of [first, second]) tx.create("volumeCopy", copyOn(id));
+    });
+    assert.match(await rig.compose("run --no-deps web", 1), /not clear which node has the data/);
+    await rig.cluster.store.update((tx) =>
+      tx.remove("volumeCopy", tx.view.volumeCopy.get(copyOn(first).id)!),
+    );
+    // These agents ignore constraints, so the task goes to the only active node.
+    await rig.swarm(`node update --availability pause ${second}`);
+    assert.match(await rig.compose("run --no-deps web", 1), /the command was not started/);
+    await rig.swarm(`node update --availability active ${second}`);
+    await rig.swarm(`node update --availability pause ${first}`);
+    await rig.compose("run --no-deps web");
+    assert.deepEqual(task.spec?.placement?.constraints, [`node.id==${second}`]);
+    assert.equal(await rig.names(), "");
+  });
+
+  it("runs the present definition without changing a service, and asks about data as a deployment does", async () => {
+    await rig.deploy();
+    await eventually("db runs", () => runningOf("shop_db") !== undefined);
+    await rig.fill("shop_media", "shop_web");
+    const before = await rig.specs();
+    rig.project(
+      SHOP.replaceAll("media:", "files:")
+        .replace("image: db", "image: db2")
+        .replace("web:1", "web:2"),
+    );
+    assert.match(await rig.compose("run web", 1), /--data/);
+    await rig.compose("run --data leave web migrate --all");
+    assert.match(container().image, /^web:2/);
+    assert.deepEqual(container().args, ["migrate", "--all"]);
+    assert.deepEqual(await rig.specs(), before);
+  });
+
+  it("applies Compose's flags, also to a job of an inactive profile", async () => {
+    rig.write("env", "A=file\nB=file\n");
+    const flags = `--cap-add NET_ADMIN --cap-drop KILL --entrypoint 'sh -c' -e A=flag --env-from-file ${join(rig.root, "env")} -l x=y=z -u 5 -w /w`;
+    await rig.compose(
+      `run ${flags} -p 9000:90 --pull missing --quiet-pull -T --no-TTY --tty=false --interactive=false tool ls`,
+    );
+    const { command, args, env, labels, user, dir, capabilityAdd, capabilityDrop } = container();
+    assert.deepEqual(
+      [command, args, env, labels, user, dir, capabilityAdd, capabilityDrop, ports, ask.stdin],
+      [
+        ["sh", "-c"],
+        ["ls"],
+        ["A=flag", "B=file"],
+        { x: "y=z" },
+        "5",
+        "/w",
+        ["NET_ADMIN"],
+        ["KILL"],
+        [9000],
+        false,
+      ],
+    );
+    await rig.compose(
+      "run --no-deps --service-ports --use-aliases --entrypoint id -v media:/m:ro web",
+    );
+    assert.deepEqual(
+      [ports, container().args, task.spec?.networks[0]?.aliases],
+      [[8080], [], ["web"]],
+    );
+    const mounts = container().mounts.map((one) => `${one.source} ${one.target} ${one.readOnly}`);
+    assert.deepEqual(mounts, ["shop_media /media false", "shop_media /m true"]);
+    assert.match(await rig.compose("run -v ./here:/m web", 125), /swarm cp/);
+  });
+
+  it("gives an operator no more than creating the service would", async () => {
+    const [red, blue] = [await rig.as("operator", "red"), await rig.as("operator", "blue")];
+    const spec = (Name: string, more = {}) => ({
+      Name,
+      TaskTemplate: { ContainerSpec: { Image: "web:1", ...more } },
+    });
+    const run = async (Spec: object): Promise<void> => {
+      const call = { method: "POST", path: "/skep/v1/services/run", body: { Spec } } as const;
+      (await red.upgrade(call)).destroy();
+    };
+    const mount = (Type: "bind" | "volume", Source: string) => ({
+      Mounts: [{ Type, Source, Target: "/m" }],
+    });
+    await send(blue, "POST /services/create", { body: spec("theirs", mount("volume", "data")) });
+    await run(spec("own", mount("volume", "mine")));
+    assert.equal(task.volumeAccess?.team, "red");
+    assert.equal(task.volumeAccess?.guards.length, 1);
+    for (const refused of [
+      spec("theirs"),
+      spec("own", mount("volume", "data")),
+      spec("own", mount("bind", "/")),
+    ])
+      await assert.rejects(run(refused), { code: "denied" });
+    await assert.rejects(run(spec("own", { Image: "" })), { code: "invalid" });
+  });
+});
