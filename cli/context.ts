@@ -69,6 +69,8 @@ export interface Context {
     signal: AbortSignal,
   ) => Promise<BackupSummary>;
   readonly terminal: Terminal;
+  /** Whether the steps of stopping and starting are left out. @default false */
+  readonly isQuiet?: boolean;
   /** The root directory of the machine that `install` sets up. */
   readonly machineRoot: string;
   /** Runs a program of this machine with the user's terminal. Returns its exit status; 127 if there is none. */

@@ -14,6 +14,8 @@ interface Kind {
   readonly setting: RegExp;
   /** The data directories of its images. */
   readonly defaults: readonly string[];
+  /** Further targets that can only be meant as its data directory. */
+  readonly targets?: RegExp;
   /** An option with which several servers can use one directory. */
   readonly file?: RegExp;
 }
@@ -24,6 +26,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
     server: /^postgres$/,
     setting: / (?:-D |PGDATA=)(\/\S+)/,
     defaults: ["/var/lib/postgresql/data", "/bitnami/postgresql/data"],
+    targets: /^\/var\/lib\/postgresql\/\d+(\/docker)?$/,
   },
   MySQL: {
     image: /^(mysql(-server)?|mariadb|percona(-server)?)$/,
@@ -86,7 +89,8 @@ function dataOf(kind: Kind, settings: string, mounts: readonly Mount[]): DataDir
   const innermostFirst = mounts
     .map((mount) => ({ ...mount, target: cleanPath(mount.Target ?? "") }))
     .toSorted((a, b) => b.target.length - a.target.length);
-  for (const directory of chosen ? [cleanPath(chosen)] : kind.defaults) {
+  const others = innermostFirst.flatMap(({ target }) => (kind.targets?.test(target) ? target : []));
+  for (const directory of chosen ? [cleanPath(chosen)] : [...others, ...kind.defaults]) {
     const mount = innermostFirst.find(({ target }) => `${directory}/`.startsWith(`${target}/`));
     if (!mount?.Source || mount.ReadOnly) continue;
     const { target, VolumeOptions } = mount;

@@ -2,7 +2,7 @@
 import { serviceNameOf } from "../../client/compose/objects.ts";
 import type { Stack } from "../../client/compose/load.ts";
 import { scaled } from "../../client/calls/edit-service.ts";
-import { isStopped, stoppedSpec } from "../../client/views/stopped.ts";
+import { stoppedSpec } from "../../client/views/stopped.ts";
 import { withTask } from "../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { invalid } from "../../lib/errors.ts";
@@ -52,9 +52,7 @@ export function withRecreated(stack: Stack, services: readonly ProjectService[])
   );
 }
 
-/** None of `services` is started. One that runs goes on. */
-export function withoutStarts(stack: Stack, services: readonly ProjectService[]): Stack {
-  return mapServices(stack, services, (spec, deployed) =>
-    !deployed || isStopped(deployed) ? stoppedSpec(spec) : spec,
-  );
+/** The services are not started. */
+export function withStopped(stack: Stack, services: readonly ProjectService[]): Stack {
+  return mapServices(stack, services, (spec) => stoppedSpec(spec));
 }

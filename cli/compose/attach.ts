@@ -110,12 +110,9 @@ export class Attachment {
     };
   }
 
-  /** Returns the services whose tasks have all ended. A deployment alone would not run them again. */
-  async begin(): Promise<readonly ProjectService[]> {
+  async begin(): Promise<void> {
     const tasks = await tasksOfAll(this.#project.api, deployedOf(this.#services));
     this.#earlier = new Set(tasks.filter(hasEnded).map(({ ID }) => ID));
-    const busy = new Set(tasks.flatMap((task) => (hasEnded(task) ? [] : task.ServiceID)));
-    return this.#services.filter(({ deployed }) => deployed && !busy.has(deployed.ID));
   }
 
   /** Prints what the services have written since the beginning. With `follow`, until they have ended or the user leaves. */
@@ -152,9 +149,11 @@ export class Attachment {
       await scope.close();
     }
     const judged = live.filter(({ Spec }) => Spec.Name === this.#judged?.name);
-    const isJudged = judged.length === 0 || judged.some(({ ID }) => ID === first?.ServiceID);
-    const last = isJudged ? first : (await this.#exits(judged)).at(0);
-    const status = last ? statusOf(last) : isJudged ? 0 : EXIT_KILLED;
+    const isFirstJudged = judged.length === 0 || judged.some(({ ID }) => ID === first?.ServiceID);
+    // A service that was cut short, or never started, has not succeeded.
+    const ends = isFirstJudged ? [first ?? []].flat() : await this.#exits(judged);
+    const status =
+      ends.length > 0 || isFirstJudged ? Math.max(0, ...ends.map(statusOf)) : EXIT_KILLED;
     if (status !== 0) throw new QuietExit(status);
   }
 
@@ -200,5 +199,6 @@ export class Attachment {
 }
 
 function statusOf({ Status }: Task): number {
-  return Status.ContainerStatus?.ExitCode || (Status.State === "failed" ? 1 : 0);
+  if (Status.State === "complete") return 0;
+  return Status.ContainerStatus?.ExitCode || (Status.State === "failed" ? 1 : EXIT_KILLED);
 }

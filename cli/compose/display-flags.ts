@@ -39,9 +39,12 @@ const HAS_PROGRESS = /^(?:up|create|build|pull|down|rm|start|stop|restart|kill)$
 /** The context in which a command of `swarm compose` follows `--ansi` and `--progress`. */
 export function displayContext(command: SwarmCommand, context: Context): Context {
   const { ansi, progress } = command.parent?.opts<{ ansi?: string; progress?: string }>() ?? {};
+  // These decide by the real terminal whether their command gets one, which would change its bytes.
+  if (["exec", "run"].includes(command.name())) return context;
   const hasProgress = HAS_PROGRESS.test(command.name());
   const style = hasProgress ? progress : undefined;
   if (style === "quiet") command.setOptionValue("quiet", true);
+  if (style === "quiet") return { ...context, isQuiet: true };
   const isPlain = ansi === "never" || style === "plain";
   if (!isPlain && ansi !== "always" && style !== "tty") return context;
   const styled = (output: Output): Output =>

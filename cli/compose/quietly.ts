@@ -3,25 +3,29 @@ import type { Context } from "../context.ts";
 /** The end of the progress says why a command has failed. */
 const HELD_CHARS_MAX = 1 << 16;
 
-/** For `--progress quiet`: holds back standard output, and prints its end only if `work` fails. */
+/** With `quiet`, holds back the output that has the progress, and prints its end only before a question or if `work` fails. */
 export async function quietly<T>(
-  { quiet }: { readonly quiet?: boolean },
+  { quiet }: { readonly quiet?: boolean | undefined },
   context: Context,
   work: (context: Context) => Promise<T>,
+  stream: "out" | "err" = "out",
 ): Promise<T> {
   if (!quiet) return work(context);
   let held = "";
   const write = (text: string): void => void (held = (held + text).slice(-HELD_CHARS_MAX));
-  const out = {
-    write,
-    drained: () => Promise.resolve(),
-    isTTY: false,
-    columns: context.out.columns,
+  const release = (): void => {
+    context[stream].write(held);
+    held = "";
   };
+  const ask: Context["ask"] = (...args) => {
+    release();
+    return context.ask(...args);
+  };
+  const output = { write, drained: () => Promise.resolve(), isTTY: false, columns: 80 };
   try {
-    return await work({ ...context, out });
+    return await work({ ...context, ask, [stream]: output });
   } catch (error) {
-    context.out.write(held);
+    release();
     throw error;
   }
 }

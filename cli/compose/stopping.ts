@@ -8,6 +8,8 @@ import {
   type StopWork,
 } from "../../client/stack/stopping.ts";
 import type { Service } from "../../contract/api/service-types.ts";
+import { deadline } from "../../lib/deadline.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 import { workOf } from "../work.ts";
 import type { Project, ProjectService } from "./project.ts";
@@ -17,7 +19,9 @@ export function stopWorkOf(api: Api, context: Context): StopWork {
   return {
     ...workOf(api, context),
     random: context.random,
-    onStep: (name, step) => context.err.write(`Service ${name} ${step}\n`),
+    onStep: (name, step) => {
+      if (!context.isQuiet) context.err.write(`Service ${name} ${step}\n`);
+    },
   };
 }
 
@@ -44,4 +48,21 @@ export function startProjectServices(
   options: StartOptions = {},
 ): Promise<void> {
   return startServices(stopWorkOf(api, context), deployedOf(services), options);
+}
+
+/** Starts services in their order, and fails if that takes more than `waitTimeout` seconds. */
+export async function startWithin(
+  api: Api,
+  services: readonly Service[],
+  { mustRun, waitTimeout }: StartOptions & { readonly waitTimeout?: number | undefined },
+  context: Context,
+): Promise<void> {
+  const late = failedPrecondition(
+    `not all services run after ${waitTimeout} seconds, and those that wait for them stay stopped. Next: swarm compose ps`,
+  );
+  using limit = waitTimeout
+    ? deadline(context.clock, waitTimeout * 1_000, context.signal, late)
+    : undefined;
+  const work = { ...stopWorkOf(api, context), signal: limit?.signal ?? context.signal };
+  await startServices(work, services, { mustRun });
 }

@@ -44,6 +44,8 @@ export interface ApplyFlags {
   readonly planned?: string;
   readonly prune?: boolean;
   readonly resolveImage?: ResolveImage;
+  /** Whether services of profiles that are off stay, even with `prune`. */
+  readonly sparesInactive?: boolean;
   /** Seconds after which the services must run. @default no limit */
   readonly waitTimeout?: number;
   readonly withRegistryAuth?: boolean;
@@ -105,6 +107,7 @@ export async function applyStack(
   const work = stackWorkOf(api, context);
   const options: DeployOptions = {
     prune: flags.prune,
+    sparesInactive: flags.sparesInactive,
     resolveImage: flags.resolveImage,
     logins: flags.withRegistryAuth ? await readLogins(context) : undefined,
     changesMode: flags.compose !== undefined,

@@ -8,13 +8,13 @@ import { withImageLabels } from "../../client/compose/service.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
-import { invalid } from "../../lib/errors.ts";
+import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 import { findTagged, isBehind, projectTag, usersOf, type Built } from "./built-images.ts";
 import { makeImages } from "./make-images.ts";
 
-/** What a command may build: every image, those that the swarm lacks, or none. */
-export type Building = "all" | "missing" | "none";
+/** What a command may build: every image, those that the swarm lacks, or none. With `existing`, a missing one is an error. */
+export type Building = "all" | "missing" | "none" | "existing";
 
 interface Facts {
   readonly api: Api;
@@ -94,6 +94,10 @@ async function obtain(
     if (built) pins.set(image, announced(image, built, context));
     else due.push(build);
   }
+  if (building === "existing" && due[0])
+    throw failedPrecondition(
+      `the image ${due[0].image} has not been built yet. Next: swarm compose build`,
+    );
   if (building === "none") {
     for (const { image } of due)
       context.err.write(`The image ${image} has not been built yet. swarm up builds it.\n`);

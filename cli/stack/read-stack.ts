@@ -98,7 +98,7 @@ export async function loadFiles<T>(
   const files =
     composeFile.length > 0
       ? composeFile
-      : await findComposeFiles(compose, projectDirectory, context);
+      : await findComposeFiles(compose, { envFile, projectDirectory }, context);
   const [first = "-"] = files;
   const directory = projectDirectory ?? (first === "-" ? "." : dirname(first));
   const options = {
@@ -118,11 +118,18 @@ export async function loadFiles<T>(
   return readFilesWith(load, files, options, rereading(context));
 }
 
-/** The files in `COMPOSE_FILE`, which may also be set in `.env`. */
-async function filesOfVariable({ env, readFile }: Context): Promise<readonly string[]> {
-  const bytes = (await ifFound(readFile(resolve(".env")))) ?? new Uint8Array();
-  // The loader reports the problems of this file.
-  const values = readDotEnv(textOf(bytes, ".env"), ".env", (name) => env[name], new Problems());
+/** The files in `COMPOSE_FILE`, which may also be set in the project's `.env`, or in the files that replace that. */
+async function filesOfVariable(
+  { envFile = [], projectDirectory = "." }: StackSource,
+  { env, readFile }: Context,
+): Promise<readonly string[]> {
+  const values = new Map<string, string>();
+  for (const path of envFile.length > 0 ? envFile : [join(projectDirectory, ".env")]) {
+    const text = textOf((await ifFound(readFile(resolve(path)))) ?? new Uint8Array(), path);
+    // The loader reports the problems of these files.
+    const own = readDotEnv(text, path, (name) => env[name] ?? values.get(name), new Problems());
+    for (const [name, value] of own) values.set(name, value);
+  }
   const get = (name: string): string | undefined => env[name] ?? values.get(name);
   return (get("COMPOSE_FILE") ?? "").split(get("COMPOSE_PATH_SEPARATOR") || ":").filter(Boolean);
 }
@@ -135,12 +142,12 @@ async function firstThere(names: readonly string[], context: Context): Promise<s
 /** Compose merges an override file by itself. It usually holds settings for development, so other stacks get it only on request. */
 async function findComposeFiles(
   isCompose: boolean,
-  start: string | undefined,
+  source: StackSource,
   context: Context,
 ): Promise<readonly string[]> {
-  const listed = isCompose ? await filesOfVariable(context) : [];
+  const listed = isCompose ? await filesOfVariable(source, context) : [];
   if (listed.length > 0) return listed;
-  const folders = isCompose ? foldersUpFrom(start ?? ".") : ["."];
+  const folders = isCompose ? foldersUpFrom(source.projectDirectory ?? ".") : ["."];
   const inEach = (folder: string, names: readonly string[]): readonly string[] =>
     names.map((one) => join(folder, one));
   const name = await firstThere(

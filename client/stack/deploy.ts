@@ -1,3 +1,4 @@
+import type { Service } from "../../contract/api/service-types.ts";
 import type { StackFolder, StackRecordSpec } from "../../contract/api/stack-record-types.ts";
 import type { Deployed } from "../../contract/api/stack-types.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
@@ -114,12 +115,14 @@ export async function deployStack(
     Changed: isChanged(one) || one.retry !== undefined,
   }));
 
+  const isUnselected = ({ Spec }: Service): boolean =>
+    Boolean(stack.unselected?.some(({ Name }) => Name === Spec.Name));
   // Old secrets and configs go last, except those that a rollback would need.
   await removeOldVersions(
     work.api,
     prepared.stack,
     versions,
-    deployed.map(({ ID }) => ID),
+    [...deployed, ...present.services.filter(isUnselected)].map(({ ID }) => ID),
     previous?.Services.flatMap(({ Spec }) => Spec ?? []) ?? [],
   );
   return deployed;

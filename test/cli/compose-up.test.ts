@@ -110,6 +110,33 @@ describe("the flags of swarm compose up", function () {
     assert.equal(running(), "db new web");
   });
 
+  it("scales with --no-recreate, and creates a missing dependency before it starts anything", async () => {
+    await rig.compose("create --pull never --data keep", 0, { clock: HASTY });
+    await rig.compose("rm -f db");
+    await up("-d --no-recreate");
+    await up("-d --no-deps --no-recreate --scale web=3 web");
+    assert.equal(running(), "db web web web");
+  });
+
+  it("takes no service of a profile for an orphan", async () => {
+    rig.project(SHOP + service("tool", "profiles: [tools]"));
+    await up("-d tool");
+    for (const flags of ["--no-recreate tool", "web", ""])
+      assert.doesNotMatch(await up(`-d --remove-orphans ${flags}`), /not in the files/);
+    assert.equal(await rig.names(), "db tool web");
+  });
+
+  it("runs no changed migration with create", async () => {
+    const project = (version: number) =>
+      `  migrate: { image: "migrate:${version}" }\n` +
+      service("web", "depends_on: { migrate: { condition: service_completed_successfully } }");
+    rig.project(project(1));
+    await up("-d");
+    rig.project(project(2));
+    await rig.compose("create --pull never", 0, { clock: HASTY });
+    assert.equal(await rig.labels("skep.stopped"), "shop_migrate=true");
+  });
+
   it("starts nothing with --no-start or create, and stops nothing", async () => {
     await up("--no-start");
     assert.deepEqual([await rig.names(), tasks()], ["db web", []]);
@@ -120,7 +147,7 @@ describe("the flags of swarm compose up", function () {
 
   it("builds nothing with --no-build", async () => {
     rig.project("  web: { build: . }");
-    assert.match(await rig.deploy("--no-build"), /shop-web has not been built yet/);
+    assert.match(await rig.deploy("--no-build", 1), /shop-web has not been built yet/);
   });
 
   it("has a status of its own for a swarm that does not answer", async () => {
@@ -157,6 +184,7 @@ describe("the flags of swarm compose up", function () {
       const done = rig.compose("up --pull never", 0, {
         clock: HASTY,
         isTTY: true,
+        terminal: { isInputTTY: true },
         signal: interrupt.signal,
       });
       await eventually("it follows", () => followers > 0);
@@ -174,6 +202,13 @@ describe("the flags of swarm compose up", function () {
       assert.match(await up("--exit-code-from tests", 1), /tests is here[^]*shop_db Stopped/);
       assert.equal(running(), "");
       await up("--abort-on-container-failure", 1);
+      rig.cluster.fate = (task) =>
+        nameOf(task) === "web"
+          ? { ends: { state: TaskState.FAILED, afterMs: 10 } }
+          : nameOf(task) === "tests"
+            ? { stuckAt: TaskState.PREPARING }
+            : undefined;
+      await up("--exit-code-from tests", 137);
       endIn(TaskState.COMPLETE);
       await up("-d");
       await up("--abort-on-container-exit");

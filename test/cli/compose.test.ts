@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { SwarmCommand } from "../../cli/command.ts";
 import { RefusedOption } from "../../cli/flags/refused.ts";
 import { buildProgram } from "../../cli/program.ts";
@@ -42,6 +42,16 @@ describe("swarm compose", function () {
     await rig.deploy(`--project-directory ${join(rig.root, "store")}`);
     const [spec] = await rig.specs();
     assert.deepEqual([spec?.Name, spec?.TaskTemplate.ContainerSpec?.Env], ["store_web", ["A=1"]]);
+  });
+
+  it("takes COMPOSE_FILE from the file that replaces .env", async () => {
+    const files = {
+      [resolve(".env")]: "COMPOSE_FILE=production.yaml",
+      [resolve("staging.env")]: "COMPOSE_FILE=staging.yaml",
+      "staging.yaml": `services:\n${service("trial")}`,
+    };
+    const line = "compose -p staging --env-file staging.env config --services".split(" ");
+    assert.equal((await runSwarm(line, undefined, { files })).out, "trial\n");
   });
 
   it("finds the file in a folder above", async () => {
@@ -99,6 +109,22 @@ describe("swarm compose", function () {
       await rig.deploy("--https web=shop.test:80");
       assert.doesNotMatch(await rig.deploy("a"), /behind|end/);
       assert.match(await rig.deploy("--plan"), /Nothing would change/);
+    });
+
+    it("begins to use no volume for which one of the others would leave its data", async () => {
+      const project = (volume: string, more = "") =>
+        `${service("db", `volumes: ["${volume}:/data"]`)}${more}volumes: { ${volume}: }`;
+      rig.project(project("rows"));
+      await rig.deploy();
+      rig.project(project("data", service("tool", 'volumes: ["data:/in"]')));
+      for (const flags of ["tool", "--data keep tool", "--no-recreate"])
+        assert.match(
+          await rig.deploy(flags, 1),
+          /instead of its data in the volume shop_rows.*deploy shop_db first/,
+        );
+      await rig.deploy("--data keep db");
+      await rig.deploy("tool");
+      assert.equal(await rig.mounts(), "shop_db:shop_rows shop_tool:shop_rows");
     });
 
     it("gives no second writer to a volume that the files pass from one of the others", async () => {

@@ -104,8 +104,18 @@ describe("an edit of a project", function () {
       assert.deepEqual(await rig.findings(), []);
       await rig.up(twice, "--prune --data share");
       assert.deepEqual(await rig.findings(), ["warning databases-share-data"]);
-      await rig.swarm("service scale -d shop_new=0");
+      await rig.swarm("stop -p shop new");
       assert.deepEqual(await rig.findings(), []);
+      await rig.up(twice, "", 1);
+      const newer = (name: string) =>
+        pg(name, "postgres:18").replace(
+          "./data:/var/lib/postgresql/data",
+          "./new:/var/lib/postgresql/18/docker",
+        );
+      assert.match(
+        await rig.up(newer("a") + newer("b"), "--prune --data leave", 1),
+        /the same program/,
+      );
     });
 
     it("sees a database that a profile leaves running, and one that is led to another's directory", async () => {

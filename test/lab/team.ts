@@ -39,7 +39,7 @@ async function equip(node: Machine, dir: string, postgres: string): Promise<void
   await addCaddy(node, dir);
   await node.run(IMPORT_BUSYBOX);
   await node.copy([postgres]);
-  const settings = `-c 'STOPSIGNAL SIGINT' -c 'CMD ["sh", "-e", "/start"]'`;
+  const settings = `-c 'ENV PGHOST=/tmp' -c 'STOPSIGNAL SIGINT' -c 'CMD ["sh", "-e", "/start"]'`;
   // Both have the same server, and differ only in where they keep its files.
   for (const [tag, data] of Object.entries({ 17: "data", 18: "18/docker" })) {
     node.write("/root/start", startOf(`/var/lib/postgresql/${data}`));

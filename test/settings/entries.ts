@@ -309,7 +309,7 @@ swarm stack deploy
 swarm compose
   cli/compose: --project-directory
 swarm compose create
-  cli/compose-up: --dry-run --force-recreate --no-build --no-recreate --pull --quiet-pull --remove-orphans --scale --yes
+  cli/compose-up: --data --dry-run --force-recreate --no-build --no-recreate --pull --quiet-pull --remove-orphans --scale --yes
   docker/lab/up: --build
 swarm compose rm
   cli/compose-down: --force=-f --stop=-s

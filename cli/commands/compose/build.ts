@@ -2,6 +2,7 @@ import { withArguments, type Build } from "../../../client/compose/build.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { selectImages } from "../../compose/selected-images.ts";
+import { quietly } from "../../compose/quietly.ts";
 import type { Context } from "../../context.ts";
 import { hasOwnEngine, pushToRegistry } from "../../data/own-docker.ts";
 import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
@@ -22,9 +23,6 @@ interface Flags {
   readonly withDependencies?: boolean;
 }
 
-/** How much of a quiet build's last output is shown if it fails. */
-const KEPT_CHARS_MAX = 1 << 16;
-
 function withFlags(build: Build, flags: Flags, { env }: Context): Build {
   const { builder, memory, progress, ssh, pull, quiet, cache, buildArg = [] } = flags;
   const values = Object.entries({ builder, memory, progress, ssh });
@@ -39,19 +37,6 @@ function withFlags(build: Build, flags: Flags, { env }: Context): Build {
     return [name, value.length > 0 ? value.join("=") : env[name]] as const;
   });
   return withArguments({ ...build, options }, pairs);
-}
-
-/** Shows what `act` writes to standard error only if it fails. */
-async function quietly<T>(context: Context, act: (context: Context) => Promise<T>): Promise<T> {
-  let kept = "";
-  const write = (text: string): void => void (kept = (kept + text).slice(-KEPT_CHARS_MAX));
-  const err = { write, drained: () => Promise.resolve(), isTTY: false, columns: 80 };
-  try {
-    return await act({ ...context, err });
-  } catch (error) {
-    context.err.write(kept);
-    throw error;
-  }
 }
 
 export async function buildServices(
@@ -79,7 +64,7 @@ export async function buildServices(
     for (const { key } of flags.push ? builds.filter(({ isNamed }) => !isNamed) : [])
       own.err.write(`${key} has no image in its file, so it was not pushed.\n`);
   };
-  await (flags.quiet ? quietly(context, make) : make(context));
+  await quietly(flags, context, make, "err");
 }
 
 /** `swarm compose build`: gives the swarm new images, and changes no service. */

@@ -2,11 +2,10 @@
 import { readService } from "../../../client/calls/services.ts";
 import { ifFound, type Api } from "../../../client/api.ts";
 import { neededBy } from "../../../client/stack/order.ts";
-import { restartServices, startServices, stopServices } from "../../../client/stack/stopping.ts";
+import { restartServices, stopServices } from "../../../client/stack/stopping.ts";
 import { isStopped } from "../../../client/views/stopped.ts";
 import { serviceName } from "../../../client/views/swarm.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
-import { deadline } from "../../../lib/deadline.ts";
 import { depthFirst } from "../../../lib/depth-first.ts";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -18,7 +17,7 @@ import {
   type Project,
   type ProjectService,
 } from "../../compose/project.ts";
-import { deployedOf, stopWorkOf } from "../../compose/stopping.ts";
+import { deployedOf, startWithin, stopWorkOf } from "../../compose/stopping.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, textFlag, uintFlag } from "../../flags/option.ts";
 import { signalName, signalService } from "../../compose/signal.ts";
@@ -142,14 +141,7 @@ export function addComposeStart(command: SwarmCommand, context: Context): void {
       api,
       services.filter(({ Spec }) => isStopped(Spec)),
     );
-    const late = failedPrecondition(
-      `not all services run after ${waitTimeout} seconds, and those that wait for them stay stopped. Next: swarm compose ps`,
-    );
-    using limit = waitTimeout
-      ? deadline(context.clock, waitTimeout * 1_000, context.signal, late)
-      : undefined;
-    const work = { ...stopWorkOf(api, context), signal: limit?.signal ?? context.signal };
-    await startServices(work, services, { mustRun: wait });
+    await startWithin(api, services, { mustRun: wait, waitTimeout }, context);
   });
 }
 

@@ -1,12 +1,17 @@
 /** `swarm compose up`, `swarm up` and `swarm compose create`: `stack deploy --compose` with the flags of Compose. */
 import type { Option } from "commander";
+import { editService, scaled } from "../../../client/calls/edit-service.ts";
+import { hasEnded } from "../../../client/progress/snapshot.ts";
+import { isStopped, wantsNoTasks } from "../../../client/views/stopped.ts";
+import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
 import type { Stack } from "../../../client/compose/load.ts";
 import type { ResolveImage } from "../../../client/stack/prepare.ts";
 import { invalid } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import {
   parseScale,
-  withoutStarts,
+  withStopped,
   withRecreated,
   withScales,
   type Scale,
@@ -18,6 +23,7 @@ import {
   wantsLogs,
   type AttachFlags,
 } from "../../compose/attach.ts";
+import { tasksOfAll } from "../../compose/containers.ts";
 import { deployProject } from "../../compose/deploy.ts";
 import {
   openProject,
@@ -27,13 +33,13 @@ import {
   type ProjectService,
 } from "../../compose/project.ts";
 import { quietly } from "../../compose/quietly.ts";
-import { startProjectServices } from "../../compose/stopping.ts";
+import { deployedOf, startWithin } from "../../compose/stopping.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, choiceFlag, listFlag, repeatedFlag, uintFlag } from "../../flags/option.ts";
 import { refusedFlags } from "../../flags/refused.ts";
 import type { ApplyFlags } from "../../stack/apply.ts";
 import { detailedExitFlag, withDetailedExit } from "../../stack/detailed-exit.ts";
-import { addApplyFlags, buildingFor } from "../stack/deploy.ts";
+import { addApplyFlags, buildingFor, dataFlag } from "../stack/deploy.ts";
 
 interface Flags extends ApplyFlags, AttachFlags {
   readonly alwaysRecreateDeps?: boolean;
@@ -57,8 +63,8 @@ interface Scope {
   readonly project: Project;
   readonly named: readonly ProjectService[];
   readonly services: readonly ProjectService[];
-  /** Those that run again although they are complete. @default none */
-  readonly again?: readonly ProjectService[];
+  /** Those of `services` that are not deployed, are stopped, or whose tasks have all ended. */
+  readonly idle: readonly ProjectService[];
 }
 
 /** A node always pulls an image that it lacks, so these say only when a tag is looked up again. */
@@ -78,41 +84,81 @@ async function scopeOf(
   const named = servicesNamed(project, keys);
   const orphan = named.find(({ isOrphan }) => isOrphan);
   if (orphan) throw invalid(`no such service: ${orphan.key} is deployed, but not in the files`);
-  return {
-    project,
-    named,
-    services: flags.deps === false ? named : withDependencies(project, named),
-  };
+  const services = flags.deps === false ? named : withDependencies(project, named);
+  const tasks = await tasksOfAll(project.api, deployedOf(services));
+  const busy = new Set(tasks.flatMap((task) => (hasEnded(task) ? [] : task.ServiceID)));
+  const isIdle = ({ ID, Spec }: Service): boolean =>
+    isStopped(Spec) || !(busy.has(ID) || Spec.Labels?.[SCHEDULE_LABEL] || wantsNoTasks(Spec));
+  const idle = services.filter(({ deployed }) => !deployed || isIdle(deployed));
+  return { project, named, services, idle };
 }
 
 function adjusted(stack: Stack, flags: Flags, scope: Scope | undefined): Stack {
-  const { named = [], services = [], again = [] } = scope ?? {};
-  const recreated = services.filter((one) =>
-    named.includes(one) ? flags.forceRecreate : flags.alwaysRecreateDeps,
-  );
-  const next = withRecreated(withScales(stack, flags.scale ?? []), [...recreated, ...again]);
-  return flags.start === false ? withoutStarts(next, services) : next;
+  const { named = [], services = [], idle = [] } = scope ?? {};
+  // A run that ends with the first exit needs the complete services to run again.
+  const isRecreated = (one: ProjectService): boolean | undefined =>
+    (isAborting(flags) && idle.includes(one)) ||
+    (named.includes(one) ? flags.forceRecreate : flags.alwaysRecreateDeps);
+  const next = withRecreated(withScales(stack, flags.scale ?? []), services.filter(isRecreated));
+  return flags.start === false ? withStopped(next, idle) : next;
 }
 
-/** @param scope undefined for all services, if no flag depends on what is deployed */
+/** @param only undefined for all active services */
 async function deploy(
   command: SwarmCommand,
   flags: Flags,
-  { scope, isWhole }: { readonly scope: Scope | undefined; readonly isWhole: boolean },
+  { scope, only }: { readonly scope: Scope | undefined; readonly only: Scope | undefined },
   context: Context,
 ): Promise<void> {
-  const { project, services = [] } = scope ?? {};
-  const kept = flags.recreate ? [] : services.filter(({ deployed }) => deployed);
-  if (project && flags.start !== false && !flags.plan)
-    await startProjectServices(project, kept, context);
-  const only =
-    project && (!isWhole || kept.length > 0)
-      ? { project, services: services.filter((one) => !kept.includes(one)) }
-      : undefined;
-  if (only?.services.length === 0 && !flags.prune && !flags.plan) return;
-  const building = flags.build === false ? "none" : buildingFor(flags);
+  const building = flags.build === false ? "existing" : buildingFor(flags);
   const adjust = (stack: Stack): Stack => adjusted(stack, flags, scope);
   await deployProject(command, { ...flags, building, only, adjust }, context);
+}
+
+/** For `--no-recreate`: creates the missing services, scales the others, and then starts all in their order. */
+async function complete(
+  command: SwarmCommand,
+  flags: Flags,
+  scope: Scope,
+  context: Context,
+): Promise<void> {
+  const { project, named, services } = scope;
+  const missing = services.filter(({ deployed }) => !deployed);
+  const isDeployed = ([key]: Scale): boolean =>
+    services.some((one) => one.key === key && one.deployed);
+  const scale = flags.scale?.filter((one) => !isDeployed(one)) ?? [];
+  if (missing.length + scale.length > 0 || flags.prune || flags.plan) {
+    const only = { ...scope, services: missing, idle: missing };
+    await deploy(
+      command,
+      { ...flags, scale, start: false, detach: true },
+      { scope: only, only },
+      context,
+    );
+  }
+  if (flags.plan) return;
+  if (flags.build && missing.length < services.length)
+    context.err.write("Note: with --no-recreate, no image is built for the deployed services.\n");
+  for (const [key, count] of flags.scale?.filter(isDeployed) ?? [])
+    for (const { name } of servicesNamed(project, [key]))
+      await editService(project.api, name, (spec) => scaled(spec, count), context);
+  if (flags.start === false) return;
+  const now = await openProject(
+    command,
+    context,
+    named.map(({ key }) => key),
+    "required",
+  );
+  const all = servicesNamed(
+    now,
+    services.map(({ key }) => key),
+  );
+  await startWithin(
+    now.api,
+    deployedOf(all),
+    { mustRun: true, waitTimeout: flags.waitTimeout },
+    context,
+  );
 }
 
 async function bringUp(
@@ -128,7 +174,16 @@ async function bringUp(
   const isAttached = isForeground && (isLong || wantsLogs(given));
   const detach = isAborting(given) || (given.detach && !given.wait && !isLong);
   const resolveImage = given.pull ? PULLS[given.pull] : given.resolveImage;
-  const flags = { ...given, plan, detach, resolveImage, prune: given.prune || given.removeOrphans };
+  // A bare `swarm up --prune` has always removed the services of other profiles too.
+  const sparesInactive = isLong || keys.length > 0 || !given.recreate;
+  const flags = {
+    ...given,
+    sparesInactive,
+    plan,
+    detach,
+    resolveImage,
+    prune: given.prune || given.removeOrphans,
+  };
   const needsScope =
     keys.length > 0 ||
     isAttached ||
@@ -138,19 +193,15 @@ async function bringUp(
   const scope = needsScope ? await scopeOf(command, keys, flags, context) : undefined;
   const attachment =
     scope && isAttached ? new Attachment(scope.project, scope, flags, context) : undefined;
-  const ended = (await attachment?.begin()) ?? [];
-  const again = isAborting(flags) ? ended : [];
+  await attachment?.begin();
   await quietly(flags, context, (inner) =>
-    deploy(
-      command,
-      flags,
-      { scope: scope && { ...scope, again }, isWhole: keys.length === 0 },
-      inner,
-    ),
+    scope && !flags.recreate
+      ? complete(command, flags, scope, inner)
+      : deploy(command, flags, { scope, only: keys.length > 0 ? scope : undefined }, inner),
   );
   if (context.signal.aborted) return;
   if (isAborting(flags)) await attachment?.abortOnExit();
-  else await attachment?.showLogs(context.out.isTTY);
+  else await attachment?.showLogs(context.out.isTTY && context.terminal.isInputTTY);
 }
 
 function commonFlags(): readonly Option[] {
@@ -162,7 +213,15 @@ function commonFlags(): readonly Option[] {
     boolFlag(
       "no-recreate",
       "Leave deployed services as they are, even if the files have changed",
-    ).conflicts(["forceRecreate", "alwaysRecreateDeps"]),
+    ).conflicts([
+      "forceRecreate",
+      "alwaysRecreateDeps",
+      "https",
+      "planned",
+      "exitCodeFrom",
+      "abortOnContainerExit",
+      "abortOnContainerFailure",
+    ]),
     choiceFlag(
       "pull",
       "When to look for a newer image (default always)",
@@ -207,7 +266,7 @@ export function addComposeUp(command: SwarmCommand, context: Context): void {
 export function addComposeCreate(command: SwarmCommand, context: Context): void {
   command
     .argument("[SERVICE...]")
-    .addOptions(...commonFlags(), boolFlag("y,yes", "Do not ask for confirmation"));
+    .addOptions(...commonFlags(), dataFlag(), boolFlag("y,yes", "Do not ask for confirmation"));
   command.action((keys: readonly string[], flags: Flags) =>
     bringUp(command, keys, { ...flags, start: false }, context),
   );

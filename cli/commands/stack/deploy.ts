@@ -1,3 +1,4 @@
+import type { Option } from "commander";
 import { invalid } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -26,12 +27,16 @@ export function addReadingFlags(command: SwarmCommand): SwarmCommand {
   );
 }
 
+export function dataFlag(): Option {
+  return listFlag(
+    "data",
+    "Where a mount would get another volume, keep its data or leave it behind; or let two equal services share one. As keep, leave, share or VOLUME=ANSWER",
+  );
+}
+
 export function addApplyFlags(command: SwarmCommand): SwarmCommand {
   return command.addOptions(
-    listFlag(
-      "data",
-      "Where a mount would get another volume, keep its data or leave it behind; or let two equal services share one. As keep, leave, share or VOLUME=ANSWER",
-    ),
+    dataFlag(),
     boolFlag("d,detach", "Exit immediately instead of waiting for the services to run"),
     boolFlag("plan", "Show what would change, and change nothing"),
     textFlag(

@@ -13,6 +13,8 @@ import type { VolumeNames } from "./volume-names.ts";
 export interface Wishes {
   /** Removes the services that the files no longer name. @default false */
   readonly prune?: boolean | undefined;
+  /** As in Compose, the services of profiles that are off do not count as having left the files. @default false */
+  readonly sparesInactive?: boolean | undefined;
   /** The services that may be removed because another one would write to their storage. @default none */
   readonly handOver?: readonly string[] | undefined;
   /** Whether all that have a new name may be removed for that reason. @default false */

@@ -12,7 +12,7 @@ import { checkMode, isDirectoryVolume } from "./mode.ts";
 import { formerNamesOf, recordedVolumes } from "./next-record.ts";
 import { ALL_VOLUMES, OpenQuestions, writerQuestions } from "./questions.ts";
 import { findPassings } from "./replacements.ts";
-import { checkSelection } from "./selection.ts";
+import { checkNewVolumes, checkPassings } from "./selection.ts";
 import { isSetting } from "./settings.ts";
 import { byName, contentOf, nameOf, sourcesOf } from "./storage.ts";
 import { findTwins, type Twins } from "./twins.ts";
@@ -97,10 +97,11 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const assumed = new Map(
     open.flatMap(({ to, kept: one }) => (one ? [[to.source, one] as const] : [])),
   );
-  const likely = withVolumeNames(stack, assumed).services;
-  checkSelection(withVolumeNames(stack, assumed), cast);
+  const likely = withVolumeNames(stack, assumed);
+  checkPassings(likely, cast);
+  checkNewVolumes(facts, likely, wishes);
   const writers = writerQuestions(
-    likely,
+    likely.services,
     prune ? [] : cast.leftOver.filter((spec) => !cast.isInactive(spec)),
     { live: cast.live, renames: renamed, imageVolumes: (stack.compose && volumes) ?? [] },
   );
@@ -108,9 +109,11 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     ({ leftOver, isRename }) =>
       !handOver.includes(leftOver) && !(isRename && wishes.handsOverRenamed),
   );
-  const parked = prune ? [] : cast.leftOver.filter(cast.isInactive);
+  const inactive = cast.leftOver.filter(cast.isInactive);
+  const spared = wishes.sparesInactive ? inactive : [];
+  const parked = prune ? spared : inactive;
   const twins = findTwins(
-    [...parked, ...cast.unselected, ...likely],
+    [...parked, ...cast.unselected, ...likely.services],
     new Map([...cast.namesakes, ...renamed]),
   );
   const isShared = ({ source }: Twins): boolean =>
@@ -123,8 +126,10 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     ...doubts.map((one) => ({ kind: "twin" as const, ...one })),
   ];
   if (questions.length > 0) throw new OpenQuestions(stack.name, questions);
-  const pruned = new Set(prune ? cast.leftOver.map(nameOf) : writers.map((one) => one.leftOver));
-  const staying = cast.leftOver.filter((spec) => !pruned.has(nameOf(spec)));
+  const orphans = cast.leftOver.filter((spec) => !spared.includes(spec));
+  const pruned = new Set(prune ? orphans.map(nameOf) : writers.map((one) => one.leftOver));
+  const unselected = [...cast.unselected, ...spared];
+  const staying = orphans.filter((spec) => !pruned.has(nameOf(spec)));
   const displaced = live.filter((spec) => cast.displaced.has(spec)).map(nameOf);
   const passings = findPassings(live, facts.lagging, stack.services).filter(
     ({ from }) => !displaced.includes(from),
@@ -137,7 +142,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     facts,
     cast,
     { stack, renames, https },
-    (spec) => !staying.includes(spec) && !cast.unselected.includes(spec),
+    (spec) => !staying.includes(spec) && !unselected.includes(spec),
   );
   const inFiles = byName(loaded.services);
   const continued = new Set([...inFiles.keys(), ...[...renames.values()].map(nameOf)]);
@@ -151,7 +156,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     removed: [...removed, ...forgottenServices(facts)],
     wanted,
     staying,
-    unselected: cast.unselected,
+    unselected,
     renames,
     displaced: cast.displaced,
     volumes,

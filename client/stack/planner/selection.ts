@@ -1,12 +1,15 @@
-/** Refuses to deploy only a part of an edit, if that part alone would give storage a second writer. */
+/** Refuses to deploy only a part of an edit, if that part alone would give storage a second writer, or hide a question. */
 import { keepsRunning } from "../../../contract/database.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import type { Stack } from "../../compose/load.ts";
-import type { Cast } from "./cast.ts";
-import { byName, nameOf, storageText, writesOf } from "./storage.ts";
+import { answerData } from "./answers.ts";
+import { castOf, type Cast } from "./cast.ts";
+import type { Facts, Wishes } from "./facts.ts";
+import { questionText } from "./questions.ts";
+import { byName, nameOf, sourcesOf, storageText, writesOf } from "./storage.ts";
 
 /** @throws SwarmError `failed-precondition` if the files pass storage from a service that is left as it is to one that is deployed */
-export function checkSelection({ name, services, unselected = [] }: Stack, cast: Cast): void {
+export function checkPassings({ name, services, unselected = [] }: Stack, cast: Cast): void {
   const inFiles = byName(unselected);
   const receivers = new Map(
     services.flatMap((spec) => {
@@ -29,4 +32,30 @@ export function checkSelection({ name, services, unselected = [] }: Stack, cast:
       );
     }
   }
+}
+
+/**
+ * Once a service uses a new volume, it counts as meant, and nobody is asked before another service leaves its data for it.
+ * @param selected the services to deploy, with the volumes that they would get
+ * @throws SwarmError `failed-precondition` if the files give a service that is left as it is such a volume
+ */
+export function checkNewVolumes(facts: Facts, selected: Stack, { data = {} }: Wishes): void {
+  const { stack, live } = facts;
+  if (!stack.unselected) return;
+  const whole = { ...stack, services: [...stack.services, ...stack.unselected], unselected: [] };
+  const all = { ...facts, stack: whole };
+  // `keep` has no effect on a service that is not deployed now.
+  const left = Object.fromEntries(Object.entries(data).filter(([, answer]) => answer === "leave"));
+  const [others, mounted, old] = [
+    byName(stack.unselected),
+    sourcesOf(selected.services),
+    sourcesOf(live),
+  ];
+  const hidden = answerData(all, castOf(all), { data: left }).open.find(
+    ({ service, to }) => others.has(service) && mounted.has(to.source) && !old.has(to.source),
+  );
+  if (hidden)
+    throw failedPrecondition(
+      `stack ${stack.name} was not deployed: ${questionText(hidden)} Another service would begin to use that now, so deploy ${hidden.service} first`,
+    );
 }

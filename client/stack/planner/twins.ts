@@ -3,6 +3,7 @@ import { IMAGE_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { areKeptApart, databaseFilesOf, keepsRunning } from "../../../contract/database.ts";
 import { groupBy } from "../../../lib/group-by.ts";
+import { isStopped } from "../../views/stopped.ts";
 import { programOf, repositoryOf } from "./renames.ts";
 import { nameOf, writesOf } from "./storage.ts";
 
@@ -72,7 +73,9 @@ export function findTwins(
   for (const { keysOf, isLikelyWrong, isDatabase = false } of LIKENESSES) {
     const writers = specs.filter(keepsRunning).flatMap((spec) => {
       const before = predecessors.get(nameOf(spec));
-      const keys = before && keepsRunning(before) ? keysOf(before) : [];
+      // The doctor advises to stop the second server of a database, which a deployment must not undo unasked.
+      const hasRun = before && keepsRunning(before) && !(isDatabase && isStopped(before));
+      const keys = hasRun ? keysOf(before) : [];
       return keysOf(spec).map(({ key, source }): Writer => {
         const had = keys.flatMap((one) => (one.source === source ? one.key : []));
         return { spec, source, key, before, had };

@@ -17,7 +17,7 @@ ps: ; $(COMPOSE) ps
 logs: ; $(COMPOSE) logs --tail=20 --no-color db
 migrate: ; $(COMPOSE) run --rm migrate
 shell: ; echo 'echo in $$PGHOST' | $(COMPOSE) exec -T web sh
-dump: ; $(COMPOSE) exec -T db pg_dump -U postgres -h /tmp postgres >/tmp/made.sql
+dump: ; $(COMPOSE) exec -T db pg_dump -U postgres postgres >/tmp/made.sql
 motd: ; $(COMPOSE) cp web:/www/motd.txt /tmp/motd.txt
 restart: ; $(COMPOSE) restart worker
 stop: ; $(COMPOSE) stop
@@ -57,8 +57,7 @@ export function daily(story: Story): void {
     it("takes a dump out, and loads it", async () => {
       const { rows } = story.customer.mark();
       await follow("create database trial");
-      const count =
-        "swarm exec db psql -U postgres -h /tmp -Atc 'select count(*) from orders' trial";
+      const count = "swarm exec db psql -U postgres -Atc 'select count(*) from orders' trial";
       assert.ok(Number(await story.type(count)) >= rows && rows > 0);
     });
 
@@ -100,6 +99,7 @@ export function daily(story: Story): void {
       );
       story.directory = "data18";
       await follow("--data leave db");
+      await story.type(story.up);
       await story.assertAllIsWell();
     });
 
@@ -121,7 +121,7 @@ export function daily(story: Story): void {
       assert.equal(await release(), "1\n");
       await commit(2);
       await story.team.laptop.copy([`${ROOT}/contrib/git/skep-follow-git`], "/usr/local/bin");
-      const settings = `COMMAND=up REPOSITORY=${story.folder} STATE_DIRECTORY=/root/follower`;
+      const settings = `SKEP_COMMAND=up REPOSITORY=${story.folder} STATE_DIRECTORY=/root/follower`;
       await story.type(`${job} && ${settings} skep-follow-git shop`);
       assert.equal(await release(), "2\n");
       await story.type(`rm -r .git && ${story.up}`);
