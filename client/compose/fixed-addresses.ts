@@ -57,25 +57,28 @@ function ask(
   key: AddressKey,
   section: Section,
   { network, spec }: { readonly network: StackNetwork; readonly spec: ServiceSpec },
-  { stack, askedAddresses }: ServiceContext,
+  { stack, askedAddresses, refusedAddresses }: ServiceContext,
 ): void {
   const text = section.text(key);
   if (!text) return;
   const withoutEffect = whyWithoutEffect(key, network, spec);
   if (withoutEffect) return section.warn(key, `has no effect ${withoutEffect}`);
+  const refuse = (why: string): void => {
+    const problem = { level: "error", message: `${key}: ${why}`, at: section.place(key) } as const;
+    refusedAddresses.push({ service: spec.Name ?? "", problem });
+  };
   const address = normalAddress(text);
   const version = key === "ipv6_address" ? 6 : 4;
   if (address?.includes(":") !== (version === 6))
-    return section.error(key, `"${text}" is not an IPv${version} address`);
+    return refuse(`"${text}" is not an IPv${version} address`);
   if (spec.Mode?.Global || (spec.Mode?.Replicated?.Replicas ?? 1) > 1)
-    return section.error(key, "a fixed address is for one replica: remove it, or run only one");
+    return refuse("a fixed address is for one replica: remove it, or run only one");
   const refusal = refusalOf(address, network, stack);
-  if (refusal) return section.error(key, refusal);
+  if (refusal) return refuse(refusal);
   const other = askedAddresses.find(
     (one) => one.address === address && one.network === network.name,
   );
-  if (other)
-    return section.error(key, `${other.service} has ${address} too: choose another address`);
+  if (other) return refuse(`${other.service} has ${address} too: choose another address`);
   if (mentions(spec, address))
     section.warn(
       key,

@@ -25,7 +25,7 @@ import { findOwners } from "./owners.ts";
 import { Problems, type Place, type Problem } from "./problems.ts";
 import { relocatePaths, type Relocated } from "./project-paths.ts";
 import { Section } from "./section.ts";
-import type { ServiceContext } from "./service-context.ts";
+import type { RefusedAddress, ServiceContext } from "./service-context.ts";
 import { serviceSpec, withImageLabels } from "./service.ts";
 import { withSidecars, type ReadService } from "./sidecars.ts";
 import { SourceFiles, type ComposeFile } from "./source-files.ts";
@@ -53,6 +53,8 @@ export interface Stack {
   readonly keys?: ReadonlyMap<string, KeyFacts>;
   /** The sources of bind mounts in the short form. */
   readonly shortPaths?: ReadonlySet<string>;
+  /** The fixed addresses that services lack. @default none */
+  readonly refusedAddresses?: readonly RefusedAddress[];
   /** The images to build, if that was asked for. */
   readonly builds?: readonly Build[];
   /** The networks that services use. */
@@ -180,6 +182,7 @@ function readStack(
     relativePaths,
     shortPaths: new Set(),
     askedAddresses: [],
+    refusedAddresses: [],
     variable,
     pathOf,
     readText: (path, place) => {
@@ -239,6 +242,7 @@ function readStack(
     services: specs,
     keys,
     shortPaths: around.shortPaths,
+    ...(around.refusedAddresses.length > 0 && { refusedAddresses: around.refusedAddresses }),
     ...(options.build && { builds }),
     networks: [...networks.values()]
       .filter(({ name }) => used.has(name))

@@ -1,12 +1,18 @@
 import type { Budget } from "./budget.ts";
 import type { StackFile, StackNetwork, StackVolume } from "./objects.ts";
-import type { Place, Problems } from "./problems.ts";
+import type { Place, Problem, Problems } from "./problems.ts";
 
 /** An address that a service asks for. */
 export interface AskedAddress {
   readonly address: string;
   readonly network: string;
   readonly service: string;
+}
+
+/** Why a service cannot have an address. That is an error unless the service is deployed. */
+export interface RefusedAddress {
+  readonly service: string;
+  readonly problem: Problem;
 }
 
 /** What the functions that read a service need from the rest of the stack. */
@@ -25,6 +31,7 @@ export interface ServiceContext {
   readonly shortPaths: Set<string>;
   /** In Compose mode, collects the fixed addresses of the services. */
   readonly askedAddresses: AskedAddress[];
+  readonly refusedAddresses: RefusedAddress[];
   readonly volume: (key: string) => StackVolume | undefined;
   readonly network: (key: string) => StackNetwork | undefined;
   readonly file: (kind: "secrets" | "configs", key: string) => StackFile | undefined;

@@ -19,6 +19,7 @@ import {
   type FileVersions,
   type VersionNames,
 } from "./file-versions.ts";
+import { withDeployedAccess } from "./file-access.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { mergeSpec } from "./merge-spec.ts";
 import type { StackObjects } from "./stack-objects.ts";
@@ -238,7 +239,9 @@ export async function applyEdit(
     if (!same.has(key)) before.set(key, { ID: "replaced", name: "" });
   const pin = imagePinner(base, live);
   const specsOf = async (stack: Stack, versions: FileVersions): Promise<readonly ServiceSpec[]> =>
-    (await withOfferedGpus(api, stack)).map((spec) => withVersions(pin(spec), versions));
+    (await withOfferedGpus(api, withDeployedAccess(stack, [...live.values()], versions))).map(
+      (spec) => withVersions(pin(spec), versions),
+    );
   const earlier = byName(revert ? [] : await specsOf(base, before));
   const { networkNames } = present;
   const around = { isCompose: Boolean(next.compose), claimed: new Set<string>(), networkNames };

@@ -19,6 +19,7 @@ import { mountsIn } from "../compose/keys/edit.ts";
 import type { Stack } from "../compose/load.ts";
 import { nodeName } from "../views/swarm.ts";
 import type { Work } from "../work.ts";
+import { isSameForOwner } from "./file-access.ts";
 import { findVersions, withVersions } from "./file-versions.ts";
 import { byName, nameOf, sourcesOf } from "./planner/storage.ts";
 
@@ -169,8 +170,10 @@ export async function findPlainCopies(
       const covers = (one: ServiceSpec): readonly unknown[] =>
         mountsIn(one).flatMap(({ Type, Target }) => (Type === "tmpfs" ? Target : []));
       return (
-        files.every(([place]) => isDeepStrictEqual(wanted.get(place), had.get(place))) &&
-        covers(plain).every((target) => covers(live).includes(target))
+        files.every(([place]) => {
+          const [next, now] = [wanted.get(place), had.get(place)];
+          return next?.name === now?.name && isSameForOwner(next?.Mode, now?.Mode);
+        }) && covers(plain).every((target) => covers(live).includes(target))
       );
     };
     return facts.isEdit || (await isUnchanged())

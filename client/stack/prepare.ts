@@ -25,6 +25,8 @@ import { findVersions, withVersions, type FileVersions } from "./file-versions.t
 import { hostAccessChange } from "./host-access.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { inOrder } from "./order.ts";
+import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
+import { checkRefusedAddresses, withoutRefusedAddresses } from "./refused-addresses.ts";
 import { checkFilled, findPlainCopies, withPlainCopies } from "./plain-copies.ts";
 import { warnOfReplacedFiles } from "./replaced-files.ts";
 import { withRetries } from "./retries.ts";
@@ -217,6 +219,7 @@ async function makePlan(
   const { edit, hasFiles } = options;
   if (edit && edit.revision !== recorded.revision) throw editConflict(given.name);
   const live = present.services.map(({ Spec }) => Spec);
+  checkRefusedAddresses(work, given, live);
   const facts = { live, canStore: recorded.canStore, isEdit: Boolean(edit?.base) };
   const formed = async (one: Stack): Promise<Stack> =>
     withPlainCopies(one, await findPlainCopies(work, one, facts));
@@ -228,10 +231,16 @@ async function makePlan(
   const names = namesOf(loaded);
   const located = withVolumeNames(loaded, names);
   const base = kept && withVolumeNames(kept, namesOf(kept));
+  const asInFiles = async (): Promise<
+    Pick<Planned, "versions" | "untouched"> & { stack: Stack }
+  > => {
+    const found = await findVersions(work.api, loaded);
+    const settled = withDeployedAccess(located, live, found);
+    for (const warning of keptAccessWarnings(located, settled)) work.onWarning(warning);
+    return { stack: settled, versions: found, untouched: undefined };
+  };
   const { stack, versions, untouched } =
-    edit && base
-      ? await applyEdit(work, located, { ...edit, base }, present)
-      : { stack: located, versions: await findVersions(work.api, loaded), untouched: undefined };
+    edit && base ? await applyEdit(work, located, { ...edit, base }, present) : await asInFiles();
   const inUse = sourcesOf(live);
   const directories = stack.compose?.directories ?? [];
   const filled = new Set(directories.map(({ path }) => path).filter((path) => hasFiles?.(path)));
@@ -310,7 +319,7 @@ export async function prepare(
   const pruned = unnamed.filter(({ Spec }) => plan.pruned.has(nameOf(Spec)));
   // An edit that does not touch such a service leaves it as it was deployed.
   const absorbed = findAbsorbed([...joiners], stack.services);
-  const prepared = {
+  const asked = {
     stack,
     present,
     recorded,
@@ -322,6 +331,7 @@ export async function prepare(
     replaced: present.services.filter(isReplaced),
     absorbed,
   };
+  const prepared = { ...asked, services: await withoutRefusedAddresses(work, asked) };
   await validate(work, prepared, limit);
   await warnOfReplacedFiles(work, prepared);
   return prepared;

@@ -5,22 +5,19 @@ import { send } from "../api.ts";
 import { listTasks } from "../calls/tasks.ts";
 import { changedFiles, originOf, WRITABLE_FILES_DIR } from "../views/changed-files.ts";
 import { nodeName, tasksByService } from "../views/swarm.ts";
-import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { TARGETS } from "../../contract/options/files.ts";
 import type { Work } from "../work.ts";
 import { withVersions } from "./file-versions.ts";
 import { removedBy, type Prepared } from "./prepared.ts";
 
-function writableIn(spec: ServiceSpec): readonly string[] {
+export function writableIn(spec: ServiceSpec): readonly string[] {
   return [...containersIn(spec).values()].flatMap(({ Labels }) =>
     TARGETS.parse(Labels?.[WRITABLE_SECRETS_LABEL] || "[]"),
   );
 }
 
-export async function warnOfReplacedFiles(
-  { api, onWarning }: Work,
-  prepared: Prepared,
-): Promise<void> {
+export async function warnOfReplacedFiles(work: Work, prepared: Prepared): Promise<void> {
   const next = [
     ...prepared.services.flatMap(({ service, spec }) =>
       service ? { service, wanted: withVersions(spec, prepared.versions) } : [],
@@ -34,6 +31,26 @@ export async function warnOfReplacedFiles(
     );
     return targets.length > 0 ? { service, targets } : [];
   });
+  await warnOfChanges(work, losses, () => "goes on without those changes");
+}
+
+/** Warns before services are removed. The doctor's finding goes with their tasks. */
+export async function warnOfLeftFiles(work: Work, services: readonly Service[]): Promise<void> {
+  const losses = services
+    .map((service) => ({ service, targets: writableIn(service.Spec) }))
+    .filter(({ targets }) => targets.length > 0);
+  await warnOfChanges(
+    work,
+    losses,
+    (node) => `gets those changes back only if it runs on ${node} again`,
+  );
+}
+
+async function warnOfChanges(
+  { api, onWarning }: Work,
+  losses: readonly { readonly service: Service; readonly targets: readonly string[] }[],
+  outcome: (node: string) => string,
+): Promise<void> {
   if (losses.length === 0) return;
   const ids = losses.map(({ service }) => service.ID);
   const tasks = tasksByService(await listTasks(api, { service: ids }));
@@ -42,7 +59,7 @@ export async function warnOfReplacedFiles(
     for (const { target, nodeId } of changedFiles(service.Spec, tasks.get(service.ID) ?? []))
       if (targets.includes(target))
         onWarning(
-          `Service ${service.Spec.Name} has written to ${target}, and goes on without those changes. ` +
+          `Service ${service.Spec.Name} has written to ${target}, and ${outcome(names.get(nodeId) ?? nodeId)}. ` +
             `Node ${names.get(nodeId) ?? nodeId} keeps them in ${WRITABLE_FILES_DIR} of its state directory.`,
         );
 }

@@ -16,8 +16,7 @@ export interface ChangedFile {
 /** What a node's copy at `target` is made from; empty if `spec` has no secret there. */
 export function originOf(spec: Pick<ServiceSpec, "TaskTemplate">, target: string): string {
   const secrets = containerSpecs(spec).flatMap(({ Secrets = [] }) => Secrets);
-  const { SecretName, File } = secrets.find((one) => one.File?.Name === target) ?? {};
-  return File ? [SecretName, File.UID, File.GID, File.Mode].join() : "";
+  return secrets.find((one) => one.File?.Name === target)?.SecretName ?? "";
 }
 
 /** The changed copies of the files that `spec` has now, also those that only ended tasks have reported. */

@@ -44,6 +44,21 @@ describe("ipv4_address with swarm up", function () {
     assert.equal(rig.cluster.store.view.network.named("shop_net").size, 0);
   });
 
+  it("goes on deploying a service that runs without an address which it cannot have", async () => {
+    await rig.swarm("network create --subnet 10.78.0.0/24 net");
+    const file = (address: string) =>
+      service("dns", address, "scale: 2") + service("db", address) + EXTERNAL;
+    await rig.up(file(""));
+    const before = await rig.specs();
+    const said = await rig.up(file("10.77.0.9"));
+    assert.match(said, /shop_dns goes on without its fixed address: .* is for one replica/);
+    assert.match(said, /shop_db goes on without its fixed address: .*net has 10\.78\.0\.0/);
+    assert.doesNotMatch(said, /Updating/);
+    assert.deepEqual(await rig.specs(), before);
+    await rig.up(file("10.78.0.99"));
+    assert.match(await rig.up(file("10.78.0"), "", 1), /is not an IPv4 address/);
+  });
+
   it("keeps the addresses of services that are deployed later, and says what a program cannot do", async () => {
     const dns = service("dns", "10.77.0.2", "command: serve --listen 10.77.0.2:53");
     assert.match(await rig.up(service("web") + dns + OWN, "web"), /cannot listen on it/);

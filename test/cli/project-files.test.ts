@@ -114,6 +114,41 @@ describe("the files of a project", function () {
     assert.equal(await rig.labels("skep.writable-secrets"), 'shop_web=["/site.conf"]');
   });
 
+  for (const release of ["this release", "0.5.0"])
+    it(`replace no task of ${release} from a checkout with another owner and umask`, async () => {
+      const tasks = async () =>
+        (await rig.specs()).map(({ TaskTemplate, Labels }) => [TaskTemplate, Labels]);
+      await (release === "0.5.0" ? deployAsBefore(WEB) : rig.up(WEB));
+      const before = await tasks();
+      for (const name of ["site.conf", "html/index.html"]) rig.write(`ci/shop/${name}`, "one");
+      rig.file = "ci/shop/compose.yaml";
+      for (const umask of [0o002, 0o077]) {
+        for (const [name, mode] of [
+          ["site.conf", 0o666],
+          ["html/index.html", 0o666],
+          ["html", 0o777],
+        ] as const) {
+          const path = join(rig.root, "ci/shop", name);
+          fs.chmodSync(path, mode & ~umask);
+          if (process.getuid?.() === 0) fs.chownSync(path, 501, 20);
+        }
+        assert.doesNotMatch(await rig.up(WEB), /Updating/);
+        assert.deepEqual(await tasks(), before);
+      }
+      await edit(WEB);
+      assert.deepEqual(await tasks(), before);
+      assert.match(await rig.up(WEB), /keep the owners .* --force-recreate web/);
+      const modes = async () =>
+        (await rig.specs())[0]!.TaskTemplate.ContainerSpec!.Secrets!.map(
+          ({ File }) => File!.Mode! & 0o177,
+        );
+      await rig.up(WEB, "--force-recreate");
+      assert.deepEqual(await modes(), [0, 0]);
+      fs.chmodSync(join(rig.root, "ci/shop/site.conf"), 0o755);
+      await rig.up(WEB);
+      assert.ok((await modes()).includes(0o155));
+    });
+
   it("are guarded if they hold data", async () => {
     const volume = await fillDatabase();
     await rig.up(db(), `--data ${volume}=keep`);
@@ -154,6 +189,23 @@ describe("the files of a project", function () {
       /has written to \/site.conf, and goes on without those changes/,
     );
     assert.deepEqual(await findings(), []);
+  });
+
+  it("are named by down if a task has written to a copy, which outlasts the volumes", async () => {
+    const { store } = rig.cluster;
+    await rig.up(WEB);
+    await eventually("the task runs", async () =>
+      /running/i.test(await rig.swarm("service ps --format {{.CurrentState}} shop_web")),
+    );
+    await store.update((tx) => {
+      const [task] = tx.view.task.by("service", tx.view.service.resolve("shop_web").id);
+      const container = make("ContainerStatus", { changedFiles: ["/site.conf"] });
+      tx.update("task", { ...task!, status: { ...task!.status!, container } });
+    });
+    const down = (flags: string) =>
+      rig.swarm(`compose -f ${join(rig.root, rig.file)} down ${flags}`);
+    assert.match(await down(""), /has written to \/site.conf, and gets those changes back only if/);
+    assert.match(await down("-v -y"), /written to \/site.conf stays.*writable-files\/shop_\*/);
   });
 
   it("cannot be named in a label that would have no effect", async () => {

@@ -1,4 +1,5 @@
 import { removeServices, removeStackObjects } from "../../../client/stack/remove.ts";
+import { warnOfLeftFiles } from "../../../client/stack/replaced-files.ts";
 import { readStackObjects } from "../../../client/stack/stack-objects.ts";
 import { invalid } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
@@ -67,6 +68,7 @@ async function takeDown(
     ({ key, owner, deployed }) => key === owner && deployed && !removed.includes(deployed),
   );
   const work = stackWorkOf(project.api, context);
+  await warnOfLeftFiles(work, removed);
   if (flags.timeout !== undefined)
     await stopProjectServices(project, going, context, { timeoutSeconds: flags.timeout });
   await removeServices(work, project.name, removed, "all");

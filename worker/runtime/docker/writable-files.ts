@@ -8,7 +8,7 @@ import { basename, dirname, join } from "node:path";
 import type Docker from "dockerode";
 import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { syncPathSync, UNFINISHED_SUFFIX } from "../../../lib/durable-file.ts";
-import type { Task } from "../../../proto/generated.ts";
+import { RestartPolicyCondition, type Task } from "../../../proto/generated.ts";
 import type { Identity } from "../identity.ts";
 import type { PlacedFile } from "../task-files.ts";
 import { containerSpec, keyOf } from "./container-config.ts";
@@ -16,6 +16,9 @@ import { engineCall } from "./engine-client.ts";
 
 /** No secret is as large, so a larger copy has been changed. */
 const COMPARED_BYTES_MAX = 1 << 20;
+
+/** Beside each copy is a file with the owner and mode that were last asked for. Tasks may have changed the copy's own. */
+const ACCESS_SUFFIX = ".access";
 
 const digestOf = (data: string | Uint8Array): string =>
   createHash("sha256").update(data).digest("hex").slice(0, 24);
@@ -25,6 +28,16 @@ function isChanged(path: string): boolean {
   const stat = fs.statSync(path, { throwIfNoEntry: false });
   if (!stat) return false;
   return stat.size > COMPARED_BYTES_MAX || !path.endsWith(`.${digestOf(fs.readFileSync(path))}`);
+}
+
+/** Gives `copy` the owner and mode of `model`, unless it got them for `access` before. */
+function setAccess(copy: string, model: string, access: string): void {
+  const note = copy + ACCESS_SUFFIX;
+  if (fs.existsSync(note) && fs.readFileSync(note, "utf8") === access) return;
+  const { uid, gid, mode } = fs.statSync(model);
+  fs.chownSync(copy, uid, gid);
+  fs.chmodSync(copy, mode);
+  fs.writeFileSync(note, access, { mode: 0o600 });
 }
 
 export class WritableFiles {
@@ -41,15 +54,22 @@ export class WritableFiles {
     const { secrets, writableSecrets } = containerSpec(task);
     const { name: service = "", labels = {} } = task.serviceAnnotations ?? {};
     const owner = [labels[TEAM_LABEL], labels[STACK_LABEL] ?? service, shift];
+    const isOneOff =
+      !labels[STACK_LABEL] && task.spec?.restart?.condition === RestartPolicyCondition.NONE;
     const placed = files.map(({ file, path }): PlacedFile => {
       const { name, uid, gid, mode } = file.target;
       if (file.kind !== "secret" || !writableSecrets.includes(name)) return { file, path };
       const { secretName = "" } = secrets.find((one) => one.file?.name === name) ?? {};
       // A stack numbers the versions of a secret, and starts again after it was removed.
       const stem = basename(secretName).replace(/\.\d+$/, "");
-      const access = digestOf(JSON.stringify([...owner, uid, gid, mode]));
-      const copy = join(this.#dir, `${stem}.${access}.${digestOf(file.data)}`);
-      if (!fs.existsSync(copy)) this.#copy(path, copy);
+      const copy = join(
+        this.#dir,
+        `${stem}.${digestOf(JSON.stringify(owner))}.${digestOf(file.data)}`,
+      );
+      const isNew = !fs.existsSync(copy);
+      if (isNew) this.#copy(path, copy);
+      // A one-off command may come from another checkout, and must not lock the service out.
+      if (isNew || !isOneOff) setAccess(copy, path, [uid, gid, mode].join());
       return { file, path: copy, isWritable: true };
     });
     this.#held.set(
@@ -74,9 +94,11 @@ export class WritableFiles {
     const all = await engineCall(() => docker.listContainers({ all: true }), signal);
     const mounted = all.flatMap(({ Mounts }) => (Mounts ?? []).map(({ Source }) => Source));
     const used = new Set([...mounted, ...[...this.#held.values()].flat()]);
-    for (const path of fs.readdirSync(this.#dir).map((name) => join(this.#dir, name)))
-      if (!used.has(path) && (path.endsWith(UNFINISHED_SUFFIX) || !isChanged(path)))
-        fs.rmSync(path);
+    for (const path of fs.readdirSync(this.#dir).map((name) => join(this.#dir, name))) {
+      if (used.has(path) || path.endsWith(ACCESS_SUFFIX)) continue;
+      if (path.endsWith(UNFINISHED_SUFFIX) || !isChanged(path))
+        for (const one of [path + ACCESS_SUFFIX, path]) fs.rmSync(one, { force: true });
+    }
   }
 
   /** A partial copy would count as a changed one. */

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type Docker from "dockerode";
 import { make } from "../../../../proto/codec.ts";
-import type { Task } from "../../../../proto/generated.ts";
+import { RestartPolicyCondition, type Task } from "../../../../proto/generated.ts";
 import { WritableFiles } from "../../../../worker/runtime/docker/writable-files.ts";
 import { containerTask } from "../tasks.ts";
 
@@ -34,10 +34,15 @@ describe("a node's copy of a writable secret", () => {
   });
   afterEach(() => fs.rmSync(dir, { recursive: true }));
 
-  function place(task: Task, content: string = "first"): string {
+  function place(task: Task, content: string = "first", mode: number = 0o644): string {
     const path = join(dir, "secret");
     fs.writeFileSync(path, content);
-    const file = { kind: "secret", target, data: Buffer.from(content) } as const;
+    fs.chmodSync(path, mode);
+    const file = {
+      kind: "secret",
+      target: { ...target, mode },
+      data: Buffer.from(content),
+    } as const;
     return files.place(task, [{ file, path }], null)[0]!.path;
   }
 
@@ -54,6 +59,23 @@ describe("a node's copy of a writable secret", () => {
       paths.map((path) => fs.readFileSync(path, "utf8")),
       ["written", "first", "second"],
     );
+  });
+
+  it("keeps its content when a service asks for another mode, and the mode that a task gave it otherwise", () => {
+    const path = place(taskOf("t1"));
+    const state = (one: string) => [fs.readFileSync(one, "utf8"), fs.statSync(one).mode & 0o777];
+    fs.writeFileSync(path, "written");
+    fs.chmodSync(path, 0o600);
+    assert.deepEqual(state(place(taskOf("t2"))), ["written", 0o600]);
+    const { spec, ...task } = taskOf("t3");
+    const restartPolicy = make("RestartPolicy", { condition: RestartPolicyCondition.NONE });
+    const serviceAnnotations = make("Annotations", {
+      name: "shop",
+      labels: { "skep.team": "red" },
+    });
+    const oneOff = { ...task, serviceAnnotations, spec: { ...spec!, restart: restartPolicy } };
+    assert.deepEqual(state(place(oneOff, "first", 0o664)), ["written", 0o600]);
+    assert.deepEqual(state(place(taskOf("t4"), "first", 0o664)), ["written", 0o664]);
   });
 
   it("is deleted if it is unchanged, but not while a container has it or is being created", async () => {
