@@ -8,14 +8,14 @@ import {
 } from "../proto/generated.ts";
 import { labelOf } from "./owner.ts";
 import { hasSucceeded } from "./task-state.ts";
-import { isJob } from "./workload.ts";
 
 /**
  * Whether a task that exits with 0 by itself completes its slot. In Compose mode, only a policy that says so restarts it.
  * The rule is not written into the spec, because a changed restart policy would replace the tasks of deployed projects.
  */
 export function mayComplete(spec: ServiceSpec | null): boolean {
-  if (!spec || isJob(spec) || labelOf(spec, COMPOSE_LABEL) !== "true") return false;
+  // Compose has no global mode, and the counts of such a service would not show that a node lacks its task.
+  if (spec?.mode !== "replicated" || labelOf(spec, COMPOSE_LABEL) !== "true") return false;
   return spec.task?.restart?.condition !== RestartPolicyCondition.ANY;
 }
 

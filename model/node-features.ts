@@ -27,6 +27,8 @@ export const NODE_FEATURES = [
   "confinement",
   "sites",
   "project-files",
+  "own-exits",
+  "fixed-addresses",
 ] as const;
 
 export type NodeFeature = (typeof NODE_FEATURES)[number];

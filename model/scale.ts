@@ -18,7 +18,7 @@ export function replicasOf(service: Scaled): number {
 }
 
 /** Whether a user has stopped the service, or scaled it to 0. It stays there, unlike one that its load has scaled to 0. */
-export function isStopped(service: Scaled): boolean {
+export function isStoppedOrAtZero(service: Scaled): boolean {
   if (service.spec?.stopped) return true;
   return service.spec?.mode === "replicated" && replicasOf(service) === 0 && !service.loadScale;
 }
@@ -32,5 +32,5 @@ export function countsConnections({ spec }: Pick<Service, "spec">): boolean {
 /** Whether clients of the service's published ports wait while no task serves, because its load may scale it to 0. */
 export function holdsClients(service: Scaled): boolean {
   const { autoscale } = service.spec ?? {};
-  return autoscale?.replicasMin === 0 && !autoscale.dryRun && !isStopped(service);
+  return autoscale?.replicasMin === 0 && !autoscale.dryRun && !isStoppedOrAtZero(service);
 }

@@ -4862,6 +4862,10 @@ export const descriptor = JSON.parse(`{
         "starts": {
          "type": "uint32",
          "id": 1010
+        },
+        "stoppedAtMs": {
+         "type": "int64",
+         "id": 1011
         }
        }
       },

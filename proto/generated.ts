@@ -2397,6 +2397,8 @@ export interface Service {
   readonly drillStatus: DrillStatus | null;
   /** How often it was started after a stop. Written by control. */
   readonly starts: number;
+  /** When it was stopped; 0 = it is not, or was created so. Written by control. */
+  readonly stoppedAtMs: number;
 }
 
 /** The progress of the init steps without per_replica. Task specs are identified by their digests. */

@@ -1,7 +1,7 @@
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { Scope } from "../../lib/scope.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
-import { countsConnections, isStopped, replicasOf } from "../../model/scale.ts";
+import { countsConnections, isStoppedOrAtZero, replicasOf } from "../../model/scale.ts";
 import { make } from "../../proto/codec.ts";
 import {
   ChangeKind,
@@ -208,7 +208,7 @@ export class Autoscaler implements Controller {
       limits,
       coolDownMs,
       replicas,
-      isStopped: isStopped(service),
+      isStoppedOrAtZero: isStoppedOrAtZero(service),
       loads,
       nowMs: clock.monotonic(),
     };

@@ -31,7 +31,7 @@ export interface Situation {
   readonly coolDownMs: number;
   readonly replicas: number;
   /** Whether a user has scaled the service to 0. */
-  readonly isStopped: boolean;
+  readonly isStoppedOrAtZero: boolean;
   readonly loads: readonly Load[];
   /** The time on any monotonic clock. */
   readonly nowMs: number;
@@ -107,7 +107,8 @@ function first({ loads }: Situation): Need {
 function choose(situation: Situation, need: Need, { sinceMs, needs }: Course): Need {
   const { limits, replicas, nowMs } = situation;
   const { replicasMin: min, replicasMax: max } = limits;
-  if (situation.isStopped) return { replicas, reason: "a user has scaled it to 0, where it stays" };
+  if (situation.isStoppedOrAtZero)
+    return { replicas, reason: "a user has scaled it to 0, where it stays" };
   if (replicas < min || replicas > max)
     return {
       replicas: Math.min(Math.max(replicas, min), max),

@@ -42,10 +42,12 @@ function finished(status: UpdateStatus, nowMs: number): UpdateStatus {
 export function withStopNoted(service: Service, stored: Service, nowMs: number): Service {
   if (service.spec?.stopped === stored.spec?.stopped) return service;
   const status = isUpdating(service) ? service.updateStatus : null;
-  if (service.spec?.stopped)
-    return status?.hasConverged ? { ...service, updateStatus: finished(status, nowMs) } : service;
+  if (service.spec?.stopped) {
+    const updateStatus = status?.hasConverged ? finished(status, nowMs) : service.updateStatus;
+    return { ...service, updateStatus, stoppedAtMs: nowMs };
+  }
   // Clients would take the result of an earlier update for that of the start.
   const open = service.updateStatus?.completedAtMs ? null : service.updateStatus;
   const updateStatus = status ? continued(status, nowMs) : open;
-  return { ...service, updateStatus, starts: stored.starts + 1 };
+  return { ...service, updateStatus, starts: stored.starts + 1, stoppedAtMs: 0 };
 }

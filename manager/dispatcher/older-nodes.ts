@@ -4,6 +4,7 @@ import {
   type NetworkMapMessage,
   type OverlayChange,
   type Task,
+  type TaskStatus,
   TaskState,
   type Node,
 } from "../../proto/generated.ts";
@@ -14,6 +15,7 @@ import {
   needsProjectFiles,
   needsSidecarOptions,
 } from "../../model/node-features.ts";
+import { restartsUnlessComplete } from "../../model/completion.ts";
 import { isBehindProxy } from "../../model/sites.ts";
 
 /** A task for such a node. The scheduler gives it none with these ports, but it may have been downgraded. */
@@ -37,6 +39,18 @@ export function stoppedIfUnsupported(task: Task, node: Node | undefined): Task {
   return isUnsupported && task.desiredState < TaskState.SHUTDOWN
     ? { ...task, desiredState: TaskState.SHUTDOWN }
     : task;
+}
+
+/**
+ * What is stored of a node's report. An older node also reports a server as complete that has answered a shutdown with 0.
+ * Without a restart policy, such a task is replaced, as it was under that node's release.
+ */
+export function believedStatus(task: Task, status: TaskStatus, node: Node | undefined): TaskStatus {
+  const isFinal =
+    status.state === TaskState.COMPLETE && !task.spec?.restart && restartsUnlessComplete(task);
+  if (!isFinal || hasFeature(node, "own-exits")) return status;
+  const message = "exited with 0, but its node is too old to tell whether it did so by itself";
+  return { ...status, state: TaskState.SHUTDOWN, message };
 }
 
 function isKept(change: OverlayChange): boolean {

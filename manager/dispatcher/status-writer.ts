@@ -1,6 +1,7 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { believedStatus } from "./older-nodes.ts";
 import type { DispatcherModules } from "./options.ts";
 import { isOnlySidecarNews } from "../../model/sidecar-news.ts";
 import { isUnready, stateSince } from "../../model/task-state.ts";
@@ -134,9 +135,11 @@ export class StatusWriter {
     return slice;
   }
 
-  #write(tx: Transaction, taskId: string, status: TaskStatus): void {
+  #write(tx: Transaction, taskId: string, reported: TaskStatus): void {
     const task: Task | undefined = tx.view.task.get(taskId);
-    if (!task || !isNews(task.status, status)) return;
+    if (!task) return;
+    const status = believedStatus(task, reported, tx.view.node.get(task.nodeId));
+    if (!isNews(task.status, status)) return;
     // Deadlines count from when the task turned unready. Each restart of a sidecar would otherwise extend them.
     const staysUnready = isUnready(task) && isUnready({ status });
     const keepsTime = staysUnready || isOnlySidecarNews(task.status, status);

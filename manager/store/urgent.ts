@@ -1,5 +1,5 @@
 /** Which transactions are written although the leader's disk is nearly full. */
-import { isStopped } from "../../model/scale.ts";
+import { isStoppedOrAtZero } from "../../model/scale.ts";
 import { ChangeKind } from "../../proto/generated.ts";
 import type { Change, StoreEvent, StoreView } from "./tables.ts";
 
@@ -13,7 +13,9 @@ export const WIND_DOWN_MS = 60_000;
 export function endsService(event: StoreEvent): boolean {
   if (event.kind !== "service") return false;
   if (event.change === ChangeKind.REMOVE) return true;
-  return event.old !== undefined && isStopped(event.object) && !isStopped(event.old);
+  return (
+    event.old !== undefined && isStoppedOrAtZero(event.object) && !isStoppedOrAtZero(event.old)
+  );
 }
 
 /** Whether a user's change may free disk space: it removes an object, or scales a service to 0. */
@@ -21,7 +23,7 @@ function freesSpace(change: Change, view: StoreView): boolean {
   if (change.action === "remove") return true;
   if (change.kind !== "service" || change.action !== "update") return false;
   const stored = view.service.get(change.object.id);
-  return stored !== undefined && isStopped(change.object) && !isStopped(stored);
+  return stored !== undefined && isStoppedOrAtZero(change.object) && !isStoppedOrAtZero(stored);
 }
 
 /** Whether a user's transaction may free disk space. The record of a stack only accompanies the removal of its services. */

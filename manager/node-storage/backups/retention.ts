@@ -93,11 +93,15 @@ function isFailing(view: StoreView, service: Service, slot: number, nowMs: numbe
   );
 }
 
-/** Newer sets may hold damaged data. So the last that has passed a drill stays, and all stay while their replica fails. */
+/**
+ * Newer sets may hold damaged data. So the last that has passed a drill stays, and all stay while their replica fails.
+ * A service may have been stopped because of the damage, so copies of its data at rest replace only each other.
+ */
 function mayBeLastSound(view: StoreView, file: StoredBackup, nowMs: number): boolean {
   const name = parseBackupId(file.id);
   const [service] = view.service.named(name?.service ?? "");
   if (!name || !service) return false;
+  if (madeAtMs(file) < service.stoppedAtMs) return true;
   if (service.spec?.volumeBackup?.check && service.drillStatus?.passedSets.includes(setOf(file)))
     return true;
   return service.spec?.mode === "replicated" && isFailing(view, service, Number(name.slot), nowMs);

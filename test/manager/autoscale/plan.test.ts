@@ -14,7 +14,7 @@ const LIMITS = { replicasMin: 2, replicasMax: 20 };
 const PERIOD_MS = 15_000;
 const COOL_DOWN_MS = 300_000;
 const METRIC = make("ScaleMetric", { url: "http://monitoring", perTask: 10 });
-const SITUATION = { limits: LIMITS, coolDownMs: COOL_DOWN_MS, isStopped: false };
+const SITUATION = { limits: LIMITS, coolDownMs: COOL_DOWN_MS, isStoppedOrAtZero: false };
 
 /** What each measured task uses, per cent of a CPU. */
 type Usage = readonly number[];
@@ -38,7 +38,7 @@ class Observed {
     for (const endMs = this.nowMs + ms; this.nowMs < endMs; this.nowMs += PERIOD_MS) {
       const { replicas, nowMs } = this;
       const loads = [resourceLoad("CPU", 70, load(replicas), replicas)];
-      const situation = { ...SITUATION, isStopped: replicas === 0, replicas, loads, nowMs };
+      const situation = { ...SITUATION, isStoppedOrAtZero: replicas === 0, replicas, loads, nowMs };
       const plan = planReplicas(situation, this.#course);
       this.#course = plan.course;
       this.reason = plan.reason;

@@ -8,6 +8,29 @@ import { aNode, aService, aTask } from "../../fakes/objects.ts";
 import { Harness } from "../orchestrator/harness.ts";
 
 describe("the writer of statuses", () => {
+  it("lets only a node that can tell a shutdown from an exit complete a service without a restart policy", async () => {
+    const harness = await Harness.open({ loops: [] });
+    await harness.stop();
+    const { store, clock } = harness;
+    const annotations = make("Annotations", { name: "web", labels: { "skep.compose": "true" } });
+    const service = aService("web", { spec: { annotations } });
+    const nodes = { older: [], newer: ["own-exits"] };
+    await store.update((tx) => {
+      tx.create("service", service);
+      for (const [id, features] of Object.entries(nodes)) {
+        tx.create("node", aNode(id, { description: make("NodeDescription", { features }) }));
+        tx.create("task", aTask(id, service, { nodeId: id, serviceAnnotations: annotations }));
+      }
+    });
+    const writer = new StatusWriter("node1", { store, clock } as unknown as DispatcherModules);
+    const status = make("TaskStatus", { state: TaskState.COMPLETE });
+    await writer.report(Object.keys(nodes).map((taskId) => ({ taskId, status })));
+    assert.deepEqual(
+      Object.keys(nodes).map((id) => store.view.task.get(id)?.status?.state),
+      [TaskState.SHUTDOWN, TaskState.COMPLETE],
+    );
+  });
+
   it("stores a task's image volumes once the last manager is upgraded, without a new report", async () => {
     const harness = await Harness.open({ loops: [] });
     await harness.stop();

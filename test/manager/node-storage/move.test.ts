@@ -402,6 +402,26 @@ describe("a move", () => {
       assert.deepEqual(await plan(), stays);
     });
 
+    it("takes along the volume of a stopped service, and leaves its bind mount only on request", async () => {
+      await start(
+        serviceOf("db", "data"),
+        serviceOf("wiki", { type: MountType.BIND, source: "/srv" }),
+      );
+      const { store } = cluster.harness;
+      await store.update((tx) => {
+        for (const one of ["db", "wiki"].map((id) => tx.view.service.resolve(id)))
+          tx.update("service", { ...one, spec: { ...one.spec!, stopped: true } });
+      });
+      await pass(10_000);
+      assert.deepEqual(
+        ["db", "wiki"].map((id) => store.view.task.by("running", id).size),
+        [0, 0],
+      );
+      assert.deepEqual(await plan(), ["bind /srv wiki", "move db"]);
+      await cluster.move({ service: "db" });
+      assert.equal(cluster.rows()["node2/data"], "db");
+    });
+
     it("names the service that mounts the name of an unused volume", async () => {
       await start(serviceOf("db", "data-{{.Task.Slot}}"));
       cluster.disks.set("node1/data-2", { rows: ["row"] });

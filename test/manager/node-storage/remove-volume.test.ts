@@ -146,6 +146,22 @@ describe("the removal of volumes", () => {
       assert.deepEqual([disks.size, recordOn("a")], [0, undefined]);
     });
 
+  it("requires --force for the copy of a service that a user has stopped", async () => {
+    await modules.store.update((tx) => {
+      const db = tx.view.service.resolve("db");
+      const spec = make("ServiceSpec", {
+        ...db.spec,
+        mode: "replicated",
+        replicated: { replicas: 1 },
+        stopped: true,
+      });
+      tx.update("service", { ...db, spec });
+    });
+    await addCopy("a", { claims: [CLAIM] });
+    await assert.rejects(remove(""), /db\.1 may need \(current\).*--force/);
+    assert.deepEqual([...disks], ["a/data"]);
+  });
+
   it("refuses a copy with a task even with --force", async () => {
     await addCopy("a", { claims: [CLAIM] });
     const status = make("TaskStatus", { state: TaskState.ASSIGNED });

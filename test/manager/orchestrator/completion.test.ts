@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { countTasks } from "../../../manager/control/service-counts.ts";
 import { troubled } from "../../../manager/control/troubled-tasks.ts";
-import { runReplicated } from "../../../manager/orchestrator/service-modes.ts";
+import { runGlobal, runReplicated } from "../../../manager/orchestrator/service-modes.ts";
 import { runTaskReaper } from "../../../manager/orchestrator/task-reaper.ts";
 import { imagesOf } from "../../../model/containers.ts";
 import { make } from "../../../proto/codec.ts";
@@ -35,7 +35,7 @@ describe("a service in Compose mode without a restart policy", () => {
   beforeEach(async () => {
     created = new Map();
     cluster = await Harness.open({
-      loops: [runReplicated, runTaskReaper],
+      loops: [runReplicated, runGlobal, runTaskReaper],
       fate: (task) => {
         const [image = ""] = imagesOf(task.spec);
         if (task.serviceId === "keys") created.set(task.id, image);
@@ -80,6 +80,11 @@ describe("a service in Compose mode without a restart policy", () => {
     assert.equal(runs(), "ends");
     assert.equal(countTasks(cluster.store.view, ["keys"])[0]?.completed, 1);
     assert.ok(troubled(() => cluster.store.view)(task!), "the doctor sees it");
+  });
+
+  it("is started again on each node if it is global", async () => {
+    await deploy("ends", { mode: "global", global: {} } as never);
+    assert.ok(created.size > 3 * cluster.store.view.node.size, runs());
   });
 
   it("lets its dependents start, and their replacements", async () => {

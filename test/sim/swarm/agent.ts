@@ -263,7 +263,7 @@ class AgentLife implements Process {
         resources: this.#worker.programs.resources,
         engine: make("EngineDescription", { engineVersion: "1" }),
         runtimes: ["docker"],
-        features: ["extra-containers"],
+        features: ["extra-containers", "own-exits"],
         networking: this.#worker.networking,
         departure: this.announcement.departure,
         ...this.#worker.description,

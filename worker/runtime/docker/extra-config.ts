@@ -30,6 +30,7 @@ export function taskOfExtra(task: Task, extra: ExtraContainer): Task {
         labels: { ...(!isStep && composeLabels(task, extra.name)), ...own.labels },
         registryAuth: registryAuthFor(own.image, main),
       },
+      restart: task.spec?.restart ?? null,
       resources: isStep ? (task.spec?.resources ?? null) : extra.resources,
       networks: isStep ? (task.spec?.networks ?? []) : [],
     }),

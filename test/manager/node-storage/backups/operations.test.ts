@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { abortable } from "../../../../lib/abort.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
 import { explainCalls } from "../../../../manager/control/explain.ts";
+import { withStopNoted } from "../../../../manager/control/stop-and-start.ts";
 import { putHolds } from "../../../../manager/node-storage/holds.ts";
 import { slotLease } from "../../../../manager/node-storage/leases.ts";
 import { hasEnded, isWanted } from "../../../../model/task-state.ts";
@@ -118,6 +119,32 @@ describe("operations on volumes", () => {
     assert.deepEqual(log, ["dump", "stop", "data", "wal", "start"]);
     assert.equal(new Set(world.backupsOn("m1").map((file) => file.split("/").at(-1))).size, 1);
     assert.equal(statusOf("db")?.error, "");
+  });
+
+  it("save a stopped service without its command, and keep the sets from before the stop", async () => {
+    const rows = () =>
+      world
+        .backupsOn("m1")
+        .filter((file) => file.includes("/data/"))
+        .map((file) => /row \d/.exec(fs.readFileSync(file, "latin1"))?.[0]);
+    await schedule("db", { command: "dump", keep: 1 });
+    await backUp();
+    await world.clock.advance(10_000);
+    await world.store.update((tx) => {
+      const db = tx.view.service.resolve("db");
+      const stopped = { ...db, spec: { ...db.spec!, stopped: true } };
+      tx.update("service", withStopNoted(stopped, db, world.clock.now()));
+    });
+    await until(() => log.includes("stop"));
+    for (const row of ["row 2", "row 3"]) {
+      write(row);
+      const before = statusOf("db")?.madeAtMs;
+      await night();
+      await until(() => statusOf("db")?.madeAtMs !== before);
+      await ended("db", 1);
+    }
+    assert.deepEqual(log, ["dump", "stop"]);
+    assert.deepEqual(rows(), ["row 1", "row 3"]);
   });
 
   it("warn when a set is restored that has failed its drill", async () => {

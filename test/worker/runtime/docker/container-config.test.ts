@@ -9,6 +9,8 @@ import {
   type Task,
 } from "../../../../proto/generated.ts";
 import { graceSeconds, toContainer } from "../../../../worker/runtime/docker/container-config.ts";
+import { RestartPolicyCondition } from "../../../../proto/generated.ts";
+import { restartsUnlessComplete } from "../../../../model/completion.ts";
 import { taskOfExtra } from "../../../../worker/runtime/docker/extra-config.ts";
 import { oneOffSpec } from "../../../../manager/node-storage/run.ts";
 import { boundPorts } from "../../../../worker/runtime/docker/host-config.ts";
@@ -278,5 +280,19 @@ describe("container configuration", () => {
     refuses(() => toContainer(process, taskScope(process, NODE), []), "failed-precondition");
     refuses(() => created({ image: "" }), "invalid");
     refuses(() => created({ hostname: "{{.Nope}}" }), "invalid");
+  });
+});
+
+describe("an extra container in Compose mode", () => {
+  it("has its exit with 0 doubted only if its task's would be", () => {
+    const serviceAnnotations = make("Annotations", { labels: { "skep.compose": "true" } });
+    const always = make("RestartPolicy", { condition: RestartPolicyCondition.ANY });
+    const doubted = [null, always].map((restart) => {
+      const container = make("ContainerSpec");
+      const spec = make("TaskSpec", { runtime: "container", container, restart });
+      const task = make("Task", { spec, serviceAnnotations });
+      return restartsUnlessComplete(taskOfExtra(task, make("ExtraContainer", { container })));
+    });
+    assert.deepEqual(doubted, [true, false]);
   });
 });
