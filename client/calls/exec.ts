@@ -129,6 +129,23 @@ export function startSpecRun(
     .catch(refusedByOlder("This kind of run"));
 }
 
+/** Well below the limits of a frame, and of the message in which it goes on to the node. */
+const INPUT_FRAME_BYTES = 64 << 10;
+
+/** Sends `chunks` of any size as the input of a command, and then its end. */
+export async function sendStdin(
+  socket: Duplex,
+  chunks: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): Promise<void> {
+  for await (const chunk of chunks)
+    for (let at = 0; at < chunk.length; at += INPUT_FRAME_BYTES) {
+      const part = chunk.subarray(at, at + INPUT_FRAME_BYTES);
+      await write(socket, encodeFrame(EXEC_FRAMES.stdin, part), signal);
+    }
+  await write(socket, encodeFrame(EXEC_FRAMES.end, Buffer.alloc(0)), signal);
+}
+
 /** Copies the user's input until it or the command ends. */
 async function sendInput(
   socket: Duplex,
@@ -136,9 +153,7 @@ async function sendInput(
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    for await (const chunk of input)
-      await write(socket, encodeFrame(EXEC_FRAMES.stdin, chunk as Uint8Array), signal);
-    await write(socket, encodeFrame(EXEC_FRAMES.end, Buffer.alloc(0)), signal);
+    await sendStdin(socket, input, signal);
   } catch (error) {
     if (!signal.aborted) throw error;
   }

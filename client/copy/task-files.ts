@@ -1,16 +1,13 @@
 /** The files of a task, wherever it runs. */
-import type { Duplex } from "node:stream";
 import type { ArchiveRequest, PathInfo } from "../../contract/api/archive-types.ts";
 import { CLIENT_HEADER } from "../../contract/api/extensions.ts";
 import { linked, onAbort } from "../../lib/abort.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { encodeFrame, EXEC_FRAMES } from "../../lib/frames.ts";
-import { write } from "../../lib/stream-write.ts";
+import { EXEC_FRAMES } from "../../lib/frames.ts";
 import { callTo, type Api } from "../api.ts";
-import { framesOf, refusedByOlder } from "../calls/exec.ts";
+import { framesOf, refusedByOlder, sendStdin } from "../calls/exec.ts";
 
 const INFO_BYTES_MAX = 64 << 10;
-const CHUNK_BYTES = 64 << 10;
 
 export interface TaskFiles {
   stat(path: string): Promise<PathInfo>;
@@ -27,19 +24,6 @@ interface Target {
   readonly client: string;
 }
 
-async function sendAll(
-  socket: Duplex,
-  archive: AsyncIterable<Uint8Array>,
-  signal: AbortSignal,
-): Promise<void> {
-  for await (const chunk of archive)
-    for (let at = 0; at < chunk.length; at += CHUNK_BYTES) {
-      const part = chunk.subarray(at, at + CHUNK_BYTES);
-      await write(socket, encodeFrame(EXEC_FRAMES.stdin, part), signal);
-    }
-  await write(socket, encodeFrame(EXEC_FRAMES.end, Buffer.alloc(0)), signal);
-}
-
 export function taskFiles(api: Api, target: Target, signal: AbortSignal): TaskFiles {
   const { taskId: id, container, client } = target;
   async function* exchange(
@@ -54,7 +38,7 @@ export function taskFiles(api: Api, target: Target, signal: AbortSignal): TaskFi
     const release = onAbort(signal, () => socket.destroy());
     let failure: unknown;
     if (input)
-      sendAll(socket, input, link.signal).catch((error: unknown) => {
+      sendStdin(socket, input, link.signal).catch((error: unknown) => {
         // If the node has ended the connection, its last frame says why.
         if (!socket.writable) return;
         failure = error;

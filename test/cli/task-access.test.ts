@@ -6,7 +6,7 @@ import type { Task } from "../../contract/api/types.ts";
 import { parseForward } from "../../cli/flags/forward.ts";
 import { chooseTask } from "../../client/views/choose-task.ts";
 import { join } from "../../cli/task-access/port-forward.ts";
-import { runExec } from "../../client/calls/exec.ts";
+import { framesOf, runExec } from "../../client/calls/exec.ts";
 import { renderListing } from "../../cli/render/listing.ts";
 import { STATS_LISTING, statsRows } from "../../cli/render/stats-rows.ts";
 import type { Terminal } from "../../cli/context.ts";
@@ -155,6 +155,21 @@ describe("a remote command", () => {
     far.end(encodeFrame(EXEC_FRAMES.exit, Buffer.from("7")));
     assert.equal(await code, 7);
     assert.equal(String(shown.read()), "out");
+  });
+
+  it("splits a chunk of input that is larger than a frame", async () => {
+    const { far, typed, code } = await session();
+    const text = "0123456789".repeat(300_000);
+    typed.end(text);
+    const parts: Buffer[] = [];
+    for await (const { type, payload } of framesOf(far))
+      if (type === EXEC_FRAMES.stdin) parts.push(payload);
+      else {
+        far.write(encodeFrame(EXEC_FRAMES.exit, Buffer.from("0")));
+        assert.equal(await code, 0);
+        break;
+      }
+    assert.ok(String(Buffer.concat(parts)) === text);
   });
 
   it("gets the first Ctrl-C, and is disconnected by the second", async () => {
