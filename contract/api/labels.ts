@@ -19,6 +19,9 @@ export const SHARED_LABEL = "skep.shared";
 /** The label with the name of the stack that an object belongs to. */
 export const STACK_LABEL = "com.docker.stack.namespace";
 
+/** On the service of a one-off task: the stack, or the service without one, whose writable files it shares. */
+export const FILES_OF_LABEL = "skep.files-of";
+
 /** Label that keeps the image as the file names it; the spec may have it with its digest. */
 export const IMAGE_LABEL = "com.docker.stack.image";
 

@@ -1,22 +1,12 @@
 /** A run with a spec of its own gets the checks of a service, although only its one-off service is stored. */
 import { registryAuthOf, withRegistryAuth } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
-import type { Caller } from "../../proto/call.ts";
-import type { Service, ServiceSpec } from "../../proto/generated.ts";
-import type { StoreView } from "../store/tables.ts";
-import type { Transaction } from "../store/transaction.ts";
+import type { RunChecks } from "../store/run-checks.ts";
 import type { ControlModules } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
 import { checkReferences } from "./service-references.ts";
 import { withMode } from "./service-writes.ts";
 import { checkService } from "./validate/service.ts";
-
-export interface RunChecks {
-  /** The service as it would be stored with `spec`. It must have the owner of `stored`. */
-  admit(tx: Transaction, spec: ServiceSpec, stored: Service | undefined, caller: Caller): Service;
-  /** Returns the spec of a one-off service with the ids of its networks. */
-  resolve(view: StoreView, spec: ServiceSpec): ServiceSpec;
-}
 
 export function runChecks({ raft }: { raft: Pick<ControlModules["raft"], "status"> }): RunChecks {
   return {

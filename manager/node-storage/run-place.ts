@@ -1,17 +1,20 @@
 /** Where a run with a spec of its own goes, so that it and the service use the same data, whichever of them starts first. */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
+import { bindSourcesOf, parentsOf } from "../../model/bind-sources.ts";
 import { nodeFits } from "../../model/constraint.ts";
+import { containersOf } from "../../model/containers.ts";
 import { linkedServices } from "../../model/linked-services.ts";
 import { newestOf } from "../../model/newest-task.ts";
 import { labelOf, nameOf } from "../../model/owner.ts";
+import { recordedNodeAt, writtenNodesOf } from "../../model/slot-directories.ts";
 import { isOnNode, isSchedulable, isWanted } from "../../model/task-state.ts";
 import { isSharedCopy, storageOf } from "../../model/task-storage.ts";
 import { claimOf, holdsData, isOutdated, replicaOfTask } from "../../model/volume-copies.ts";
 import { Locator } from "../../model/volume-location.ts";
 import { replicaOf, volumesOf } from "../../model/volume-mounts.ts";
 import { hasStarted } from "../../model/volume-use.ts";
-import type { Service, Task } from "../../proto/generated.ts";
+import type { LeftVolumes, Service, Task } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
@@ -23,11 +26,15 @@ export function firstSlotOf({ spec }: Service): number {
   return spec?.mode === "global" || spec?.mode === "globalJob" ? 0 : 1;
 }
 
-/** The node on which the service's first replica runs, is about to, or ran last. */
-function homeOf(service: Service, view: StoreView): string | undefined {
-  const tasks = [...view.task.by("service", service.id)].filter(
+function firstTasksOf(service: Service, view: StoreView): readonly Task[] {
+  return [...view.task.by("service", service.id)].filter(
     ({ slot }) => slot === firstSlotOf(service),
   );
+}
+
+/** The node on which the service's first replica runs, is about to, or ran last. */
+export function homeOf(service: Service, view: StoreView): string | undefined {
+  const tasks = firstTasksOf(service, view);
   const isPlaced = (task: Task): boolean => isWanted(task) && isOnNode(task);
   return (newestOf(tasks, isPlaced) ?? newestOf(tasks, hasStarted))?.nodeId;
 }
@@ -40,10 +47,38 @@ function dataNodesOf(service: Service, view: StoreView): readonly string[] {
   return [...new Set(local.map(({ nodeId }) => nodeId))];
 }
 
-/** Where the services are that this one will have to join. */
-function linkedNodeOf(service: Service, view: StoreView): string | undefined {
+/** Where others have written to the directories that the service mounts, to a part of one, or to one above. */
+function sharedDirectoryOf(service: Service, view: StoreView): LeftVolumes | undefined {
+  const mounted = service.spec?.task?.placement?.sharedDirectories ? [] : bindSourcesOf(service);
+  const parts = mounted.flatMap((path) =>
+    [...view.directory.all()].flatMap(({ id }) => (id.startsWith(`${path}/`) ? id : [])),
+  );
+  const paths = [...mounted, ...mounted.flatMap(parentsOf), ...parts];
+  return recordedNodeAt({ service, volumes: volumeLookupOf(view) }, paths).at(0);
+}
+
+/** On any other node, the command would succeed in an empty or outdated directory. */
+function mustBeAvailable(
+  { nodeId, hostname }: LeftVolumes,
+  service: Service,
+  view: StoreView,
+): string {
+  const node = view.node.get(nodeId);
+  if (node && isSchedulable(node)) return nodeId;
+  throw failedPrecondition(
+    `a directory of ${nameOf(service)} has its data on node ${hostname || nodeId}, which takes no tasks. Next: swarm node ls, or swarm volume choose for another copy`,
+  );
+}
+
+export function hasWritableFiles({ spec }: Service): boolean {
+  return containersOf(spec?.task).some(({ writableSecrets }) => writableSecrets.length > 0);
+}
+
+/** The node with the service's copies of its writable files, or that of the services which it will have to join. */
+function preferredNodeOf(service: Service, view: StoreView): string | undefined {
   const constraints = service.spec?.task?.placement?.constraints ?? [];
-  return linkedServices(service, volumeLookupOf(view))
+  const own = hasWritableFiles(service) ? [service] : [];
+  return [...own, ...linkedServices(service, volumeLookupOf(view))]
     .flatMap((other) => homeOf(other, view) ?? dataNodesOf(other, view))
     .find((id) => {
       const node = view.node.get(id);
@@ -53,20 +88,28 @@ function linkedNodeOf(service: Service, view: StoreView): string | undefined {
 
 /**
  * The node for a run of `service`, which need not be stored; undefined if it has no data yet, and any will do.
- * @throws SwarmError `failed-precondition` if its data is on several nodes
+ * @throws SwarmError `failed-precondition` if its data is on several nodes, or its directories are on one that is away
  */
 export function nodeForRun(service: Service, view: StoreView): string | undefined {
   const { kind, directories } = storageOf(service.spec?.task);
   const home = kind === "node" ? homeOf(service, view) : undefined;
   const withData = dataNodesOf(service, view);
   // Each node has independent data of a global service.
-  if (firstSlotOf(service) === 0) return home ?? withData[0];
-  const [nodeId, other] = new Set([...withData, ...(home && directories.length > 0 ? [home] : [])]);
+  if (firstSlotOf(service) === 0) return home ?? withData[0] ?? preferredNodeOf(service, view);
+  const subject = { service, volumes: volumeLookupOf(view) };
+  const written = writtenNodesOf(subject, firstTasksOf(service, view)).at(-1);
+  const withDirectories = written ? mustBeAvailable(written, service, view) : home;
+  const [nodeId, other] = new Set([
+    ...withData,
+    ...(withDirectories && directories.length > 0 ? [withDirectories] : []),
+  ]);
   if (other)
     throw failedPrecondition(
       `it is not clear which node has the data of ${nameOf(service)}. Next: swarm volume ls`,
     );
-  return nodeId ?? home ?? linkedNodeOf(service, view);
+  if (nodeId ?? home) return nodeId ?? home;
+  const shared = sharedDirectoryOf(service, view);
+  return shared ? mustBeAvailable(shared, service, view) : preferredNodeOf(service, view);
 }
 
 /**

@@ -1,24 +1,26 @@
 /** `swarm compose run`: one task from a spec that the client brings, with the data of the service that has its name. */
+import { FILES_OF_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
+import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
-import { nameOf, ownerOf } from "../../model/owner.ts";
+import { labelOf, nameOf, ownerOf } from "../../model/owner.ts";
+import { hasEnded, hostnameOf } from "../../model/task-state.ts";
 import { isPerNode, volumeSources } from "../../model/volume-mounts.ts";
-import type { Call, Caller } from "../../proto/call.ts";
+import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
-import type { ExecAsk, RunSpecAsk, Service, ServiceSpec } from "../../proto/generated.ts";
+import type { ExecAsk, RunSpecAsk, Service, ServiceSpec, Task } from "../../proto/generated.ts";
+import type { RunChecks } from "../store/run-checks.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { untilConfirmed } from "./records/until-confirmed.ts";
-import { claimForReplica, firstSlotOf, nodeForRun } from "./run-place.ts";
+import { claimForReplica, firstSlotOf, hasWritableFiles, homeOf, nodeForRun } from "./run-place.ts";
 import { accessOfRun, withVolumesOn } from "./run-volumes.ts";
 import { connect, createOneOff, oneOffSpec, untilReady } from "./run.ts";
+import { untilStored } from "./until-stored.ts";
 
-/** The checks that control applies to every service. */
-export interface SpecChecks {
-  admit(tx: Transaction, spec: ServiceSpec, stored: Service | undefined, caller: Caller): Service;
-  resolve(view: StoreView, spec: ServiceSpec): ServiceSpec;
-}
+/** How long after the end of a command its node may take to report the files that it has changed. */
+const REPORT_WAIT_MS = 5_000;
 
 /** The command of the spec. The variables of the request are plain text, but those of a container are templates. */
 function commandOf({ task }: ServiceSpec, asked: ExecAsk): ExecAsk {
@@ -49,7 +51,37 @@ function specOfRun(service: Service, id: string, run: RunSpecAsk, view: StoreVie
       ? { ...own, container: { ...own.container, labels: given.task.container.labels } }
       : own;
   const endpoint = run.publishesPorts ? given.endpoint : base.endpoint;
-  return { ...base, endpoint, task: { ...labelled, networks } };
+  const labels = {
+    ...base.annotations?.labels,
+    [FILES_OF_LABEL]: labelOf(given, STACK_LABEL) || nameOf(service),
+  };
+  const annotations = make("Annotations", { ...base.annotations, labels });
+  return { ...base, annotations, endpoint, task: { ...labelled, networks } };
+}
+
+/** A line about the changed files that the service may never see, because it has no task on the run's node; empty if there are none. */
+async function fileWarning(
+  service: Service,
+  { id, nodeId }: Task,
+  { store, clock }: DataModules,
+  signal: AbortSignal,
+): Promise<string> {
+  const isAtHome = store.view.node.size === 1 || homeOf(service, store.view) === nodeId;
+  if (isAtHome || !hasWritableFiles(service)) return "";
+  const changedIn = (view: StoreView): readonly string[] =>
+    view.task.get(id)?.status?.container?.changedFiles ?? [];
+  const isReported = (view: StoreView): true | undefined => {
+    const task = view.task.get(id);
+    return !task || hasEnded(task) || changedIn(view).length > 0 || undefined;
+  };
+  using limit = deadline(clock, REPORT_WAIT_MS, signal);
+  await untilStored(store, isReported, limit.signal).catch((error: unknown) => {
+    if (!limit.signal.aborted) throw error;
+  });
+  const changed = changedIn(store.view);
+  if (changed.length === 0) return "";
+  const host = hostnameOf(nodeId, (one) => store.view.node.get(one));
+  return `Warning: ${changed.join(", ")} was changed only on node ${host}, and ${nameOf(service)} may start on another. Put the change into the project's file, or repeat the command after swarm up\n`;
 }
 
 /** The API has checked the caller's rights on the service with `serviceId`, or on a new one. */
@@ -71,7 +103,7 @@ function storedFor(
 export async function runSpec(
   run: RunSpecAsk,
   modules: DataModules,
-  checks: SpecChecks,
+  checks: RunChecks,
   client: Client & Call,
 ): Promise<void> {
   const { store, random, leases, records } = modules;
@@ -95,5 +127,7 @@ export async function runSpec(
   const task = await untilReady(modules, id, signal);
   if (hasVolumes)
     await store.update((tx) => claimForReplica(tx, service, task, () => newId(random)), client);
-  await connect(task, commandOf(given, run.exec ?? make("ExecAsk")), modules, client);
+  await connect(task, commandOf(given, run.exec ?? make("ExecAsk")), modules, client, () =>
+    fileWarning(service, task, modules, signal),
+  );
 }

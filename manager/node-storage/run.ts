@@ -181,12 +181,13 @@ export async function untilReady(
   return untilTask(modules, { serviceId, state }, signal);
 }
 
-/** Starts the command of a one-off task, and passes its input and output until it ends. */
+/** Starts the command of a one-off task, and passes its input and output until it ends. The text of `warningAtExit` comes last. */
 export async function connect(
   task: Task,
   ask: ExecAsk,
-  { store, nodes }: DataModules,
+  { nodes }: DataModules,
   client: Client,
+  warningAtExit: () => string | Promise<string>,
 ): Promise<void> {
   const kind =
     task.spec?.runtime === "process"
@@ -194,7 +195,7 @@ export async function connect(
       : ({ kind: "attach", attach: ask } as const);
   const request = { ...kind, taskIds: [task.id] };
   for await (const output of nodes.ask(task.nodeId, request, client.signal, client.inputs)) {
-    const warning = output.kind === "exit" ? sidecarWarning(store.view.task.get(task.id)) : "";
+    const warning = output.kind === "exit" ? await warningAtExit() : "";
     if (warning) await client.send({ kind: "stderr", stderr: Buffer.from(warning) });
     await client.send(output);
   }
@@ -225,5 +226,7 @@ export async function runOnce(
     true,
   );
   const task = await untilReady(modules, id, signal);
-  await connect(task, run.exec ?? make("ExecAsk"), modules, client);
+  await connect(task, run.exec ?? make("ExecAsk"), modules, client, () =>
+    sidecarWarning(store.view.task.get(task.id)),
+  );
 }

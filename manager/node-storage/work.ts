@@ -16,6 +16,7 @@ import type {
   UnneededImagesResponse,
   PushImageWork,
 } from "../../proto/generated.ts";
+import type { RunChecks } from "../store/run-checks.ts";
 import { buildImage } from "./build-image.ts";
 import { chooseDirectory } from "./choose-directory.ts";
 import { chooseVolume } from "./choose.ts";
@@ -34,7 +35,7 @@ import { copyNow } from "./offsite/schedule.ts";
 import { setOffsite } from "./offsite/settings.ts";
 import { operate } from "./operation.ts";
 import { neededVolumes, removeVolume, withRemovals } from "./remove-volume.ts";
-import { runSpec, type SpecChecks } from "./run-spec.ts";
+import { runSpec } from "./run-spec.ts";
 import { runOnce } from "./run.ts";
 import { VolumeSizes } from "./volume-sizes.ts";
 import { listTeamImages, noteBuilt, teamPush } from "./team-images.ts";
@@ -75,7 +76,7 @@ async function sendInventory(
   }
 }
 
-type WorkModules = DataModules & Pick<LeaderParts, "nodeId"> & { readonly checks: SpecChecks };
+type WorkModules = DataModules & Pick<LeaderParts, "nodeId"> & { readonly checks: RunChecks };
 
 /** The requests about images, volumes and one-off tasks that the leader serves itself, during one leadership. */
 export class DataWork {

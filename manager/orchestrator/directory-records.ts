@@ -29,7 +29,8 @@ function record(tx: Transaction, task: Task): void {
       recordDirectory(tx, askedPath(source), null);
   if (!service || !hasOneTask(service)) return;
   for (const path of storageAt(task, lookup).directories)
-    if (path === askedPath(path))
+    // A run may be the first to write there, but it does not decide which copy is the current one.
+    if (path === askedPath(path) && !(service.isOneOff && lookup.directory(path)))
       recordDirectory(tx, path, { nodeId, hostname: hostnameOf(nodeId, lookup.node) });
 }
 

@@ -6,12 +6,14 @@ import {
   TaskState,
   type AccessRequest,
   type ExecAsk,
+  type ServiceSpec,
   type SwarmWork,
   type Task,
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { auditCommand, type AuditEntry } from "./audit-log.ts";
 import { stateOf } from "../../model/task-state.ts";
+import { workloadOf } from "../../model/workload.ts";
 
 /** Maximum number of tasks in one request for their resource usage. */
 const TASKS_MAX = 1_000;
@@ -21,6 +23,7 @@ const COMMAND_BYTES_MAX = 128 << 10;
 const WINDOW_MAX = 65_535;
 const PATH_CHARS_MAX = 4_096;
 const CLIENT_CHARS_MAX = 128;
+const AUDITED_MOUNTS_MAX = 100;
 
 /** The name of each kind of request in the audit log. */
 const ACTIONS = {
@@ -168,6 +171,19 @@ function workFields(work: SwarmWork): Pick<AuditEntry, "subject" | "command"> {
   return { subject: volume?.name, ...(command !== "" && { command: auditCommand([command]) }) };
 }
 
+/** The spec has not been validated yet, so its parts are cut. */
+function specFields(spec: ServiceSpec | null): Pick<AuditEntry, "subject" | "image" | "mounts"> {
+  const { task, annotations } = spec ?? {};
+  const mounts = (workloadOf(task)?.mounts ?? [])
+    .flatMap(({ source }) => auditCommand([source]) || [])
+    .slice(0, AUDITED_MOUNTS_MAX);
+  return {
+    subject: annotations?.name,
+    ...(task?.runtime === "container" && { image: auditCommand([task.container.image]) }),
+    ...(mounts.length > 0 && { mounts }),
+  };
+}
+
 function commandIn(ask: AccessRequest): ExecAsk | null {
   if (ask.kind === "run") return ask.run.exec;
   if (ask.kind === "runSpec") return ask.runSpec.exec;
@@ -200,7 +216,7 @@ export function auditFields({
   return {
     ...fields,
     ...(ask.kind === "run" && { subject: ask.run.service }),
-    ...(ask.kind === "runSpec" && { subject: ask.runSpec.spec?.annotations?.name }),
+    ...(ask.kind === "runSpec" && specFields(ask.runSpec.spec)),
     command: auditCommand(command),
     ...(env.length > 0 ? { env: env.map((entry) => entry.split("=", 1)[0] ?? "") } : {}),
     ...(user === "" ? {} : { user }),

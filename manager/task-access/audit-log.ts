@@ -27,6 +27,9 @@ export interface AuditEntry {
   readonly node: string;
   /** The image, volume or service of a request that the leader serves itself. */
   readonly subject?: string;
+  /** What the caller of a run has chosen in its spec: the image, and the sources of the mounts. */
+  readonly image?: string;
+  readonly mounts?: readonly string[];
   /** The command of an exec, cut at 1,024 characters. */
   readonly command?: string;
   /** Names of the environment variables added for the command. */

@@ -1,3 +1,4 @@
+import { withNode, writtenNodesOf } from "../../../model/slot-directories.ts";
 import { bindingTo, UNBOUND } from "../../../model/volume-binding.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState } from "../../../proto/generated.ts";
@@ -5,7 +6,6 @@ import type { Draft } from "./draft.ts";
 import { newTask } from "./new-task.ts";
 import { contextAt, historyOf, startedIfAllowed, type ServiceContext } from "./service-context.ts";
 import { DATA_NODE_WAIT_MS, goesByRecords } from "./slot-data.ts";
-import { withNode, writtenNodesOf } from "./slot-directories.ts";
 import { stop } from "./stops.ts";
 import { BY_NUMBER, slotAt, type Slots } from "./slot.ts";
 

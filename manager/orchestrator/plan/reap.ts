@@ -1,3 +1,4 @@
+import { lastWithDirectories } from "../../../model/slot-directories.ts";
 import { newestOf, orderOf } from "../../../model/newest-task.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { hasEnded, isLive, isWanted, stateOf } from "../../../model/task-state.ts";
@@ -7,7 +8,6 @@ import { TaskState, type Cluster, type Service, type Task } from "../../../proto
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
-import { lastWithDirectories } from "./slot-directories.ts";
 import { lastWithData, remembersNodes, volumeNodeOf } from "./slot-history.ts";
 
 /**

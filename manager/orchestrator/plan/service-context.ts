@@ -1,4 +1,5 @@
 import type { Timeline } from "../../../lib/timeline.ts";
+import { writtenNodesOf } from "../../../model/slot-directories.ts";
 import { engineHolds } from "../../../model/conditions.ts";
 import { unmetDependencies, type Unmet } from "../../../model/dependencies.ts";
 import { awaitsSteps, hasPassed } from "../../../model/pre-start.ts";
@@ -36,7 +37,6 @@ import { lastGood, withPreviousSpec } from "./release.ts";
 import { mayStartAt } from "./restart-policy.ts";
 import { newestTask, type Slot } from "./slot.ts";
 import { bindingOf, DATA_NODE_WAIT_MS, type VolumeContext } from "./slot-data.ts";
-import { writtenNodesOf } from "./slot-directories.ts";
 import { isForSpec } from "./update-origin.ts";
 import { precedesStart } from "../../../model/stopped.ts";
 

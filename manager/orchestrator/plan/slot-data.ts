@@ -1,4 +1,5 @@
 /** Where the data of a slot is, and whether its next task has to run there. */
+import { writtenNodesOf } from "../../../model/slot-directories.ts";
 import { hasLocalVolume } from "../../../model/task-storage.ts";
 import { isWanted } from "../../../model/task-state.ts";
 import {
@@ -14,7 +15,6 @@ import type { Locator } from "../../../model/volume-location.ts";
 import { hasStarted, isRecorded } from "../../../model/volume-use.ts";
 import { VolumeWait, type Task } from "../../../proto/generated.ts";
 import { firstNodeOf, type PlacementContext } from "./first-placement.ts";
-import { writtenNodesOf } from "./slot-directories.ts";
 import { bindingByTasks, type Successor } from "./slot-history.ts";
 import { imageVolumeNodeOf } from "./image-volumes.ts";
 

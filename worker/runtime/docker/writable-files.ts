@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type Docker from "dockerode";
-import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
+import { FILES_OF_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { syncPathSync, UNFINISHED_SUFFIX } from "../../../lib/durable-file.ts";
 import { RestartPolicyCondition, type Task } from "../../../proto/generated.ts";
 import type { Identity } from "../identity.ts";
@@ -53,7 +53,11 @@ export class WritableFiles {
   place(task: Task, files: readonly PlacedFile[], shift: Identity | null): readonly PlacedFile[] {
     const { secrets, writableSecrets } = containerSpec(task);
     const { name: service = "", labels = {} } = task.serviceAnnotations ?? {};
-    const owner = [labels[TEAM_LABEL], labels[STACK_LABEL] ?? service, shift];
+    const owner = [
+      labels[TEAM_LABEL],
+      labels[STACK_LABEL] ?? labels[FILES_OF_LABEL] ?? service,
+      shift,
+    ];
     const isOneOff =
       !labels[STACK_LABEL] && task.spec?.restart?.condition === RestartPolicyCondition.NONE;
     const placed = files.map(({ file, path }): PlacedFile => {

@@ -78,6 +78,15 @@ describe("a node's copy of a writable secret", () => {
     assert.deepEqual(state(place(taskOf("t4"), "first", 0o664)), ["written", 0o664]);
   });
 
+  it("is shared with the one-off tasks of its stack, within its team", () => {
+    const runOf = (team: string): Task => {
+      const labels = { "skep.files-of": "shop", "skep.team": team };
+      return { ...taskOf("t2"), serviceAnnotations: make("Annotations", { name: "run", labels }) };
+    };
+    assert.equal(place(runOf("red")), place(taskOf("t1")));
+    assert.notEqual(place(runOf("blue")), place(taskOf("t1")));
+  });
+
   it("is deleted if it is unchanged, but not while a container has it or is being created", async () => {
     const path = place(taskOf("t1"));
     place(taskOf("t2"));

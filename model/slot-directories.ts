@@ -2,21 +2,16 @@
  * Where a slot has written to its bind mounts. Each task hands that list on to its successor (`origin.writtenNodes`). The
  * first task of a service begins it with the node in the directory's record.
  */
-import { reportOn, storageAt } from "../../../model/bind-sources.ts";
-import { nodeFits } from "../../../model/constraint.ts";
-import { hasOneTask } from "../../../model/linked-services.ts";
-import { newestOf } from "../../../model/newest-task.ts";
-import { hostnameOf, isStandIn, isWanted } from "../../../model/task-state.ts";
-import { storageOf, withDataTargets } from "../../../model/task-storage.ts";
-import type { VolumeLookup } from "../../../model/volume-copies.ts";
-import { replicaOf } from "../../../model/volume-mounts.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
-import {
-  BindSourceState,
-  type LeftVolumes,
-  type Service,
-  type Task,
-} from "../../../proto/generated.ts";
+import { reportOn, storageAt } from "./bind-sources.ts";
+import { nodeFits } from "./constraint.ts";
+import { hasOneTask } from "./linked-services.ts";
+import { newestOf } from "./newest-task.ts";
+import { hostnameOf, isStandIn, isWanted } from "./task-state.ts";
+import { storageOf, withDataTargets } from "./task-storage.ts";
+import type { VolumeLookup } from "./volume-copies.ts";
+import { replicaOf } from "./volume-mounts.ts";
+import { hasStarted } from "./volume-use.ts";
+import { BindSourceState, type LeftVolumes, type Service, type Task } from "../proto/generated.ts";
 
 /** The list keeps this many nodes: the first, which has the original data, and the latest ones. */
 const WRITTEN_NODES_MAX = 8;
@@ -68,7 +63,19 @@ export function writtenNodesOf(
 function recordedNodeOf({ service, volumes }: Subject): readonly LeftVolumes[] {
   const { task = null } = service.spec ?? {};
   if (!hasOneTask(service) || storageOf(task).directories.length === 0) return [];
-  for (const path of storageAt(replicaOf(service, 1), volumes).directories) {
+  return recordedNodeAt(
+    { service, volumes },
+    storageAt(replicaOf(service, 1), volumes).directories,
+  );
+}
+
+/** The node in the first record of `paths` that applies to the service; empty if there is none. */
+export function recordedNodeAt(
+  { service, volumes }: Subject,
+  paths: readonly string[],
+): readonly LeftVolumes[] {
+  const { task = null } = service.spec ?? {};
+  for (const path of paths) {
     const recorded = volumes.directory(path)?.node;
     const host = volumes.node(recorded?.nodeId ?? "");
     // A user may have deleted the files, or means another node's directory of that name.
