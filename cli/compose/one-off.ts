@@ -1,16 +1,23 @@
 /** Prepares what a one-off task of a project needs. The service itself is neither deployed nor changed. */
 import type { Api } from "../../client/api.ts";
 import { isJobSpec, listServices, withRemovals } from "../../client/calls/services.ts";
+import { tasksOf } from "../../client/calls/tasks.ts";
+import type { Stack } from "../../client/compose/load.ts";
+import { isOfThisRun } from "../../client/progress/snapshot.ts";
 import { announceEffects } from "../../client/stack/announce.ts";
 import { createNetworks } from "../../client/stack/deploy.ts";
 import { withVersions, writeVersions } from "../../client/stack/file-versions.ts";
 import { prepare, type ResolveImage } from "../../client/stack/prepare.ts";
+import { ALL_VOLUMES } from "../../client/stack/planner/questions.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { isRunning } from "../../client/views/choose-task.ts";
-import { isStopped } from "../../client/views/stopped.ts";
+import { isStopped, wantsNoTasks } from "../../client/views/stopped.ts";
+import { MAIN_CONTAINER } from "../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../contract/api/stack-record-types.ts";
+import { databasesIn } from "../../contract/database.ts";
 import { assert } from "../../lib/assert.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { answersIn, confirmEffects, withAnswers } from "../stack/answers.ts";
@@ -19,8 +26,9 @@ import { checkComposeIsDown, copyDirectories, hasFiles } from "../stack/data-dir
 import { copyEngineVolumes, engineVolumesOf } from "../stack/engine-volumes.ts";
 import { stackWorkOf } from "../stack/stack-work.ts";
 import { watchStack } from "../stack/watch-stack.ts";
+import { withStopped } from "./adjustments.ts";
 import { deployProject, openProjectStack } from "./deploy.ts";
-import { withDependencies, type Project, type ProjectService } from "./project.ts";
+import { openProject, withDependencies, type Project, type ProjectService } from "./project.ts";
 import { wantedTasks } from "./running-tasks.ts";
 import { startProjectServices } from "./stopping.ts";
 
@@ -35,8 +43,15 @@ export interface OneOff {
 
 /** A task runs only once it is healthy, so one that runs meets every condition but that of having completed. */
 async function isReady(project: Project, service: ProjectService): Promise<boolean> {
-  if (!service.deployed || isJobSpec(service.deployed.Spec)) return false;
-  return (await wantedTasks(project, service)).some(isRunning);
+  const { deployed } = service;
+  if (!deployed) return false;
+  if (!isJobSpec(deployed.Spec)) return (await wantedTasks(project, service)).some(isRunning);
+  if (!isStopped(deployed.Spec)) return false;
+  // A start would run a job again that had completed before it was stopped.
+  const completed = (await tasksOf(project.api, deployed.ID)).filter(
+    (task) => isOfThisRun(task, { service: deployed }) && task.Status.State === "complete",
+  );
+  return completed.length >= (deployed.Spec.Mode?.ReplicatedJob?.TotalCompletions ?? 1);
 }
 
 async function waitFor(
@@ -65,14 +80,46 @@ export async function startDependencies(
   const awaited = needed.filter((_, at) => !ready[at]);
   if (awaited.length === 0) return;
   const services = awaited.filter(({ deployed }) => !deployed);
-  if (services.length > 0)
-    await deployProject(command, { ...how, detach: true, only: { project, services } }, context);
+  let now = project;
+  if (services.length > 0) {
+    // They are created stopped, so that none starts before a stopped one that it needs.
+    const adjust = (stack: Stack): Stack => withStopped(stack, services);
+    const only = { project, services };
+    await deployProject(command, { ...how, detach: true, only, adjust }, context);
+    now = await openProject(command, context, [service.key], "required");
+  }
+  const names = new Set(awaited.map(({ name }) => name));
   // A job that has run is not run again: it would be an old migration, perhaps on a newer schema.
-  const idle = awaited.filter(
-    ({ deployed }) => deployed && (isStopped(deployed.Spec) || !isJobSpec(deployed.Spec)),
+  const idle = now.services.filter(
+    ({ name, deployed }) =>
+      names.has(name) && deployed && (isStopped(deployed.Spec) || !isJobSpec(deployed.Spec)),
   );
-  await startProjectServices(project, idle, context);
+  await startProjectServices(now, idle, { ...context, err: context.out });
   await waitFor(project.api, project.name, awaited, context);
+}
+
+/** Refuses a run that would be a second database server on the files of one that is not stopped, unless `--data share` allows it. */
+export async function checkNoSecondServer(
+  { project, data }: OneOff,
+  spec: ServiceSpec,
+): Promise<void> {
+  // A run has no sidecars.
+  const own = databasesIn(spec).find(({ container }) => container === MAIN_CONTAINER);
+  if (!own?.data) return;
+  const { key, source } = own.data;
+  const { shared = [] } = answersIn({ data });
+  if (shared.includes(source) || shared.includes(ALL_VOLUMES)) return;
+  const other = (await listServices(project.api, {}, false)).find(
+    ({ Spec }) =>
+      !wantsNoTasks(Spec) &&
+      // A template gives the run the source of its own service, and other services another.
+      (Spec.Name === spec.Name || !source.includes("{{")) &&
+      databasesIn(Spec).some((one) => one.name === own.name && one.data?.key === key),
+  );
+  if (other)
+    throw failedPrecondition(
+      `this would start a second ${own.name} server on the files of ${other.Spec.Name} in ${source}, which destroys them. Name another command, or first run swarm stop ${other.Spec.Name}. If it starts no server, add --data share`,
+    );
 }
 
 /**

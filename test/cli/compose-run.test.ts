@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { PassThrough } from "node:stream";
 import { send } from "../../client/api.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
@@ -11,6 +12,7 @@ import type { DataModules } from "../../manager/node-storage/modules.ts";
 import { operate } from "../../manager/node-storage/operation.ts";
 import { runSpec } from "../../manager/node-storage/run-spec.ts";
 import { runController } from "../../manager/store/controller.ts";
+import { auditFields, checkAsk } from "../../manager/task-access/ask.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type ExecAsk, type Task } from "../../proto/generated.ts";
 import type { RaftStatus } from "../../raft/index.ts";
@@ -23,14 +25,14 @@ const SHOP = `  db: { image: db }
 volumes: { media: {} }`;
 
 /** The leader's real work on a run. Its command prints `done`. */
-function serveRuns({ cluster }: ComposeRig, onRun: (task: Task, ask: ExecAsk) => void) {
+function serveRuns({ cluster }: ComposeRig, onRun: (task: Task, ask: ExecAsk) => Promise<unknown>) {
   const { store } = cluster;
   const life = linked(new AbortController().signal);
   const base = { store, clock: systemClock, random: systemRandom, log: silentLog };
   const leases = new Leases(store);
   const nodes = {
     async *ask(_: string, { taskIds, attach }: { taskIds: string[]; attach: ExecAsk }) {
-      onRun(store.view.task.resolve(taskIds[0]!), attach);
+      await onRun(store.view.task.resolve(taskIds[0]!), attach);
       yield { kind: "started", started: true };
       yield { kind: "stdout", stdout: Buffer.from("done") };
       yield { kind: "exit", exit: 0 };
@@ -69,6 +71,7 @@ describe("swarm compose run", function () {
   let stop: () => Promise<unknown>;
   let task: Task;
   let ask: ExecAsk;
+  let whileRunning: () => Promise<unknown>;
   let ports: readonly number[];
   /** `volume node service` of each claim when the command started. */
   let claims: readonly string[];
@@ -84,6 +87,7 @@ describe("swarm compose run", function () {
   beforeEach(async () => {
     rig = await openComposeRig();
     rig.project(SHOP);
+    stop = whileRunning = async () => {};
     stop = serveRuns(rig, (one, asked) => {
       [task, ask] = [one, asked];
       const { spec } = view().service.resolve(one.serviceId);
@@ -91,6 +95,7 @@ describe("swarm compose run", function () {
       claims = [...view().volumeCopy.all()].flatMap(({ name, nodeId, claims: all }) =>
         all.map(({ service }) => `${name} ${nodeId} ${service}`),
       );
+      return whileRunning();
     });
   });
   afterEach(() => stop().then(() => rig.close()));
@@ -178,6 +183,151 @@ describe("swarm compose run", function () {
     const mounts = container().mounts.map((one) => `${one.source} ${one.target} ${one.readOnly}`);
     assert.deepEqual(mounts, ["shop_media /media false", "shop_media /m true"]);
     assert.match(await rig.compose("run -v ./here:/m web", 125), /swarm cp/);
+  });
+
+  const pin = () => task.spec?.placement?.constraints;
+  const nodeBesides = (id: string) => [...view().node.all()].find((one) => one.id !== id)!.id;
+  const recordedNode = () => view().directory.get("/srv/data")?.node?.nodeId;
+  async function deployOnDirectory(): Promise<string> {
+    rig.project(`  db: { image: db, volumes: ["/srv/data:/data"] }
+  dump: { image: dump, profiles: [tools], volumes: ["/srv/data/base:/data:ro"] }`);
+    await rig.deploy();
+    await eventually("the directory is recorded", () => recordedNode() !== undefined);
+    return recordedNode()!;
+  }
+
+  it("goes to the recorded node of a directory, fails if that is away, and never changes the record", async () => {
+    const home = await deployOnDirectory();
+    await rig.compose("down");
+    for (const key of ["db", "dump"]) {
+      await rig.compose(`run ${key} ls`);
+      assert.deepEqual(pin(), [`node.id==${home}`]);
+    }
+    await rig.swarm(`node update --availability drain ${home}`);
+    for (const key of ["db", "dump"])
+      assert.match(await rig.compose(`run ${key} ls`, 1), /its data on node .* takes no tasks/);
+    rig.project(`  db:
+    image: db
+    volumes: ["/srv/data:/data", "/srv/new:/new"]
+    deploy: { placement: { constraints: ["node.id!=${home}"] } }`);
+    // One transaction records both directories.
+    whileRunning = () => eventually("it is recorded", () => !!view().directory.get("/srv/new"));
+    await rig.compose("run db ls");
+    assert.equal(recordedNode(), home);
+  });
+
+  it("goes to the copy of a directory that was chosen while the service is stopped", async () => {
+    const chosen = nodeBesides(await deployOnDirectory());
+    await rig.compose("stop db");
+    // This is what `volume choose` leaves: a successor that names the node, and has not started.
+    await rig.cluster.store.update((tx) => {
+      const [last] = tx.view.task.by("service", tx.view.service.resolve("shop_db").id);
+      const origin = make("TaskOrigin", { writtenNodes: [{ nodeId: chosen, hostname: "" }] });
+      const { serviceId, slot, spec, desiredState } = last!;
+      const status = make("TaskStatus", { state: TaskState.SHUTDOWN });
+      tx.create(
+        "task",
+        make("Task", { id: "next", serviceId, slot, spec, desiredState, status, origin }),
+      );
+    });
+    await rig.compose("run db ls");
+    assert.deepEqual(pin(), [`node.id==${chosen}`]);
+  });
+
+  it("shares the writable files of the service, and warns of changes that it may never see", async () => {
+    rig.write("shop/app.json", "{}");
+    rig.project(`  app: { image: app, volumes: ["./app.json:/app.json"] }`);
+    whileRunning = async () => {
+      const now = () => view().task.resolve(task.id);
+      await eventually("it runs", () => now().status?.state === TaskState.RUNNING);
+      const container = make("ContainerStatus", { changedFiles: ["/app.json"] });
+      await rig.cluster.store.update((tx) =>
+        tx.update("task", { ...now(), status: { ...now().status!, container } }),
+      );
+    };
+    const errors = new PassThrough();
+    await rig.compose("run app setup", 0, { terminal: { errors } });
+    assert.match(String(errors.read()), /app.json was changed only on node/);
+    await rig.deploy();
+    await eventually("app runs", () => runningOf("shop_app") !== undefined);
+    await rig.compose("run app setup");
+    assert.deepEqual(pin(), [`node.id==${runningOf("shop_app")?.nodeId}`]);
+    assert.deepEqual(task.serviceAnnotations?.labels, { "skep.files-of": "shop" });
+  });
+
+  it("starts no second database server on the files of one that is not stopped", async () => {
+    rig.project(`  db: { image: postgres, volumes: ["rows:/var/lib/postgresql/data"] }
+volumes: { rows: {} }`);
+    await rig.deploy();
+    await eventually("db runs", () => runningOf("shop_db") !== undefined);
+    await rig.swarm(
+      `node update --availability pause ${nodeBesides(runningOf("shop_db")!.nodeId)}`,
+    );
+    assert.match(await rig.compose("run db", 1), /second PostgreSQL server.*swarm stop shop_db/);
+    await rig.compose("run db psql");
+    await rig.compose("run --data share db");
+    await rig.compose("stop db");
+    await rig.compose("run db");
+  });
+
+  it("starts a stopped database before a missing migration, and repeats none after a stop", async () => {
+    rig.project(`  db: { image: db, restart: always }
+  migrate: { image: migrate, depends_on: [db] }
+  web: { image: web, depends_on: { migrate: { condition: service_completed_successfully } } }`);
+    await rig.deploy("db");
+    await rig.compose("stop");
+    assert.match(await rig.compose("run web"), /db Started[^]*migrate Starting/);
+    const migrations = () =>
+      [...view().task.by("service", view().service.resolve("shop_migrate").id)].map(({ id }) => id);
+    const before = migrations();
+    await rig.compose("stop");
+    assert.doesNotMatch(await rig.compose("run web"), /migrate Starting/);
+    assert.ok(runningOf("shop_db"));
+    assert.deepEqual(migrations(), before);
+  });
+
+  it("leaves nothing that down does not remove", async () => {
+    rig.write("shop/key", "secret");
+    rig.project(`  web: { image: web, secrets: [key], volumes: ["media:/media"] }
+volumes: { media: {} }
+secrets: { key: { file: ./key } }`);
+    await rig.compose("run web");
+    rig.cluster.volumes = [...view().volumeCopy.all()].map((record) =>
+      make("NodeVolume", { volume: { runtime: record.runtime, name: record.name }, record }),
+    );
+    const objects = async () => (await rig.swarm("network ls")) + (await rig.swarm("secret ls"));
+    assert.match(await objects(), /shop_default[^]*shop_key/);
+    await rig.compose("down");
+    assert.doesNotMatch(await objects(), /shop_/);
+    assert.match(await rig.compose("down --volumes --yes"), /Removing volume shop_media/);
+  });
+
+  it("takes the flags that are common in Makefiles", async () => {
+    rig.project(SHOP.replace("  db:", "  old: { image: old }\n  db:"));
+    await rig.deploy("old tool");
+    rig.project(SHOP);
+    assert.doesNotMatch(
+      await rig.compose("run -q --remove-orphans --pull never web"),
+      /shop_(db|old)/,
+    );
+    assert.equal(await rig.names(), "db tool");
+  });
+
+  it("is audited with the image and the mounts that the caller has chosen", () => {
+    const own = make("ContainerSpec", {
+      image: "web:2",
+      mounts: [make("Mount", { source: "shop_media" })],
+    });
+    const spec = make("ServiceSpec", {
+      annotations: make("Annotations", { name: "web" }),
+      task: make("TaskSpec", { runtime: "container", container: own }),
+    });
+    const request = make("AccessRequest", {
+      kind: "runSpec",
+      runSpec: make("RunSpecAsk", { spec, exec: make("ExecAsk") }),
+    });
+    const { subject, image, mounts } = auditFields(checkAsk(view(), request));
+    assert.deepEqual([subject, image, mounts], ["web", "web:2", ["shop_media"]]);
   });
 
   it("gives an operator no more than creating the service would", async () => {

@@ -362,7 +362,7 @@ swarm compose cp
   docker/system/compose-commands.long: --all --archive=-a --follow-link=-L --index
 swarm compose run
   cli/compose-run: --cap-add --cap-drop --data --entrypoint --env=-e --env-from-file --label=-l --no-deps --publish=-p --pull --quiet-pull --rm
-  cli/compose-run: --service-ports --use-aliases --user=-u --volume=-v --workdir=-w --interactive --no-tty=-T --no-TTY --tty
+  cli/compose-run: --quiet=-q --remove-orphans --service-ports --use-aliases --user=-u --volume=-v --workdir=-w --interactive --no-tty=-T --no-TTY --tty
   docker/system/compose-commands.long: --build
 swarm compose exec
   cli/compose-exec: --env=-e --index --interactive --no-tty=-T --no-TTY --tty=-it --user=-u --workdir=-w

@@ -1,6 +1,8 @@
 import { startSpecRun, type Command } from "../../../client/calls/exec.ts";
 import { readDotEnv } from "../../../client/compose/dot-env.ts";
 import { Problems } from "../../../client/compose/problems.ts";
+import type { ResolveImage } from "../../../client/stack/prepare.ts";
+import { removeServices } from "../../../client/stack/remove.ts";
 import { withContainer } from "../../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts";
@@ -13,14 +15,22 @@ import {
   composeCommandOf,
   type ComposeCommandFlags,
 } from "../../compose/command-flags.ts";
-import { prepareRun, startDependencies, type OneOff } from "../../compose/one-off.ts";
+import {
+  checkNoSecondServer,
+  prepareRun,
+  startDependencies,
+  type OneOff,
+} from "../../compose/one-off.ts";
 import { openProject, serviceNamed, type Project } from "../../compose/project.ts";
+import { quietly } from "../../compose/quietly.ts";
+import { deployedOf } from "../../compose/stopping.ts";
 import { readText, type Context } from "../../context.ts";
 import { boolFlag, choiceFlag, listFlag, repeatedFlag, textFlag } from "../../flags/option.ts";
 import { parsePublish } from "../../flags/port.ts";
 import { refusedFlags } from "../../flags/refused.ts";
 import { editCapabilities } from "../../spec/edit.ts";
 import { knownVolumes } from "../../stack/data-directories.ts";
+import { stackWorkOf } from "../../stack/stack-work.ts";
 import { attach } from "../../task-access/attach.ts";
 import { buildServices } from "./build.ts";
 
@@ -40,7 +50,9 @@ interface Flags extends ComposeCommandFlags {
   readonly envFromFile?: readonly string[];
   readonly label?: readonly string[];
   readonly publish?: readonly (readonly Port[])[];
-  readonly pull?: "always" | "missing";
+  readonly pull?: Exclude<ResolveImage, "changed"> | "missing";
+  readonly quiet?: boolean;
+  readonly removeOrphans?: boolean;
   readonly servicePorts?: boolean;
   readonly useAliases?: boolean;
   readonly volume?: readonly VolumeFlag[];
@@ -114,6 +126,12 @@ async function variablesIn(paths: readonly string[], context: Context): Promise<
   return entries;
 }
 
+/** A sidecar that has left the files stays, because only an update of its owner could remove it. */
+function removeOrphans({ api, name, services }: Project, context: Context): Promise<void> {
+  const orphans = services.filter(({ isOrphan, key, owner }) => isOrphan && key === owner);
+  return removeServices(stackWorkOf(api, context), name, deployedOf(orphans), "all");
+}
+
 async function run(
   command: SwarmCommand,
   [key = "", ...words]: readonly string[],
@@ -134,18 +152,17 @@ async function run(
     throw invalid(
       `${key} runs only inside the tasks of ${service.owner}. Next: swarm compose exec ${key} COMMAND`,
     );
-  // The next deployment must get this build too, or old code would serve what the new one has migrated.
-  if (flags.build)
-    await buildServices(command, [key], { cache: true, withDependencies: flags.deps }, aside);
-  const oneOff: OneOff = {
-    project,
-    service,
-    building: "missing",
-    resolveImage: flags.pull === "always" ? "always" : "changed",
-    data: flags.data ?? [],
-  };
-  if (flags.deps) await startDependencies(command, oneOff, aside);
-  const { spec, volumes } = await prepareRun(command, oneOff, aside);
+  const { pull = "missing", data = [] } = flags;
+  const resolveImage = pull === "missing" ? "changed" : pull;
+  const oneOff: OneOff = { project, service, building: "missing", resolveImage, data };
+  const { spec, volumes } = await quietly(flags, aside, async (inner) => {
+    // The next deployment must get this build too, or old code would serve what the new one has migrated.
+    if (flags.build)
+      await buildServices(command, [key], { cache: true, withDependencies: flags.deps }, inner);
+    if (flags.removeOrphans) await removeOrphans(project, inner);
+    if (flags.deps) await startDependencies(command, oneOff, inner);
+    return prepareRun(command, oneOff, inner);
+  });
   const mounted = await withVolumes(spec, flags.volume ?? [], project, volumes);
   const request = {
     ...asked,
@@ -154,6 +171,7 @@ async function run(
     publishesPorts: Boolean(flags.servicePorts ?? flags.publish),
     usesAliases: flags.useAliases ?? false,
   };
+  await checkNoSecondServer(oneOff, request.spec);
   const socket = await startSpecRun(project.api, request, context.terminal.size(), context.client);
   await attach(socket, asked, context);
 }
@@ -169,8 +187,14 @@ export function addComposeRun(command: SwarmCommand, context: Context): void {
     listFlag("l,label", "Give the container a label. It has none of the service's"),
     boolFlag("no-deps", "Do not start the services that it depends on"),
     repeatedFlag("p,publish", "port", "Publish a port while the command runs", parsePublish),
-    choiceFlag("pull", "With always, look the tag up again", ["always", "missing"]),
+    choiceFlag("pull", "When to look for a newer image (default missing)", [
+      "always",
+      "missing",
+      "never",
+    ]),
+    boolFlag("q,quiet", "Show no progress. The command's output is not affected"),
     boolFlag("quiet-pull", "Show no progress of pulls, of which none is shown anyway"),
+    boolFlag("remove-orphans", "First remove the services that are not in the files"),
     boolFlag("rm", "Remove the task when the command ends, which is always done"),
     boolFlag("P,service-ports", "Publish the ports of the service").conflicts("publish"),
     boolFlag("use-aliases", "Answer to the names of the service in its networks"),
@@ -180,9 +204,7 @@ export function addComposeRun(command: SwarmCommand, context: Context): void {
         "a one-off task ends with its connection. For work that goes on without you, add a service to the file and run swarm up -d SERVICE",
       "--name <name>":
         "a one-off task is removed when its command ends, so nothing can refer to it",
-      "-q, --quiet": "only the command writes to standard output. Redirect that to /dev/null",
       "--quiet-build": "builds write to standard error. Build first, with swarm compose build",
-      "--remove-orphans": "a run removes no service. Use swarm up --remove-orphans",
     }),
   );
   command.action((key: string, first: string | undefined, rest: readonly string[], flags: Flags) =>
