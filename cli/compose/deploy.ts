@@ -53,6 +53,11 @@ export async function deployProject(
   const { api, stack } = await openProjectStack(command, deployment, context);
   const { name, composeFile, projectDirectory, envFile } = projectSourceOf(command);
   const isInProject = !name && !composeFile && !projectDirectory && !envFile;
-  await applyStack(api, stack, { ...deployment, isInProject, compose: true }, context);
+  await applyStack(
+    api,
+    stack,
+    { sparesInactive: true, ...deployment, isInProject, compose: true },
+    context,
+  );
   return stack;
 }

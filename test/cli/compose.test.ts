@@ -94,6 +94,15 @@ describe("swarm compose", function () {
       assert.equal(await rig.names(), "a");
     });
 
+    it("takes a tool that was deployed first for no earlier name of a service with its image", async () => {
+      const app = (name: string, more = "") =>
+        `  ${name}: { image: app, command: ${name}, volumes: ["./up:/up"], ${more} }\n`;
+      rig.project(app("web") + app("tool", "profiles: [tools]"));
+      await rig.deploy("tool");
+      await rig.deploy();
+      assert.equal(await rig.names(), "tool web");
+    });
+
     it("deploys nothing if one of the names is wrong", async () => {
       rig.project(all(1));
       assert.match(await rig.deploy("db wbe", 1), /no such service: wbe. Project shop has db, web/);

@@ -22,7 +22,7 @@ export function programOf(spec: ServiceSpec): string {
 /** A sign that two specs are of one service. They show it if they share one of its keys. */
 type Sign = (spec: ServiceSpec) => readonly string[];
 
-const sameProgramAndData: Sign = (spec) =>
+export const sameProgramAndData: Sign = (spec) =>
   writesOf(spec).map(({ place, source }) => `${programOf(spec)} ${place} ${source}`);
 
 /** Built images have no name to compare, so the names of their variables have to agree too. */
@@ -34,12 +34,6 @@ const sameProgram: Sign = (spec) => {
 
 const sameProgramAndPlace: Sign = (spec) =>
   writesOf(spec).map(({ place }) => `${programOf(spec)} ${place}`);
-
-/** Built images count as the same only with the same command. */
-export function sameImageAndData(spec: ServiceSpec): readonly string[] {
-  const image = repositoryOf(spec) || programOf(spec);
-  return writesOf(spec).map(({ place, source }) => `${image} ${place} ${source}`);
-}
 
 /** Only these outweigh a name that has stayed in the files. */
 const STRONG_SIGNS: readonly Sign[] = [sameProgramAndData, sameProgramAndPlace];
