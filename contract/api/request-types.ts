@@ -42,7 +42,7 @@ export interface RunRequest extends ExecRequest {
 
 export interface SpecRunRequest extends Omit<ExecRequest, "Command" | "User" | "Dir"> {
   /** As for creating or updating the service. Its `Name` says whose volumes the task mounts. */
-  readonly Spec: ServiceRequest;
+  readonly Spec?: ServiceRequest;
   readonly PublishesPorts?: boolean;
   /** Whether the task answers to the service's aliases. */
   readonly UsesAliases?: boolean;

@@ -158,11 +158,7 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
   ),
   managerMutant(
     ["dependencies-ignored", "tasks start before what their service waits for"],
-    [
-      "../model/dependencies.ts",
-      "if (isMet && !isUndone) return [];",
-      "if (isMet || !isUndone) return [];",
-    ],
+    ["../model/dependencies.ts", "if (isMet && !isUndone && ", "if ((isMet || !isUndone) && "],
   ),
   managerMutant(
     ["drain-stops-first", "a task on a drained node is ended before its successor runs"],
