@@ -68,6 +68,23 @@ export function dependenciesOf(key: string, service: Section, context: ServiceCo
   return strictest([...dependencies, ...linked]);
 }
 
+/** The dependencies with `restart: true` of each service, by names in the swarm. A sidecar stands for its owner. */
+export function restartingDependencies(
+  services: ReadonlyMap<string, Section>,
+  { stack, ownerOf }: ServiceContext,
+): ReadonlyMap<string, readonly string[]> {
+  const nameOf = (key: string): string => serviceNameOf(stack, ownerOf(key));
+  const found = new Map<string, readonly string[]>();
+  for (const [key, service] of services) {
+    if (service.value("depends_on")?.kind !== "mapping") continue;
+    const own = [...service.sections("depends_on")].flatMap(([name, section]) =>
+      section.flag("restart") ? nameOf(name) : [],
+    );
+    found.set(nameOf(key), [...(found.get(nameOf(key)) ?? []), ...own]);
+  }
+  return found;
+}
+
 /** In Compose, a service starts after those that it links to. */
 function linkedBy(service: Section, { isCompose, hasService }: ServiceContext): readonly string[] {
   return isCompose ? linksOf(service).flatMap(([name]) => (hasService(name) ? name : [])) : [];

@@ -6,7 +6,7 @@ import { Budget } from "./budget.ts";
 import { buildOf, type Build } from "./build.ts";
 import { inferredIn, otherNamesOf, withComposeDefaults } from "./compose-mode.ts";
 import type { Value } from "./document.ts";
-import { awaitedIn, findCircle } from "./dependencies.ts";
+import { awaitedIn, findCircle, restartingDependencies } from "./dependencies.ts";
 import type { StackInputs } from "./inputs.ts";
 import type { KeyFacts } from "./keys/index.ts";
 import { withoutResets } from "./merge.ts";
@@ -65,6 +65,8 @@ export interface Stack {
   readonly compose?: Pick<Relocated, "directories" | "notes" | "plain">;
   /** In Compose mode: the fields of each service that do not come from the files, by its name. */
   readonly inferred?: ReadonlyMap<string, readonly string[]>;
+  /** In Compose mode: the dependencies with `restart: true` of each service, all by their names in the swarm. */
+  readonly restartsWith?: ReadonlyMap<string, readonly string[]>;
   readonly warnings: readonly Problem[];
   /** Where the objects are defined, by kind and name, as in `service/shop_web`. */
   readonly places: ReadonlyMap<string, Place>;
@@ -258,6 +260,7 @@ function readStack(
           services: withComposeDefaults(relocated.plain.services, stack, relocated.services),
         },
       },
+      restartsWith: restartingDependencies(sections, around),
       inferred: new Map(
         specs.map((spec, at) => [spec.Name ?? "", inferredIn(spec, relocated.services[at])]),
       ),

@@ -24,6 +24,7 @@ import { applyEdit, type StackEdit } from "./edit.ts";
 import { findVersions, withVersions, type FileVersions } from "./file-versions.ts";
 import { hostAccessChange } from "./host-access.ts";
 import { withOfferedGpus } from "./keys.ts";
+import { withFollowers } from "./followers.ts";
 import { inOrder } from "./order.ts";
 import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
 import { checkRefusedAddresses, withoutRefusedAddresses } from "./refused-addresses.ts";
@@ -135,6 +136,12 @@ function unpinned(spec: ServiceSpec): ServiceSpec {
   );
 }
 
+/** A change of placement or labels leaves the containers running. */
+function containerPartOf({ TaskTemplate }: ServiceSpec): ServiceSpec {
+  const { Placement: _, ...rest } = TaskTemplate;
+  return { TaskTemplate: rest };
+}
+
 async function prepareService(
   work: Work,
   wanted: ServiceSpec,
@@ -176,15 +183,18 @@ async function prepareService(
   const spec = withTag(
     isAsked ? await pinImages(work, asked, { logins, before: service?.Spec, only }) : merged,
   );
-  const changes: readonly FieldChange[] = service
-    ? serviceChanges(
-        service.Spec,
-        asStored(withVersions(spec, versions), service, present),
-        present.networkNames,
-      )
-    : [];
+  const changesIn = (part: (whole: ServiceSpec) => ServiceSpec): readonly FieldChange[] =>
+    service
+      ? serviceChanges(
+          part(service.Spec),
+          part(asStored(withVersions(spec, versions), service, present)),
+          present.networkNames,
+        )
+      : [];
+  const changes = changesIn((whole) => whole);
+  const replacesTasks = changes.length > 0 && changesIn(containerPartOf).length > 0;
   const access = hostAccessChange(service?.Spec, spec, present.networkNames);
-  return { name, spec, service, changes, access, headers, isUntouched: false };
+  return { name, spec, service, changes, replacesTasks, access, headers, isUntouched: false };
 }
 
 interface Planned {
@@ -307,7 +317,9 @@ export async function prepare(
     ordered.map((spec) => limit.run(() => compare(spec), work.signal)),
   );
   // An edit deploys only what was edited.
-  const services = untouched ? compared : await withRetries(work.api, compared);
+  const services = untouched
+    ? compared
+    : await withRetries(work.api, withFollowers(compared, loaded));
   const wanted = new Set([
     ...services.map(({ name }) => name),
     ...(stack.unselected ?? []).map(nameOf),

@@ -24,6 +24,8 @@ export interface PreparedService {
   /** Undefined if it does not exist yet. */
   readonly service: Service | undefined;
   readonly changes: readonly FieldChange[];
+  /** Whether it exists, and the changes give it new containers. @default false */
+  readonly replacesTasks?: boolean;
   /** Undefined if its access to nodes stays as it is. */
   readonly access: HostAccessChange | undefined;
   /** An edit does not concern it, so it is neither validated nor written. */

@@ -64,6 +64,27 @@ describe("the flags of swarm compose up", function () {
   });
   afterEach(() => rig.close());
 
+  it("replaces the tasks of a service that asks for it when its dependency gets new ones", async () => {
+    const follower = service(
+      "web",
+      "depends_on: { db: { condition: service_started, restart: true } }",
+    );
+    const others = follower + service("cron", "depends_on: [db]");
+    const forced = async () =>
+      (await rig.specs()).flatMap(({ Name, TaskTemplate: { ForceUpdate } }) =>
+        ForceUpdate ? `${Name} ${ForceUpdate}` : [],
+      );
+    rig.project(service("db") + others);
+    await rig.deploy();
+    rig.project(service("db", "scale: 2") + others);
+    await rig.deploy();
+    assert.deepEqual(await forced(), []);
+    rig.project(service("db", "", 2) + others);
+    await rig.deploy();
+    await rig.deploy();
+    assert.deepEqual(await forced(), ["shop_web 1"]);
+  });
+
   it("waits with -d until the services run, and fails after --wait-timeout", async () => {
     assert.match(await up("-d --quiet-pull"), /All 2 services run/);
     rig.cluster.fate = () => ({ stuckAt: TaskState.PREPARING });
