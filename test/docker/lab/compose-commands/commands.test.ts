@@ -115,7 +115,11 @@ async function compare(
       transcript.push(`$ ${step.line}  # ${compose.facts[0]}`);
     if (lines.length === 0) continue;
     await player.play(steps.at(-1) as Step);
-    if (DIFFERENCES.some(({ parts }) => parts?.(step, compose, skep))) return;
+    const parting = DIFFERENCES.find(({ parts }) =>
+      parts?.(step, compose, skep, steps.slice(0, at)),
+    );
+    if (parting)
+      return console.log(`      ${sequence.name} ends at command ${at + 1}: ${parting.text}`);
     const said = [`--- Compose said\n${compose.said}--- Skep said\n${skep.said}`];
     assert.fail([...transcript, ...lines, ...said].join("\n"));
   }

@@ -10,7 +10,12 @@ interface Difference {
   /** Whether Skep must exit with 1 and change nothing, given the facts before the step. Compose does not get such a step. */
   readonly refuses?: (step: Step, before: readonly string[]) => boolean;
   /** Whether it shows in this step. The two projects then differ, so the later steps are not compared. */
-  readonly parts?: (step: Step, compose: Outcome, skep: Outcome) => boolean;
+  readonly parts?: (
+    step: Step,
+    compose: Outcome,
+    skep: Outcome,
+    earlier: readonly Step[],
+  ) => boolean;
   /** Whether a fact that holds only under Compose is excused. */
   readonly excuses?: (fact: string, step: Step) => boolean;
 }
@@ -48,7 +53,19 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     text: "`up` refuses a new service with the image and the data of one that runs in an inactive profile, because that may be a renamed database.",
-    parts: ({ verb }, _, { said }) =>
-      verb === "up" && /_tools .* seems to be its new name/.test(said),
+    parts: ({ verb }, _, { said }) => verb === "up" && /_tools is not in the files/.test(said),
+  },
+  {
+    text: "`run` always removes its container, since its task ends with it. So none is left to keep `down --volumes` from deleting a volume.",
+    parts: ({ verb }, compose, skep, earlier) =>
+      verb === "down" &&
+      /Volume \w+ Resource is still in use/.test(compose.said) &&
+      compose.facts[0] === skep.facts[0] &&
+      earlier.some((one) => one.verb === "run" && !one.line.includes("--rm")),
+  },
+  {
+    text: "Stopped services can start after `down SERVICE`. Under Compose they fail, because it has removed their network.",
+    parts: (_, { said }, { facts }) =>
+      /network \w{64} not found/.test(said) && facts[0] === "exit status 0",
   },
 ];
