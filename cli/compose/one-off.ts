@@ -22,7 +22,12 @@ import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { answersIn, confirmEffects, withAnswers } from "../stack/answers.ts";
 import type { Building } from "../stack/build-stack.ts";
-import { checkComposeIsDown, copyDirectories, hasFiles } from "../stack/data-directories.ts";
+import {
+  checkComposeIsDown,
+  copyDirectories,
+  hasFiles,
+  placeVolumes,
+} from "../stack/data-directories.ts";
 import { copyEngineVolumes, engineVolumesOf } from "../stack/engine-volumes.ts";
 import { stackWorkOf } from "../stack/stack-work.ts";
 import { watchStack } from "../stack/watch-stack.ts";
@@ -146,6 +151,7 @@ export async function prepareRun(
   await confirmEffects(copies, {}, context);
   await copyDirectories(api, prepared, answers, context);
   await copyEngineVolumes(api, prepared, context);
+  await placeVolumes(api, prepared, context);
   await createNetworks(work, prepared);
   const versions = await writeVersions(work, prepared.stack, prepared.versions);
   const own = prepared.services.find(({ name }) => name === service.name);

@@ -22,6 +22,7 @@ import {
   copyDirectories,
   explainDirectories,
   hasFiles,
+  placeVolumes,
 } from "./data-directories.ts";
 import { isEmpty, planText } from "./plan-text.ts";
 import { stackWorkOf } from "./stack-work.ts";
@@ -151,6 +152,7 @@ export async function applyStack(
         if (stack.compose) await confirmImageVolumes(api, prepared, flags, context);
         await copyDirectories(api, prepared, given, context);
         await copyEngineVolumes(api, prepared, context);
+        await placeVolumes(api, prepared, context);
         if (flags.yes) return "all";
         return isConfirmed ? "plan" : "none";
       },

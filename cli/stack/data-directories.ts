@@ -17,6 +17,7 @@ import { planService } from "../../client/calls/services.ts";
 import { keepsToOneMachine } from "../../client/compose/compose-mode.ts";
 import type { Stack } from "../../client/compose/load.ts";
 import { FILE_SUBPATH, type DataDirectory } from "../../client/compose/project-paths.ts";
+import { linkedVolumes, volumesToPlace } from "../../client/stack/linked-volumes.ts";
 import { answerFor } from "../../client/stack/planner/answers.ts";
 import type { Wishes } from "../../client/stack/planner/facts.ts";
 import type { Plan } from "../../client/stack/planner/planner.ts";
@@ -144,25 +145,19 @@ async function* archiveOf(
 
 /** A node that can run a service with the volume. Services that share volumes need them all on one node. */
 async function nodeFor(api: Api, volume: string, prepared: Prepared): Promise<string> {
-  const linked = new Set([volume]);
-  const all = prepared.services.map(({ spec }) => localVolumes(spec));
-  // Services that keep to one machine are linked as if they shared all their volumes.
-  const together = prepared.services.filter(({ spec }) => keepsToOneMachine(spec));
-  all.push(together.flatMap(({ spec }) => localVolumes(spec)));
-  for (const name of linked)
-    for (const other of all.filter((own) => own.includes(name)).flat()) linked.add(other);
+  const all = [...prepared.services.map(({ spec }) => spec), ...(prepared.stack.unselected ?? [])];
+  const linked = linkedVolumes(volume, all);
+  const together = all.filter(keepsToOneMachine);
   const beside = (await knownVolumes(api)).find(
     ({ Name, State = "current" }) => linked.has(Name) && State === "current",
   );
   if (beside) return beside.NodeID;
-  const mounting = prepared.services.filter(({ spec }) =>
-    localVolumes(spec).some((name) => linked.has(name)),
-  );
+  const mounting = all.filter((spec) => localVolumes(spec).some((name) => linked.has(name)));
   const isTogether = mounting.some((one) => together.includes(one));
   const users = isTogether ? [...mounting, ...together] : mounting;
-  const constraints = users.flatMap(({ spec }) => spec.TaskTemplate.Placement?.Constraints ?? []);
-  const devices = users.flatMap(({ spec }) => spec.Labels?.["skep.devices"] ?? []).join();
-  const { TaskTemplate: task } = judgeable(users[0]?.spec ?? { TaskTemplate: {} }, prepared);
+  const constraints = users.flatMap((spec) => spec.TaskTemplate.Placement?.Constraints ?? []);
+  const devices = users.flatMap((spec) => spec.Labels?.["skep.devices"] ?? []).join();
+  const { TaskTemplate: task } = judgeable(users[0] ?? { TaskTemplate: {} }, prepared);
   const TaskTemplate = { ...task, Placement: { ...task.Placement, Constraints: constraints } };
   const { Placements, Explanation } = await planService(api, undefined, {
     Name: `${prepared.stack.name}_placement`,
@@ -235,4 +230,23 @@ export async function copyDirectories(
       );
     }
   }
+}
+
+/** A tar archive of a volume as the engine creates it. Nodes refuse one without any entry. */
+async function* emptyArchive(): AsyncIterable<Uint8Array> {
+  const archive = (await import("tar-stream")).default.pack();
+  archive.entry({ name: "./", type: "directory", mode: 0o755, uid: 0, gid: 0 });
+  archive.finalize();
+  yield* archive;
+}
+
+/** In a deployment of some services, creates those of their volumes that the others will need on one node. Call it after all copies. */
+export async function placeVolumes(api: Api, prepared: Prepared, context: Context): Promise<void> {
+  const { unselected, compose } = prepared.stack;
+  if (!unselected || !compose) return;
+  const selected = prepared.services.map(({ spec }) => spec);
+  const inUse = prepared.present.services.flatMap(({ Spec }) => localVolumes(Spec));
+  const existing = new Set([...inUse, ...(await knownVolumes(api)).map(({ Name }) => Name)]);
+  for (const name of volumesToPlace(selected, unselected, existing))
+    await fillVolume(api, { name, bytes: emptyArchive() }, prepared, context);
 }

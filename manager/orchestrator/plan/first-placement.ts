@@ -64,8 +64,8 @@ export function firstNodeOf(ctx: PlacementContext): Node | undefined {
     const node = nodeOf(ctx, other);
     if (node && suits(ctx, node) && isSchedulable(node)) return node;
   }
-  // Volumes may be older than their services, as after `docker compose down`.
-  for (const member of linked)
+  // Volumes may be older than their services, as after `docker compose down`. `up SERVICE` creates an empty one to choose the node.
+  for (const member of [service, ...linked])
     for (const name of storageOf(member.spec?.task).volumes) {
       const key = volumeKey({ runtime: volumeRuntime(member.spec?.task), name });
       const [only, other] = [...volumes.copies(key)].filter(

@@ -150,6 +150,14 @@ describe("the records of local volumes", () => {
     });
   });
 
+  it("lead a new service to its only volume, even if that is empty", async () => {
+    cluster.disk("node3").add("data");
+    cluster.details.set("node3/data", { instanceId: "new", isEmpty: true });
+    await cluster.settle();
+    await cluster.create("db");
+    assert.deepEqual(cluster.places("db"), ["node3"]);
+  });
+
   it("let a forecast put an imported replica on its node, although another has a stale copy", async () => {
     for (const node of ["node1", "node2"]) cluster.disk(node).add("data");
     await cluster.settle();

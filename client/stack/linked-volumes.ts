@@ -1,0 +1,44 @@
+/** Volumes that have to be on one node, because a service mounts them together, directly or through others. */
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import { keepsToOneMachine } from "../compose/compose-mode.ts";
+import { localVolumes } from "../views/volumes.ts";
+
+/** `volume` and those that `services` link to it. */
+export function linkedVolumes(
+  volume: string,
+  services: readonly ServiceSpec[],
+): ReadonlySet<string> {
+  const linked = new Set([volume]);
+  // Services that keep to one machine are linked as if they shared all their volumes.
+  const all = [
+    ...services.map(localVolumes),
+    services.filter(keepsToOneMachine).flatMap(localVolumes),
+  ];
+  for (const name of linked)
+    for (const other of all.filter((own) => own.includes(name)).flat()) linked.add(other);
+  return linked;
+}
+
+/**
+ * The new volumes of `selected` that only an `unselected` service links to another volume. The scheduler does not know that
+ * service yet, and would put them on different nodes, so that it could never start.
+ */
+export function volumesToPlace(
+  selected: readonly ServiceSpec[],
+  unselected: readonly ServiceSpec[],
+  existing: ReadonlySet<string>,
+): readonly string[] {
+  // Several replicas may have a copy each.
+  const single = [...selected, ...unselected].filter(
+    ({ Mode }) => !Mode?.Global && !Mode?.GlobalJob && (Mode?.Replicated?.Replicas ?? 1) === 1,
+  );
+  const now = single.filter((spec) => selected.includes(spec));
+  const mounted = new Set(now.flatMap(localVolumes).filter((name) => !name.includes("{{")));
+  return [...mounted].filter((volume) => {
+    if (existing.has(volume)) return false;
+    const known = linkedVolumes(volume, now);
+    return [...linkedVolumes(volume, single)].some(
+      (other) => !known.has(other) && (existing.has(other) || mounted.has(other)),
+    );
+  });
+}
