@@ -35,9 +35,11 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     text: "`up` and `run` do not repeat a one-shot service that has completed and is unchanged, because deploying the same files again changes nothing.",
-    excuses: (fact, { verb, line }) =>
-      fact.startsWith(`${ONE_SHOT} `) &&
-      (verb === "run" || (verb === "up" && !line.includes("--force-recreate"))),
+    excuses: (fact, { verb, line, services }) => {
+      const isNamed = services.length === 0 || services.includes(ONE_SHOT);
+      const isForced = isNamed && line.includes("--force-recreate");
+      return fact.startsWith(`${ONE_SHOT} `) && (verb === "run" || (verb === "up" && !isForced));
+    },
   },
   {
     text: "`cp` needs a running container, because a stopped service has none.",
