@@ -44,7 +44,7 @@ async function equip(node: Machine, dir: string, postgres: string): Promise<void
   for (const [tag, data] of Object.entries({ 17: "data", 18: "18/docker" })) {
     node.write("/root/start", startOf(`/var/lib/postgresql/${data}`));
     await node.run(
-      `tar -rf image.tar start && docker import ${settings} image.tar postgres:${tag}`,
+      `cp image.tar own.tar && tar -rf own.tar start && docker import ${settings} own.tar postgres:${tag}`,
     );
   }
 }
