@@ -57,11 +57,11 @@ describe("a planner that stops a running task", () => {
       names.map((name) => `orchestrator/plan/${name}.ts`);
     // Services and jobs of steps that are removed.
     assert.deepEqual(filesWith(/\.endStray\(/), plans("pre-start", "reap"));
-    // Slots that a user has removed, and nodes that were given up.
+    // Slots that a user has removed or stopped, and nodes that were given up.
     assert.deepEqual(filesWith(/cause: "loss"/), plans("stops"));
     assert.deepEqual(
       filesWith(/import \{[^}]*\bgiveUp\b[^}]*\} from "\.\/stops\.ts"/),
-      plans("global", "job-runs", "replicated", "restarts", "stand-ins"),
+      plans("global", "job-runs", "replicated", "restarts", "stand-ins", "stopped"),
     );
     // Rejections and holds are not checked by a permit, so each new place needs a review.
     assert.deepEqual(
