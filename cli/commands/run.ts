@@ -59,7 +59,11 @@ export function addRun(command: SwarmCommand, context: Context): void {
       };
       if (!flags.withVolumes) await warnOfVolumes(api, service, context);
       const socket = await startRun(api, asked, terminal.size(), client);
-      await attach(socket, run, context).finally(() => warnOfDroppedInput(flags, context));
+      try {
+        await attach(socket, run, context);
+      } finally {
+        await warnOfDroppedInput(flags, context);
+      }
     },
   );
 }

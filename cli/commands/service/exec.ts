@@ -27,7 +27,11 @@ export function addExec(parent: SwarmCommand, context: Context, noun: "SERVICE|T
       const { ID: taskId } = await findTask(api, name, flags);
       const inTask = { ...run, taskId, container: flags.container };
       const socket = await startExec(api, inTask, terminal.size(), client);
-      await attach(socket, run, context).finally(() => warnOfDroppedInput(flags, context));
+      try {
+        await attach(socket, run, context);
+      } finally {
+        await warnOfDroppedInput(flags, context);
+      }
     },
   );
 }
