@@ -54,10 +54,6 @@ export const DIFFERENCES: readonly Difference[] = [
       compose.facts.slice(0, 2).join() === skep.facts.slice(0, 2).join(),
   },
   {
-    text: "`up` refuses a new service with the image and the data of one that runs in an inactive profile, because that may be a renamed database.",
-    parts: ({ verb }, _, { said }) => verb === "up" && /_tools is not in the files/.test(said),
-  },
-  {
     text: "`run` always removes its container, since its task ends with it. So none is left to keep `down --volumes` from deleting a volume.",
     parts: ({ verb }, compose, skep, earlier) =>
       verb === "down" &&
