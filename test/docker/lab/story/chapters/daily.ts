@@ -93,7 +93,7 @@ export function daily(story: Story): void {
 
     it("moves to a new major version of PostgreSQL", async () => {
       await follow("stop web worker");
-      const [image = "", , mount = ""] = blockWith(PAGE, "postgres:18").text.split("\n");
+      const [image = "", , mount = ""] = blockWith(PAGE, "postgres:18").text.split("\n").slice(2);
       await story.type(
         `mkdir data18 && sed -i 's|.*image: postgres:17|${image}|; s|.*\\./data:.*|${mount}|' compose.yaml`,
       );
