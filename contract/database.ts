@@ -14,8 +14,8 @@ interface Kind {
   readonly setting: RegExp;
   /** The data directories of its images. */
   readonly defaults: readonly string[];
-  /** Further targets that can only be meant as its data directory. */
-  readonly targets?: RegExp;
+  /** The data directory of newer images, if a mount's target shows that the user means it. `major` is empty if the tag has none. */
+  readonly versioned?: (target: string, major: string) => string | undefined;
   /** An option with which several servers can use one directory. */
   readonly file?: RegExp;
 }
@@ -26,7 +26,11 @@ const KINDS: Readonly<Record<string, Kind>> = {
     server: /^postgres$/,
     setting: / (?:-D |PGDATA=)(\/\S+)/,
     defaults: ["/var/lib/postgresql/data", "/bitnami/postgresql/data"],
-    targets: /^\/var\/lib\/postgresql\/\d+(\/docker)?$/,
+    versioned: (target, major) => {
+      const [, version] = /^\/var\/lib\/postgresql\/(\d+)(\/docker)?$/.exec(target) ?? [];
+      const isUsed = Number(version) >= 18 && (major === "" || major === version);
+      return isUsed ? `/var/lib/postgresql/${version}/docker` : undefined;
+    },
   },
   MySQL: {
     image: /^(mysql(-server)?|mariadb|percona(-server)?)$/,
@@ -84,12 +88,16 @@ function startsServer({ server }: Kind, words: readonly string[]): boolean {
   return programs.some((program) => server.test(program ?? ""));
 }
 
-function dataOf(kind: Kind, settings: string, mounts: readonly Mount[]): DataDirectory | undefined {
+function dataOf(
+  kind: Kind,
+  { settings, major }: Readonly<Record<"settings" | "major", string>>,
+  mounts: readonly Mount[],
+): DataDirectory | undefined {
   const chosen = kind.setting.exec(settings)?.[1];
   const innermostFirst = mounts
     .map((mount) => ({ ...mount, target: cleanPath(mount.Target ?? "") }))
     .toSorted((a, b) => b.target.length - a.target.length);
-  const others = innermostFirst.flatMap(({ target }) => (kind.targets?.test(target) ? target : []));
+  const others = innermostFirst.flatMap(({ target }) => kind.versioned?.(target, major) ?? []);
   for (const directory of chosen ? [cleanPath(chosen)] : [...others, ...kind.defaults]) {
     const mount = innermostFirst.find(({ target }) => `${directory}/`.startsWith(`${target}/`));
     if (!mount?.Source || mount.ReadOnly) continue;
@@ -116,7 +124,8 @@ export function databasesIn(spec: ServiceSpec): readonly Database[] {
     const [name, kind] = Object.entries(KINDS).find(([, one]) => one.image.test(image)) ?? [];
     if (!name || !kind || !startsServer(kind, [...Command, ...Args])) return [];
     const settings = ["", ...Command, ...Args, ...Env].join(" ");
-    return { name, container, data: dataOf(kind, settings, Mounts) };
+    const [, major = ""] = /:(?:pg)?(\d+)/.exec(lastPart(Image.replace(/@.*/, ""))) ?? [];
+    return { name, container, data: dataOf(kind, { settings, major }, Mounts) };
   });
 }
 

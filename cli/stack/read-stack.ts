@@ -118,13 +118,13 @@ export async function loadFiles<T>(
   return readFilesWith(load, files, options, rereading(context));
 }
 
-/** The files in `COMPOSE_FILE`, which may also be set in the project's `.env`, or in the files that replace that. */
+/** The files in `COMPOSE_FILE`, which may also be set in the project's `.env`, or in the files that replace that. Unlike in Compose, `.env` still counts if those do not set it, as deployed projects rely on. */
 async function filesOfVariable(
   { envFile = [], projectDirectory = "." }: StackSource,
   { env, readFile }: Context,
 ): Promise<readonly string[]> {
   const values = new Map<string, string>();
-  for (const path of envFile.length > 0 ? envFile : [join(projectDirectory, ".env")]) {
+  for (const path of [join(projectDirectory, ".env"), ...envFile]) {
     const text = textOf((await ifFound(readFile(resolve(path)))) ?? new Uint8Array(), path);
     // The loader reports the problems of these files.
     const own = readDotEnv(text, path, (name) => env[name] ?? values.get(name), new Problems());

@@ -2,6 +2,7 @@
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { keepsToOneMachine } from "../compose/compose-mode.ts";
 import { localVolumes } from "../views/volumes.ts";
+import { usesOf } from "./planner/storage.ts";
 
 /** `volume` and those that `services` link to it. */
 export function linkedVolumes(
@@ -34,8 +35,10 @@ export function volumesToPlace(
   );
   const now = single.filter((spec) => selected.includes(spec));
   const mounted = new Set(now.flatMap(localVolumes).filter((name) => !name.includes("{{")));
+  // Only a task creates a volume with its options. A plain one of that name would hide the device that they name.
+  const withOptions = now.flatMap(usesOf).filter(({ kind }) => kind !== "local");
   return [...mounted].filter((volume) => {
-    if (existing.has(volume)) return false;
+    if (existing.has(volume) || withOptions.some(({ source }) => source === volume)) return false;
     const known = linkedVolumes(volume, now);
     return [...linkedVolumes(volume, single)].some(
       (other) => !known.has(other) && (existing.has(other) || mounted.has(other)),

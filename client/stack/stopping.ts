@@ -21,6 +21,7 @@ import { nodeName, serviceName } from "../views/swarm.ts";
 import { placeOf } from "../views/task-place.ts";
 import type { Work } from "../work.ts";
 import { neededBy } from "./order.ts";
+import { mustStartNoSecondServer } from "./second-server.ts";
 import { Verdicts } from "./verdicts.ts";
 import { readSnapshots } from "./watch.ts";
 
@@ -209,12 +210,13 @@ function afterDependencies(
  * Starts the services that are stopped or have exited, each when those that it depends on meet its conditions, and waits
  * until their tasks run.
  */
-export function startServices(
+export async function startServices(
   work: StopWork,
   services: readonly Service[],
   options: StartOptions = {},
 ): Promise<void> {
-  return afterDependencies(services, async (service) => {
+  await mustStartNoSecondServer(work.api, services);
+  await afterDependencies(services, async (service) => {
     const snapshot = await readSnapshot(work, service);
     const wasStopped = isStopped(snapshot.service.Spec);
     const isDue = wasStopped || hasExited(snapshot);
@@ -228,12 +230,13 @@ export function startServices(
 }
 
 /** Replaces all tasks of each service at once, in the order of {@link startServices}. A stopped service starts. */
-export function restartServices(
+export async function restartServices(
   work: StopWork,
   services: readonly Service[],
   options: StopOptions = {},
 ): Promise<void> {
-  return afterDependencies(services, async (service) => {
+  await mustStartNoSecondServer(work.api, services);
+  await afterDependencies(services, async (service) => {
     work.onStep(serviceName(service), "Restarting");
     await stopAndStart(work, service, options);
     await untilStarted(work, service, goalOf(service, services, {}));

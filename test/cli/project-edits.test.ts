@@ -63,6 +63,7 @@ describe("an edit of a project", function () {
       await backUp();
       const parked = db("db", "./data", "profiles: [old]") + db("db2") + tool;
       assert.match(await rig.up(parked, "", 1), /To remove shop_db first/);
+      await rig.up(parked.replace("db2: {", "db2: { command: --fast,"), "", 1);
       await rig.up(parked, "--yes");
       assert.equal(await names(), "shop_db2 shop_tool");
       assert.equal(await rig.labels(SCHEDULE), "shop_db2=0 3 * * *");
@@ -107,6 +108,9 @@ describe("an edit of a project", function () {
       await rig.swarm("stop -p shop new");
       assert.deepEqual(await rig.findings(), []);
       await rig.up(twice, "", 1);
+      for (const verb of ["start", "restart"])
+        assert.match(await rig.swarm(`${verb} -p shop`, 1), /two database servers/);
+      await rig.up(twice, "db");
       const newer = (name: string) =>
         pg(name, "postgres:18").replace(
           "./data:/var/lib/postgresql/data",
@@ -499,6 +503,7 @@ describe("an edit of a project", function () {
         );
         for (const edit of [
           real(""),
+          real('"./data:/var/lib/postgresql/18/docker"').replace("postgres,", "postgres:17,"),
           gis,
           real(`"./data:${DATA}"`, `environment: [PGDATA=${DATA}/pgdata]`),
           real(`"./data:${DATA}"`, "environment: [PGDATA=/elsewhere]"),

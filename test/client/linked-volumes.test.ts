@@ -28,6 +28,15 @@ describe("the volumes that a deployment of some services places itself", () => {
     assert.deepEqual(volumesToPlace([db], [web], new Set(["rows", "uploads"])), []);
   });
 
+  it("are none that stand for a directory or a device of the node", () => {
+    const DriverConfig = { Name: "local", Options: { type: "none", o: "bind", device: "/srv/pg" } };
+    const Mounts = [
+      { Type: "volume" as const, Source: "rows", Target: "/rows", VolumeOptions: { DriverConfig } },
+    ];
+    const bound = { ...db, TaskTemplate: { ContainerSpec: { Mounts } } };
+    assert.deepEqual(volumesToPlace([bound, worker], [web], new Set()), ["uploads"]);
+  });
+
   it("are not linked by a service with several replicas", () => {
     assert.deepEqual(
       volumesToPlace([db, worker], [mounting(["rows", "uploads"], 2)], new Set()),

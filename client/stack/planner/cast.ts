@@ -6,7 +6,7 @@ import {
   findSuccession,
   programOf,
   repositoryOf,
-  sameProgramAndData,
+  sameServerAndData,
   type Succession,
 } from "./renames.ts";
 import {
@@ -53,10 +53,10 @@ export function castOf({ loaded, stack, live, removed, volumes }: Facts): Cast {
   );
   const added = stack.services.filter((spec) => !earlier.has(nameOf(spec)));
   // A service that is parked in a profile, while a new one gets its program and its data, has been renamed.
-  const copied = new Set(added.flatMap(sameProgramAndData));
+  const copied = new Set(added.flatMap(sameServerAndData));
   const isInactive = (spec: ServiceSpec): boolean =>
     Boolean(loaded.profiles?.has(nameOf(spec))) &&
-    !sameProgramAndData(spec).some((key) => copied.has(key));
+    !sameServerAndData(spec).some((key) => copied.has(key));
   const unnamed = others.filter((spec) => !absorbed.has(spec));
   const deployed = byName(live);
   // A service that was removed from a running stack was meant to end. It may be back only if its storage is mounted again,

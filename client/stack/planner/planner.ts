@@ -3,6 +3,7 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedService, RecordedVolume } from "../../../contract/api/stack-record-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import type { Stack } from "../../compose/load.ts";
+import { isStopped } from "../../views/stopped.ts";
 import { answerData, answerFor, checkAnswers } from "./answers.ts";
 import { castOf, settledRenames, unfinishedRenames } from "./cast.ts";
 import { copyIn, effectsOf, keptUnder, movedTo, sharedBy } from "./effects.ts";
@@ -113,7 +114,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const spared = wishes.sparesInactive ? inactive : [];
   const parked = prune ? spared : inactive;
   const twins = findTwins(
-    [...parked, ...cast.unselected, ...likely.services],
+    [...[...parked, ...cast.unselected].filter((spec) => !isStopped(spec)), ...likely.services],
     new Map([...cast.namesakes, ...renamed]),
   );
   const isShared = ({ source }: Twins): boolean =>

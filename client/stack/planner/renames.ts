@@ -22,7 +22,7 @@ export function programOf(spec: ServiceSpec): string {
 /** A sign that two specs are of one service. They show it if they share one of its keys. */
 type Sign = (spec: ServiceSpec) => readonly string[];
 
-export const sameProgramAndData: Sign = (spec) =>
+const sameProgramAndData: Sign = (spec) =>
   writesOf(spec).map(({ place, source }) => `${programOf(spec)} ${place} ${source}`);
 
 /** Built images have no name to compare, so the names of their variables have to agree too. */
@@ -34,6 +34,19 @@ const sameProgram: Sign = (spec) => {
 
 const sameProgramAndPlace: Sign = (spec) =>
   writesOf(spec).map(({ place }) => `${programOf(spec)} ${place}`);
+
+/** Like {@link sameProgramAndData}, but the options of a command may differ. What follows `-c` is a command itself. */
+export function sameServerAndData(spec: ServiceSpec): readonly string[] {
+  const { Command = [], Args = [] } = spec.TaskTemplate.ContainerSpec ?? {};
+  const words = [...Command, ...Args];
+  const end = words.findIndex((word) => word.startsWith("-"));
+  const isShell = end > 0 && /^-\w*c$/.test(words[end] ?? "") && words[end - 1]?.endsWith("sh");
+  const program = JSON.stringify([
+    repositoryOf(spec),
+    end < 0 || isShell ? words : words.slice(0, end),
+  ]);
+  return writesOf(spec).map(({ place, source }) => `${program} ${place} ${source}`);
+}
 
 /** Only these outweigh a name that has stayed in the files. */
 const STRONG_SIGNS: readonly Sign[] = [sameProgramAndData, sameProgramAndPlace];
