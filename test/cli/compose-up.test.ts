@@ -224,11 +224,7 @@ describe("the flags of swarm compose up", function () {
       assert.equal(running(), "");
       await up("--abort-on-container-failure", 1);
       rig.cluster.fate = (task) =>
-        nameOf(task) === "web"
-          ? { ends: { state: TaskState.FAILED, afterMs: 10 } }
-          : nameOf(task) === "tests"
-            ? { stuckAt: TaskState.PREPARING }
-            : undefined;
+        nameOf(task) === "web" ? { ends: { state: TaskState.FAILED, afterMs: 10 } } : undefined;
       await up("--exit-code-from tests", 137);
       endIn(TaskState.COMPLETE);
       await up("-d");

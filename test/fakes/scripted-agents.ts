@@ -131,10 +131,14 @@ export class ScriptedAgents implements Controller {
     const endsAt =
       ends && (ends.state === TaskState.REJECTED ? TaskState.READY : TaskState.RUNNING);
     if (ends && state === endsAt) return { task, to: ends.state, at: since + ends.afterMs };
+    // The states in between are skipped, unless the task is to stay in one.
+    const { stuckAt = state } = fate;
+    const towards = (goal: TaskState): TaskState =>
+      stuckAt > state && stuckAt < goal ? stuckAt : goal;
     if (state < TaskState.READY)
-      return { task, to: TaskState.READY, at: since + (fate.prepareMs ?? 0) };
+      return { task, to: towards(TaskState.READY), at: since + (fate.prepareMs ?? 0) };
     const start = state === TaskState.READY && task.desiredState > TaskState.READY;
-    return start ? { task, to: TaskState.RUNNING, at: 0 } : undefined;
+    return start ? { task, to: towards(TaskState.RUNNING), at: 0 } : undefined;
   }
 
   #assign(

@@ -258,6 +258,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
       let said = "";
       for await (const { data } of session.output) said += Buffer.from(data).toString();
       assert.equal(said, "8000 8000 \n");
+      await eventually(async () => (await linesOf(controller)).length > 0);
       assert.deepEqual(await linesOf(controller), ["stdout 8000 8000 "]);
     });
 
