@@ -20,17 +20,32 @@ interface Kind {
   readonly file?: RegExp;
 }
 
+/** Stands for the major version in a path if the image's tag, such as `latest`, has none. */
+const ANY_VERSION = "*";
+const VERSION_IN_PATH = /(?<=^|\/)\d+(?=\/docker$)/;
+
+/** From version 18 on, PostgreSQL's images have their data in `/var/lib/postgresql/MAJOR/docker`. */
+function versionedDirectory(target: string, major: string): string | undefined {
+  const match = /^\/var\/lib(?:\/postgresql(?:\/(\d+)(?:\/docker)?)?)?$/.exec(target);
+  if (!match) return undefined;
+  const version = major || match[1] || ANY_VERSION;
+  return Number(version) < 18 ? undefined : `/var/lib/postgresql/${version}/docker`;
+}
+
+const withAnyVersion = (path: string): string => path.replace(VERSION_IN_PATH, ANY_VERSION);
+
+/** Whether two paths of {@link DataDirectory} are equal, as far as the images' tags tell. */
+export function areSameDirectory(a: string, b: string): boolean {
+  return a === b || withAnyVersion(a) === b || a === withAnyVersion(b);
+}
+
 const KINDS: Readonly<Record<string, Kind>> = {
   PostgreSQL: {
-    image: /^(postgres(ql)?|postgis|timescaledb(-ha)?|pgvector(-rs)?|pgautoupgrade)$/,
+    image: /^(postgres(ql)?|postgis|timescaledb(-ha)?|pgvecto(r|-rs)|pgautoupgrade)$/,
     server: /^postgres$/,
     setting: / (?:-D |PGDATA=)(\/\S+)/,
     defaults: ["/var/lib/postgresql/data", "/bitnami/postgresql/data"],
-    versioned: (target, major) => {
-      const [, version] = /^\/var\/lib\/postgresql\/(\d+)(\/docker)?$/.exec(target) ?? [];
-      const isUsed = Number(version) >= 18 && (major === "" || major === version);
-      return isUsed ? `/var/lib/postgresql/${version}/docker` : undefined;
-    },
+    versioned: versionedDirectory,
   },
   MySQL: {
     image: /^(mysql(-server)?|mariadb|percona(-server)?)$/,
@@ -69,7 +84,7 @@ export interface DataDirectory {
   readonly inner: string;
   /** The same below the source, of which the mount may show only a part. */
   readonly path: string;
-  /** Equal for two servers on one node if they use the same files. */
+  /** Equal for two servers on one node if they may use the same files. It leaves out the version, which a tag may not tell. */
   readonly key: string;
 }
 
@@ -104,7 +119,7 @@ function dataOf(
     const { target, VolumeOptions } = mount;
     const [source, inner] = [cleanPath(mount.Source), directory.slice(target.length + 1)];
     const path = [VolumeOptions?.Subpath, inner].filter(Boolean).join("/");
-    const place = cleanPath(`${source}/${path}`).replace(/\/$/, "");
+    const place = withAnyVersion(cleanPath(`${source}/${path}`).replace(/\/$/, ""));
     return { source, target, inner, path, key: `${place} ${kind.file?.exec(settings)?.[1] ?? ""}` };
   }
   return undefined;
@@ -120,11 +135,12 @@ export function databasesIn(spec: ServiceSpec): readonly Database[] {
       Env = [],
       Mounts = [],
     } = TaskTemplate.ContainerSpec ?? {};
-    const image = lastPart(Image.replace(/@.*/, "")).replace(/:.*/, "");
+    const [image = "", tag = ""] = lastPart(Image.replace(/@.*/, "")).split(":");
     const [name, kind] = Object.entries(KINDS).find(([, one]) => one.image.test(image)) ?? [];
     if (!name || !kind || !startsServer(kind, [...Command, ...Args])) return [];
     const settings = ["", ...Command, ...Args, ...Env].join(" ");
-    const [, major = ""] = /:(?:pg)?(\d+)/.exec(lastPart(Image.replace(/@.*/, ""))) ?? [];
+    // The tag of an extension's image begins with its own version, as in `2.23.0-pg18`.
+    const [, major = ""] = /\bpg(\d+)/.exec(tag) ?? /^(\d+)/.exec(tag) ?? [];
     return { name, container, data: dataOf(kind, { settings, major }, Mounts) };
   });
 }

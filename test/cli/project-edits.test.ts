@@ -122,6 +122,29 @@ describe("an edit of a project", function () {
       );
     });
 
+    it("knows where PostgreSQL 18 has its data below a mount", async () => {
+      const pg = (name: string, image: string, more = "") =>
+        `  ${name}: { image: "${image}", volumes: ["./data:/var/lib/postgresql"], ${more} }\n`;
+      const spelled = "environment: [PGDATA=/var/lib/postgresql/18/docker]";
+      await rig.up(pg("db", "postgres:18"));
+      for (const first of ["postgres:18", "postgres", "timescale/timescaledb:2.23.0-pg18"]) {
+        const both = pg("db", first) + pg("new", "postgres:18", `${spelled}, command: -N 9`);
+        assert.match(await rig.up(both, "--yes", 1), /would run the same program/);
+      }
+      for (const same of [
+        pg("db", "postgres"),
+        pg("db", "postgres:18.1-alpine"),
+        pg("db", "postgres:latest", spelled),
+        pg("db", "postgres:18"),
+      ])
+        await rig.up(same);
+      for (const other of ["postgres:17", "postgres:19"])
+        assert.match(await rig.up(pg("db", other), "--yes", 1), /instead of its data/);
+      await rig.up(pg("db", "postgres:17"), "--data leave");
+      for (const newer of ["postgres:18", "postgres"])
+        assert.match(await rig.up(pg("db", newer), "--yes", 1), /instead of its data/);
+    });
+
     it("sees a database that a profile leaves running, and one that is led to another's directory", async () => {
       const my = (name: string, image: string, more = "") =>
         `  ${name}: { image: ${image}, volumes: ["./data:/var/lib/mysql"], ${more} }\n`;

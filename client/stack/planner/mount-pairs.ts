@@ -2,7 +2,7 @@
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { cleanPath } from "../../../contract/bind-mount.ts";
-import { databaseFilesOf, databasesIn } from "../../../contract/database.ts";
+import { areSameDirectory, databaseFilesOf, databasesIn } from "../../../contract/database.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { repositoryOf } from "./renames.ts";
 import { imageUsesOf, nameOf, sourcesOf, usesOf, writesOf, type Use } from "./storage.ts";
@@ -113,8 +113,8 @@ function redirectedDatabases(spec: ServiceSpec, before: ServiceSpec): readonly M
         to: other ? { ...other, subpath: data?.path ?? "" } : nothingAt(to),
       };
     }
-    const isSame = from.source === to.source ? data.path === had.path : data.inner === had.inner;
-    if (isSame) return [];
+    const part = from.source === to.source ? "path" : "inner";
+    if (areSameDirectory(data[part], had[part])) return [];
     return { ...pair, from: { ...from, subpath: had.path }, to: { ...to, subpath: data.path } };
   });
 }
