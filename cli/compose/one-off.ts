@@ -9,15 +9,13 @@ import { createNetworks } from "../../client/stack/deploy.ts";
 import { withVersions, writeVersions } from "../../client/stack/file-versions.ts";
 import { prepare, type ResolveImage } from "../../client/stack/prepare.ts";
 import { ALL_VOLUMES } from "../../client/stack/planner/questions.ts";
+import { mustRunNoSecondServer } from "../../client/stack/second-server.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { isRunning } from "../../client/views/choose-task.ts";
-import { isStopped, wantsNoTasks } from "../../client/views/stopped.ts";
-import { MAIN_CONTAINER } from "../../contract/api/extra-containers.ts";
+import { isStopped } from "../../client/views/stopped.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../contract/api/stack-record-types.ts";
-import { databasesIn } from "../../contract/database.ts";
 import { assert } from "../../lib/assert.ts";
-import { failedPrecondition } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { answersIn, confirmEffects, withAnswers } from "../stack/answers.ts";
@@ -104,27 +102,11 @@ export async function startDependencies(
 }
 
 /** Refuses a run that would be a second database server on the files of one that is not stopped, unless `--data share` allows it. */
-export async function checkNoSecondServer(
-  { project, data }: OneOff,
-  spec: ServiceSpec,
-): Promise<void> {
-  // A run has no sidecars.
-  const own = databasesIn(spec).find(({ container }) => container === MAIN_CONTAINER);
-  if (!own?.data) return;
-  const { key, source } = own.data;
+export function checkNoSecondServer({ project, data }: OneOff, spec: ServiceSpec): Promise<void> {
   const { shared = [] } = answersIn({ data });
-  if (shared.includes(source) || shared.includes(ALL_VOLUMES)) return;
-  const other = (await listServices(project.api, {}, false)).find(
-    ({ Spec }) =>
-      !wantsNoTasks(Spec) &&
-      // A template gives the run the source of its own service, and other services another.
-      (Spec.Name === spec.Name || !source.includes("{{")) &&
-      databasesIn(Spec).some((one) => one.name === own.name && one.data?.key === key),
-  );
-  if (other)
-    throw failedPrecondition(
-      `this would start a second ${own.name} server on the files of ${other.Spec.Name} in ${source}, which destroys them. Name another command, or first run swarm stop ${other.Spec.Name}. If it starts no server, add --data share`,
-    );
+  const isShared = (source: string): boolean =>
+    shared.includes(source) || shared.includes(ALL_VOLUMES);
+  return mustRunNoSecondServer(project.api, spec, isShared);
 }
 
 /**

@@ -267,7 +267,19 @@ volumes: { rows: {} }`);
     await rig.compose("run db psql");
     await rig.compose("run --data share db");
     await rig.compose("stop db");
+    const said: string[] = [];
+    whileRunning = async () => {
+      whileRunning = async () => {};
+      for (const line of ["start", "restart db", "up -d --pull never", "run db"])
+        said.push(await rig.compose(line, 1));
+      await rig.compose("run db psql");
+    };
     await rig.compose("run db");
+    assert.equal(said.filter((one) => /swarm service rm shop_db-run-/.test(one)).length, 4);
+    await eventually("the run is gone", () =>
+      [...view().service.all()].every((one) => !one.isOneOff),
+    );
+    await rig.compose("start");
   });
 
   it("starts a stopped database before a missing migration, and repeats none after a stop", async () => {
