@@ -84,21 +84,34 @@ export function daily(story: Story): void {
     it("runs staging beside production, and deletes only its volumes", async () => {
       const before = await story.tasks();
       await story.type("echo RELEASE=99 >staging.env");
-      const [, said] = await story.postgres.withSecondServer(() => follow("staging.env"));
-      assert.equal(said, "99\n");
+      await story.postgres.withSecondServer(async () => {
+        const [, said] = await follow("staging.env");
+        assert.equal(said, "99\n");
+        await story.type(`${blockWith(PAGE, "staging down").text} --yes`);
+      });
       assert.doesNotMatch(await story.type("swarm volume ls -q"), /staging_uploads/);
       assert.equal(await story.tasks(), before);
       await story.assertAllIsWell();
     });
 
-    it("moves to a new major version of PostgreSQL", async () => {
+    it("moves to a new major version of PostgreSQL, and back, and on again", async () => {
       await follow("stop web worker");
       const [image = "", , mount = ""] = blockWith(PAGE, "postgres:18").text.split("\n").slice(2);
       await story.type(
-        `mkdir data18 && sed -i 's|.*image: postgres:17|${image}|; s|.*\\./data:.*|${mount}|' compose.yaml`,
+        `mkdir data18 && sed -i.17 's|.*image: postgres:17|${image}|; s|.*\\./data:.*|${mount}|' compose.yaml`,
       );
       story.directory = "data18";
-      await follow("--data leave db");
+      const counted = (await follow("--data leave db")).at(-1);
+      const [deploy = "", , count = ""] = blockWith(PAGE, "--data leave db").text.split("\n");
+      const swap =
+        "mv compose.yaml other && mv compose.yaml.17 compose.yaml && mv other compose.yaml.17";
+      for (const directory of ["/var/lib/postgresql/data", "/var/lib/postgresql/18/docker"]) {
+        await story.type(`${swap} && ${deploy}`);
+        const where = "swarm exec db psql -U postgres -Atc 'show data_directory'";
+        assert.equal(await story.type(where), `${directory}\n`);
+        assert.equal(await story.type(count), counted);
+      }
+      await story.type("rm compose.yaml.17");
       await story.type(story.up);
       await story.assertAllIsWell();
     });
