@@ -49,7 +49,6 @@ async function isReady(project: Project, service: ProjectService): Promise<boole
   const { deployed } = service;
   if (!deployed) return false;
   if (!isJobSpec(deployed.Spec)) return (await wantedTasks(project, service)).some(isRunning);
-  if (!isStopped(deployed.Spec)) return false;
   // A start would run a job again that had completed before it was stopped.
   const completed = (await tasksOf(project.api, deployed.ID)).filter(
     (task) => isOfThisRun(task, { service: deployed }) && task.Status.State === "complete",
