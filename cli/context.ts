@@ -16,6 +16,8 @@ export interface Output {
   drained(): Promise<void>;
   /** Makes the command fail if the reader goes away, because an archive that is cut off is useless. */
   requireReader?(): void;
+  /** For the output of another program: if the reader goes away, the command ends silently, as that one would by SIGPIPE. */
+  relay?(): void;
   /** Whether the output is a terminal on which lines can be redrawn and coloured. */
   readonly isTTY: boolean;
   /** Width in characters; 80 when unknown. */

@@ -12,15 +12,18 @@ import type { Context, Output } from "./context.ts";
 import { isScreen, processTerminal, COLUMNS_UNKNOWN } from "./process-terminal.ts";
 import { runProgram } from "./program.ts";
 
+const EXIT_BROKEN_PIPE = 141;
+
 /** Standard output or error, opened on first use. When the reader goes away (`| head`), most commands end quietly. */
 function output(name: "stdout" | "stderr"): Output {
   let opened: NodeJS.WriteStream | undefined;
-  let isReaderRequired = false;
+  /** The status if the reader goes away; undefined if that is an error. */
+  let quietStatus: number | undefined = 0;
   const open = (): NodeJS.WriteStream => {
     if (opened) return opened;
     opened = process[name];
     opened.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code === "EPIPE" && !isReaderRequired) process.exit(0);
+      if (error.code === "EPIPE" && quietStatus !== undefined) process.exit(quietStatus);
       if (name === "stdout") process.stderr.write(`swarm: cannot write output: ${error.message}\n`);
       process.exit(1);
     });
@@ -32,7 +35,11 @@ function output(name: "stdout" | "stderr"): Output {
       if (open().writableNeedDrain) await once(open(), "drain");
     },
     requireReader: () => {
-      isReaderRequired = true;
+      quietStatus = undefined;
+      open();
+    },
+    relay: () => {
+      quietStatus = EXIT_BROKEN_PIPE;
       open();
     },
     get isTTY() {

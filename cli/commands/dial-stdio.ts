@@ -15,6 +15,7 @@ export function addDialStdio(command: SwarmCommand, context: Context): void {
     const url = connectionFlags(command).swarmHost ?? `unix://${own ?? paths.socket}`;
     const endpoint = parseEndpoint(url);
     if (endpoint.kind !== "unix") throw invalid(`${url} is not a unix socket`);
+    context.out.relay?.();
     const socket = connect({ path: endpoint.path, allowHalfOpen: true, signal });
     try {
       terminal.input.pipe(socket).pipe(terminal.output, { end: false });

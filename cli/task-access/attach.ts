@@ -5,6 +5,8 @@ import { QuietExit } from "../exit.ts";
 
 /** Connects the user to a command, and ends with its exit status. */
 export async function attach(socket: Duplex, mode: ExecMode, context: Context): Promise<void> {
+  context.out.relay?.();
+  context.err.relay?.();
   const code = await runExec(socket, mode, context.terminal, context.signal);
   if (code !== 0) throw new QuietExit(code);
 }

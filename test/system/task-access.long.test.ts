@@ -5,7 +5,12 @@ import fs from "node:fs";
 import net from "node:net";
 import path from "node:path";
 import { until, useCluster } from "./cluster.ts";
-import { SWARM, type RunningCommand, type SwarmProcess } from "./swarm-process.ts";
+import {
+  run as runProgram,
+  SWARM,
+  type RunningCommand,
+  type SwarmProcess,
+} from "./swarm-process.ts";
 
 const SLEEP = "exec sleep 3600";
 
@@ -59,6 +64,25 @@ describe("access to running tasks", function () {
     const env = ["COLOUR=green", "WHERE={{.Node.Hostname}}"];
     await cluster.create("web", { script: SLEEP, mode: { Global: {} }, env });
     await cluster.running("web", 4);
+  });
+
+  it("ends without a stack trace when the command's output cannot be written", async () => {
+    const { socket } = await cluster.leader();
+    const swarm = [process.execPath, SWARM, "-H", `unix://${socket}`];
+    const into = (target: string) =>
+      runProgram("bash", [
+        "-o",
+        "pipefail",
+        "-c",
+        `"$@" service exec web yes ${target}`,
+        "-",
+        ...swarm,
+      ]);
+    const cut = await into("| head -n 1");
+    assert.deepEqual([cut.code, cut.out, cut.err], [141, "y\n", ""]);
+    const full = await into(">/dev/full");
+    assert.match(full.err, /^swarm: cannot write output: ENOSPC.*\n$/);
+    assert.equal(full.code, 1);
   });
 
   it("runs a command in a task on any node, through any manager", async () => {
