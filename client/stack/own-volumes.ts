@@ -49,7 +49,8 @@ export function planVolumeRemoval(facts: VolumeFacts): VolumePlan {
     const entries = recorded.filter(({ Volume }) => Volume === Name);
     const isDirectory =
       entries.length > 0 ? entries.some(({ Path }) => Path) : isDirectoryVolume(stack, Name);
-    if (isDirectory) return "it is a directory of the project, which Compose keeps too";
+    if (isDirectory)
+      return `it is a directory of the project, which Compose keeps too. To delete its data: swarm volume rm ${Name}`;
     if (isExternal) return "it is external";
     const owner =
       Owner || Labels[STACK_LABEL] || (Name.startsWith(`${stack}_`) ? stack : "another");

@@ -20,6 +20,12 @@ const COMPARED_BYTES_MAX = 1 << 20;
 /** Beside each copy is a file with the owner and mode that were last asked for. Tasks may have changed the copy's own. */
 const ACCESS_SUFFIX = ".access";
 
+/** Another file lists the services that have had the copy, so that it follows them to another team. */
+const USERS_SUFFIX = ".services";
+const USERS_MAX = 200;
+
+const NOTE_SUFFIXES: readonly string[] = [ACCESS_SUFFIX, USERS_SUFFIX];
+
 const digestOf = (data: string | Uint8Array): string =>
   createHash("sha256").update(data).digest("hex").slice(0, 24);
 
@@ -38,6 +44,18 @@ function setAccess(copy: string, model: string, access: string): void {
   fs.chownSync(copy, uid, gid);
   fs.chmodSync(copy, mode);
   fs.writeFileSync(note, access, { mode: 0o600 });
+}
+
+function usersOf(copy: string): readonly string[] {
+  const note = copy + USERS_SUFFIX;
+  return fs.existsSync(note) ? fs.readFileSync(note, "utf8").split("\n") : [];
+}
+
+function addUser(copy: string, serviceId: string): void {
+  const users = usersOf(copy);
+  if (users.includes(serviceId)) return;
+  const text = [...users, serviceId].slice(-USERS_MAX).join("\n");
+  fs.writeFileSync(copy + USERS_SUFFIX, text, { mode: 0o600, flush: true });
 }
 
 export class WritableFiles {
@@ -66,14 +84,14 @@ export class WritableFiles {
       const { secretName = "" } = secrets.find((one) => one.file?.name === name) ?? {};
       // A stack numbers the versions of a secret, and starts again after it was removed.
       const stem = basename(secretName).replace(/\.\d+$/, "");
-      const copy = join(
-        this.#dir,
-        `${stem}.${digestOf(JSON.stringify(owner))}.${digestOf(file.data)}`,
-      );
+      const [first, last] = [`${stem}.`, `.${digestOf(file.data)}`];
+      const copy = join(this.#dir, first + digestOf(JSON.stringify(owner)) + last);
+      if (!isChanged(copy)) this.#takeOver(copy, task.serviceId, first, last);
       const isNew = !fs.existsSync(copy);
       if (isNew) this.#copy(path, copy);
       // A one-off command may come from another checkout, and must not lock the service out.
       if (isNew || !isOneOff) setAccess(copy, path, [uid, gid, mode].join());
+      if (!isOneOff) addUser(copy, task.serviceId);
       return { file, path: copy, isWritable: true };
     });
     this.#held.set(
@@ -99,10 +117,28 @@ export class WritableFiles {
     const mounted = all.flatMap(({ Mounts }) => (Mounts ?? []).map(({ Source }) => Source));
     const used = new Set([...mounted, ...[...this.#held.values()].flat()]);
     for (const path of fs.readdirSync(this.#dir).map((name) => join(this.#dir, name))) {
-      if (used.has(path) || path.endsWith(ACCESS_SUFFIX)) continue;
+      if (used.has(path) || NOTE_SUFFIXES.some((one) => path.endsWith(one))) continue;
       if (path.endsWith(UNFINISHED_SUFFIX) || !isChanged(path))
-        for (const one of [path + ACCESS_SUFFIX, path]) fs.rmSync(one, { force: true });
+        for (const suffix of [...NOTE_SUFFIXES, ""]) fs.rmSync(path + suffix, { force: true });
     }
+  }
+
+  /**
+   * Gives `copy`'s name to a changed copy that the service had under another owner. The team is part of the name so that
+   * another one gets nothing by reusing a stack's name, but only an admin can give a service to another team.
+   */
+  #takeOver(copy: string, serviceId: string, first: string, last: string): void {
+    const former = (fs.existsSync(this.#dir) ? fs.readdirSync(this.#dir) : [])
+      .filter((name) => name.startsWith(first) && name.endsWith(last))
+      .map((name) => join(this.#dir, name))
+      .find(
+        (path) =>
+          path.length === copy.length && usersOf(path).includes(serviceId) && isChanged(path),
+      );
+    if (!former) return;
+    for (const suffix of ["", ...NOTE_SUFFIXES])
+      if (fs.existsSync(former + suffix)) fs.renameSync(former + suffix, copy + suffix);
+    syncPathSync(this.#dir);
   }
 
   /** A partial copy would count as a changed one. */

@@ -15,7 +15,8 @@ function taskOf(id: string, team: string = "red"): Task {
   const secrets = [make("SecretReference", { secretName: "shop_a.2", file: target })];
   const labels = { "com.docker.stack.namespace": "shop", "skep.team": team };
   const task = containerTask(id, { image: "a", secrets, writableSecrets: ["/a"] });
-  return { ...task, serviceAnnotations: make("Annotations", { name: `shop_${id}`, labels }) };
+  const serviceAnnotations = make("Annotations", { name: `shop_${id}`, labels });
+  return { ...task, serviceId: `of-${id}`, serviceAnnotations };
 }
 
 /** An engine with a container that mounts these paths. */
@@ -59,6 +60,15 @@ describe("a node's copy of a writable secret", () => {
       paths.map((path) => fs.readFileSync(path, "utf8")),
       ["written", "first", "second"],
     );
+  });
+
+  it("follows its service to another team, and is then out of the former team's reach", () => {
+    const read = (task: Task) => fs.readFileSync(place(task), "utf8");
+    fs.writeFileSync(place(taskOf("t1")), "written");
+    assert.equal(read(taskOf("t2", "blue")), "first");
+    assert.equal(read(taskOf("t1", "blue")), "written");
+    assert.equal(read(taskOf("t2", "blue")), "written");
+    assert.equal(read(taskOf("t3")), "first");
   });
 
   it("keeps its content when a service asks for another mode, and the mode that a task gave it otherwise", () => {
