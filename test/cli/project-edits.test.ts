@@ -536,6 +536,17 @@ describe("an edit of a project", function () {
           assert.match(await rig.up(edit, "--prune --yes", 1), /its data|the data of shop_db/);
       });
 
+      it("offers no keep for a new version that looks in another directory, and names data that is there", async () => {
+        const newer = real('"./data18:/var/lib/postgresql"').replace("postgres,", "postgres:18,");
+        await rig.fill("shop_dir.data", "shop_db");
+        assert.match(await rig.up(newer, "--data keep", 1), /cannot be kept in this place/);
+        await rig.fill("shop_dir.data18", "shop_db");
+        assert.match(
+          await rig.up(newer, "--data leave"),
+          /shop_db gets the volume shop_dir.data18, with the data that is in it/,
+        );
+      });
+
       it("asks nothing while the directory stays the same, and believes that it was moved", async () => {
         await rig.up(real(`"./data:${DATA}"`, `environment: [PGDATA=${DATA}]`));
         await rig.up(real('"./data:/pg"', "environment: [PGDATA=/pg]"));

@@ -103,9 +103,12 @@ function* dataEffects(change: Change): Iterable<PlanEffect> {
     if (handed.some(({ Subject }) => Subject === source)) continue;
     const name = nameOf(spec);
     const content = contentOf(source, volumes);
-    if (before.has(source) || content === "data")
+    if (before.has(source))
       yield effect("data", "keep", "routine")(name, source, `${name} keeps ${storageText(source)}`);
-    else if (content === "missing") {
+    else if (content === "data") {
+      const text = `${name} gets ${storageText(source)}, with the data that is in it`;
+      yield effect("data", "keep", live.length > 0 ? "notable" : "routine")(name, source, text);
+    } else if (content === "missing") {
       const text = `${name} gets the new volume ${source}`;
       yield effect("data", "create", "routine")(name, source, text);
     }

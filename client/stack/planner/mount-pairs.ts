@@ -119,6 +119,14 @@ function redirectedDatabases(spec: ServiceSpec, before: ServiceSpec): readonly M
   });
 }
 
+/** Whether a known database would look for its files in another directory of the mount than before. */
+function looksElsewhere(spec: ServiceSpec, before: ServiceSpec, from: Use, to: Use): boolean {
+  const innerAt = (one: ServiceSpec, { target }: Use): string | undefined =>
+    databasesIn(one).find(({ data }) => data?.target === target)?.data?.inner;
+  const [had, has] = [innerAt(before, from), innerAt(spec, to)];
+  return had !== undefined && has !== undefined && !areSameDirectory(had, has);
+}
+
 /**
  * The mounts at whose target the next spec has nothing. If the image declares a volume there, the service starts empty
  * without any error.
@@ -139,7 +147,8 @@ function vacatedMounts(
     if (moved) return moved.target === from.target ? [] : { ...pair, to: moved, isCertain: true };
     if (isTakenOver(before, from)) return [];
     const [to, rival] = gained.filter((use) => isOnlyMount || areNested(from, use));
-    return { ...pair, to: to ?? nothingAt(from), isCertain: to !== undefined && !rival };
+    const isCertain = to !== undefined && !rival && !looksElsewhere(spec, before, from, to);
+    return { ...pair, to: to ?? nothingAt(from), isCertain };
   });
 }
 
