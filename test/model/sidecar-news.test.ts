@@ -16,3 +16,14 @@ describe("the restart of a sidecar", () => {
     assert.equal(isOnlySidecarNews(status(0), status(1, "", TaskState.FAILED)), false);
   });
 });
+
+describe("a write to a mounted file", () => {
+  it("does not make its task look as if it had just started", () => {
+    const running = (...changedFiles: string[]) =>
+      make("TaskStatus", {
+        state: TaskState.RUNNING,
+        container: make("ContainerStatus", { changedFiles }),
+      });
+    assert.equal(isOnlySidecarNews(running(), running("/etc/settings.ini")), true);
+  });
+});
