@@ -4862,10 +4862,6 @@ export const descriptor = JSON.parse(`{
         "starts": {
          "type": "uint32",
          "id": 1010
-        },
-        "stoppedAtMs": {
-         "type": "int64",
-         "id": 1011
         }
        }
       },
@@ -9244,6 +9240,10 @@ export const descriptor = JSON.parse(`{
         "snapshotId": {
          "type": "string",
          "id": 665
+        },
+        "wasStopped": {
+         "type": "bool",
+         "id": 1010
         }
        }
       },

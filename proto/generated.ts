@@ -2397,8 +2397,6 @@ export interface Service {
   readonly drillStatus: DrillStatus | null;
   /** How often it was started after a stop. Written by control. */
   readonly starts: number;
-  /** When it was stopped; 0 = it is not, or was created so. Written by control. */
-  readonly stoppedAtMs: number;
 }
 
 /** The progress of the init steps without per_replica. Task specs are identified by their digests. */
@@ -4065,6 +4063,8 @@ export interface StoredBackup {
   readonly setVolumes: readonly string[];
   /** For an off-site copy: the ID of its snapshot. Its node is `off-site` then. */
   readonly snapshotId: string;
+  /** Whether a user had stopped its service then. */
+  readonly wasStopped: boolean;
 }
 
 /** One request about the backups that a node keeps. It needs the node feature `backups`. */

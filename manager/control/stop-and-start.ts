@@ -44,10 +44,10 @@ export function withStopNoted(service: Service, stored: Service, nowMs: number):
   const status = isUpdating(service) ? service.updateStatus : null;
   if (service.spec?.stopped) {
     const updateStatus = status?.hasConverged ? finished(status, nowMs) : service.updateStatus;
-    return { ...service, updateStatus, stoppedAtMs: nowMs };
+    return { ...service, updateStatus };
   }
   // Clients would take the result of an earlier update for that of the start.
   const open = service.updateStatus?.completedAtMs ? null : service.updateStatus;
   const updateStatus = status ? continued(status, nowMs) : open;
-  return { ...service, updateStatus, starts: stored.starts + 1, stoppedAtMs: 0 };
+  return { ...service, updateStatus, starts: stored.starts + 1 };
 }

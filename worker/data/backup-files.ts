@@ -77,6 +77,7 @@ async function describe(dir: string, id: string): Promise<StoredBackup> {
     sha256: text("sha256"),
     isEmpty: index?.["isEmpty"] === true,
     setVolumes: Array.isArray(setVolumes) ? setVolumes.map(String) : [],
+    wasStopped: index?.["wasStopped"] === true,
   });
 }
 
@@ -164,6 +165,7 @@ export class BackupFiles implements BackupStore {
         sourceHostname,
         isEmpty,
         setVolumes,
+        wasStopped: backup.wasStopped,
         sha256: hash.digest("hex"),
       };
       await replaceFile(index, `${JSON.stringify({ version: INDEX_FORMAT, ...facts })}\n`);

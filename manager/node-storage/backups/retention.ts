@@ -93,15 +93,11 @@ function isFailing(view: StoreView, service: Service, slot: number, nowMs: numbe
   );
 }
 
-/**
- * Newer sets may hold damaged data. So the last that has passed a drill stays, and all stay while their replica fails.
- * A service may have been stopped because of the damage, so copies of its data at rest replace only each other.
- */
+/** Newer sets may hold damaged data. So the last that has passed a drill stays, and all stay while their replica fails. */
 function mayBeLastSound(view: StoreView, file: StoredBackup, nowMs: number): boolean {
   const name = parseBackupId(file.id);
   const [service] = view.service.named(name?.service ?? "");
   if (!name || !service) return false;
-  if (madeAtMs(file) < service.stoppedAtMs) return true;
   if (service.spec?.volumeBackup?.check && service.drillStatus?.passedSets.includes(setOf(file)))
     return true;
   return service.spec?.mode === "replicated" && isFailing(view, service, Number(name.slot), nowMs);
@@ -157,6 +153,9 @@ function expiredOfVolume(
   );
   // A backup on several nodes counts once. The new one comes first whatever the dates say, since clocks can be wrong.
   const ids = [...new Set([made, ...own].map(({ id }) => id))];
+  // A service may have been stopped because its data is damaged, so the sets of a stop replace only each other.
+  const ofStops = new Set([made, ...own].flatMap(({ id, wasStopped }) => (wasStopped ? id : [])));
+  const ofRuns = ids.filter((id) => !ofStops.has(id));
   // Beyond `keep`, the newest of each kind stays that later backups may not replace: of unknown origin, with any files,
   // stored away from the volume's node, and from each node where data was lost or left.
   const lasts = [
@@ -165,7 +164,11 @@ function expiredOfVolume(
     own.find((one) => one.nodeId !== made.sourceNodeId),
     ...[...lostOn].map((nodeId) => own.find((one) => one.sourceNodeId === nodeId)),
   ];
-  const kept = new Set([...ids.slice(0, keep), ...lasts.map((one) => one?.id)]);
+  const kept = new Set([
+    ...ids.slice(0, keep),
+    ...ofRuns.slice(0, keep),
+    ...lasts.map((one) => one?.id),
+  ]);
   return own.filter((one) => !kept.has(one.id) && !retention.isKept?.(one));
 }
 

@@ -113,9 +113,10 @@ export class ScheduledSet {
   }
 
   #describe(volumes: readonly FoundVolume[], isEncrypted: boolean): readonly StoredBackup[] {
-    const { service, own } = this.#due;
+    const { service, own, scheduled } = this.#due;
     const { store, clock, nodes } = this.#modules;
     const madeAtMs = clock.now();
+    const wasStopped = store.view.service.get(scheduled.replica.serviceId)?.spec?.stopped ?? false;
     return volumes.map(({ nodeId, volume, sizeBytes }) => {
       const id = backupId({ service, slot: own.place, volume: volume.name, madeAtMs, isEncrypted });
       if (!parseBackupId(id)) throw invalid(`"${volume.name}" is not a valid name for a volume`);
@@ -130,6 +131,7 @@ export class ScheduledSet {
         sourceNodeId: nodeId,
         sourceHostname: nodes.nameOf(nodeId),
         setVolumes: own.volumes.map(({ name }) => name),
+        wasStopped,
       });
     });
   }

@@ -71,6 +71,7 @@ const LABEL_FIELDS: readonly (keyof StoredBackup)[] = [
   "isEmpty",
   "teamId",
   "setVolumes",
+  "wasStopped",
 ];
 
 export function backupLabel(writer: Writer, file: StoredBackup): SnapshotLabel {

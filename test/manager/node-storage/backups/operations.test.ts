@@ -121,30 +121,38 @@ describe("operations on volumes", () => {
     assert.equal(statusOf("db")?.error, "");
   });
 
-  it("save a stopped service without its command, and keep the sets from before the stop", async () => {
+  it("save a stopped service without its command, and keep the sets from before the stop beyond its start", async () => {
     const rows = () =>
       world
         .backupsOn("m1")
         .filter((file) => file.includes("/data/"))
         .map((file) => /row \d/.exec(fs.readFileSync(file, "latin1"))?.[0]);
-    await schedule("db", { command: "dump", keep: 1 });
-    await backUp();
-    await world.clock.advance(10_000);
-    await world.store.update((tx) => {
-      const db = tx.view.service.resolve("db");
-      const stopped = { ...db, spec: { ...db.spec!, stopped: true } };
-      tx.update("service", withStopNoted(stopped, db, world.clock.now()));
-    });
-    await until(() => log.includes("stop"));
-    for (const row of ["row 2", "row 3"]) {
+    const setStopped = (stopped: boolean) =>
+      world.store.update((tx) => {
+        const db = tx.view.service.resolve("db");
+        tx.update("service", withStopNoted({ ...db, spec: { ...db.spec!, stopped } }, db, 0));
+      });
+    const saveAtNight = async (row: string) => {
       write(row);
       const before = statusOf("db")?.madeAtMs;
       await night();
       await until(() => statusOf("db")?.madeAtMs !== before);
       await ended("db", 1);
-    }
+    };
+    await schedule("db", { command: "dump", keep: 2 });
+    await backUp();
+    await world.clock.advance(10_000);
+    await setStopped(true);
+    await until(() => log.includes("stop"));
+    for (const row of ["row 2", "row 3", "row 4"]) await saveAtNight(row);
     assert.deepEqual(log, ["dump", "stop"]);
-    assert.deepEqual(rows(), ["row 1", "row 3"]);
+    assert.deepEqual(rows(), ["row 1", "row 3", "row 4"]);
+    await setStopped(false);
+    await until(() => tasksOf("db").some(({ status }) => status?.state === TaskState.RUNNING));
+    await saveAtNight("row 5");
+    assert.deepEqual(rows(), ["row 1", "row 4", "row 5"]);
+    await saveAtNight("row 6");
+    assert.deepEqual(rows(), ["row 5", "row 6"]);
   });
 
   it("warn when a set is restored that has failed its drill", async () => {
