@@ -1763,6 +1763,10 @@ export const descriptor = JSON.parse(`{
         "rollbackWithoutRunTo": {
          "type": "uint64",
          "id": 8
+        },
+        "startAgain": {
+         "type": "bool",
+         "id": 1010
         }
        },
        "nested": {
@@ -4862,6 +4866,10 @@ export const descriptor = JSON.parse(`{
         "starts": {
          "type": "uint32",
          "id": 1010
+        },
+        "lastStopTimeoutNs": {
+         "type": "OptionalInt64",
+         "id": 1012
         }
        }
       },

@@ -1183,6 +1183,8 @@ export interface UpdateServiceRequest {
   readonly retry: boolean;
   /** Like rollback_to, but a job does not run. It is no flag beside that, which an older leader would ignore. */
   readonly rollbackWithoutRunTo: number;
+  /** `spec` stops the service, and the same write starts it again. Every manager that can store a stop knows this. */
+  readonly startAgain: boolean;
 }
 
 export interface UpdateServiceResponse {
@@ -2397,6 +2399,8 @@ export interface Service {
   readonly drillStatus: DrillStatus | null;
   /** How often it was started after a stop. Written by control. */
   readonly starts: number;
+  /** `ServiceSpec.stop_timeout_ns` of the stop before the last start, for tasks that have yet to end. Written by control. */
+  readonly lastStopTimeoutNs: OptionalInt64 | null;
 }
 
 /** The progress of the init steps without per_replica. Task specs are identified by their digests. */

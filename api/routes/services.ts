@@ -209,6 +209,9 @@ export async function readUpdate(request: ApiRequest): Promise<Warned<UpdateServ
   const back = readRollback(query);
   const retry = strictFlag(query, "retry");
   if (retry && (back.rollback || back.rollbackTo)) throw badRequest("a rollback cannot have retry");
+  const startAgain = strictFlag(query, "startAgain");
+  if (startAgain && (back.rollback || back.rollbackTo))
+    throw badRequest("a rollback cannot have startAgain");
   const skipsRun = strictFlag(query, "skipRun");
   if (skipsRun && !back.rollbackTo) throw badRequest("skipRun needs rollback=REVISION");
   const authFrom = query.get("registryAuthFrom") ?? "";
@@ -229,7 +232,7 @@ export async function readUpdate(request: ApiRequest): Promise<Warned<UpdateServ
   const taken = await checkHostPorts(request, result, stored?.spec ?? null);
   const registryAuthFromPrevious = authFrom === "previous-spec";
   const target = skipsRun ? { rollbackWithoutRunTo: back.rollbackTo } : back;
-  const fields = { id, version, spec, ...target, registryAuthFromPrevious, retry };
+  const fields = { id, version, spec, ...target, registryAuthFromPrevious, retry, startAgain };
   const warnings = [...(given?.warnings ?? []), ...taken];
   return { message: make("UpdateServiceRequest", fields), warnings };
 }

@@ -30,6 +30,8 @@ export interface WriteOptions {
   readonly skipRun?: true | undefined;
   /** Also resumes a paused update, and runs a failed init step again. */
   readonly retry?: true | undefined;
+  /** The spec stops the service, and the same write starts it again. */
+  readonly startAgain?: true | undefined;
   /** Source of the registry credentials when no header carries them. */
   readonly registryAuthFrom?: "spec";
   readonly headers?: Readonly<Record<string, string>>;
@@ -69,11 +71,18 @@ export async function writeService(
   api: Requests,
   service: Service,
   spec: ServiceSpec,
-  { rollback, skipRun, retry, registryAuthFrom, headers }: WriteOptions = {},
+  { rollback, skipRun, retry, startAgain, registryAuthFrom, headers }: WriteOptions = {},
 ): Promise<readonly string[]> {
   const reply = await send(api, "POST /services/:id/update", {
     id: service.ID,
-    query: { version: service.Version.Index, rollback, skipRun, retry, registryAuthFrom },
+    query: {
+      version: service.Version.Index,
+      rollback,
+      skipRun,
+      retry,
+      startAgain,
+      registryAuthFrom,
+    },
     body: withRemovals(spec, service),
     headers,
   });

@@ -68,19 +68,19 @@ async function edit(
   work: StopWork,
   { ID }: Service,
   change: (spec: ServiceSpec) => ServiceSpec,
+  startAgain?: true,
 ): Promise<void> {
-  await editService(work.api, ID, change, work, { registryAuthFrom: "spec" });
+  await editService(work.api, ID, change, work, { registryAuthFrom: "spec", startAgain });
 }
 
 function isToldToStop(task: Task): boolean {
   return stateRank(task.DesiredState) > stateRank("complete");
 }
 
-/** Waits until each task has ended, or with `told` until each was told to. Warns of those on nodes that are down. */
+/** Waits until each task has ended. Warns of those on nodes that are down. */
 async function untilStopped(
   work: StopWork,
   service: Service,
-  until: "told" | "ended",
   { timeoutSeconds }: StopOptions,
 ): Promise<void> {
   const { api, clock } = work;
@@ -95,7 +95,7 @@ async function untilStopped(
       ({ ID, Status }) => Status.State === "down" && left.some(({ NodeID }) => NodeID === ID),
     );
     const isDone = (task: Task): boolean =>
-      isToldToStop(task) && (until === "told" || down.some(({ ID }) => ID === task.NodeID));
+      isToldToStop(task) && down.some(({ ID }) => ID === task.NodeID);
     if (left.every(isDone)) {
       for (const node of down)
         work.onWarning(
@@ -121,7 +121,7 @@ export function stopServices(
   return inOrder(services, dependents, async (service) => {
     work.onStep(serviceName(service), "Stopping");
     await edit(work, service, (spec) => stoppedSpec(spec, options.timeoutSeconds));
-    await untilStopped(work, service, "ended", options);
+    await untilStopped(work, service, options);
     work.onStep(serviceName(service), "Stopped");
   });
 }
@@ -186,17 +186,9 @@ function hasExited(snapshot: Snapshot): boolean {
   return endedTasks(snapshot) !== undefined && snapshot.tasks.every(hasEnded);
 }
 
-/** The service is started again as soon as its tasks were told to stop, so that an interrupted client hardly leaves it stopped. */
-async function stopAndStart(work: StopWork, service: Service, options: StopOptions): Promise<void> {
-  await edit(work, service, (spec) => stoppedSpec(spec, options.timeoutSeconds));
-  try {
-    await untilStopped(work, service, "told", options);
-    await edit(work, service, startedSpec);
-  } catch (error) {
-    const name = serviceName(service);
-    work.onWarning(`Warning: ${name} may have stayed stopped. Next: swarm start ${name}`);
-    throw error;
-  }
+/** It is one write, so a client that is killed never leaves the service stopped. */
+function stopAndStart(work: StopWork, service: Service, options: StopOptions): Promise<void> {
+  return edit(work, service, (spec) => stoppedSpec(spec, options.timeoutSeconds), true);
 }
 
 function afterDependencies(

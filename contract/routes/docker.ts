@@ -21,6 +21,7 @@ type ServiceUpdate = {
   restart?: Flag;
   retry?: Flag;
   skipRun?: Flag;
+  startAgain?: Flag;
 };
 type Rotation = `rotate${"WorkerToken" | "ManagerToken" | "ManagerUnlockKey"}`;
 type LogFlag = "stdout" | "stderr" | "follow" | "timestamps" | "details" | "warnings";

@@ -12,7 +12,6 @@ import { troubled } from "./troubled-tasks.ts";
 import { runtimeName } from "../../model/workload.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { precedesStart } from "../../model/stopped.ts";
-import { isLive } from "../../model/task-state.ts";
 
 type FilterKey = keyof ListFilter;
 type Test<T> = (object: T) => boolean;
@@ -131,9 +130,9 @@ function taskTests(store: Pick<Store, "view">, filter: ListFilter): Test<Task>[]
     tests.push(
       upToDate(() => store.view),
       (task) => {
-        // Clients would take what a stop has ended for the result of the start.
+        // Clients would take the tasks from before a stop for the result of the start.
         const service = store.view.service.get(task.serviceId);
-        return !service || isLive(task) || !precedesStart(task, service);
+        return !service || !precedesStart(task, service);
       },
     );
   if (filter.leftVolumes) tests.push((task) => leftVolumesOf(task) !== null);

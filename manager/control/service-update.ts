@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { awaitsSteps } from "../../model/pre-start.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -167,6 +167,14 @@ export function updatedService(
     jobStatus: nextJobStatus(service, spec, options.nowMs),
   };
   return withStopNoted(updated, service, options.nowMs);
+}
+
+/** The stopped service after its start. */
+export function startedService(service: Service, nowMs: number): Service {
+  if (!service.spec?.stopped) throw invalid("startAgain needs a spec with the label skep.stopped");
+  const spec = withoutStop(service.spec);
+  const jobStatus = nextJobStatus(service, spec, nowMs);
+  return withStopNoted({ ...service, spec, jobStatus }, service, nowMs);
 }
 
 /**

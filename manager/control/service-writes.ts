@@ -31,6 +31,7 @@ import {
   isProven,
   planRollbackTo,
   rolledBackService,
+  startedService,
   updatedService,
 } from "./service-update.ts";
 import { withUserScale } from "./user-scale.ts";
@@ -102,11 +103,12 @@ function planned(
   const wanted = isUpdate ? withMode(checkService(request.spec, stored.spec)) : undefined;
   checkVersion(stored, request.version);
   if (!wanted) return rolledBackService(stored, nowMs);
-  const service = updatedService(stored, behindProxy(view, wanted), {
+  const updated = updatedService(stored, behindProxy(view, wanted), {
     nowMs,
     registryAuthFromPrevious,
     isProven: isProven(stored, view),
   });
+  const service = request.startAgain ? startedService(updated, nowMs) : updated;
   // A change of labels or replicas alone leaves a release in steps paused.
   const isPaused = service.updateStatus?.state === UpdateStatusState.PAUSED;
   return retry && isPaused ? { ...service, updateStatus: null } : service;

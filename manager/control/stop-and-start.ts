@@ -49,5 +49,6 @@ export function withStopNoted(service: Service, stored: Service, nowMs: number):
   // Clients would take the result of an earlier update for that of the start.
   const open = service.updateStatus?.completedAtMs ? null : service.updateStatus;
   const updateStatus = status ? continued(status, nowMs) : open;
-  return { ...service, updateStatus, starts: stored.starts + 1 };
+  const lastStopTimeoutNs = stored.spec?.stopTimeoutNs ?? null;
+  return { ...service, updateStatus, starts: stored.starts + 1, lastStopTimeoutNs };
 }

@@ -3,6 +3,7 @@ import { newId } from "../../lib/ids.ts";
 import type { Random } from "../../lib/random.ts";
 import { orderOf } from "../../model/newest-task.ts";
 import { stateOf } from "../../model/task-state.ts";
+import { precedesStart } from "../../model/stopped.ts";
 import { workloadOf } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
@@ -31,8 +32,10 @@ function settled(task: Task, nowMs: number): Task {
 function withGrace(task: Task, view: StoreView): Task {
   const before = view.task.get(task.id)?.desiredState ?? TaskState.NEW;
   if (task.desiredState < TaskState.SHUTDOWN || before >= TaskState.SHUTDOWN) return task;
-  const spec = view.service.get(task.serviceId)?.spec;
-  const given = spec?.stopTimeoutNs ?? workloadOf(spec?.task)?.stopGracePeriodNs;
+  const service = view.service.get(task.serviceId);
+  const spec = service?.spec;
+  const ofLastStop = service && precedesStart(task, service) ? service.lastStopTimeoutNs : null;
+  const given = spec?.stopTimeoutNs ?? ofLastStop ?? workloadOf(spec?.task)?.stopGracePeriodNs;
   if (!given || given.value === workloadOf(task.spec)?.stopGracePeriodNs?.value) return task;
   return { ...task, stopGracePeriodNs: given };
 }

@@ -21,7 +21,7 @@ import { SlotTable } from "./plan/slot-table.ts";
 import type { SlotRule } from "./plan/slot.ts";
 import type { ServiceSlots } from "./plan/steady.ts";
 import { WorkQueue } from "./work-queue.ts";
-import { planStopped } from "./plan/stopped.ts";
+import { finishStop, planStopped } from "./plan/stopped.ts";
 
 /** Tasks planned in one transaction, after which the event loop gets its turn. */
 const SLICE_TASKS_MAX = 5_000;
@@ -180,7 +180,8 @@ export class ServiceController implements Controller {
       const canPrepare = !this.#modules.store.heldBack.has(STOPS_FIRST_FIELD);
       const ctx = contextOf(service, view, time.nowMs, this.#timeline, canPrepare);
       const plan: ServicePlan = service.spec?.stopped ? planStopped : this.#mode.plan;
-      if (plan !== planStopped && awaitsPlacementFacts(ctx, view))
+      if (service.starts > 0 && finishStop(ctx, this.#table(id, tasks), draft)) draft.wake(ctx.now);
+      else if (plan !== planStopped && awaitsPlacementFacts(ctx, view))
         draft.wake(ctx.now + PLACEMENT_CHECK_MS);
       else if (!planPreStart(ctx, view, draft)) plan(ctx, this.#table(id, tasks), draft, view);
     }

@@ -59,7 +59,7 @@ const PROGRESS: Readonly<Record<FieldKey, readonly FieldKey[]>> = {
   "TaskSpec.501": ["Service.560", "Service.561"],
   "ServiceSpec.650": ["Node.650"],
   "VolumeBackup.663": ["Service.670"],
-  "ServiceSpec.1010": STARTS,
+  "ServiceSpec.1010": [...STARTS, "Service.1012"],
 };
 
 /** What this manager can store but others of `members` cannot, according to their descriptions in `view`. */

@@ -4,7 +4,7 @@ import { containersOf } from "../../model/containers.ts";
 import { hasEnded, keepsRunning } from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
-import { send } from "../../client/api.ts";
+import { send, type Api } from "../../client/api.ts";
 import { restartServices } from "../../client/stack/stopping.ts";
 import { stopWorkOf } from "../../cli/compose/stopping.ts";
 import { systemClock } from "../../lib/clock.ts";
@@ -70,6 +70,31 @@ describe("swarm compose stop, start, restart and kill", function () {
     await rig.compose("restart web");
     assert.equal(running(), "web");
     assert.equal(steps(await rig.compose("restart --no-deps db")), "db Restarting, db Started");
+  });
+
+  it("restarts although the client is killed after its first write, and makes no release", async () => {
+    await deploy("  db: { image: db:1, restart: always }");
+    await deploy("  db: { image: db:2, restart: always }");
+    const before = await readService(rig.admin, "shop_db");
+    const old = tasks("db").find(keepsRunning)!;
+    const killed = new Error("killed");
+    let hasWritten = false;
+    const request: Api["request"] = (call) => {
+      if (hasWritten) throw killed;
+      hasWritten = call.method === "POST";
+      return rig.admin.request(call);
+    };
+    const work = stopWorkOf({ ...rig.admin, request }, contextOf(undefined));
+    await assert.rejects(restartServices({ ...work, clock: systemClock }, [before]), killed);
+    const after = await readService(rig.admin, "shop_db");
+    assert.deepEqual([after.Spec, after.PreviousSpec], [before.Spec, before.PreviousSpec]);
+    // This only waits, since nothing is stopped.
+    assert.equal(steps(await rig.compose("start --wait")), "");
+    const runs = tasks("db").filter(keepsRunning);
+    assert.deepEqual(
+      runs.map(({ id }) => id === old.id),
+      [false],
+    );
   });
 
   it("fails to start what is not deployed, fails, or does not run in time", async () => {

@@ -22,6 +22,22 @@ export function planStopped(ctx: ServiceContext, { slots }: ServiceSlots, draft:
     }
 }
 
+/**
+ * Ends the tasks from before the last start, which no plan has seen stopped: a restart stops and starts in one write.
+ * Returns whether there were any. Their successors are left to the next plan.
+ */
+export function finishStop(ctx: ServiceContext, { slots }: ServiceSlots, draft: Draft): boolean {
+  let hasFound = false;
+  for (const slot of slots.values())
+    for (const task of slot.wanted) {
+      if (!precedesStart(task, ctx.service) || isCompleted(task)) continue;
+      if (draft.full) return true;
+      giveUp(ctx, slot, task, draft);
+      hasFound = true;
+    }
+  return hasFound;
+}
+
 /** Whether the slot has had no task since its service was started. */
 export function awaitsStart(slot: Slot, service: Service): boolean {
   if (slot.wanted.length > 0 || service.starts === 0) return false;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import {
   isProven,
   rolledBackService,
+  startedService,
   updatedService,
 } from "../../../manager/control/service-update.ts";
 import {
@@ -11,6 +12,7 @@ import {
 } from "../../../manager/orchestrator/service-modes.ts";
 import { hasEnded } from "../../../model/task-state.ts";
 import { containersOf } from "../../../model/containers.ts";
+import { hasStarted } from "../../../model/volume-use.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   RestartPolicyCondition,
@@ -109,6 +111,31 @@ describe("a stopped service", () => {
     await cluster.converged("db", 0);
     assert.deepEqual(cluster.tasks("db")[0]?.stopGracePeriodNs, { value: 0 });
   });
+
+  const JOB = { mode: "replicatedJob", replicatedJob: { maxConcurrent: 2, totalCompletions: 2 } };
+  for (const [kind, spec, count] of [
+    ["replicated service", { minAvailable: 1 }, 2],
+    ["global service", { mode: "global", global: {} }, 3],
+    ["completed service", { task: taskOf("once") }, 2],
+    ["job", JOB, 2],
+    ["completed job", { ...JOB, task: taskOf("once") }, 2],
+  ] as const)
+    it(`gives each slot of a ${kind} one new task if one write stops and starts it`, async () => {
+      await add("db", 2, spec);
+      const old = new Map(cluster.tasks("db").map((task) => [task.id, hasEnded(task)]));
+      await cluster.change("db", (db) => {
+        const nowMs = cluster.clock.now();
+        const stopped = { ...db.spec!, stopped: true, stopTimeoutNs: { value: 3e9 } };
+        const options = { nowMs, registryAuthFromPrevious: false, isProven: true };
+        return startedService(updatedService(db, stopped, options), nowMs);
+      });
+      await cluster.clock.advance(120_000);
+      const added = cluster.tasks("db").filter(({ id }) => !old.has(id));
+      assert.deepEqual([old.size, added.length, added.every(hasStarted)], [count, count, true]);
+      for (const task of cluster.tasks("db").filter(({ id }) => old.get(id) === false))
+        assert.deepEqual([hasEnded(task), task.stopGracePeriodNs], [true, { value: 3e9 }]);
+      assert.equal(cluster.service("db").previousSpec, null);
+    });
 
   it("stays stopped through updates and a rollback, whose target is what ran last", async () => {
     await add("web", 2);

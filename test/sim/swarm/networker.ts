@@ -88,6 +88,7 @@ export class Networker extends Person {
         registryAuthFromPrevious: false,
         rollbackTo: 0,
         rollbackWithoutRunTo: 0,
+        startAgain: false,
         retry: false,
       },
       call,

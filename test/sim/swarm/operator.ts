@@ -113,6 +113,7 @@ export class Operator extends Person {
         registryAuthFromPrevious: false,
         rollbackTo: 0,
         rollbackWithoutRunTo: 0,
+        startAgain: false,
         retry: false,
       },
       call,

@@ -48,6 +48,7 @@ export class Releaser extends Person {
       registryAuthFromPrevious: false,
       rollbackTo: 0,
       rollbackWithoutRunTo: 0,
+      startAgain: false,
       retry: false,
     };
     await api.updateService(request, call);

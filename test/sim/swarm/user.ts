@@ -113,6 +113,7 @@ export class User extends Person<UserModules> {
       registryAuthFromPrevious: false,
       rollbackTo: 0,
       rollbackWithoutRunTo: 0,
+      startAgain: false,
       retry: false,
     };
     await api.updateService(request, call);
