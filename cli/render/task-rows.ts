@@ -45,6 +45,8 @@ export interface TaskView extends Names {
   readonly isTable: boolean;
   /** Milliseconds since the epoch. */
   readonly now: number;
+  /** The IDs of the services whose latest tasks are marked as stopped. @default none */
+  readonly stopped?: ReadonlySet<string> | undefined;
 }
 
 /** Rows sorted by name, a slot's current task before its history, and otherwise the newest first. */
@@ -57,13 +59,16 @@ export function taskRows(tasks: readonly Task[], view: TaskView): readonly Row[]
         Number(isLive(b.task)) - Number(isLive(a.task)) ||
         byTime(b.task.OrderedAt ?? b.task.CreatedAt, a.task.OrderedAt ?? a.task.CreatedAt),
     );
+  const isLatest = (index: number): boolean => named[index - 1]?.name !== named[index]?.name;
   return named.map(({ task, name }, index) => ({
     [OBJECT]: task,
     ID: view.noTrunc ? task.ID : shortId(task.ID),
-    Name: view.isTable && named[index - 1]?.name === name ? ` \\_ ${name}` : name,
+    Name: view.isTable && !isLatest(index) ? ` \\_ ${name}` : name,
     Image: imageOf(task, view),
     Node: task.NodeID ? view.nodeName(task.NodeID) : "",
-    DesiredState: capitalize(task.DesiredState),
+    DesiredState:
+      capitalize(task.DesiredState) +
+      (isLatest(index) && view.stopped?.has(task.ServiceID ?? "") ? " (stopped)" : ""),
     CurrentState: currentState(task, view),
     Error: errorText(task.Status.Err || task.NotReady || "", view.noTrunc),
     Ports: formatPorts(task.Status.PortStatus?.Ports ?? []),

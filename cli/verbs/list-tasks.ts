@@ -39,14 +39,15 @@ export async function printTasks(
 ): Promise<void> {
   const isPlain = flags.resolve === false || flags.quiet === true;
   const names = isPlain ? NO_NAMES : await readNames(api, tasks);
+  // Other formats are read by programs, which expect one entry for each task, with Docker's states.
+  const isDefault = !flags.quiet && !flags.format && (flags.output ?? "wide") === "wide";
   const rows = taskRows(tasks, {
     ...names,
+    ...(!isDefault && { stopped: undefined }),
     noTrunc: flags.trunc === false || flags.quiet === true,
     isTable: isTableFormat(flags.format),
     now: context.clock.now(),
   });
-  // Other formats are read by programs, which expect one entry for each task.
-  const isDefault = !flags.quiet && !flags.format && (flags.output ?? "wide") === "wide";
   const shown = isDefault
     ? rows.flatMap((row) => withContainerRows(row, flags.trunc === false))
     : rows;

@@ -1,6 +1,7 @@
 import { send, ifFound, type Api } from "../api.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
+import { isStopped } from "../views/stopped.ts";
 
 /** Names of services and nodes by ID. An object that no longer exists is shown by its ID. */
 export interface Names {
@@ -11,22 +12,36 @@ export interface Names {
 /** For more objects than this, one list request is cheaper than a request for each. */
 const SINGLE_READS_MAX = 5;
 
-/** Reads the names of the services and nodes of `tasks`, each object once. */
-export async function readNames(api: Api, tasks: readonly Task[]): Promise<Names> {
+/** Reads the names of the services and nodes of `tasks`, each object once. `stopped` has the IDs of the stopped services. */
+export async function readNames(
+  api: Api,
+  tasks: readonly Task[],
+): Promise<Names & { readonly stopped: ReadonlySet<string> }> {
   const [services, nodes] = await Promise.all([
-    namesOf(api, "services", tasks),
-    namesOf(api, "nodes", tasks),
+    objectsOf(api, "services", tasks),
+    objectsOf(api, "nodes", tasks),
   ]);
-  return { serviceName: (id) => services.get(id) || id, nodeName: (id) => nodes.get(id) || id };
+  const nameIn = (objects: readonly (Node | Service)[]): ((id: string) => string) => {
+    const names = new Map(objects.map((one) => [one.ID, nameOf(one)]));
+    return (id) => names.get(id) || id;
+  };
+  const stopped = new Set(
+    services.filter(({ Spec }) => "TaskTemplate" in Spec && isStopped(Spec)).map(({ ID }) => ID),
+  );
+  return { serviceName: nameIn(services), nodeName: nameIn(nodes), stopped };
 }
 
 export const NO_NAMES: Names = { serviceName: (id) => id, nodeName: (id) => id };
 
-async function namesOf(
+function nameOf(one: Node | Service): string | undefined {
+  return "Description" in one ? one.Description.Hostname : one.Spec.Name;
+}
+
+async function objectsOf(
   api: Api,
   kind: "services" | "nodes",
   tasks: readonly Task[],
-): Promise<ReadonlyMap<string, string | undefined>> {
+): Promise<readonly (Node | Service)[]> {
   const ids = new Set(
     tasks.flatMap((task) => (kind === "nodes" ? task.NodeID : task.ServiceID) || []),
   );
@@ -34,7 +49,5 @@ async function namesOf(
     ids.size > SINGLE_READS_MAX
       ? await send(api, `GET /${kind}`)
       : await Promise.all([...ids].map((id) => ifFound(send(api, `GET /${kind}/:id`, { id }))));
-  const nameOf = (one: Node | Service): string | undefined =>
-    "Description" in one ? one.Description.Hostname : one.Spec.Name;
-  return new Map(objects.flatMap((one) => (one ? [[one.ID, nameOf(one)] as const] : [])));
+  return objects.flatMap((one) => one ?? []);
 }

@@ -136,6 +136,19 @@ describe("swarm compose stop, start, restart and kill", function () {
     assert.equal(running(), "");
   });
 
+  it("marks the latest task of a stopped service in the table of swarm ps", async () => {
+    await deploy("  db: { image: db, restart: always }\n  web: { image: web, restart: always }");
+    await rig.compose("restart db");
+    await rig.compose("stop db");
+    const marked = (await rig.swarm("ps")).split("\n").filter((line) => line.includes("(stopped)"));
+    assert.equal(marked.length, 1);
+    assert.match(marked[0]!, /^\w+ +shop_db\.1 .* Shutdown \(stopped\) /);
+    assert.equal(
+      await rig.swarm("ps --format {{.DesiredState}} shop_db shop_web"),
+      "Shutdown\nShutdown\nRunning\n",
+    );
+  });
+
   it("lets the operators of a team restart its services, and no others", async () => {
     await deploy("  db: { image: db, restart: always }");
     await rig.swarm("team assign stack shop red");
