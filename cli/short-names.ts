@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { send, type Api } from "../client/api.ts";
 import { FILE_NAMES } from "../client/compose/file-names.ts";
 import type { Outline, OutlinedService } from "../client/compose/outline.ts";
-import { onCode, SwarmError } from "../lib/errors.ts";
+import { isSwarmError, onCode, SwarmError } from "../lib/errors.ts";
 import { connectionFlags, type SwarmCommand } from "./command.ts";
 import { isOfCompose } from "./commands/compose/index.ts";
 import { endpointOf } from "./connection.ts";
@@ -15,11 +15,20 @@ const SHOWS = /^(?:logs|ps|inspect|history|why|why-not|stats|top|wait|autoscale)
 
 /** Tells it without loading the reader of Compose files, which takes longer than most commands. */
 export async function mayBeInProject({ env, readFile }: Context): Promise<boolean> {
-  const read = (path: string): Promise<Buffer | undefined> => readFile(path).catch(() => undefined);
+  // A file that cannot be read counts, so that the reader reports why.
+  const isThere = (path: string): Promise<boolean> =>
+    readFile(path).then(
+      () => true,
+      (error: unknown) => !isSwarmError(error, "not-found"),
+    );
   if (env["COMPOSE_FILE"]) return true;
   for (const folder of foldersUpFrom("."))
-    for (const name of FILE_NAMES) if (await read(join(folder, name))) return true;
-  return (await read(resolve(".env")))?.includes("COMPOSE_FILE") ?? false;
+    for (const name of FILE_NAMES) if (await isThere(join(folder, name))) return true;
+  // `.env` may be anything, such as the directory of a Python environment.
+  const variables = await readFile(resolve(".env")).catch(
+    onCode(undefined, "not-found", "invalid"),
+  );
+  return variables?.includes("COMPOSE_FILE") ?? false;
 }
 
 export async function outlineHere(context: Context): Promise<Outline> {

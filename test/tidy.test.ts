@@ -60,6 +60,7 @@ const CORES = [
 /** The functions that turn the message of another program, or of an older release, into data. */
 const MESSAGE_READERS = [
   "ca/join.ts isNotYetValid",
+  "cli/stack/data-directories.ts isDenied",
   "client/hosts/package.ts dpkgLockHolder",
   "client/transport/errors.ts detailsInText",
   "contract/offsite/restic.ts Restic",

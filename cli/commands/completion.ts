@@ -56,7 +56,7 @@ function answer(target: Target, found: readonly Candidate[]): string {
   return `${lines.join("")}${target.isFile ? DIRECTIVE_FILES : DIRECTIVE_NO_FILES}\n`;
 }
 
-/** Completion never fails: without the cluster, there are no names to offer. */
+/** Completion never fails, since an error would land in the line being typed. Without the cluster or readable files, it offers no names. */
 async function clusterNames(target: Target, context: Context): Promise<readonly Candidate[]> {
   if (target.names.includes("context"))
     return [...everyContext(context).keys()].map((word) => ({ word, about: "" }));

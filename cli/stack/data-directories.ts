@@ -25,7 +25,7 @@ import { judgeable, type Prepared } from "../../client/stack/prepared.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
 import type { Work } from "../../client/work.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
-import { tryOr } from "../../lib/errno.ts";
+import { onErrno, tryOr } from "../../lib/errno.ts";
 import { COMPOSE_PROJECT_LABEL, TASK_ID_LABEL } from "../../contract/api/labels.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { startProgram, tryProgram } from "../../lib/run-program.ts";
@@ -93,6 +93,11 @@ export async function explainDirectories(
   }
 }
 
+/** The `docker` command has one exit status for every failure. */
+function isDenied(message: string): boolean {
+  return message.includes("permission denied");
+}
+
 /** Before a first deployment. Files that Compose's containers are writing to would be copied in a broken state. */
 export async function checkComposeIsDown(
   { name, compose }: Stack,
@@ -105,10 +110,18 @@ export async function checkComposeIsDown(
     `--filter=label=${COMPOSE_PROJECT_LABEL}=${name}`,
     `--format=task={{.Label "${TASK_ID_LABEL}"}}`,
   ];
-  const ran = await tryProgram(command, { env, signal }).catch(() => undefined);
+  // Without the program, or while its engine is off, Compose runs nothing here.
+  const ran = await tryProgram(command, { env, signal }).catch(
+    onErrno(undefined, "ENOENT", "EACCES"),
+  );
+  const hasData = compose?.directories.some(({ path }) => hasFiles(path));
+  if (hasData && ran && isDenied(ran.messages))
+    err.write(
+      `Warning: you may not ask Docker whether project ${name} still runs under Compose. If it does, its data may be copied in a broken state. See: sudo docker compose ps\n`,
+    );
   if (ran?.code !== 0 || !/^task=$/m.test(ran.out)) return;
   const text = `project ${name} still runs under Compose on this machine. Next: docker compose down`;
-  if (compose?.directories.some(({ path }) => hasFiles(path))) throw failedPrecondition(text);
+  if (hasData) throw failedPrecondition(text);
   err.write(`Note: ${text}\n`);
 }
 

@@ -60,7 +60,7 @@ class Unpacker {
 
   async take(header: Headers, body: Readable): Promise<void> {
     const { name, type } = header;
-    if (header.size && type !== "file") refuse(name, "has content, but is no file");
+    if (header.size && type !== "file") refuse(name, "has content, but is not a file");
     const path = await this.#pathOf(name);
     await this.#leave(path);
     this.#entries++;

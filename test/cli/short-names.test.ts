@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { withShortNames } from "../../cli/compose/short-hints.ts";
+import { stackOrProject } from "../../cli/short-names.ts";
+import { invalid } from "../../lib/errors.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
-import { runSwarm, words } from "./harness.ts";
+import { contextOf, runSwarm, words } from "./harness.ts";
 
 const FILE = `name: shop
 services:
@@ -86,6 +88,12 @@ describe("short names in the folder of a project", function () {
     assert.deepEqual(asked.toSorted(), ["shop_cache", "shop_web"]);
     assert.match((await swarm("logs", {})).err, /name a service or task/);
     assert.match((await swarm("stack ps", {})).err, /name the stack/);
+  });
+
+  it("give the reason if the Compose file cannot be read", async () => {
+    const denied = invalid("cannot read compose.yaml: permission denied");
+    const context = { ...contextOf(undefined), readFile: () => Promise.reject(denied) };
+    await assert.rejects(stackOrProject(undefined, context), /permission denied/);
   });
 
   it("are used in hints, but not in the quoted output of a task", () => {

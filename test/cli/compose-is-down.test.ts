@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { checkComposeIsDown } from "../../cli/stack/data-directories.ts";
+import type { Stack } from "../../client/compose/load.ts";
+import { contextOf } from "./harness.ts";
+
+describe("the check that Compose no longer runs a project with data", () => {
+  let dir: string;
+  beforeEach(() => {
+    dir = fs.mkdtempSync(join(tmpdir(), "skep-compose-down-"));
+    fs.writeFileSync(join(dir, "rows"), "1");
+  });
+  afterEach(() => fs.rmSync(dir, { recursive: true }));
+
+  /** What it prints if `script` is the program `docker`. */
+  async function check(script?: string): Promise<string> {
+    if (script) fs.writeFileSync(join(dir, "docker"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    let printed = "";
+    const context = contextOf(undefined, { env: { PATH: dir } }, (_, text) => (printed += text));
+    const stack = { name: "shop", compose: { directories: [{ path: dir }] } };
+    await checkComposeIsDown(stack as unknown as Stack, context);
+    return printed;
+  }
+
+  it("refuses while a container of Compose runs", () =>
+    assert.rejects(check("echo task="), /still runs under Compose/));
+
+  it("warns if the user may not ask the engine", async () => {
+    const denied =
+      "echo permission denied while trying to connect to the Docker daemon >&2; exit 1";
+    assert.match(await check(denied), /^Warning: you may not ask Docker whether project shop/);
+  });
+
+  it("is silent without Docker, and while its engine is off", async () => {
+    assert.equal(await check(), "");
+    assert.equal(await check("echo Cannot connect to the Docker daemon >&2; exit 1"), "");
+  });
+});
