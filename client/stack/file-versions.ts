@@ -92,6 +92,12 @@ async function holdsSame(
   }
 }
 
+/** Whether the secret with that name has the content of `file`. */
+export async function hasContentOf(api: Api, name: string, file: StackFile): Promise<boolean> {
+  const blob = await send(api, "GET /secrets/:id", { id: name });
+  return holdsSame(api, "secrets", blob, file, blob.Version.Index - 1);
+}
+
 /** The stored version with the file's content, or else the name of the next one. */
 async function findVersion(api: Api, kind: Kind, file: StackFile): Promise<FileVersion> {
   const { name } = file;

@@ -183,6 +183,10 @@ describe("the files of a project", function () {
     assert.match((await findings())[0]!.Cause, /shop_web has written to \/site.conf/);
     assert.doesNotMatch(await rig.up(WEB.replace('"web:1"', '"web:2"')), /has written/);
     assert.equal((await findings()).length, 1);
+    rig.write("shop/etc/site.conf", fs.readFileSync(join(rig.root, "shop/site.conf"), "utf8"));
+    const moved = await rig.up(WEB.replace("./site.conf", "./etc/site.conf"), "--plan");
+    assert.match(moved, /Secrets/);
+    assert.doesNotMatch(moved, /has written/);
     rig.write("shop/site.conf", "two");
     assert.match(
       await rig.up(WEB),

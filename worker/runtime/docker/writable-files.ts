@@ -20,7 +20,7 @@ const COMPARED_BYTES_MAX = 1 << 20;
 /** Beside each copy is a file with the owner and mode that were last asked for. Tasks may have changed the copy's own. */
 const ACCESS_SUFFIX = ".access";
 
-/** Another file lists the services that have had the copy, so that it follows them to another team. */
+/** Another file lists the services that have had the copy, each with its target, so that it follows them when its name changes. */
 const USERS_SUFFIX = ".services";
 const USERS_MAX = 200;
 
@@ -51,11 +51,21 @@ function usersOf(copy: string): readonly string[] {
   return fs.existsSync(note) ? fs.readFileSync(note, "utf8").split("\n") : [];
 }
 
-function addUser(copy: string, serviceId: string): void {
+function addUser(copy: string, user: string): void {
   const users = usersOf(copy);
-  if (users.includes(serviceId)) return;
-  const text = [...users, serviceId].slice(-USERS_MAX).join("\n");
+  if (users.includes(user)) return;
+  const text = [...users, user].slice(-USERS_MAX).join("\n");
   fs.writeFileSync(copy + USERS_SUFFIX, text, { mode: 0o600, flush: true });
+}
+
+function remove(copy: string): void {
+  for (const suffix of [...NOTE_SUFFIXES, ""]) fs.rmSync(copy + suffix, { force: true });
+}
+
+/** The name of a copy is `STEM.OWNER.CONTENT`, with the digests of its owner and of its first content. */
+function digestsIn(path: string): { readonly owner: string; readonly content: string } {
+  const [owner = "", content = ""] = path.split(".").slice(-2);
+  return { owner, content };
 }
 
 export class WritableFiles {
@@ -84,14 +94,17 @@ export class WritableFiles {
       const { secretName = "" } = secrets.find((one) => one.file?.name === name) ?? {};
       // A stack numbers the versions of a secret, and starts again after it was removed.
       const stem = basename(secretName).replace(/\.\d+$/, "");
-      const [first, last] = [`${stem}.`, `.${digestOf(file.data)}`];
-      const copy = join(this.#dir, first + digestOf(JSON.stringify(owner)) + last);
-      if (!isChanged(copy)) this.#takeOver(copy, task.serviceId, first, last);
+      const copy = join(
+        this.#dir,
+        `${stem}.${digestOf(JSON.stringify(owner))}.${digestOf(file.data)}`,
+      );
+      const user = JSON.stringify([task.serviceId, name]);
+      if (!isChanged(copy)) this.#takeOver(copy, user);
       const isNew = !fs.existsSync(copy);
       if (isNew) this.#copy(path, copy);
       // A one-off command may come from another checkout, and must not lock the service out.
       if (isNew || !isOneOff) setAccess(copy, path, [uid, gid, mode].join());
-      if (!isOneOff) addUser(copy, task.serviceId);
+      if (!isOneOff) addUser(copy, user);
       return { file, path: copy, isWritable: true };
     });
     this.#held.set(
@@ -118,27 +131,32 @@ export class WritableFiles {
     const used = new Set([...mounted, ...[...this.#held.values()].flat()]);
     for (const path of fs.readdirSync(this.#dir).map((name) => join(this.#dir, name))) {
       if (used.has(path) || NOTE_SUFFIXES.some((one) => path.endsWith(one))) continue;
-      if (path.endsWith(UNFINISHED_SUFFIX) || !isChanged(path))
-        for (const suffix of [...NOTE_SUFFIXES, ""]) fs.rmSync(path + suffix, { force: true });
+      if (path.endsWith(UNFINISHED_SUFFIX) || !isChanged(path)) remove(path);
     }
   }
 
   /**
-   * Gives `copy`'s name to a changed copy that the service had under another owner. The team is part of the name so that
-   * another one gets nothing by reusing a stack's name, but only an admin can give a service to another team.
+   * Gives the name `copy` to the changed copy that `user` has had, with the same first content. The stem changes when the file's
+   * path in the project does. The owner changes only when an admin gives the service to another team.
    */
-  #takeOver(copy: string, serviceId: string, first: string, last: string): void {
-    const former = (fs.existsSync(this.#dir) ? fs.readdirSync(this.#dir) : [])
-      .filter((name) => name.startsWith(first) && name.endsWith(last))
+  #takeOver(copy: string, user: string): void {
+    const { owner, content } = digestsIn(copy);
+    const formers = (fs.existsSync(this.#dir) ? fs.readdirSync(this.#dir) : [])
       .map((name) => join(this.#dir, name))
-      .find(
-        (path) =>
-          path.length === copy.length && usersOf(path).includes(serviceId) && isChanged(path),
-      );
+      .filter((path) => digestsIn(path).content === content)
+      .filter((path) => usersOf(path).includes(user) && isChanged(path));
+    const [former] = formers;
     if (!former) return;
-    for (const suffix of ["", ...NOTE_SUFFIXES])
-      if (fs.existsSync(former + suffix)) fs.renameSync(former + suffix, copy + suffix);
+    for (const suffix of [...NOTE_SUFFIXES, ""]) {
+      fs.rmSync(copy + suffix, { force: true });
+      // Other services may go on with the former name.
+      if (fs.existsSync(former + suffix)) fs.linkSync(former + suffix, copy + suffix);
+    }
     syncPathSync(this.#dir);
+    // The former team must get nothing by reusing the stack's name.
+    const { ino } = fs.statSync(copy);
+    for (const path of formers)
+      if (digestsIn(path).owner !== owner && fs.statSync(path).ino === ino) remove(path);
   }
 
   /** A partial copy would count as a changed one. */

@@ -11,8 +11,8 @@ import { containerTask } from "../tasks.ts";
 const { signal } = new AbortController();
 const target = make("FileTarget", { name: "/a", mode: 0o644 });
 
-function taskOf(id: string, team: string = "red"): Task {
-  const secrets = [make("SecretReference", { secretName: "shop_a.2", file: target })];
+function taskOf(id: string, team: string = "red", secretName: string = "shop_a.2"): Task {
+  const secrets = [make("SecretReference", { secretName, file: target })];
   const labels = { "com.docker.stack.namespace": "shop", "skep.team": team };
   const task = containerTask(id, { image: "a", secrets, writableSecrets: ["/a"] });
   const serviceAnnotations = make("Annotations", { name: `shop_${id}`, labels });
@@ -69,6 +69,16 @@ describe("a node's copy of a writable secret", () => {
     assert.equal(read(taskOf("t1", "blue")), "written");
     assert.equal(read(taskOf("t2", "blue")), "written");
     assert.equal(read(taskOf("t3")), "first");
+  });
+
+  it("follows its service when the file's path in the project changes, and back", () => {
+    const read = (task: Task) => fs.readFileSync(place(task), "utf8");
+    fs.writeFileSync(place(taskOf("t1")), "written");
+    assert.equal(read(taskOf("t2", "red", "shop_moved")), "first");
+    fs.appendFileSync(place(taskOf("t1", "red", "shop_moved")), " twice");
+    assert.equal(read(taskOf("t1")), "written twice");
+    assert.equal(read(taskOf("t1", "blue")), "written twice");
+    assert.equal(read(taskOf("t3", "red", "shop_moved")), "first");
   });
 
   it("keeps its content when a service asks for another mode, and the mode that a task gave it otherwise", () => {
