@@ -154,6 +154,19 @@ export function databaseFilesOf(
   );
 }
 
+/** The storage on which `spec` would begin to run several database servers, one in each replica; undefined if there is none. */
+export function multipliedDatabase(
+  spec: ServiceSpec,
+  before: ServiceSpec | undefined,
+): string | undefined {
+  const filesOf = (one: ServiceSpec): ReturnType<typeof databaseFilesOf> =>
+    (one.Mode?.Replicated?.Replicas ?? 1) > 1 && one.TaskTemplate.Placement?.MaxReplicas !== 1
+      ? databaseFilesOf(one)
+      : [];
+  const had = before ? filesOf(before).map(({ key }) => key) : [];
+  return filesOf(spec).find(({ key }) => !had.includes(key))?.source;
+}
+
 /** Whether the service is meant to have tasks all the time. */
 export function keepsRunning({ Mode }: ServiceSpec): boolean {
   return !Mode?.ReplicatedJob && !Mode?.GlobalJob && Mode?.Replicated?.Replicas !== 0;

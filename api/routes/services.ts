@@ -27,7 +27,7 @@ import { scaleJson } from "../translate/scale.ts";
 import { revisionsJson } from "../translate/revision.ts";
 import { readImported, serviceJson } from "../translate/service.ts";
 import { can, knownBody } from "../version-changes.ts";
-import { dataWarnings, withComposeWait } from "./service-data.ts";
+import { dataWarnings, mustAddNoDatabaseServer, withComposeWait } from "./service-data.ts";
 import { withOwner } from "../access/ownership.ts";
 import { withFreeNames, type WarnedSpec } from "../access/reach.ts";
 import { omittedLabels } from "../../contract/options/labels.ts";
@@ -239,6 +239,8 @@ export async function readUpdate(request: ApiRequest): Promise<Warned<UpdateServ
 
 async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/update">> {
   const read = await readUpdate(request);
+  const { id, spec } = read.message;
+  if (spec) await mustAddNoDatabaseServer(spec, () => findService(request, id));
   const { warnings } = await request.control().updateService(read.message, request.call);
   return json({ Warnings: some([...read.warnings, ...warnings]) ?? null });
 }

@@ -72,7 +72,7 @@ async function ask(
       asked.add(question.from.source);
       data[question.from.source] = await askAboutData(question, context);
     } else if (question.kind === "twin") {
-      if (!(await confirm("May both write at once?", "--data share", context))) throw declined();
+      if (!(await confirm("May they write at once?", "--data share", context))) throw declined();
       shared.push(question.source);
     } else if (await confirm(`Remove ${question.leftOver} first?`, "--prune", context))
       removed.push(question.leftOver);

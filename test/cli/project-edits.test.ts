@@ -122,6 +122,46 @@ describe("an edit of a project", function () {
       );
     });
 
+    it("starts no stopped database beside a copy of it that has left the files", async () => {
+      const pg = (name: string) =>
+        `  ${name}: { image: postgres, volumes: ["./data:/var/lib/postgresql/data"] }\n`;
+      await rig.up(pg("db"));
+      await rig.swarm("stop -p shop db");
+      await rig.up(pg("db") + pg("copy"), "copy");
+      assert.match(await rig.up(pg("db"), "--yes", 1), /To remove shop_copy first, add --prune/);
+      await rig.up(pg("db"), "--prune");
+      assert.equal(await names(), "shop_db");
+    });
+
+    it("ends nothing of the services that are left out when the database comes back first", async () => {
+      const app = (name: string) =>
+        web(name, `volumes: ["./up:/up"], ${labelled(`${SITE}: "shop.test:80"`)}`);
+      const saved = (name: string) => `  ${name}: { image: files, volumes: ["./files:/files"] }\n`;
+      await rig.up(db() + app("web") + saved("store"));
+      await backUp("shop_web");
+      await backUp("shop_store");
+      await rig.swarm("down -p shop");
+      const next = db() + app("app") + saved("store");
+      assert.doesNotMatch(await rig.up(next, "db"), / ends?\b|stays behind/);
+      await rig.up(next);
+      assert.equal(await rig.labels(SCHEDULE), "shop_app=0 3 * * * shop_store=0 3 * * *");
+      assert.deepEqual(await rig.findings(), []);
+    });
+
+    it("gives a database no second replica, by any command", async () => {
+      const pg = (more = "", source = "rows:") =>
+        `  db: { image: postgres, volumes: ["${source}/var/lib/postgresql/data"], ${more} }\nvolumes: { rows: {} }`;
+      const refusal = /replicas of shop_db would each run a database server/;
+      assert.match(await rig.up(pg("scale: 2"), "--yes", 1), refusal);
+      await rig.up(pg());
+      assert.match(await rig.up(pg(), "--scale db=2", 1), refusal);
+      assert.match(await rig.swarm("service scale -d shop_db=2", 1), refusal);
+      await rig.up(pg("deploy: { replicas: 2, placement: { max_replicas_per_node: 1 } }"));
+      await rig.up(pg("scale: 2"), "--data share");
+      await rig.swarm("service scale -d shop_db=3");
+      await rig.up(pg("scale: 3", ""), "--data leave");
+    });
+
     it("knows where PostgreSQL 18 has its data below a mount", async () => {
       const pg = (name: string, image: string, more = "") =>
         `  ${name}: { image: "${image}", volumes: ["./data:/var/lib/postgresql"], ${more} }\n`;

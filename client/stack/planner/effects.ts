@@ -59,7 +59,8 @@ export function movedTo({ service, from, to }: DataQuestion): PlanEffect {
 }
 
 export function sharedBy({ service, other, source }: Twins, isAgreed: boolean): PlanEffect {
-  const text = `${service} and ${other} run the same program on ${storageText(source)} at once`;
+  const who = service === other ? `The replicas of ${service}` : `${service} and ${other}`;
+  const text = `${who} run the same program on ${storageText(source)} at once`;
   const risk =
     ", which damages a database. To rename a service, take its old name out of the files";
   return effect("data", "keep", isAgreed ? "notable" : "risky")(

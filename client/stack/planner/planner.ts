@@ -13,7 +13,7 @@ import { checkMode, isDirectoryVolume } from "./mode.ts";
 import { formerNamesOf, recordedVolumes } from "./next-record.ts";
 import { ALL_VOLUMES, OpenQuestions, writerQuestions } from "./questions.ts";
 import { findPassings } from "./replacements.ts";
-import { checkNewVolumes, checkPassings } from "./selection.ts";
+import { checkNewVolumes, checkPassings, continuedLater } from "./selection.ts";
 import { isSetting } from "./settings.ts";
 import { byName, contentOf, nameOf, sourcesOf } from "./storage.ts";
 import { findTwins, type Twins } from "./twins.ts";
@@ -147,8 +147,11 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   );
   const inFiles = byName(loaded.services);
   const continued = new Set([...inFiles.keys(), ...[...renames.values()].map(nameOf)]);
+  const later = continuedLater(facts);
+  const isEnded = (name: string): boolean => live.length === 0 && !later.has(name);
   const removed = [...cast.earlier.values()].filter(
-    (spec) => !cast.live.has(nameOf(spec)) && (live.length === 0 || continued.has(nameOf(spec))),
+    (spec) =>
+      !cast.live.has(nameOf(spec)) && (continued.has(nameOf(spec)) || isEnded(nameOf(spec))),
   );
   const copies = copiesOf(facts, stack, wishes);
   const told = [...copies, ...moved.map(movedTo), ...passings.map(({ effect }) => effect)];

@@ -1,7 +1,7 @@
 /** What the files do not say, and would cost data if it were guessed wrongly. */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
-import { keepsRunning } from "../../../contract/database.ts";
+import { areKeptApart, databaseFilesOf, keepsRunning } from "../../../contract/database.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
@@ -18,6 +18,8 @@ import {
   writesOf,
   type Use,
 } from "./storage.ts";
+import { isStopped } from "../../views/stopped.ts";
+import { isInComposeMode } from "./mode.ts";
 import type { Twins } from "./twins.ts";
 import { isOwnVolume, type Location } from "./volume-names.ts";
 
@@ -67,6 +69,32 @@ function handedOn(
   return [...uses, ...imageUsesOf(former, volumes)].map(({ source }) => source);
 }
 
+interface Writer {
+  readonly source: string;
+  readonly spec: ServiceSpec;
+}
+
+const activeFilesOf = (spec: ServiceSpec | undefined): ReturnType<typeof databaseFilesOf> =>
+  spec && keepsRunning(spec) && !isStopped(spec) ? databaseFilesOf(spec) : [];
+
+/** The servers among `staying` on the files of a database that `spec` begins to serve, as when it was stopped. */
+function rivalServers(
+  spec: ServiceSpec,
+  before: ServiceSpec | undefined,
+  writers: ReadonlyMap<string, readonly Writer[]>,
+): readonly Writer[] {
+  const had = activeFilesOf(before).map(({ key }) => key);
+  return activeFilesOf(spec)
+    .filter(({ key }) => !had.includes(key))
+    .flatMap(({ key, source }) =>
+      (writers.get(source) ?? []).filter(
+        (other) =>
+          activeFilesOf(other.spec).some((one) => one.key === key) &&
+          !areKeptApart(spec, other.spec),
+      ),
+    );
+}
+
 /** Where a service begins to write to storage that one of `staying` writes to. */
 export function writerQuestions(
   wanted: readonly ServiceSpec[],
@@ -92,12 +120,15 @@ export function writerQuestions(
     const shared = keepsRunning(spec) ? begun.flatMap((source) => writers.get(source) ?? []) : [];
     const former = staying.find((one) => one === facts.renames.get(service) && !isJobSpec(one));
     const inherited = former ? handedOn(former, begun, facts.imageVolumes) : [];
-    return [...shared, ...inherited.map((source) => ({ source, spec: former ?? spec }))].map(
-      ({ source, spec: other }): WriterQuestion => {
-        const isRename = other === former;
-        return { kind: "writer", service, leftOver: nameOf(other), source, isRename };
-      },
-    );
+    const servers = isInComposeMode(spec) ? rivalServers(spec, before, writers) : [];
+    return [
+      ...shared,
+      ...servers,
+      ...inherited.map((source) => ({ source, spec: former ?? spec })),
+    ].map(({ source, spec: other }): WriterQuestion => {
+      const isRename = other === former;
+      return { kind: "writer", service, leftOver: nameOf(other), source, isRename };
+    });
   });
   // One question for each service that has to go, by preference about its successor.
   return [...groupBy(questions, ({ leftOver }) => leftOver).values()].map(
@@ -179,6 +210,8 @@ function useText({ source, subpath }: Use): string {
 
 /** What is in doubt, as a sentence. */
 export function questionText(question: Question): string {
+  if (question.kind === "twin" && question.service === question.other)
+    return `The replicas of ${question.service} would each run a database server on ${storageText(question.source)}, which damages it.`;
   if (question.kind === "twin")
     return `Services ${question.service} and ${question.other} would run the same program on ${storageText(question.source)} at once, which damages a database.`;
   if (question.kind === "data") {
@@ -194,8 +227,13 @@ export function questionText(question: Question): string {
 }
 
 function adviceFor(question: Question): string {
-  if (question.kind === "twin")
-    return `To rename a service, take its old name out of the files. If both may write at once, add --data ${shellWord(`${question.source}=share`)}.`;
+  if (question.kind === "twin") {
+    const [fix, who] =
+      question.service === question.other
+        ? ["Run one replica, or give each a volume of its own", "all"]
+        : ["To rename a service, take its old name out of the files", "both"];
+    return `${fix}. If ${who} may write at once, add --data ${shellWord(`${question.source}=share`)}.`;
+  }
   if (question.kind === "writer")
     return `To remove ${question.leftOver} first, add --prune (or --remove-orphans). Keep it in the files only if both may write at once, which databases must not.`;
   const { service, doubtful, from, to, isWithin, kept } = question;

@@ -34,6 +34,22 @@ export function checkPassings({ name, services, unselected = [] }: Stack, cast: 
   }
 }
 
+function withAllServices({ stack, ...facts }: Facts): Facts {
+  const services = [...stack.services, ...(stack.unselected ?? [])];
+  return { ...facts, stack: { ...stack, services, unselected: [] } };
+}
+
+/** The names of the removed services that go on once the unselected ones are deployed: by their names, or else by their data. */
+export function continuedLater(facts: Facts): ReadonlySet<string> {
+  const { unselected } = facts.stack;
+  if (!unselected) return new Set();
+  const mounted = sourcesOf(unselected);
+  const renamed = [...castOf(withAllServices(facts)).renames.values()].filter((spec) =>
+    writesOf(spec).some(({ source }) => mounted.has(source)),
+  );
+  return new Set([...unselected, ...renamed].map(nameOf));
+}
+
 /**
  * Once a service uses a new volume, it counts as meant, and nobody is asked before another service leaves its data for it.
  * @param selected the services to deploy, with the volumes that they would get
@@ -42,8 +58,7 @@ export function checkPassings({ name, services, unselected = [] }: Stack, cast: 
 export function checkNewVolumes(facts: Facts, selected: Stack, { data = {} }: Wishes): void {
   const { stack, live } = facts;
   if (!stack.unselected) return;
-  const whole = { ...stack, services: [...stack.services, ...stack.unselected], unselected: [] };
-  const all = { ...facts, stack: whole };
+  const all = withAllServices(facts);
   // `keep` has no effect on a service that is not deployed now.
   const left = Object.fromEntries(Object.entries(data).filter(([, answer]) => answer === "leave"));
   const [others, mounted, old] = [

@@ -1,15 +1,22 @@
 /** Finds services that would run one program on the same data at once, as when a service is copied instead of renamed. */
 import { IMAGE_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
-import { areKeptApart, databaseFilesOf, keepsRunning } from "../../../contract/database.ts";
+import {
+  areKeptApart,
+  databaseFilesOf,
+  keepsRunning,
+  multipliedDatabase,
+} from "../../../contract/database.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { isStopped } from "../../views/stopped.ts";
+import { isInComposeMode } from "./mode.ts";
 import { programOf, repositoryOf } from "./renames.ts";
 import { nameOf, writesOf } from "./storage.ts";
 
 export interface Twins {
   /** The service that joins the other. */
   readonly service: string;
+  /** The service itself, if its replicas are the twins. */
   readonly other: string;
   readonly source: string;
   /** Whether they are servers of a known database, or exact copies. Others may be workers for two queues. */
@@ -99,5 +106,10 @@ export function findTwins(
       }
     }
   }
-  return [...found.values()];
+  const replicas = specs.flatMap((spec): Twins | readonly [] => {
+    const service = nameOf(spec);
+    const source = isInComposeMode(spec) && multipliedDatabase(spec, predecessors.get(service));
+    return source ? { service, other: service, source, isLikelyWrong: true } : [];
+  });
+  return [...found.values(), ...replicas];
 }
