@@ -21,6 +21,7 @@ import { handlerOf } from "./node-storage/backups/requests.ts";
 import { runDrillSchedules } from "./node-storage/backups/drill-schedule.ts";
 import { runBackupSchedules } from "./node-storage/backups/schedule.ts";
 import { runStackExpiry } from "./node-storage/forget-stacks.ts";
+import { DetachedRuns } from "./node-storage/detached-runs.ts";
 import { Leases } from "./node-storage/leases.ts";
 import { NodeCalls } from "./node-storage/node-calls.ts";
 import { runOffsiteSchedule } from "./node-storage/offsite/schedule.ts";
@@ -223,6 +224,7 @@ export class Leader implements StandbyApi {
       logs: (inner) => logs.run(inner),
       taskAccess: (inner) => taskAccess.run(inner),
       leases: (inner) => runController(data.leases, modules, inner),
+      detachedRuns: (inner) => runController(new DetachedRuns(store), modules, inner),
       volumeRecords: (inner) => runController(records, modules, inner),
       dataOperations: (inner) => operations.run(inner),
       volumeBackups: (inner) => runBackupSchedules(operations, data, inner),

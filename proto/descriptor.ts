@@ -12227,6 +12227,14 @@ export const descriptor = JSON.parse(`{
         "usesAliases": {
          "type": "bool",
          "id": 5
+        },
+        "detaches": {
+         "type": "bool",
+         "id": 6
+        },
+        "removesFailed": {
+         "type": "bool",
+         "id": 7
         }
        }
       },

@@ -5210,6 +5210,10 @@ export interface RunSpecAsk {
   readonly exec: ExecAsk | null;
   readonly publishesPorts: boolean;
   readonly usesAliases: boolean;
+  /** The command goes on without the client, whose output is the name of the one-off service. */
+  readonly detaches: boolean;
+  /** With `detaches`: that service is removed also if the command fails. */
+  readonly removesFailed: boolean;
 }
 
 /** Copies files out of a task or into it. */

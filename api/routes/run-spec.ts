@@ -60,6 +60,8 @@ export const runSpecRoutes = {
       exec,
       publishesPorts: body.PublishesPorts,
       usesAliases: body.UsesAliases,
+      detaches: body.Detach,
+      removesFailed: body.RemovesFailed,
     });
     return execTakeover(openAccess(request, { kind: "runSpec", runSpec }));
   },

@@ -102,6 +102,8 @@ export interface SpecCommand extends ExecMode, Pick<Command, "env"> {
   readonly spec: ServiceSpec;
   readonly publishesPorts: boolean;
   readonly usesAliases: boolean;
+  /** The command goes on without the connection, whose output is the name of its service. @default it ends with it */
+  readonly detached?: { readonly removesFailed: boolean } | undefined;
 }
 
 /** Passes on an error, with advice if it is that of a manager or node that does not know the request. */
@@ -118,11 +120,15 @@ export function refusedByOlder(what: string): (error: unknown) => never {
 /** Like {@link startRun}, with the volumes of the service that the spec names. That service need not exist, and is not changed. */
 export function startSpecRun(
   api: Pick<Api, "upgrade">,
-  { spec, env, stdin, tty, publishesPorts, usesAliases }: SpecCommand,
+  { spec, env, stdin, tty, publishesPorts, usesAliases, detached }: SpecCommand,
   { rows: Rows, columns: Columns }: Size,
   client: string,
 ): Promise<Duplex> {
-  const extras = { PublishesPorts: publishesPorts, UsesAliases: usesAliases };
+  const extras = {
+    PublishesPorts: publishesPorts,
+    UsesAliases: usesAliases,
+    ...(detached && { Detach: true, RemovesFailed: detached.removesFailed }),
+  };
   const body = { Spec: spec, Env: env, Stdin: stdin, Tty: tty, Rows, Columns, ...extras };
   return api
     .upgrade(callTo("POST /skep/v1/services/run", { body, headers: { [CLIENT_HEADER]: client } }))

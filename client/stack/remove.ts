@@ -1,11 +1,12 @@
 import { containerSpecs } from "../views/containers.ts";
+import { DETACHED_LABEL, FILES_OF_LABEL } from "../../contract/api/labels.ts";
 import type { StackStep } from "../../contract/api/stack-types.ts";
 import { unavailable } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
-import { send } from "../api.ts";
+import { ifFound, send, type Filters, type Requests } from "../api.ts";
 import { polls } from "../progress/poll.ts";
 import { hasEnded } from "../progress/snapshot.ts";
 import { inOrder, neededBy } from "./order.ts";
@@ -28,6 +29,29 @@ async function remove(
   await send(api, `DELETE /${Kind}s/:id`, { id: ID });
 }
 
+const runFilters = (stack: string): Filters => ({ label: [`${FILES_OF_LABEL}=${stack}`] });
+
+/** The services that `compose run --detach` has left. They do not have the stack's label, so no deployment touches them. */
+export async function detachedRunsOf(api: Requests, stack: string): Promise<readonly Service[]> {
+  const runs = await send(api, "GET /services", { query: { filters: runFilters(stack) } });
+  return runs.filter(({ Spec }) => Spec.Labels?.[DETACHED_LABEL]);
+}
+
+/** Removes detached runs and waits for their end, because they use the services, networks and volumes that go next. */
+export async function removeRuns(
+  work: StackWork,
+  stack: string,
+  runs: readonly Service[],
+): Promise<void> {
+  // One that ends meanwhile is removed by the leader.
+  for (const { ID, Spec } of runs) await ifFound(remove(work, "service", ID, Spec.Name ?? ID));
+  const running = await stopped(work, runFilters(stack), runs);
+  if (running > 0)
+    throw unavailable(
+      `${running} detached runs of stack ${stack} have not stopped yet, although their services are removed. Next: swarm doctor`,
+    );
+}
+
 /**
  * Removes everything of a stack. A service that others wait for when they start is removed once those have stopped;
  * with `isDetached`, only the requests are in this order.
@@ -38,6 +62,7 @@ export async function removeStack(
   isDetached: boolean,
 ): Promise<void> {
   const objects = await readKnownStack(work.api, stack);
+  await removeRuns(work, stack, await detachedRunsOf(work.api, stack));
   await removeServices(work, stack, objects.services, isDetached ? "none" : "dependents");
   await removeStackObjects(work, objects);
 }
@@ -52,13 +77,13 @@ export async function removeServices(
   for (const service of inOrder(services, ({ Spec }) => Spec).toReversed()) {
     const name = service.Spec.Name ?? service.ID;
     const users = services.filter(({ Spec }) => neededBy(Spec).includes(name));
-    const running = waiting === "none" ? 0 : await stopped(work, stack, users);
+    const running = waiting === "none" ? 0 : await stopped(work, stackFilters(stack), users);
     if (running > 0)
       work.onWarning(`${name} is removed although ${running} tasks that use it are still running`);
     await remove(work, "service", service.ID, name);
   }
   if (waiting !== "all" || services.length === 0) return;
-  const running = await stopped(work, stack, services);
+  const running = await stopped(work, stackFilters(stack), services);
   if (running > 0)
     throw unavailable(
       `${running} tasks of stack ${stack} have not stopped yet, although their services are removed. Next: swarm doctor`,
@@ -83,9 +108,14 @@ export async function removeStackObjects(
 
 /**
  * Waits until no task of `users`, which are removed, runs any more. Those on nodes that are down never report their end.
+ * @param filters find their tasks
  * @returns how many still run after their grace period
  */
-async function stopped(work: StackWork, stack: string, users: readonly Service[]): Promise<number> {
+async function stopped(
+  work: StackWork,
+  filters: Filters,
+  users: readonly Service[],
+): Promise<number> {
   const { api, clock } = work;
   if (users.length === 0) return 0;
   // The containers of a task stop one after the other.
@@ -97,7 +127,7 @@ async function stopped(work: StackWork, stack: string, users: readonly Service[]
   const graceMs = Math.max(...users.map(graceOf));
   const deadline = clock.monotonic() + graceMs + STOP_MARGIN_MS;
   const ids = new Set(users.map(({ ID }) => ID));
-  const query = { filters: stackFilters(stack) };
+  const query = { filters };
   const read = (): Promise<readonly [readonly Task[], readonly Node[]]> =>
     Promise.all([send(api, "GET /tasks", { query }), send(api, "GET /nodes")]);
   let count = 0;

@@ -22,6 +22,12 @@ export const STACK_LABEL = "com.docker.stack.namespace";
 /** On the service of a one-off task: the stack, or the service without one, whose writable files it shares. */
 export const FILES_OF_LABEL = "skep.files-of";
 
+/** On the service of a one-off task that has started and goes on without a client: the name of the service that it is a run of. */
+export const DETACHED_LABEL = "skep.detached-run-of";
+
+/** Beside {@link DETACHED_LABEL}: the service is removed also if its task fails. */
+export const DETACHED_RM_LABEL = "skep.detached-run-rm";
+
 /** Label that keeps the image as the file names it; the spec may have it with its digest. */
 export const IMAGE_LABEL = "com.docker.stack.image";
 

@@ -46,6 +46,10 @@ export interface SpecRunRequest extends Omit<ExecRequest, "Command" | "User" | "
   readonly PublishesPorts?: boolean;
   /** Whether the task answers to the service's aliases. */
   readonly UsesAliases?: boolean;
+  /** The command goes on without the connection, and gets no input. The output is the name of its service, which is removed when it succeeds. */
+  readonly Detach?: boolean;
+  /** With `Detach`: that service is removed also if the command fails. */
+  readonly RemovesFailed?: boolean;
 }
 
 /** Of a request that stops replicas. */

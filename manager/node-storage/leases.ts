@@ -1,4 +1,6 @@
+import { DETACHED_LABEL } from "../../contract/api/labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
+import { labelOf } from "../../model/owner.ts";
 import type { Service, SlotHold } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
 import type { Controller } from "../store/controller.ts";
@@ -8,6 +10,14 @@ import type { StoreEvent, StoreView } from "../store/tables.ts";
 /** The key of a lease on a replica, which covers its hold. */
 export function slotLease(serviceId: string, slot: number): string {
   return `${serviceId}/${slot}`;
+}
+
+export function isDetachedRun({ isOneOff, spec }: Service): boolean {
+  return isOneOff && labelOf(spec, DETACHED_LABEL) !== "";
+}
+
+function needsLease(service: Service): boolean {
+  return service.isOneOff && !isDetachedRun(service);
 }
 
 /** The operation has done nothing, and can be tried again in a moment. */
@@ -86,7 +96,7 @@ export class Leases implements Controller {
         for (const id of this.#watched) {
           const service = tx.view.service.get(id);
           if (!service) this.#watched.delete(id);
-          else if (service.isOneOff && !this.#taken.has(id)) tx.remove("service", service);
+          else if (needsLease(service) && !this.#taken.has(id)) tx.remove("service", service);
           else if (service.holds.some((hold) => this.#isLeft(id, hold)))
             tx.update("service", this.#released(service));
         }
@@ -101,8 +111,9 @@ export class Leases implements Controller {
     return undefined;
   }
 
-  #note({ id, holds, isOneOff }: Service): void {
-    if (isOneOff || holds.length > 0) this.#watched.add(id);
+  #note(service: Service): void {
+    const { id, holds } = service;
+    if (needsLease(service) || holds.length > 0) this.#watched.add(id);
     else this.#watched.delete(id);
   }
 

@@ -12,6 +12,7 @@ import type { ExecAsk, RunSpecAsk, Service, ServiceSpec, Task } from "../../prot
 import type { RunChecks } from "../store/run-checks.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { detach } from "./detached-runs.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { untilConfirmed } from "./records/until-confirmed.ts";
 import { claimForReplica, firstSlotOf, hasWritableFiles, homeOf, nodeForRun } from "./run-place.ts";
@@ -59,6 +60,11 @@ function specOfRun(service: Service, id: string, run: RunSpecAsk, view: StoreVie
   return { ...base, annotations, endpoint, task: { ...labelled, networks } };
 }
 
+/** Whether the service may never see what a run on that node writes to its files. */
+function hasFilesElsewhere(service: Service, nodeId: string, view: StoreView): boolean {
+  return view.node.size > 1 && homeOf(service, view) !== nodeId && hasWritableFiles(service);
+}
+
 /** A line about the changed files that the service may never see, because it has no task on the run's node; empty if there are none. */
 async function fileWarning(
   service: Service,
@@ -66,8 +72,7 @@ async function fileWarning(
   { store, clock }: DataModules,
   signal: AbortSignal,
 ): Promise<string> {
-  const isAtHome = store.view.node.size === 1 || homeOf(service, store.view) === nodeId;
-  if (isAtHome || !hasWritableFiles(service)) return "";
+  if (!hasFilesElsewhere(service, nodeId, store.view)) return "";
   const changedIn = (view: StoreView): readonly string[] =>
     view.task.get(id)?.status?.container?.changedFiles ?? [];
   const isReported = (view: StoreView): true | undefined => {
@@ -109,6 +114,12 @@ export async function runSpec(
   const { store, random, leases, records } = modules;
   const { signal, caller } = client;
   const given = run.spec ?? make("ServiceSpec");
+  const ask = commandOf(given, run.exec ?? make("ExecAsk"));
+  if (run.detaches && given.task?.runtime !== "container")
+    throw invalid(
+      "only a container can be detached: the command of a process ends with its connection",
+    );
+  if (run.detaches && ask.stdin) throw invalid("a detached command gets no input");
   let service = make("Service", { spec: given });
   const hasVolumes = volumeSources(given.task).length > 0;
   if (hasVolumes) {
@@ -127,7 +138,13 @@ export async function runSpec(
   const task = await untilReady(modules, id, signal);
   if (hasVolumes)
     await store.update((tx) => claimForReplica(tx, service, task, () => newId(random)), client);
-  await connect(task, commandOf(given, run.exec ?? make("ExecAsk")), modules, client, () =>
-    fileWarning(service, task, modules, signal),
-  );
+  if (!run.detaches)
+    return await connect(task, ask, modules, client, () =>
+      fileWarning(service, task, modules, signal),
+    );
+  const original = nameOf(service);
+  const warning = hasFilesElsewhere(service, task.nodeId, store.view)
+    ? `Warning: what the command writes to mounted files stays on its node, and ${original} may start on another\n`
+    : "";
+  await detach({ task, ask, original, removesFailed: run.removesFailed, warning }, modules, client);
 }

@@ -4,9 +4,11 @@ import { PassThrough } from "node:stream";
 import { send } from "../../client/api.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
+import { invalid } from "../../lib/errors.ts";
 import { silentLog } from "../../lib/log.ts";
 import { systemRandom } from "../../lib/random.ts";
 import { runChecks } from "../../manager/control/one-off.ts";
+import { DetachedRuns } from "../../manager/node-storage/detached-runs.ts";
 import { Leases } from "../../manager/node-storage/leases.ts";
 import type { DataModules } from "../../manager/node-storage/modules.ts";
 import { operate } from "../../manager/node-storage/operation.ts";
@@ -61,7 +63,9 @@ function serveRuns({ cluster }: ComposeRig, onRun: (task: Task, ask: ExecAsk) =>
       );
     },
   };
-  const running = runController(leases, base, life.signal);
+  const running = Promise.all(
+    [leases, new DetachedRuns(store)].map((one) => runController(one, base, life.signal)),
+  );
   return () => (life.abort(), running);
 }
 
@@ -253,6 +257,78 @@ describe("swarm compose run", function () {
     await rig.compose("run app setup");
     assert.deepEqual(pin(), [`node.id==${runningOf("shop_app")?.nodeId}`]);
     assert.deepEqual(task.serviceAnnotations?.labels, { "skep.files-of": "shop" });
+  });
+
+  describe("--detach", () => {
+    const runs = () => [...view().service.all()].filter(({ isOneOff }) => isOneOff);
+    const names = () => runs().map(({ spec }) => spec?.annotations?.name);
+    async function detach(line: string): Promise<string> {
+      const output = new PassThrough();
+      await rig.compose(`run -d ${line}`, 0, { terminal: { output } });
+      const name = String(output.read()).trimEnd();
+      await eventually("it runs", () => runningOf(name) !== undefined);
+      return name;
+    }
+    const end = (name: string, state: TaskState) =>
+      rig.cluster.store.update((tx) => {
+        const own = tx.view.task.resolve(runningOf(name)!.id);
+        tx.update("task", { ...own, status: { ...own.status!, state } });
+      });
+    /** An attached run is removed by the pass that would take any other without a lease. */
+    async function afterLeases(): Promise<void> {
+      await rig.compose("run --no-deps db");
+      const { serviceId } = task;
+      await eventually("it is removed", () => !view().service.get(serviceId));
+    }
+
+    it("leaves the command running under a new leader and a deployment, until down", async () => {
+      const name = await detach("--no-deps web import");
+      assert.match(name, /^shop_web-run-\w+$/);
+      assert.deepEqual([container().args, ask.stdin], [["import"], false]);
+      assert.deepEqual(claims, [`shop_media ${task.nodeId} shop_web`]);
+      const { id } = task;
+      await stop();
+      stop = serveRuns(rig, async (one) => (task = one));
+      await afterLeases();
+      await rig.deploy("--remove-orphans");
+      await rig.compose("down db");
+      assert.deepEqual([names(), runningOf(name)?.id], [[name], id]);
+      await rig.compose("down");
+      assert.deepEqual([names(), runningOf(name), await rig.names()], [[], undefined, ""]);
+    });
+
+    it("goes with its service, and with the stack", async () => {
+      const [, tool] = [await detach("--no-deps web"), await detach("tool")];
+      await rig.compose("down web");
+      assert.deepEqual(names(), [tool]);
+      await rig.swarm("stack rm shop");
+      assert.deepEqual(names(), []);
+    });
+
+    it("is removed when it has ended, but stays for the doctor if it fails without --rm", async () => {
+      const [failed, good, dropped] = [
+        await detach("tool"),
+        await detach("tool"),
+        await detach("--rm tool"),
+      ];
+      await end(failed, TaskState.FAILED);
+      await end(good, TaskState.COMPLETE);
+      await end(dropped, TaskState.FAILED);
+      await eventually("two are removed", () => runs().length <= 1);
+      assert.deepEqual(names(), [failed]);
+      const { Findings } = await send(rig.admin, "GET /skep/v1/health");
+      assert.ok(
+        Findings.some(({ Subject }) => Subject.Name === failed),
+        JSON.stringify(Findings),
+      );
+    });
+
+    it("leaves nothing if the command does not start, and takes no input", async () => {
+      whileRunning = () => Promise.reject(invalid("no such program"));
+      assert.match(await rig.compose("run -d tool", 1), /no such program/);
+      await eventually("it is removed", () => runs().length === 0);
+      assert.match(await rig.compose("run -d -i tool", 1), /no --interactive/);
+    });
   });
 
   it("starts no second database server on the files of one that is not stopped", async () => {

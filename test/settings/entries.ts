@@ -361,7 +361,7 @@ swarm logs
 swarm compose cp
   docker/system/compose-commands.long: --all --archive=-a --follow-link=-L --index
 swarm compose run
-  cli/compose-run: --cap-add --cap-drop --data --entrypoint --env=-e --env-from-file --label=-l --no-deps --publish=-p --pull --quiet-pull --rm
+  cli/compose-run: --cap-add --cap-drop --data --detach=-d --entrypoint --env=-e --env-from-file --label=-l --no-deps --publish=-p --pull --quiet-pull --rm
   cli/compose-run: --quiet=-q --remove-orphans --service-ports --use-aliases --user=-u --volume=-v --workdir=-w --interactive --no-tty=-T --no-TTY --tty
   docker/system/compose-commands.long: --build
 swarm compose exec

@@ -1,6 +1,12 @@
-import { removeServices, removeStackObjects } from "../../../client/stack/remove.ts";
+import {
+  detachedRunsOf,
+  removeRuns,
+  removeServices,
+  removeStackObjects,
+} from "../../../client/stack/remove.ts";
 import { warnOfLeftFiles } from "../../../client/stack/replaced-files.ts";
 import { readStackObjects } from "../../../client/stack/stack-objects.ts";
+import { DETACHED_LABEL } from "../../../contract/api/labels.ts";
 import { invalid } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { confirmDeletion, deleteVolumes, planVolumes } from "../../compose/delete-volumes.ts";
@@ -69,13 +75,19 @@ async function takeDown(
   );
   const work = stackWorkOf(project.api, context);
   await warnOfLeftFiles(work, removed);
+  const runs = await detachedRunsOf(project.api, project.name);
+  const goingRuns = runs.filter(
+    ({ Spec }) =>
+      keys.length === 0 || going.some(({ name }) => name === Spec.Labels?.[DETACHED_LABEL]),
+  );
+  await removeRuns(work, project.name, goingRuns);
   if (flags.timeout !== undefined)
     await stopProjectServices(project, going, context, { timeoutSeconds: flags.timeout });
   await removeServices(work, project.name, removed, "all");
-  if (staying.length === 0)
+  if (staying.length === 0 && goingRuns.length === runs.length)
     await removeStackObjects(work, await readStackObjects(project.api, project.name));
   if (plan) await deleteVolumes(project, plan, context);
-  if (removed.length === 0)
+  if (removed.length + goingRuns.length === 0)
     context.err.write(`No service of project ${project.name} had to be removed\n`);
   if (keys.length === 0) noteStaying(staying, context);
   noteRemoval(project.name, removed, { hasVolumes: !plan }, context);

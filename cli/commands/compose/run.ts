@@ -46,6 +46,7 @@ interface Flags extends ComposeCommandFlags {
   readonly capDrop?: readonly string[];
   readonly data?: readonly string[];
   readonly deps: boolean;
+  readonly detach?: boolean;
   readonly entrypoint?: string;
   readonly envFromFile?: readonly string[];
   readonly label?: readonly string[];
@@ -53,6 +54,7 @@ interface Flags extends ComposeCommandFlags {
   readonly pull?: Exclude<ResolveImage, "changed"> | "missing";
   readonly quiet?: boolean;
   readonly removeOrphans?: boolean;
+  readonly rm?: boolean;
   readonly servicePorts?: boolean;
   readonly useAliases?: boolean;
   readonly volume?: readonly VolumeFlag[];
@@ -138,7 +140,13 @@ async function run(
   flags: Flags,
   context: Context,
 ): Promise<void> {
-  const asked = composeCommandOf(words, flags, context);
+  if (flags.detach && (flags.interactive || flags.tty))
+    throw invalid("nothing can attach to a detached run, so it has no --interactive or --tty");
+  const asked = composeCommandOf(
+    words,
+    flags.detach ? { ...flags, interactive: false } : flags,
+    context,
+  );
   if (flags.entrypoint?.trim() === "" && asked.words.length === 0)
     throw invalid("name the command to run: with an empty entrypoint, there is none");
   const entries = [...(await variablesIn(flags.envFromFile ?? [], context)), ...asked.env];
@@ -170,6 +178,7 @@ async function run(
     spec: withFlags(mounted, asked, flags),
     publishesPorts: Boolean(flags.servicePorts ?? flags.publish),
     usesAliases: flags.useAliases ?? false,
+    detached: flags.detach ? { removesFailed: flags.rm ?? false } : undefined,
   };
   await checkNoSecondServer(oneOff, request.spec);
   const socket = await startSpecRun(project.api, request, context.terminal.size(), context.client);
@@ -182,6 +191,7 @@ export function addComposeRun(command: SwarmCommand, context: Context): void {
     listFlag("cap-add", "Add Linux capabilities"),
     listFlag("cap-drop", "Drop Linux capabilities"),
     listFlag("data", "Answer a question about data for this run, as for swarm up"),
+    boolFlag("d,detach", "Print the name of the run, and leave it running without input"),
     textFlag("entrypoint", "Run this instead of the entrypoint of the service or image"),
     listFlag("env-from-file", "Set the environment variables of a file"),
     listFlag("l,label", "Give the container a label. It has none of the service's"),
@@ -195,15 +205,13 @@ export function addComposeRun(command: SwarmCommand, context: Context): void {
     boolFlag("q,quiet", "Show no progress. The command's output is not affected"),
     boolFlag("quiet-pull", "Show no progress of pulls, of which none is shown anyway"),
     boolFlag("remove-orphans", "First remove the services that are not in the files"),
-    boolFlag("rm", "Remove the task when the command ends, which is always done"),
+    boolFlag("rm", "Remove a detached run also if it fails. Any other is always removed"),
     boolFlag("P,service-ports", "Publish the ports of the service").conflicts("publish"),
     boolFlag("use-aliases", "Answer to the names of the service in its networks"),
     repeatedFlag("v,volume", "list", "Also mount a volume (VOLUME:PATH[:ro])", parseVolume),
     ...refusedFlags({
-      "-d, --detach":
-        "a one-off task ends with its connection. For work that goes on without you, add a service to the file and run swarm up -d SERVICE",
       "--name <name>":
-        "a one-off task is removed when its command ends, so nothing can refer to it",
+        "a run is named after its service, and no docker command could reach it by another name. With --detach, its name is printed",
       "--quiet-build": "builds write to standard error. Build first, with swarm compose build",
     }),
   );
