@@ -87,7 +87,7 @@ describe("the flags of swarm compose up", function () {
 
   it("waits with -d until the services run, and fails after --wait-timeout", async () => {
     assert.match(await up("-d --quiet-pull"), /All 2 services run/);
-    rig.cluster.fate = () => ({ stuckAt: TaskState.PREPARING });
+    rig.cluster.fate = () => ({ stuckAt: TaskState.ASSIGNED });
     assert.match(
       await up("--wait --wait-timeout 2 --scale web=2", 1),
       /not all services run after 2 seconds/,
