@@ -1,4 +1,4 @@
-/** The second half of `down --volumes`. */
+/** The second half of `down --volumes` and `rm --volumes`. */
 import { listVolumes, removeVolume } from "../../client/calls/inventory.ts";
 import { planVolumeRemoval, type VolumePlan } from "../../client/stack/own-volumes.ts";
 import { nameOf } from "../../client/stack/planner/storage.ts";
@@ -24,13 +24,13 @@ const isGone = ({ DeletedAt, Trouble }: NodeVolume): boolean =>
 
 /**
  * Finds the volumes of `going`, and names those that stay.
- * @param isWhole whether the command names no services
+ * @param scope `whole` if `down` names no services; `unnamed` for only the volumes without a name, and those of images
  * @throws SwarmError `failed-precondition` if a node with one of them does not answer
  */
 export async function planVolumes(
   { api, name, source, hasFiles }: Project,
   going: readonly ProjectService[],
-  isWhole: boolean,
+  scope: "whole" | "services" | "unnamed",
   context: Context,
 ): Promise<VolumePlan> {
   const { present, recorded } = await readDeployed(api, name);
@@ -38,7 +38,8 @@ export async function planVolumes(
   const earlier = [...live, ...(recorded.record?.Removed ?? [])];
   const names = new Set(going.map((one) => one.name));
   // Without files, the services that were removed earlier are known only from the record.
-  const isGoing = (spec: ServiceSpec): boolean => names.has(nameOf(spec)) || (isWhole && !hasFiles);
+  const isGoing = (spec: ServiceSpec): boolean =>
+    names.has(nameOf(spec)) || (scope === "whole" && !hasFiles);
   const named = going.flatMap(({ key, isActive }) => (isActive ? key : []));
   const loaded = hasFiles ? await readStack(name, { ...source, named }, context) : undefined;
   const written =
@@ -49,6 +50,7 @@ export async function planVolumes(
     deployed: earlier.filter(isGoing),
     staying: [...live, ...(written?.services ?? [])].filter((spec) => !isGoing(spec)),
     recorded: recorded.volumes,
+    onlyUnnamed: scope === "unnamed",
     volumes: (await listVolumes(api, {})).Volumes,
   });
   const silent = plan.deleted.find((copy) => copy.IsReachable === false && !isGone(copy));
@@ -69,14 +71,18 @@ export async function planVolumes(
   return plan;
 }
 
+export function announceDeletion({ deleted }: VolumePlan, { err }: Context): void {
+  const list = deleted.map((copy) => `  ${printable(placeOf(copy))}\n`).join("");
+  if (list) err.write(`This deletes the data in these volumes. Their backups stay.\n${list}`);
+}
+
 export async function confirmDeletion(
-  { deleted }: VolumePlan,
+  plan: VolumePlan,
   { yes = false }: { readonly yes?: boolean },
   context: Context,
 ): Promise<void> {
-  if (deleted.length === 0 || yes) return;
-  const list = deleted.map((copy) => `  ${printable(placeOf(copy))}\n`).join("");
-  context.err.write(`This deletes the data in these volumes. Their backups stay.\n${list}`);
+  if (plan.deleted.length === 0 || yes) return;
+  announceDeletion(plan, context);
   if (!(await confirm("Delete them?", "--yes", context))) throw cancelled("nothing was changed");
 }
 

@@ -182,7 +182,7 @@ function toMount(
   if (use.source === "" && context.isCompose) {
     // Compose hands a volume without a name on to the container's successor. Data is found by this name, so it must never change.
     const owner = service.path.replace(/^services\./, "").replaceAll(/[^\w.-]/g, "-");
-    const name = `${context.stack}_${owner}.${digestOf(cleanPath(target))}.{{.Task.Slot}}`;
+    const name = `${context.stack}_${owner}${unnamedSuffix(target)}`;
     context.problems.warn(at, `the volume at ${target} has no name, so it is kept as ${name}`);
     const Labels = { ...use.labels, [STACK_LABEL]: context.stack };
     return mount(name, { VolumeOptions: { ...pick("NoCopy", noCopy), Labels } });
@@ -207,4 +207,9 @@ function toMount(
       ...(volume.driver && { DriverConfig: volume.driver }),
     },
   });
+}
+
+/** How the source of a volume without a name ends in Compose mode. */
+export function unnamedSuffix(target: string): string {
+  return `.${digestOf(cleanPath(target))}.{{.Task.Slot}}`;
 }

@@ -1,10 +1,11 @@
-/** Decides which volumes `down --volumes` deletes. */
+/** Decides which volumes `down --volumes` and `rm --volumes` delete. */
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../contract/api/stack-record-types.ts";
 import { ownerInName } from "../../contract/image-volume.ts";
 import { mountsIn } from "../compose/keys/edit.ts";
+import { unnamedSuffix } from "../compose/mounts.ts";
 import { isDirectoryVolume } from "./planner/mode.ts";
 import { imageOwnerOf, isNamedBy, nameOf, sourceOf, usesOf } from "./planner/storage.ts";
 
@@ -18,6 +19,8 @@ export interface VolumeFacts {
   readonly staying: readonly ServiceSpec[];
   readonly recorded: readonly RecordedVolume[];
   readonly volumes: readonly NodeVolume[];
+  /** Leaves out the volumes that have a name in the files. @default false */
+  readonly onlyUnnamed?: boolean;
 }
 
 export interface VolumePlan {
@@ -40,7 +43,11 @@ export function planVolumeRemoval(facts: VolumeFacts): VolumePlan {
   const mounts = described.flatMap((spec) =>
     mountsIn(spec).flatMap((mount) =>
       mount.Type === "volume" && mount.Source
-        ? { source: sourceOf(mount, spec), isExternal: !mount.VolumeOptions?.Labels?.[STACK_LABEL] }
+        ? {
+            source: sourceOf(mount, spec),
+            isExternal: !mount.VolumeOptions?.Labels?.[STACK_LABEL],
+            isUnnamed: mount.Source.endsWith(unnamedSuffix(mount.Target ?? "")),
+          }
         : [],
     ),
   );
@@ -66,6 +73,11 @@ export function planVolumeRemoval(facts: VolumeFacts): VolumePlan {
   for (const copy of volumes) {
     const naming = mounts.filter(({ source }) => mayName(stack, source, copy.Name));
     if (naming.length === 0 && !imageOwners.has(ownerInName(copy.Name))) continue;
+    // After `--data keep`, a name in the files stands for a volume that had none.
+    const hasName =
+      naming.some(({ isUnnamed }) => !isUnnamed) ||
+      recorded.some(({ Name, Volume }) => Name !== Volume && mayName(stack, Volume, copy.Name));
+    if (facts.onlyUnnamed && hasName) continue;
     const reason = reasonToKeep(
       copy,
       naming.some(({ isExternal }) => isExternal),

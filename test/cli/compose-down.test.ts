@@ -112,6 +112,25 @@ describe("swarm compose down", function () {
       assert.match(said, /shop_dir.data stays: it is a directory[^]*theirs stays: it is external/);
     });
 
+    it("of rm deletes only the volumes without a name, of the services that it removes", async () => {
+      await rig.compose("stop web");
+      await rig.compose("rm -f -v");
+      assert.deepEqual([await rig.names(), removed()], ["db worker", ""]);
+      assert.match(await rig.compose("rm -s -v db", 1), /skep-image[^]*add --force/);
+      assert.equal(removed(), "");
+      await rig.compose("rm -fsv db");
+      assert.equal(removed(), [unnamed, "shop_db.1.x-0.skep-image"].toSorted().join(" "));
+    });
+
+    it("of rm keeps a volume that has been given a name", async () => {
+      const named = db.replace(" /cache]", ' "cache:/cache"]');
+      rig.project(named + VOLUMES.replace("rows: ,", "rows: , cache: ,"));
+      await rig.deploy("--prune --data keep");
+      assert.ok((await rig.mounts()).includes(unnamed.slice(0, -1)));
+      await rig.compose("rm -fsv db");
+      assert.equal(removed(), "shop_db.1.x-0.skep-image");
+    });
+
     it("keeps a volume that another service uses", async () => {
       assert.match(await rig.compose("down -v --yes web"), /shop_up stays: shop_worker uses it/);
       await rig.compose("down -v --yes db");

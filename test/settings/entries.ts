@@ -312,7 +312,7 @@ swarm compose create
   cli/compose-up: --data --dry-run --force-recreate --no-build --no-recreate --pull --quiet-pull --remove-orphans --scale --yes
   docker/lab/up: --build
 swarm compose rm
-  cli/compose-down: --force=-f --stop=-s
+  cli/compose-down: --force=-f --stop=-s --volumes=-v
 swarm down
   cli/compose-down: --remove-orphans --timeout=-t --volumes=-v --yes
 swarm stop

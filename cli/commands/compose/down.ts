@@ -67,7 +67,9 @@ async function takeDown(
 ): Promise<void> {
   const project = await openProject(command, context, keys);
   const going = goingServices(project, keys, flags);
-  const plan = flags.volumes && (await planVolumes(project, going, keys.length === 0, context));
+  const plan =
+    flags.volumes &&
+    (await planVolumes(project, going, keys.length === 0 ? "whole" : "services", context));
   if (plan) await confirmDeletion(plan, flags, context);
   const removed = deployedOf(going);
   const staying = project.services.filter(

@@ -3,13 +3,13 @@ import { serviceName } from "../../../client/views/swarm.ts";
 import { cancelled } from "../../../lib/abort.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { readContainers } from "../../compose/containers.ts";
+import { announceDeletion, deleteVolumes, planVolumes } from "../../compose/delete-volumes.ts";
 import { openProject, servicesNamed } from "../../compose/project.ts";
 import { quietly } from "../../compose/quietly.ts";
 import { deployedOf } from "../../compose/stopping.ts";
 import { confirm } from "../../confirm.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
-import { refusedFlags } from "../../flags/refused.ts";
 import { noteRemoval } from "../../stack/note-removal.ts";
 import { stackWorkOf } from "../../stack/stack-work.ts";
 import { isStopped } from "../../../client/views/stopped.ts";
@@ -20,17 +20,21 @@ interface Flags {
   readonly force?: boolean;
   readonly quiet?: boolean;
   readonly stop?: boolean;
+  readonly volumes?: boolean;
 }
 
 /** `swarm compose rm`: removes the services that are stopped or have ended. */
 export function addComposeRm(command: SwarmCommand, context: Context): void {
-  command.argument("[SERVICE...]").addOptions(
-    boolFlag("f,force", "Do not ask for confirmation"),
-    boolFlag("s,stop", "Also remove those that run"),
-    ...refusedFlags({
-      "-v, --volumes": "volumes without a name are kept. swarm down --volumes SERVICE deletes them",
-    }),
-  );
+  command
+    .argument("[SERVICE...]")
+    .addOptions(
+      boolFlag("f,force", "Do not ask for confirmation"),
+      boolFlag("s,stop", "Also remove those that run"),
+      boolFlag(
+        "v,volumes",
+        "Also delete the data in their volumes without a name, and in those of images",
+      ),
+    );
   command.action(async (keys: readonly string[], flags: Flags) => {
     const project = await openProject(command, context, keys);
     const owners = servicesNamed(project, keys).filter(({ key, owner }) => key === owner);
@@ -45,12 +49,16 @@ export function addComposeRm(command: SwarmCommand, context: Context): void {
       (one) => flags.stop || isStopped(one.Spec) || hasEnded(one),
     );
     if (removed.length === 0) return context.err.write("No stopped services\n");
+    const going = project.services.filter(({ deployed }) => deployed && removed.includes(deployed));
+    const plan = flags.volumes && (await planVolumes(project, going, "unnamed", context));
+    if (plan) announceDeletion(plan, context);
     const question = `Remove ${removed.map(serviceName).join(", ")}?`;
     if (!flags.force && !(await confirm(question, "--force", context)))
       throw cancelled("nothing was removed");
-    await quietly(flags, context, (inner) =>
-      removeServices(stackWorkOf(project.api, inner), project.name, removed, "all"),
-    );
+    await quietly(flags, context, async (inner) => {
+      await removeServices(stackWorkOf(project.api, inner), project.name, removed, "all");
+      if (plan) await deleteVolumes(project, plan, inner);
+    });
     noteRemoval(project.name, removed, { hasVolumes: true }, context);
   });
 }
