@@ -116,11 +116,15 @@ function factsOf(container: string, deployed: Service, history: readonly Task[])
   };
 }
 
+/** A replacement that was called off says nothing about how its replica has ended. */
+const wasCalledOff = ({ Status }: Task): boolean =>
+  Status.State === "shutdown" && !Status.ContainerStatus;
+
 /** The tasks of each replica, the oldest first. Replicas that were scaled away are left out once they have ended. */
 function replicasOf(deployed: Service, all: readonly Task[]): ReadonlyMap<number, readonly Task[]> {
   const own = all.filter(({ ServiceID }) => ServiceID === deployed.ID);
   const tasks = own
-    .filter((task) => isOfThisRun(task, { service: deployed }))
+    .filter((task) => isOfThisRun(task, { service: deployed }) && !wasCalledOff(task))
     .filter((task) => task.DesiredState !== "remove" || task.Status.State === "running")
     .toSorted((a, b) => byTime(a.OrderedAt ?? a.CreatedAt, b.OrderedAt ?? b.CreatedAt));
   const replicas = new Map<number, readonly Task[]>(groupBy(tasks, (task) => replicaOf(task, own)));

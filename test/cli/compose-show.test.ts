@@ -241,6 +241,20 @@ describe("swarm compose: the commands that show a project", function () {
       assert.equal(await states("web"), "shop-web-1=unknown\nshop-web-2=unknown\n");
     });
 
+    it("ps and wait give the status of a crash, before its restart and after that is called off", async () => {
+      rig.project(
+        `${PROJECT}\n  crash: { image: crash, deploy: { restart_policy: { delay: 1h } } }`,
+      );
+      await rig.deploy("crash");
+      await settled("crash", /running/);
+      await end(tasksOf("crash")[0]!, 9);
+      await settled("crash", /restarting/);
+      await rig.compose("wait crash", 9, { clock: HASTY });
+      await rig.compose("stop crash");
+      assert.match(await rig.compose("ps --all crash"), /Exited \(9\)/);
+      await rig.compose("wait crash", 9, { clock: HASTY });
+    });
+
     it("logs -f follows a service that starts later, prints each line once, and ends with the last task", async () => {
       rig.project(
         `${PROJECT}\n  late: { image: "late:1", deploy: { restart_policy: { condition: none } } }`,

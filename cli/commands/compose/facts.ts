@@ -8,7 +8,11 @@ import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { sleep } from "../../../lib/clock.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
-import { readContainers, rereadContainers } from "../../compose/containers.ts";
+import {
+  readContainers,
+  rereadContainers,
+  type ProjectContainer,
+} from "../../compose/containers.ts";
 import { openProject, servicesNamed } from "../../compose/project.ts";
 import type { Context } from "../../context.ts";
 import { QuietExit } from "../../exit.ts";
@@ -172,8 +176,14 @@ export function addComposeWait(command: SwarmCommand, context: Context): void {
   command.actionOnNames("SERVICE", async (keys) => {
     const project = await openProject(command, context, keys);
     const services = servicesNamed(project, keys);
+    // As in Compose, the first exit counts, also if the container is then restarted.
+    const crashed = new Map<string, ProjectContainer>();
     for (let idle = 0; ; await sleep(context.clock, POLL_MS, context.signal)) {
-      const containers = await rereadContainers(project, services);
+      const present = await rereadContainers(project, services);
+      for (const one of present)
+        if (one.state === "restarting" && !crashed.has(one.name))
+          crashed.set(one.name, { ...one, state: "exited", isActive: false });
+      const containers = present.map((one) => crashed.get(one.name) ?? one);
       const unborn = services.find(
         (one) => !containers.some(({ service, task }) => service.key === one.key && task),
       );
