@@ -1,15 +1,26 @@
-/** `restart: true` under `depends_on`: a service gets new tasks when its dependency does. */
+/** The unchanged services that get new tasks because of what a deployment does to their dependencies. */
 import { withTask } from "../../contract/api/extra-containers.ts";
+import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
+import { isJobSpec } from "../calls/services.ts";
 import type { Stack } from "../compose/load.ts";
+import { neededBy } from "./order.ts";
 import type { PreparedService } from "./prepared.ts";
 
+/**
+ * With `restart: true` under `depends_on`, a service gets new tasks when its dependency does. And a job, such as a migration,
+ * runs again if its dependency is among the `fresh` ones: what it has done is in the data that was left behind.
+ */
 export function withFollowers(
   services: readonly PreparedService[],
-  { restartsWith }: Stack,
+  { restartsWith, compose }: Stack,
+  fresh: ReadonlySet<string>,
 ): readonly PreparedService[] {
   const replaced = new Set(services.flatMap((one) => (one.replacesTasks ? one.name : [])));
   return services.map((one) => {
-    const follows = restartsWith?.get(one.name)?.some((name) => replaced.has(name));
+    const runsOnce = compose && isJobSpec(one.spec) && !one.spec.Labels?.[SCHEDULE_LABEL];
+    const follows =
+      restartsWith?.get(one.name)?.some((name) => replaced.has(name)) ||
+      (runsOnce && neededBy(one.spec).some((name) => fresh.has(name)));
     if (!follows || !one.service || one.replacesTasks) return one;
     const before = one.spec.TaskTemplate.ForceUpdate ?? 0;
     const change = { Field: "ForceUpdate", Before: String(before), After: String(before + 1) };

@@ -319,7 +319,7 @@ export async function prepare(
   // An edit deploys only what was edited.
   const services = untouched
     ? compared
-    : await withRetries(work.api, withFollowers(compared, loaded));
+    : await withRetries(work.api, withFollowers(compared, loaded, plan.fresh));
   const wanted = new Set([
     ...services.map(({ name }) => name),
     ...(stack.unselected ?? []).map(nameOf),

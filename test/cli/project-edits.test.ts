@@ -597,6 +597,18 @@ describe("an edit of a project", function () {
       });
     });
 
+    it("runs the migration again when it starts afresh, and only then", async () => {
+      const others =
+        '  migrate: { image: "migrate:1", depends_on: [db] }\n' +
+        web("web", "depends_on: { migrate: { condition: service_completed_successfully } }");
+      const unchanged = /Job shop_migrate has not changed/;
+      await rig.up(db() + others);
+      assert.match(await rig.up(db("db", "./moved") + others, "--data keep"), unchanged);
+      const fresh = db("db", "./fresh") + others;
+      assert.match(await rig.up(fresh, "--data leave"), /Updating service shop_migrate/);
+      assert.match(await rig.up(fresh), unchanged);
+    });
+
     it("asks when its mount is removed", async () => {
       await rig.up(db());
       assert.match(await rig.up(pg("db"), "--yes", 1), /an empty directory at \/data/);

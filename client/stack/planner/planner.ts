@@ -33,6 +33,8 @@ export interface Plan {
   readonly effects: readonly PlanEffect[];
   /** The storage that the user has chosen to leave behind. */
   readonly answered: ReadonlySet<string>;
+  /** The services that go on without data that they had. */
+  readonly fresh: ReadonlySet<string>;
   /** For the stack's record. */
   readonly services: readonly RecordedService[];
   readonly volumes: readonly RecordedVolume[];
@@ -201,6 +203,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
       ...others,
     ],
     answered: new Set([...asked].filter((source) => answerFor(source, wishes) === "leave")),
+    fresh,
     services: [...own, ...rest],
     volumes: recordedVolumes(loaded, names, facts.recordedVolumes),
     warnings: [...Object.keys(data), ...shared]
