@@ -3,6 +3,7 @@ import { COMPOSE_LABEL, STACK_LABEL } from "../contract/api/labels.ts";
 import type { Service, TaskSpec } from "../proto/generated.ts";
 import { bindSourcesOf, parentsOf, storageAt } from "./bind-sources.ts";
 import { labelOf } from "./owner.ts";
+import { sharesData } from "./shared-data.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
 import { slotCount } from "./volume-location.ts";
 import { replicaOf, volumeRuntime } from "./volume-mounts.ts";
@@ -11,10 +12,14 @@ import { taskMounts } from "./workload.ts";
 /** Larger groups are cut off. Their other members still follow the volumes that they mount themselves. */
 const LINKED_MAX = 100;
 
-/** Whether the service has one task. Several replicas have separate data, so nothing can be placed with all of them. */
 export function hasOneTask(service: Service): boolean {
   const { mode } = service.spec ?? {};
   return (mode === "replicated" || mode === "replicatedJob") && slotCount(service) === 1;
+}
+
+/** Whether the service's tasks belong on one node. Other replicas have separate data, so nothing can be placed with all of them. */
+export function hasOneNode(service: Service, lookup: VolumeLookup): boolean {
+  return hasOneTask(service) || (slotCount(service) > 1 && sharesData(service, lookup));
 }
 
 /** A quick check: tasks that fail it are linked to nothing. */
@@ -47,16 +52,16 @@ function* neighboursOf(service: Service, lookup: VolumeLookup): Iterable<Service
     for (const other of lookup.binding(path)) if (keepsDataIn(other, path)) yield other;
 }
 
-/** The other services with one task that are linked to `service`, the nearest first. */
+/** The other services with one node that are linked to `service`, the nearest first. */
 export function linkedServices(service: Service, lookup: VolumeLookup): readonly Service[] {
-  if (!hasOneTask(service)) return [];
+  if (!hasOneNode(service, lookup)) return [];
   const found = new Map([[service.id, service]]);
   for (const other of lookup.machineGroup(machineGroupOf(service)))
-    if (found.size < LINKED_MAX && hasOneTask(other)) found.set(other.id, other);
+    if (found.size < LINKED_MAX && hasOneNode(other, lookup)) found.set(other.id, other);
   // The loop also visits the services that it adds.
   for (const member of found.values())
     for (const other of neighboursOf(member, lookup))
-      if (found.size < LINKED_MAX && hasOneTask(other) && !found.has(other.id))
+      if (found.size < LINKED_MAX && !found.has(other.id) && hasOneNode(other, lookup))
         found.set(other.id, other);
   found.delete(service.id);
   return [...found.values()];

@@ -4,14 +4,20 @@
  */
 import { reportOn, storageAt } from "./bind-sources.ts";
 import { nodeFits } from "./constraint.ts";
-import { hasOneTask } from "./linked-services.ts";
+import { hasOneNode, hasOneTask } from "./linked-services.ts";
 import { newestOf } from "./newest-task.ts";
 import { hostnameOf, isStandIn, isWanted } from "./task-state.ts";
 import { storageOf, withDataTargets } from "./task-storage.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
 import { replicaOf } from "./volume-mounts.ts";
 import { hasStarted } from "./volume-use.ts";
-import { BindSourceState, type LeftVolumes, type Service, type Task } from "../proto/generated.ts";
+import {
+  BindSourceState,
+  TaskState,
+  type LeftVolumes,
+  type Service,
+  type Task,
+} from "../proto/generated.ts";
 
 /** The list keeps this many nodes: the first, which has the original data, and the latest ones. */
 const WRITTEN_NODES_MAX = 8;
@@ -56,13 +62,16 @@ export function writtenNodesOf(
   const nodes = hasWritten ? withNode(before, last.nodeId, volumes) : before;
   const isOnNode = ({ nodeId }: LeftVolumes): boolean =>
     storageAt({ ...last, nodeId }, volumes, service.spec?.task).directories.length > 0;
-  return nodes.filter(isOnNode);
+  // The replicas that it shares the directories with may have moved since the slot was scaled away.
+  const isAway = tasks.every(({ desiredState }) => desiredState === TaskState.REMOVE);
+  const [moved] = isAway && !hasOneTask(service) ? recordedNodeOf({ service, volumes }) : [];
+  return (moved ? withNode(nodes, moved.nodeId, volumes) : nodes).filter(isOnNode);
 }
 
-/** The node on which an earlier service has left the data of a service with one task; empty if there is none. */
+/** The node on which an earlier service or another replica has left the data of a service with one node; empty if there is none. */
 function recordedNodeOf({ service, volumes }: Subject): readonly LeftVolumes[] {
   const { task = null } = service.spec ?? {};
-  if (!hasOneTask(service) || storageOf(task).directories.length === 0) return [];
+  if (storageOf(task).directories.length === 0 || !hasOneNode(service, volumes)) return [];
   return recordedNodeAt(
     { service, volumes },
     storageAt(replicaOf(service, 1), volumes).directories,

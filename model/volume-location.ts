@@ -4,6 +4,7 @@ import { hasEngineFailed } from "./conditions.ts";
 import { nodeFits } from "./constraint.ts";
 import { hasFeature } from "./node-features.ts";
 import { replicasOf } from "./scale.ts";
+import { sharedDataOf } from "./shared-data.ts";
 import { isLost } from "./task-state.ts";
 import { isSharedCopy } from "./task-storage.ts";
 import {
@@ -77,6 +78,8 @@ export class Locator {
   /** By {@link volumeKey}, since many replicas may share a name. */
   readonly #unconfirmed = new Map<string, boolean>();
 
+  #sharedData: readonly string[] | undefined;
+
   constructor(service: Service, lookup: VolumeLookup) {
     this.#service = service;
     this.#lookup = lookup;
@@ -102,12 +105,17 @@ export class Locator {
     const claimed = this.#claimed(source, task);
     const own = claimed.find((copy) => claimOf(copy, replica)?.hasLeft === false);
     const left = lastUsed(claimed.filter((copy) => copy !== own && holdsData(copy)));
-    // Replicas that share one name have independent data under it. One that has a copy, or has left one, must not
-    // be offered another.
-    const isShared = !isPerSlot(source) && slotCount(this.#service) > 1;
+    const isCommon = (this.#sharedData ??= sharedDataOf(this.#service, this.#lookup)).includes(
+      source,
+    );
+    // Other replicas that share one name have independent data under it. One that has a copy, or has left one, must
+    // not be offered another.
+    const isShared = !isCommon && !isPerSlot(source) && slotCount(this.#service) > 1;
+    const joined = isCommon && !own ? this.#ofFirstReplica(source, task) : undefined;
     let found: readonly VolumeCopy[] = [];
     if (isShared) found = own || left ? [] : this.#oneOfFree(source, task);
     else if (own) found = this.#inPlaceOf(own, this.#filled(source, task));
+    else if (joined) found = [joined];
     else found = this.#forNewReplica(this.#filled(source, task), replica);
     // A copy that the replica has left has missed the writes since, so it is the last resort.
     const location = { own, left, found: found.length === 0 && left ? [left] : found };
@@ -128,6 +136,17 @@ export class Locator {
     this.#unconfirmed.set(key, isAwaited);
     // A copy that was confirmed, chosen or filled since the restore is not given up for one that is found later.
     return isAwaited && (!own || isRestored(own));
+  }
+
+  /** The copy of the service's lowest slot that has one. It may be deleted: a new replica then waits as that one does. */
+  #ofFirstReplica(name: string, task: Task): VolumeCopy | undefined {
+    const { service } = replicaOfTask(task);
+    const key = volumeKey(volumeAt(name, task, nodeScopeOf(undefined)));
+    return [...this.#lookup.copies(key)]
+      .filter((copy) => !isOutdated(copy))
+      .flatMap((copy) => activeClaims(copy).map((claim) => ({ copy, claim })))
+      .filter(({ claim }) => claim.service === service && claim.slot > 0)
+      .toSorted((a, b) => a.claim.slot - b.claim.slot)[0]?.copy;
   }
 
   /** The current copies of the volume that have data. */

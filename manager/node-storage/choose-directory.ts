@@ -3,6 +3,8 @@ import { cleanPath } from "../../contract/bind-mount.ts";
 import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { askedPath, parentsOf, reportOn } from "../../model/bind-sources.ts";
 import { replicasOf } from "../../model/scale.ts";
+import { sharesData } from "../../model/shared-data.ts";
+import { writtenNodesOf } from "../../model/slot-directories.ts";
 import { hasEnded, hostnameOf, isLost, isWanted } from "../../model/task-state.ts";
 import { storageOf } from "../../model/task-storage.ts";
 import { holdsData } from "../../model/volume-copies.ts";
@@ -12,6 +14,7 @@ import { isJob } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import {
   BindSourceState,
+  TaskState,
   type ChooseVolumeWork,
   type Node,
   type Service,
@@ -21,6 +24,7 @@ import { decidedBy } from "../store/asker.ts";
 import { recordDirectory } from "../store/directory-record.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { asTask, chosenName, haveStopped, mustFit, setHolds, tasksOf } from "./choose.ts";
 import { mustNotBeHalfRestored } from "./holds.ts";
 import { LeaseSet } from "./leases.ts";
@@ -39,6 +43,31 @@ function slotsOf(view: StoreView, service: Service): number {
   return slots;
 }
 
+/** The service's one replica, or all that share its data. One that was scaled away would otherwise return to the old copy. */
+function replicasIn(view: StoreView, service: Service): readonly ChosenReplica[] {
+  const tasks = sharesData(service, volumeLookupOf(view))
+    ? [...view.task.by("service", service.id)]
+    : [];
+  const slots = new Set(tasks.length > 0 ? tasks.map(({ slot }) => slot) : [1]);
+  return [...slots].map((slot) => ({ service, slot }));
+}
+
+/** Whether the slot only remembers a replica that the service no longer has. */
+function isScaledAway(view: StoreView, replica: ChosenReplica): boolean {
+  const tasks = tasksOf(view, replica);
+  return tasks.length > 0 && tasks.every(({ desiredState }) => desiredState === TaskState.REMOVE);
+}
+
+/** Whether the service has one replica, or several that use the directories of one node. */
+function hasOneCopy(view: StoreView, service: Service): boolean {
+  if (slotsOf(view, service) <= 1) return true;
+  const volumes = volumeLookupOf(view);
+  const homes = replicasIn(view, service).flatMap(
+    (one) => writtenNodesOf({ service, volumes }, tasksOf(view, one)).at(-1)?.nodeId ?? [],
+  );
+  return sharesData(service, volumes) && new Set(homes).size <= 1;
+}
+
 /** The named replica, or otherwise all services that write to the directory. They have to stay together. */
 function replicasOn(
   view: StoreView,
@@ -51,29 +80,31 @@ function replicasOn(
   );
   if (named ? !writers.includes(named) : writers.length === 0 && !view.directory.get(path))
     throw new SwarmError("not-found", `no such replica keeps data in a bind mount of ${path}`);
-  if (named && slotsOf(view, named) > 1) {
+  if (named && !hasOneCopy(view, named)) {
     if (request.slot > 0 && request.slot <= slotCount(named))
       return [{ service: named, slot: request.slot }];
     const text = `name one of the ${slotCount(named)} replicas of ${request.service} with --replica SERVICE.SLOT. It must not be scaled away`;
     throw invalid(text);
   }
-  const single = writers.filter((one) => slotsOf(view, one) <= 1);
+  const single = writers.filter((one) => hasOneCopy(view, one));
   // A share is the same for all replicas, so it can be given up for all.
   if (!named && single.length < writers.length && !view.directory.get(path)?.isShared)
     throw failedPrecondition(
       `several replicas have their own ${path}: name one with --replica SERVICE.SLOT`,
     );
-  return [...single, ...followersOf(view, path, writers)].map((service) => ({ service, slot: 1 }));
+  return [...single, ...followersOf(view, path, writers)].flatMap((service) =>
+    replicasIn(view, service),
+  );
 }
 
-/** The other services with one replica that mount the directory or a part of it. They would go on with the old copy. */
+/** The other services with one copy that mount the directory or a part of it. They would go on with the old copy. */
 function followersOf(
   view: StoreView,
   path: string,
   writers: readonly Service[],
 ): readonly Service[] {
   const isSingle = (one: Service): boolean =>
-    one.spec?.mode === "replicated" && !one.isOneOff && slotsOf(view, one) <= 1;
+    one.spec?.mode === "replicated" && !one.isOneOff && hasOneCopy(view, one);
   for (const parent of parentsOf(path)) {
     const owner = [...view.service.by("bindSource", parent)].find(
       (one) => isSingle(one) && storageOf(one.spec?.task).directories.includes(parent),
@@ -140,13 +171,19 @@ function forgetOthers(
 ): void {
   const node = tx.view.node.get(nodeId);
   const chosen = { nodeId, hostname: hostnameOf(nodeId, () => node) };
-  if (replicas.every(({ service }) => slotsOf(tx.view, service) <= 1))
+  const isWhole = ({ service }: ChosenReplica): boolean =>
+    slotsOf(tx.view, service) <= 1 ||
+    (sharesData(service, volumeLookupOf(tx.view)) &&
+      replicasIn(tx.view, service).every(({ slot }) =>
+        replicas.some((one) => one.service.id === service.id && one.slot === slot),
+      ));
+  if (replicas.every(isWhole))
     for (const one of [path, ...partsOf(tx.view, path)])
       recordDirectory(tx, one, reportOn(node, one)?.isNetwork ? null : chosen);
   for (const replica of replicas) {
     const tasks = tasksOf(tx.view, replica);
     // The next task of a stopped replica would follow the last one. Without that, it goes by the record.
-    if (slotCount(replica.service) === 0)
+    if (slotCount(replica.service) === 0 || isScaledAway(tx.view, replica))
       for (const task of tasks.filter(hasEnded)) tx.remove("task", task);
     else
       for (const task of tasks) {
@@ -176,6 +213,7 @@ export async function chooseDirectory(
   const moving = replicas.filter(
     (one) =>
       replicasOf(one.service) > 0 &&
+      !isScaledAway(store.view, one) &&
       !tasksOf(store.view, one).some((task) => isWanted(task) && task.nodeId === node.id),
   );
   const stopping = replicas.find(

@@ -25,6 +25,7 @@ import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { placeOf } from "./records/copy-draft.ts";
 import { neededBy } from "./records/needs.ts";
 import { hasOneTask, machineGroupOf } from "../../model/linked-services.ts";
+import { sharesData } from "../../model/shared-data.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { allVolumesOf } from "../../model/image-volumes.ts";
 
@@ -40,6 +41,8 @@ export interface Resident {
   readonly volumes: ReadonlyMap<string, VolumeName>;
   /** Its bind mounts with data that other nodes do not see. */
   readonly directories: readonly string[];
+  /** Whether it has to run beside the other replicas of its service. */
+  readonly sharesData: boolean;
 }
 
 export interface NodeContents {
@@ -66,7 +69,7 @@ export function isLatest(view: StoreView, task: Task): boolean {
 
 /** The replicas on `node`. Without records, a replica that does not run is known only from its last task. */
 export function residentsOf(view: StoreView, node: Node, hasRecords: boolean): readonly Resident[] {
-  const all = new Map<string, Omit<Resident, "directories">>();
+  const all = new Map<string, Omit<Resident, "directories" | "sharesData">>();
   const add = (
     service: Service,
     slot: number,
@@ -104,7 +107,11 @@ export function residentsOf(view: StoreView, node: Node, hasRecords: boolean): r
       ...task.spec,
       placement: one.service.spec?.task?.placement ?? null,
     };
-    return { ...one, directories: storageAt(task, lookup, spec).directories };
+    return {
+      ...one,
+      directories: storageAt(task, lookup, spec).directories,
+      sharesData: sharesData(one.service, lookup),
+    };
   });
 }
 
@@ -158,6 +165,8 @@ export function groupOf(first: Resident, contents: NodeContents): Group {
     const stack = machineOf(member);
     for (const other of stack === "" ? [] : residents)
       if (machineOf(other) === stack) members.add(other);
+    for (const other of member.sharesData ? residents : [])
+      if (other.service.id === member.service.id) members.add(other);
     for (const [key, volume] of member.volumes) {
       // Many images declare a volume that they never fill, which is no reason to stop a replica or to refuse a drain.
       if (isImageVolume(volume.name) && listed.get(key)?.isEmpty) continue;

@@ -2,6 +2,7 @@
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { hasFeature } from "../../model/node-features.ts";
 import { nameOf } from "../../model/owner.ts";
+import { sharesData } from "../../model/shared-data.ts";
 import { hasEnded, isLive, isWanted } from "../../model/task-state.ts";
 import { activeClaims, copyId, isOutdated, volumeKey } from "../../model/volume-copies.ts";
 import { lastUsed, Locator, neededAt } from "../../model/volume-location.ts";
@@ -90,8 +91,14 @@ export function findReplica(
     throw failedPrecondition(`${name} is not a replicated service, so its tasks cannot be moved`);
   const [running = new Map(), stopped = new Map()] = placesOf(view, service);
   const wanted = [...view.task.by("service", service.id)].filter(isWanted).map(({ slot }) => slot);
-  const [only, other] = new Set<number>(wanted.length > 0 ? wanted : stopped.keys());
-  if (request.slot === 0 && other !== undefined)
+  const [only, other] = new Set<number>(
+    wanted.length > 0 ? wanted.toSorted((a, b) => a - b) : stopped.keys(),
+  );
+  // Any replica stands for those that move together.
+  const isTogether =
+    sharesData(service, volumeLookupOf(view)) &&
+    new Set([...running.values(), ...stopped.values()]).size === 1;
+  if (request.slot === 0 && other !== undefined && !isTogether)
     throw failedPrecondition(`${name} has several replicas: name one, as in ${name}.${only}`);
   const slot = request.slot || only;
   const asked = request.node === "" ? undefined : view.node.resolve(request.node);

@@ -1,5 +1,5 @@
 import { askedPath, reportOn, storageAt } from "../../model/bind-sources.ts";
-import { hasOneTask } from "../../model/linked-services.ts";
+import { hasOneNode, hasOneTask } from "../../model/linked-services.ts";
 import { hostnameOf, isRunning, isWanted, stateOf } from "../../model/task-state.ts";
 import { storageOf } from "../../model/task-storage.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
@@ -27,7 +27,10 @@ function record(tx: Transaction, task: Task): void {
   for (const source of storageOf(task.spec).writtenPaths)
     if (reportOn(lookup.node(nodeId), askedPath(source))?.isNetwork)
       recordDirectory(tx, askedPath(source), null);
-  if (!service || !hasOneTask(service)) return;
+  if (!service || !hasOneNode(service, lookup)) return;
+  // Replicas that were spread earlier have a directory each, and none of those is the current one.
+  const isElsewhere = (other: Task): boolean => writesToDirectory(other) && other.nodeId !== nodeId;
+  if (!hasOneTask(service) && [...tx.view.task.by("running", service.id)].some(isElsewhere)) return;
   for (const path of storageAt(task, lookup).directories)
     // A run may be the first to write there, but it does not decide which copy is the current one.
     if (path === askedPath(path) && !(service.isOneOff && lookup.directory(path)))

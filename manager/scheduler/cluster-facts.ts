@@ -1,6 +1,7 @@
 import { deleteFrom } from "../../lib/multimap.ts";
 import type { PathLookup } from "../../model/bind-sources.ts";
 import { linkedServices } from "../../model/linked-services.ts";
+import { sharedSourcesOf } from "../../model/shared-data.ts";
 import type { RuleContext } from "../../model/stop-rule.ts";
 import { hasEnded, isCompleted, isWanted } from "../../model/task-state.ts";
 import { hasWaitPolicy } from "../../model/volume-binding.ts";
@@ -38,6 +39,10 @@ export interface ClusterFacts extends PathLookup {
   readonly slotOf: (task: Task) => Iterable<Task>;
   /** The slots of a service whose next task will want to run on the node: see {@link awaitedOn}, and holds. */
   readonly slotsAwaitedOn: (serviceId: string, nodeId: string) => Set<number>;
+  readonly tasksOf: (serviceId: string) => Iterable<Task>;
+  /** See {@link sharedSourcesOf}. */
+  readonly sharedSources: (task: Task) => readonly string[];
+  readonly node: (id: string) => Node | undefined;
   readonly nodes: () => Iterable<Node>;
   /** The services that have to run on the same node as this one. */
   readonly linkedTo: (serviceId: string) => readonly Service[];
@@ -59,6 +64,9 @@ export const NO_FACTS: ClusterFacts = {
   slotsAwaitedOn: () => new Set(),
   nodesWith: () => [],
   directory: () => undefined,
+  tasksOf: () => [],
+  sharedSources: () => [],
+  node: () => undefined,
   nodes: () => [],
   linkedTo: () => [],
   limitOf: () => undefined,
@@ -86,6 +94,9 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
     slotsAwaitedOn: (serviceId, nodeId) => slotsAwaitedOn(store.view, serviceId, nodeId),
     nodesWith: (path) => store.view.node.by("bindSource", path),
     directory: (path) => store.view.directory.get(path),
+    tasksOf: (serviceId) => store.view.task.by("service", serviceId),
+    sharedSources: (task) => sharedSourcesOf(task, volumeLookupOf(store.view)),
+    node: (id) => store.view.node.get(id),
     nodes: () => store.view.node.all(),
     linkedTo: (serviceId) => {
       const service = store.view.service.get(serviceId);

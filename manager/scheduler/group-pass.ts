@@ -6,6 +6,7 @@ import { mayBeLinked } from "../../model/linked-services.ts";
 import { PlacementStrategy, type Task } from "../../proto/generated.ts";
 import { nearServices, withAffinities } from "./affinities.ts";
 import { chooseVolumes } from "./cluster-mounts.ts";
+import { mayFollowReplicas } from "./filters/shared-data.ts";
 import { claimGeneric } from "./generic-resources.ts";
 import { groupKey, type NodeInfo } from "./node-info.ts";
 import type { NodeSet, Placement } from "./node-set.ts";
@@ -74,7 +75,7 @@ export class GroupPass {
     this.#sample = sample;
     this.#nodes = nodes;
     this.#options = options;
-    this.#sharesVolumes = clusterMounts(sample).length > 0;
+    this.#sharesVolumes = clusterMounts(sample).length > 0 || mayFollowReplicas(sample);
     this.#generation = nodes.generation;
     this.#picker = this.#open();
   }

@@ -1,3 +1,4 @@
+import { commonSourcesOf } from "../../model/shared-data.ts";
 import { genericAmount, genericKind, reservationOf } from "../../model/reservation.ts";
 import { stateOf } from "../../model/task-state.ts";
 import {
@@ -23,6 +24,11 @@ export function volumeGroup({ spec, slot, volumeNodeId, volumeWait }: Task): str
 /** Key of a task's group, whose tasks are placed alike: `service/version`, and its {@link volumeGroup}. */
 export function groupKey(task: Task): string {
   return `${task.serviceId}/${task.specVersion?.index ?? 0}${volumeGroup(task)}`;
+}
+
+/** Under this key, {@link VolumeUse} has the tasks of a service that mount a local volume or directory in common. */
+export function sharedKey({ serviceId }: Task, source: string): string {
+  return `${serviceId}/${source}`;
 }
 
 /** Whether a task uses resources of its node. It does so until it has really ended. */
@@ -210,6 +216,11 @@ export class NodeInfo {
       add(this.#generic, genericKind(claim), sign * amount);
     }
     if (task.volumes.length > 0) this.#useVolumes(task, sign);
+    for (const source of commonSourcesOf(task)) {
+      const key = sharedKey(task, source);
+      if (sign > 0) this.use.add(key, task.id, { nodeId: this.id, readOnly: false });
+      else this.use.remove(key, task.id, this.id);
+    }
     if (!isActive(task)) return;
     // The successor of a task that stops first is placed as if that were gone, so an update keeps the spread.
     if (task.stopsFirst) return add(this.#stoppingFirst, task.serviceId, sign);

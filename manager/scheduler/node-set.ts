@@ -1,3 +1,4 @@
+import { commonSourcesOf } from "../../model/shared-data.ts";
 import { Interruption, type Node, type Task } from "../../proto/generated.ts";
 import { versionOf } from "../store/table.ts";
 import { NO_FACTS, VolumeUse, type ClusterFacts } from "./cluster-facts.ts";
@@ -91,7 +92,8 @@ export class NodeSet {
   removeNode(id: string): void {
     const info = this.#nodes.get(id);
     // The tasks of the removed node no longer use volumes.
-    for (const task of info ? [...info.tasks] : []) if (task.volumes.length > 0) info?.remove(task);
+    for (const task of info ? [...info.tasks] : [])
+      if (task.volumes.length + commonSourcesOf(task).length > 0) info?.remove(task);
     this.#nodes.delete(id);
     this.#openings.delete(id);
     this.#generation++;

@@ -1,3 +1,4 @@
+import { commonSourcesOf } from "../../model/shared-data.ts";
 import { PREEMPTION } from "../../model/wait-reason.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { NO_FACTS, type ClusterFacts } from "./cluster-facts.ts";
@@ -45,6 +46,9 @@ export class Placer {
   }
 
   change(task: Task, old: Task | undefined): void {
+    // Other replicas may have waited to follow this one.
+    if (task.nodeId !== old?.nodeId && commonSourcesOf(task).length > 0)
+      this.nodes.open(task.nodeId);
     const placement = this.#deciding.get(task.id);
     if (placement && isWritten(placement, task)) {
       this.#deciding.delete(task.id);

@@ -1,5 +1,6 @@
 /** What changes in the records when a user makes one copy of a volume the current one. */
 import { failedPrecondition } from "../../../lib/errors.ts";
+import { sharesData } from "../../../model/shared-data.ts";
 import { isLive, isWanted } from "../../../model/task-state.ts";
 import {
   claimOf,
@@ -186,6 +187,7 @@ class Chooser {
     const { nodeId } = this.#choice;
     const task = replicaOf(service, replica.slot);
     const inherited = this.#inheritedBy(replica, service);
+    const isTogether = sharesData(service, this.#lookup);
     return this.#sourcesOf(task).flatMap((source) => {
       const isRival = (copy: VolumeCopy): boolean =>
         copy.nodeId !== nodeId && namesCopy(source, task, copy, this.#lookup);
@@ -198,8 +200,10 @@ class Chooser {
       return (this.#choice.replica ? used : old).flatMap((copy) => {
         this.#others.set(copy.id, placeOf(copy));
         draft.put(unclaimed(copy, replica));
-        return this.#live(copy).filter(
-          (claim) => claim.service !== replica.service && this.#follows(claim, copy),
+        return this.#live(copy).filter((claim) =>
+          claim.service === replica.service
+            ? isTogether && !claim.hasLeft && claimOf(copy, replica)?.hasLeft !== true
+            : this.#follows(claim, copy),
         );
       });
     });

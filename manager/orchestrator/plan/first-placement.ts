@@ -4,6 +4,7 @@ import { bindSourcesOf, reportOn, storageAt } from "../../../model/bind-sources.
 import { nodeFits } from "../../../model/constraint.ts";
 import { missingDevices } from "../../../model/devices.ts";
 import {
+  hasOneNode,
   hasOneTask,
   linkedServices,
   machineGroupOf,
@@ -41,7 +42,7 @@ export interface PlacementContext extends DataContext {
   readonly tasksOf: (serviceId: string) => Iterable<Task>;
 }
 
-/** The node on which a service with one task runs, is about to, or ran last. */
+/** The node on which a service with one node runs, is about to, or ran last. */
 function nodeOf({ tasksOf, node }: PlacementContext, { id }: Service): Node | undefined {
   const isTelling = (task: Task): boolean => hasStarted(task) || (isWanted(task) && isOnNode(task));
   return node(newestOf([...tasksOf(id)], isTelling)?.nodeId ?? "");
@@ -58,9 +59,10 @@ function suits({ service }: PlacementContext, node: Node): boolean {
 export function firstNodeOf(ctx: PlacementContext): Node | undefined {
   const { service, volumes } = ctx;
   const { task = null } = service.spec ?? {};
-  if (!hasOneTask(service) || task?.placement?.scheduler || !mayBeLinked(task)) return undefined;
+  if (task?.placement?.scheduler || !mayBeLinked(task) || !hasOneNode(service, volumes))
+    return undefined;
   const linked = linkedServices(service, volumes);
-  for (const other of linked) {
+  for (const other of hasOneTask(service) ? linked : [service, ...linked]) {
     const node = nodeOf(ctx, other);
     if (node && suits(ctx, node) && isSchedulable(node)) return node;
   }
@@ -109,8 +111,8 @@ function awaitsLinked(ctx: PlacementContext, view: StoreView): boolean {
   const { service, now, timeline } = ctx;
   const ageOf = ({ meta }: Service): number => now - timeline.at(meta?.createdAtMs ?? 0);
   const isNew = (one: Service): boolean => ageOf(one) < LINKS_WAIT_MS && !one.spec?.schedule;
-  if (!isNew(service) || !hasOneTask(service) || view.task.by("service", service.id).size > 0)
-    return false;
+  if (!isNew(service) || view.task.by("service", service.id).size > 0) return false;
+  if (!hasOneNode(service, ctx.volumes)) return false;
   const linked = linkedServices(service, ctx.volumes);
   if (linked.some((other) => nodeOf(ctx, other))) return false;
   const isOlder = (other: Service): boolean =>

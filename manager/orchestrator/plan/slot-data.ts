@@ -1,4 +1,5 @@
 /** Where the data of a slot is, and whether its next task has to run there. */
+import { mountsAny, sharedDataOf } from "../../../model/shared-data.ts";
 import { writtenNodesOf } from "../../../model/slot-directories.ts";
 import { hasLocalVolume } from "../../../model/task-storage.ts";
 import { isWanted } from "../../../model/task-state.ts";
@@ -11,7 +12,7 @@ import {
   waitsFor,
   type Binding,
 } from "../../../model/volume-binding.ts";
-import type { Locator } from "../../../model/volume-location.ts";
+import { slotCount, type Locator } from "../../../model/volume-location.ts";
 import { hasStarted, isRecorded } from "../../../model/volume-use.ts";
 import { VolumeWait, type Task } from "../../../proto/generated.ts";
 import { firstNodeOf, type PlacementContext } from "./first-placement.ts";
@@ -55,11 +56,24 @@ export function bindingOf(
     const isSplit = home !== undefined && !hasOwnCopy && recorded.volumeNodeId !== home;
     return isSplit && mustWait(ctx) ? { ...UNBOUND, volumeWait: VolumeWait.SPLIT } : recorded;
   }
-  const byTasks = unrecordedBinding(ctx, tasks, successor, locations !== undefined);
+  const byTasks = followsReplicas(ctx, tasks, home)
+    ? UNBOUND
+    : unrecordedBinding(ctx, tasks, successor, locations !== undefined);
   if (byTasks.volumeNodeId !== "" || byTasks.leftVolumes) return byTasks;
   if (home !== undefined) return directoryBinding(ctx, home, mayLeave);
   if (mayLeave) return UNBOUND;
   return { ...UNBOUND, volumeNodeId: firstNodeOf(ctx)?.id ?? imageVolumeNodeOf(ctx, tasks, slot) };
+}
+
+/** Whether the slot's last node does not count: the directory that it shares with other replicas has one, or it has yet to use their data. */
+function followsReplicas(
+  { service, volumes }: VolumeContext,
+  tasks: readonly Task[],
+  home: string | undefined,
+): boolean {
+  const shared = slotCount(service) > 1 ? sharedDataOf(service, volumes) : [];
+  if (shared.length === 0) return false;
+  return home !== undefined || !tasks.some((task) => hasStarted(task) && mountsAny(task, shared));
 }
 
 /** The binding by the slot's tasks. Once the records cover the slot, that matters only for a sticky or waiting task. */

@@ -12,6 +12,7 @@ import { pluginFilter } from "./plugins.ts";
 import { readyFilter } from "./ready.ts";
 import { resourceFilter } from "./resources.ts";
 import { runtimeFilter } from "./runtime.ts";
+import { sharedDataFilter } from "./shared-data.ts";
 import { stickyVolumeFilter } from "./sticky-volumes.ts";
 import {
   lockedCopyFilter,
@@ -38,6 +39,7 @@ export const FILTERS: readonly Filter[] = [
   maxReplicasFilter,
   volumeFilter,
   stickyVolumeFilter,
+  sharedDataFilter,
   forbiddenCopyFilter,
   outdatedCopyFilter,
   lockedCopyFilter,

@@ -1,0 +1,77 @@
+/**
+ * Keeps replicas that share data on one node. The orchestrator binds a task to the node with that data. This filter is
+ * for the tasks that were created before there was such a node, or that may leave it.
+ */
+import { nodeFits } from "../../../model/constraint.ts";
+import { newestOf } from "../../../model/newest-task.ts";
+import { commonSourcesOf, mountsAny } from "../../../model/shared-data.ts";
+import { hasEnded, isLost, isVacated, isWanted } from "../../../model/task-state.ts";
+import { hasStarted } from "../../../model/volume-use.ts";
+import { VolumeWait, type Task } from "../../../proto/generated.ts";
+import { isPending } from "../decision.ts";
+import { sharedKey, type NodeInfo } from "../node-info.ts";
+import { nameOf, nodes, type Filter } from "./filter.ts";
+
+/** Whether the filter may apply. Moves and choices ask about tasks that are not pending, and take all replicas along. */
+export function mayFollowReplicas(task: Task): boolean {
+  const isFree = task.nodeId === "" && task.volumeNodeId === "" && !task.volumeWait;
+  return isFree && isPending(task) && commonSourcesOf(task).length > 0;
+}
+
+/** The latest task that shows where the data is, although no replica runs there: it waits for it, or has ended meanwhile. */
+function witnessOf(task: Task, sources: readonly string[], { facts }: NodeInfo): Task | undefined {
+  const sinceMs = task.meta?.createdAtMs ?? Infinity;
+  const shows = (other: Task): boolean =>
+    isWanted(other) && !hasEnded(other)
+      ? other.nodeId !== "" || other.volumeNodeId !== "" || other.volumeWait !== VolumeWait.NONE
+      : hasStarted(other) && (other.meta?.createdAtMs ?? 0) >= sinceMs;
+  return newestOf(
+    [...facts.tasksOf(task.serviceId)],
+    (other) => shows(other) && mountsAny(other, sources),
+  );
+}
+
+/** The nodes that the task may go to; undefined if any will do. Only replicas that were spread earlier have several. */
+function homesOf(
+  task: Task,
+  sources: readonly string[],
+  info: NodeInfo,
+): readonly string[] | undefined {
+  const { facts, use } = info;
+  // Unlike the store, the nodes also show the placements of this round.
+  const users = sources.flatMap((source) => [...use.of(sharedKey(task, source)).values()]);
+  const homes = [...new Set(users.map(({ nodeId }) => nodeId))].filter((id) => {
+    const node = facts.node(id);
+    const constraints = task.spec?.placement?.constraints ?? [];
+    return node && !isLost(node) && !isVacated(node) && nodeFits(node, constraints);
+  });
+  if (homes.length > 0) return homes;
+  const mustWait = sources.length > 0 && facts.waitsForVolumes(task.serviceId);
+  const witness = mustWait ? witnessOf(task, sources, info) : undefined;
+  return witness && [witness.nodeId || witness.volumeNodeId].filter(Boolean);
+}
+
+export const sharedDataFilter: Filter = {
+  name: "shared-data",
+  about: "node",
+  prepare(task) {
+    if (!mayFollowReplicas(task)) return undefined;
+    let sources: readonly string[] | undefined;
+    return (info) =>
+      homesOf(task, (sources ??= info.facts.sharedSources(task)), info)?.includes(info.id) ?? true;
+  },
+  shortages(task, info) {
+    const sources = mayFollowReplicas(task) ? info.facts.sharedSources(task) : [];
+    if (homesOf(task, sources, info)?.includes(info.id) ?? true) return [];
+    return [
+      {
+        what: "shared data",
+        needed: sources.join(", "),
+        available: "on the node of the other replicas",
+        change: `move the other replicas with their data to node ${nameOf(info)} (swarm service move)`,
+        cost: 2,
+      },
+    ];
+  },
+  explain: (count) => `data shared with other replicas is not on ${nodes(count)}`,
+};

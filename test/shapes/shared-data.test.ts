@@ -1,0 +1,178 @@
+/** In Compose mode, replicas that mount one volume or directory see the same files. */
+import assert from "node:assert/strict";
+import { send } from "../../client/api.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import { isRunning, isWanted } from "../../model/task-state.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  BACKUPS,
+  DIRECTORY,
+  job,
+  plain,
+  service,
+  spread,
+  story,
+  times,
+  VOLUME,
+  type Project,
+} from "./story.ts";
+
+const AT_ONCE = { Parallelism: 0, MaxFailureRatio: 0 };
+const LEAVES = { "skep.volume": "start-empty" };
+
+/** After a minute, the node of each replica of the services, or `-` if it does not run. */
+async function places(project: Project, ...names: readonly string[]): Promise<readonly string[]> {
+  await project.starts();
+  const { view } = project.cluster;
+  return names.flatMap((name) =>
+    [...view.task.by("service", view.service.resolve(name).id)]
+      .filter(isWanted)
+      .toSorted((a, b) => a.slot - b.slot)
+      .map((task) => (isRunning(task) ? task.nodeId.replace("-0", "") : "-")),
+  );
+}
+
+function assertTogether(found: readonly string[], count: number): void {
+  assert.notEqual(found[0], "-");
+  assert.deepEqual(found, Array(count).fill(found[0]));
+}
+
+/** The service with a reservation of which a node has room for two. */
+function large(project: Project, spec: ServiceSpec): ServiceSpec {
+  const { memoryBytes } = project.cluster.view.node.resolve("w1").description!.resources!;
+  const Resources = { Reservations: { MemoryBytes: Math.floor(memoryBytes * 0.4) } };
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Resources } };
+}
+
+describe("replicas that share data", () => {
+  for (const mount of [VOLUME, DIRECTORY]) {
+    const web = (count: number, tag = 1): ServiceSpec =>
+      times(count, service("web", mount, {}, tag));
+
+    story(`start on one node with the others that use the ${mount.Type}`, async (project) => {
+      await project.deploy(times(2, service("proxy", { ...mount, ReadOnly: mount === VOLUME })));
+      await project.deploy(web(3));
+      await project.deploy(service("worker", mount));
+      assertTogether(await places(project, "proxy", "web", "worker"), 6);
+    });
+
+    story(`stay with the ${mount.Type} through scaling, updates and removal`, async (project) => {
+      await project.begin(web(1));
+      await project.deploy(web(3));
+      assert.deepEqual(await places(project, "web"), ["w1", "w1", "w1"]);
+      await project.deploy({ ...web(4, 2), UpdateConfig: { ...AT_ONCE, Order: "start-first" } });
+      assert.deepEqual(await project.starts(), ["web@w1-0"]);
+      await send(project.api, "DELETE /services/:id", { id: "web" });
+      await project.starts();
+      await project.deploy(web(2));
+      assert.deepEqual(await places(project, "web"), ["w1", "w1"]);
+    });
+
+    story(`come together when they all get a ${mount.Type} at once`, async (project) => {
+      await project.deploy(times(3, service("web", null)));
+      assert.equal(new Set(await places(project, "web")).size, 3);
+      await project.deploy({ ...web(3), UpdateConfig: AT_ONCE });
+      assertTogether(await places(project, "web"), 3);
+    });
+
+    story(`run a job's tasks on one ${mount.Type}`, async (project) => {
+      const Mode = { ReplicatedJob: { MaxConcurrent: 3, TotalCompletions: 5 } };
+      await project.deploy({ ...job("resize", mount), Mode });
+      assert.equal((await project.starts()).length, 1);
+    });
+
+    story(`wait for a lost ${mount.Type}, and all follow a choice`, async (project) => {
+      await project.begin(web(3));
+      await project.deploy(web(1));
+      await project.lose();
+      await project.deploy(web(2));
+      assert.deepEqual(await project.starts(), []);
+      await project.removeNode();
+      await project.deploy(web(4));
+      assert.deepEqual(await project.starts(), []);
+      await project.deploy(web(2));
+      await project.starts();
+      await project.startEmpty(mount.Source);
+      assert.deepEqual(await places(project, "web"), ["w3", "w3"]);
+      await project.deploy(web(5));
+      assert.deepEqual(await places(project, "web"), Array(5).fill("w3"));
+    });
+
+    story(`leave a lost ${mount.Type} together if they may start empty`, async (project) => {
+      await project.begin(times(3, service("web", mount, LEAVES)));
+      await project.lose();
+      await project.removeNode();
+      assertTogether(await places(project, "web"), 3);
+    });
+
+    story(`wait for room beside the ${mount.Type}, also once its node is lost`, async (project) => {
+      await project.begin(large(project, web(3)));
+      assert.deepEqual(await places(project, "web"), ["w1", "w1", "-"]);
+      assert.match(await project.why("web"), /free .* of memory on node w1/);
+      await project.lose();
+      assert.deepEqual(await project.starts(), []);
+      await project.removeNode();
+      assert.deepEqual(await project.starts(), []);
+    });
+
+    story(`move with the ${mount.Type}, also those that were scaled away`, async (project) => {
+      await project.begin(web(3));
+      await project.deploy(web(2));
+      await project.starts();
+      const move = make("MoveWork", { service: "web", node: "w2", leaveData: mount === DIRECTORY });
+      await project.work({ kind: "move", move });
+      assert.deepEqual(await places(project, "web"), ["w2", "w2"]);
+      await project.deploy(web(4));
+      assert.deepEqual(await places(project, "web"), Array(4).fill("w2"));
+    });
+  }
+
+  story("are backed up and recovered as one", async (project) => {
+    const web = (count: number): ServiceSpec => times(count, service("web", VOLUME, BACKUPS));
+    await project.begin(web(2), times(2, service("worker", VOLUME)));
+    const saved = project.rows("w1-0");
+    await project.backUp("web");
+    await project.starts();
+    await project.lose();
+    await project.deploy(web(3));
+    assert.deepEqual(await project.starts(), []);
+    await project.recover();
+    assert.deepEqual(await places(project, "web", "worker"), Array(5).fill("w2"));
+    assert.deepEqual(project.rows("w2-0").slice(0, saved.length), saved);
+  });
+
+  story("all follow a choice that names one of them", async (project) => {
+    await project.begin(times(2, service("web", VOLUME)));
+    const volume = { runtime: "", name: "uploads" };
+    const fields = { volume, node: "w3", empty: true, service: "web", slot: 2 };
+    await project.work({ kind: "chooseVolume", chooseVolume: make("ChooseVolumeWork", fields) });
+    assert.deepEqual(await places(project, "web"), ["w3", "w3"]);
+  });
+
+  story("are not those that have separate data, or are meant to spread", async (project) => {
+    const own = (Source: string): typeof VOLUME => ({ ...VOLUME, Source });
+    const nfs = { DriverConfig: { Name: "local", Options: { type: "nfs", device: ":/x" } } };
+    const Ports = [{ TargetPort: 80, PublishedPort: 80, PublishMode: "host" }];
+    for (const spec of [
+      plain("stack", own("a")),
+      service("slots", own("b-{{.Task.Slot}}")),
+      service("nfs", { ...own("c"), VolumeOptions: nfs }),
+      service("declared", DIRECTORY, { "skep.volume": "shared" }),
+      spread(service("limited", own("d"))),
+      { ...service("ports", own("e")), EndpointSpec: { Ports } },
+    ]) {
+      await project.deploy(times(3, spec));
+      assert.equal(new Set(await places(project, spec.Name!)).size, 3, spec.Name);
+    }
+  });
+
+  story("keep the copies that they got while they were spread", async (project) => {
+    const web = (count: number): ServiceSpec => times(count, service("web", VOLUME));
+    await project.deploy(spread(web(2)));
+    const before = await places(project, "web");
+    await project.deploy(web(2));
+    assert.deepEqual(await project.starts(), []);
+    await project.deploy(times(3, service("web", VOLUME, {}, 2)));
+    assert.deepEqual(await places(project, "web"), [...before, before[0]]);
+  });
+});
