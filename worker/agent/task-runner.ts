@@ -39,6 +39,11 @@ const STEP_RETRY_MS = 1_000;
 const STEP_WARN_PERIOD_MS = 60_000;
 /** Maximum wait for the exit code of a task that has failed to start. */
 const LAST_FACTS_MS = 2_000;
+/**
+ * How long a task without a link may still turn out to have exited. Its link goes with its process, but the engine
+ * shows it as running until it has cleaned up. Counting that as a loss would fail a job that succeeded, and repeat it.
+ */
+const OWN_EXIT_MS = 3_000;
 
 type Work = Exclude<Step["kind"], "none" | "advance">;
 
@@ -304,6 +309,7 @@ export class TaskRunner {
       const reason = await this.#modules.network?.untilLost(this.#task, watch.signal);
       if (reason === undefined) return;
       try {
+        await sleep(this.#modules.clock, OWN_EXIT_MS, watch.signal);
         if (!(await controller.facts(watch.signal))?.pid) return;
         loss = reason;
         await this.#stopNewConnections(reason, watch.signal);

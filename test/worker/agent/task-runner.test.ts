@@ -171,9 +171,9 @@ describe("a running task that loses its link to an overlay", () => {
     await clock.advance(1_000);
     assert.equal(status.state, TaskState.RUNNING);
     runtime.steps.length = 0;
-    const lose = async (): Promise<void> => {
+    const lose = async (forMs: number = 4_000): Promise<void> => {
       lost.notifyAll();
-      await clock.advance(1_000);
+      await clock.advance(forMs);
     };
     const end = async () => {
       await clock.advance(1_000);
@@ -202,6 +202,13 @@ describe("a running task that loses its link to an overlay", () => {
     runtime.hook = () => {};
     await lose();
     assert.equal((await end()).state, TaskState.FAILED);
+  });
+
+  it("keeps its own result if the runtime shows it as running for a moment after its exit", async () => {
+    const { runtime, lose, end } = await running();
+    await lose(1_000);
+    runtime.finish("t1");
+    assert.deepEqual(await end(), { steps: [], state: TaskState.COMPLETE, err: "" });
   });
 
   it("keeps its own result if it has already exited but the runtime has not reported that yet", async () => {
