@@ -8967,7 +8967,8 @@ export const descriptor = JSON.parse(`{
         "VOLUME_TROUBLE_LEFT": 1,
         "VOLUME_TROUBLE_UNCLEAR": 2,
         "VOLUME_TROUBLE_DELETED": 3,
-        "VOLUME_TROUBLE_NODE_REMOVED": 4
+        "VOLUME_TROUBLE_NODE_REMOVED": 4,
+        "VOLUME_TROUBLE_DIVIDED": 5
        }
       },
       "PruneClass": {

@@ -344,6 +344,7 @@ export const VolumeTrouble = {
   UNCLEAR: 2,
   DELETED: 3,
   NODE_REMOVED: 4,
+  DIVIDED: 5,
 } as const;
 export type VolumeTrouble = (typeof VolumeTrouble)[keyof typeof VolumeTrouble];
 

@@ -1,7 +1,7 @@
 /** The findings derived from volume records: one for each volume that needs a user's attention. */
 import { userName } from "../../client/views/inventory.ts";
 import { serviceName } from "../../client/views/swarm.ts";
-import { localVolumes } from "../../client/views/volumes.ts";
+import { isSpread, localVolumes } from "../../client/views/volumes.ts";
 import { ago } from "../../lib/ago.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
@@ -132,6 +132,29 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
   };
 }
 
+/** The finding for a service whose replicas use several of the copies. That of its first replica is the one to keep. */
+function divided(copies: readonly NodeVolume[], service: string, facts: Facts): Words | undefined {
+  const uses = copies
+    .flatMap((copy) => copy.Users.map((user) => ({ copy, user })))
+    .filter(({ user }) => user.Service === service && !user.HasLeft)
+    .toSorted((a, b) => a.user.Slot - b.user.Slot);
+  const main = uses[0]?.copy;
+  const other = uses.find(({ copy }) => copy !== main);
+  const spec = facts.services?.find((one) => serviceName(one) === service)?.Spec;
+  if (!main || !other || (spec && isSpread(spec))) return undefined;
+  const [name, node] = [main.Name, nodeOf(other.copy)];
+  return {
+    Code: "volume-divided",
+    Cause: `the replicas of ${service} have separate copies of volume ${name}, and do not see each other's files`,
+    Evidence:
+      `${describeAll([...new Set(uses.map(({ copy }) => copy))], facts.nowMs)}. ` +
+      `Save the copy on ${node}, and add the files that you need to the one on ${nodeOf(main)} with swarm compose cp. ` +
+      `This then gives up the copy on ${node}: ${choose(main)} --replica ${shellWord(userName(other.user))}. ` +
+      "If each node is meant to have its own, set max_replicas_per_node or a placement preference",
+    Next: `swarm volume backup --node ${shellWord(node)} ${shellWord(name)} ${shellWord(`${name}-${node}.tar`)}`,
+  };
+}
+
 /** The findings about the copies of one volume, each with the name of its service; empty if none is known. */
 function findingsOf(
   all: readonly NodeVolume[],
@@ -150,6 +173,11 @@ function findingsOf(
     );
     const words = left(copies, user, all, facts);
     if (words) found.push([user.Service, words]);
+  }
+  const sharers = having("divided").flatMap(({ Users }) => Users.map(({ Service }) => Service));
+  for (const service of new Set(sharers)) {
+    const words = divided(having("divided"), service, facts);
+    if (words) found.push([service, words]);
   }
   const unclear = having("unclear");
   const [first] = unclear;

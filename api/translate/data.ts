@@ -29,6 +29,7 @@ const TROUBLES: Readonly<Record<VolumeTrouble, Json.VolumeTrouble | undefined>> 
   [VolumeTrouble.UNCLEAR]: "unclear",
   [VolumeTrouble.DELETED]: "deleted",
   [VolumeTrouble.NODE_REMOVED]: "node-removed",
+  [VolumeTrouble.DIVIDED]: "divided",
 };
 
 /** The words of `Prune` and `?prune=`. */

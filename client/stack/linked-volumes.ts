@@ -1,7 +1,7 @@
 /** Volumes that have to be on one node, because a service mounts them together, directly or through others. */
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { keepsToOneMachine } from "../compose/compose-mode.ts";
-import { localVolumes } from "../views/volumes.ts";
+import { hasSeveralCopies, localVolumes } from "../views/volumes.ts";
 import { usesOf } from "./planner/storage.ts";
 
 /** `volume` and those that `services` link to it. */
@@ -29,9 +29,8 @@ export function volumesToPlace(
   unselected: readonly ServiceSpec[],
   existing: ReadonlySet<string>,
 ): readonly string[] {
-  // Several replicas may have a copy each.
   const single = [...selected, ...unselected].filter(
-    ({ Mode }) => !Mode?.Global && !Mode?.GlobalJob && (Mode?.Replicated?.Replicas ?? 1) === 1,
+    (spec) => !hasSeveralCopies(spec) && spec.Mode?.Replicated?.Replicas !== 0,
   );
   const now = single.filter((spec) => selected.includes(spec));
   const mounted = new Set(now.flatMap(localVolumes).filter((name) => !name.includes("{{")));

@@ -36,6 +36,26 @@ export function waitsInComposeMode({ Labels, Mode }: ServiceSpec): boolean {
   return setting !== "" || !Mode?.Replicated;
 }
 
+/** Whether the service is meant to run on several nodes even in Compose mode, as the managers decide it in model/shared-data.ts. */
+export function isSpread({ Mode, Labels, TaskTemplate, EndpointSpec }: ServiceSpec): boolean {
+  const { MaxReplicas, Preferences } = TaskTemplate.Placement ?? {};
+  const hasHostPort = EndpointSpec?.Ports?.some(
+    ({ PublishMode, PublishedPort }) => PublishMode === "host" && PublishedPort,
+  );
+  const isGlobal = Mode?.Global ?? Mode?.GlobalJob;
+  return [isGlobal, MaxReplicas, Preferences?.length, Labels?.["skep.scheduler"], hasHostPort].some(
+    Boolean,
+  );
+}
+
+/** Whether the replicas of the service may each have their own copy of a volume with one name. */
+export function hasSeveralCopies(spec: ServiceSpec): boolean {
+  const { Mode, Labels } = spec;
+  if (Mode?.Global || Mode?.GlobalJob) return true;
+  const count = Mode?.Replicated?.Replicas ?? Mode?.ReplicatedJob?.TotalCompletions ?? 1;
+  return count > 1 && (Labels?.[COMPOSE_LABEL] !== "true" || isSpread(spec));
+}
+
 /** The sources of the service's mounts of local volumes. They may be templates. */
 export function localVolumes(spec: ServiceSpec): readonly string[] {
   const isShared = ({ VolumeOptions }: Mount): boolean =>

@@ -41,7 +41,7 @@ export interface KeptImage {
 export type VolumeState = "current" | "superseded" | "left-behind" | "incoming";
 
 /** Why a user has to look at a copy. */
-export type VolumeTrouble = "left" | "unclear" | "deleted" | "node-removed";
+export type VolumeTrouble = "left" | "unclear" | "deleted" | "node-removed" | "divided";
 
 /** `outdated` copies are removed by `swarm volume prune`, and `unused` ones with `--all`. */
 export type PruneClass = "outdated" | "unused";

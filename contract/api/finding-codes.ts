@@ -66,6 +66,7 @@ export type FindingCode =
   | "volume-backup-warning"
   | "volumes-left-behind"
   | "volume-copies-unclear"
+  | "volume-divided"
   | "volume-deleted"
   | "volume-node-removed"
   | "volume-options-outdated"

@@ -1,6 +1,7 @@
 /** In Compose mode, replicas that mount one volume or directory see the same files. */
 import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
+import { effectsOf } from "../../client/stack/planner/effects.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { isRunning, isWanted } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
@@ -127,7 +128,7 @@ describe("replicas that share data", () => {
     });
   }
 
-  story("are backed up and recovered as one", async (project) => {
+  story("are backed up, recovered and restored as one", async (project) => {
     const web = (count: number): ServiceSpec => times(count, service("web", VOLUME, BACKUPS));
     await project.begin(web(2), times(2, service("worker", VOLUME)));
     const saved = project.rows("w1-0");
@@ -139,6 +140,11 @@ describe("replicas that share data", () => {
     await project.recover();
     assert.deepEqual(await places(project, "web", "worker"), Array(5).fill("w2"));
     assert.deepEqual(project.rows("w2-0").slice(0, saved.length), saved);
+    const later = project.rows("w2-0").at(-1)!;
+    const restoreService = make("RestoreServiceWork", { service: "web" });
+    await project.work({ kind: "restoreService", restoreService });
+    assert.deepEqual(await places(project, "web", "worker"), Array(5).fill("w2"));
+    assert.ok(!project.rows("w2-0").includes(later));
   });
 
   story("all follow a choice that names one of them", async (project) => {
@@ -174,5 +180,51 @@ describe("replicas that share data", () => {
     assert.deepEqual(await project.starts(), []);
     await project.deploy(times(3, service("web", VOLUME, {}, 2)));
     assert.deepEqual(await places(project, "web"), [...before, before[0]]);
+  });
+
+  story("are reported while they have files in several copies", async (project) => {
+    const web = (count: number): ServiceSpec => times(count, service("web", VOLUME));
+    await project.deploy(spread(web(2)));
+    const [first = "", second = ""] = await places(project, "web");
+    assert.equal((await project.advice())["volume-divided"], undefined);
+    await project.deploy(web(1));
+    await project.starts();
+    assert.equal(
+      (await project.advice())["volume-divided"],
+      `swarm volume backup --node ${second} uploads uploads-${second}.tar`,
+    );
+    const rows = project.rows(`${second}-0`);
+    const fields = {
+      volume: { runtime: "", name: "uploads" },
+      node: first,
+      service: "web",
+      slot: 2,
+    };
+    await project.work({ kind: "chooseVolume", chooseVolume: make("ChooseVolumeWork", fields) });
+    await project.deploy(web(2));
+    assert.deepEqual(await places(project, "web"), [first, first]);
+    assert.equal((await project.advice())["volume-divided"], undefined);
+    assert.deepEqual([rows.length, project.rows(`${second}-0`)], [1, rows]);
+  });
+
+  it("are said to get a copy each by the deployment that spreads them", () => {
+    const notes = (before: ServiceSpec, after: ServiceSpec): readonly string[] =>
+      effectsOf({
+        live: [before],
+        removed: [],
+        wanted: [after],
+        staying: [],
+        renames: new Map(),
+        volumes: [],
+        isBesideFiles: () => false,
+      })
+        .filter(({ Weight }) => Weight !== "routine")
+        .map(({ Text }) => Text);
+    const one = service("web", VOLUME);
+    for (const after of [spread(times(2, one)), { ...one, Mode: { Global: {} } }]) {
+      assert.match(notes(spread(one), after).join(), /each node has its own volume uploads/);
+      assert.deepEqual(notes(after, after), []);
+    }
+    assert.deepEqual(notes(one, times(2, one)), []);
   });
 });

@@ -1,11 +1,12 @@
 /** Compares a stack before and after a deployment or a rollback, and says what becomes of its data, backups and sites. */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
+import { COMPOSE_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { HTTPS_LABEL } from "../../../contract/options/sites.ts";
 import { entriesOf } from "../../../contract/api/host-access.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { localVolumes } from "../../views/volumes.ts";
+import { hasSeveralCopies, localVolumes } from "../../views/volumes.ts";
 import type { DataQuestion } from "./questions.ts";
 import { BACKUP_LABEL, sitesIn } from "./settings.ts";
 import {
@@ -139,6 +140,22 @@ function* imageEffects({ live, removed, wanted, staying, volumes }: Change): Ite
     }
 }
 
+/** In Compose, replicas share a volume. So the deployment from which on they do not says so. */
+function* spreadEffects({ live, wanted, renames }: Change): Iterable<PlanEffect> {
+  const written = new Set(wanted.flatMap(writtenBy));
+  const dividedBy = (spec: ServiceSpec | undefined): readonly string[] =>
+    spec && hasSeveralCopies(spec) ? localVolumes(spec) : [];
+  for (const spec of wanted.filter(({ Labels }) => Labels?.[COMPOSE_LABEL] === "true")) {
+    const name = nameOf(spec);
+    const known = dividedBy(renames.get(name) ?? live.find((one) => nameOf(one) === name));
+    for (const volume of dividedBy(spec)) {
+      if (!written.has(volume) || volume.includes("{{") || known.includes(volume)) continue;
+      const text = `${name} is set to spread over the nodes, so each node has its own volume ${volume}. Replicas on different nodes do not see each other's files`;
+      yield effect("data", "create", "notable")(name, volume, text);
+    }
+  }
+}
+
 const scheduleOf = ({ Labels }: ServiceSpec): string => Labels?.[BACKUP_LABEL] ?? "";
 
 function* backupEffects(change: Change): Iterable<PlanEffect> {
@@ -228,6 +245,6 @@ function* leftOverEffects({ staying, renames }: Change): Iterable<PlanEffect> {
 
 export function effectsOf(change: Change): readonly PlanEffect[] {
   const all = { ...change, staying: [...change.staying, ...(change.unselected ?? [])] };
-  const finders = [dataEffects, imageEffects, backupEffects, siteEffects];
+  const finders = [dataEffects, spreadEffects, imageEffects, backupEffects, siteEffects];
   return [...finders.flatMap((find) => [...find(all)]), ...leftOverEffects(change)];
 }

@@ -1,5 +1,8 @@
 /** Finds the copies of volumes that need a user's attention. */
+import { nameOf } from "../../../model/owner.ts";
+import { sharedDataOf } from "../../../model/shared-data.ts";
 import { isWanted } from "../../../model/task-state.ts";
+import { storageOf } from "../../../model/task-storage.ts";
 import {
   activeClaims,
   holdsData,
@@ -54,6 +57,30 @@ function unclearAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly 
   return used ? [used, ...unclaimed] : unclaimed;
 }
 
+/** The copies of one volume that have files, if replicas that should share one use several. Those that were scaled away count. */
+function dividedAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly VolumeCopy[] {
+  const filled = copies.filter((copy) => !isOutdated(copy) && holdsData(copy) && !copy.isEmpty);
+  const [first] = filled;
+  if (!first || filled.length < 2) return [];
+  const services = mayBeNeededBy(view, first);
+  if (!services.some(({ spec }) => storageOf(spec?.task).written.includes(first.name))) return [];
+  return services
+    .filter((service) => sharedDataOf(service, volumeLookupOf(view)).includes(first.name))
+    .map((service) =>
+      filled.filter((copy) => activeClaims(copy).some((one) => one.service === nameOf(service))),
+    )
+    .flatMap((used) => (used.length > 1 ? used : []));
+}
+
+/** The troubles that the copies of one volume have with each other. */
+function troublesAmong(view: StoreView, key: string): ReadonlyMap<VolumeCopy, VolumeTrouble> {
+  const copies = [...view.volumeCopy.by("volume", key)];
+  return new Map<VolumeCopy, VolumeTrouble>([
+    ...dividedAmong(view, copies).map((copy) => [copy, VolumeTrouble.DIVIDED] as const),
+    ...unclearAmong(view, copies).map((copy) => [copy, VolumeTrouble.UNCLEAR] as const),
+  ]);
+}
+
 function ownTrouble(view: StoreView, copy: VolumeCopy): VolumeTrouble {
   const isRemoved = !view.node.get(copy.nodeId);
   const isOfImage = isImageVolume(copy.name);
@@ -71,12 +98,11 @@ function ownTrouble(view: StoreView, copy: VolumeCopy): VolumeTrouble {
 
 /** Returns a function that gives the trouble of a copy in `view`. It reads the copies of each volume only once. */
 export function troublesIn(view: StoreView): (copy: VolumeCopy) => VolumeTrouble {
-  const unclear = new Map<string, ReadonlySet<VolumeCopy>>();
+  const byVolume = new Map<string, ReadonlyMap<VolumeCopy, VolumeTrouble>>();
   return (copy) => {
     const key = volumeKey(copy);
-    const known =
-      unclear.get(key) ?? new Set(unclearAmong(view, [...view.volumeCopy.by("volume", key)]));
-    unclear.set(key, known);
-    return ownTrouble(view, copy) || (known.has(copy) ? VolumeTrouble.UNCLEAR : VolumeTrouble.NONE);
+    const known = byVolume.get(key) ?? troublesAmong(view, key);
+    byVolume.set(key, known);
+    return ownTrouble(view, copy) || (known.get(copy) ?? VolumeTrouble.NONE);
   };
 }
