@@ -4,10 +4,11 @@
  */
 import { createHash } from "node:crypto";
 import fs from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, extname, join } from "node:path";
 import type Docker from "dockerode";
 import { FILES_OF_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { syncPathSync, UNFINISHED_SUFFIX } from "../../../lib/durable-file.ts";
+import { tryOr } from "../../../lib/errno.ts";
 import { RestartPolicyCondition, type Task } from "../../../proto/generated.ts";
 import type { Identity } from "../identity.ts";
 import type { PlacedFile } from "../task-files.ts";
@@ -46,26 +47,31 @@ function setAccess(copy: string, model: string, access: string): void {
   fs.writeFileSync(note, access, { mode: 0o600 });
 }
 
-function usersOf(copy: string): readonly string[] {
-  const note = copy + USERS_SUFFIX;
-  return fs.existsSync(note) ? fs.readFileSync(note, "utf8").split("\n") : [];
+/** A service, and where it mounts a copy. Only the ID proves who it is: another team can reuse a name. */
+interface User {
+  readonly service: string;
+  readonly id: string;
+  readonly target: string;
 }
 
-function addUser(copy: string, user: string): void {
-  const users = usersOf(copy);
-  if (users.includes(user)) return;
-  const text = [...users, user].slice(-USERS_MAX).join("\n");
+function usersOf(copy: string): readonly User[] {
+  return tryOr(() => JSON.parse(fs.readFileSync(copy + USERS_SUFFIX, "utf8")) as User[], []);
+}
+
+const isUsedBy = (copy: string, { id, target }: User): boolean =>
+  usersOf(copy).some((one) => one.id === id && one.target === target);
+
+/** Leaves out an earlier service with the user's name too, which was removed. */
+const othersOf = (copy: string, { service, target }: User): readonly User[] =>
+  usersOf(copy).filter((one) => one.service !== service || one.target !== target);
+
+function setUsers(copy: string, users: readonly User[]): void {
+  const text = JSON.stringify(users.slice(-USERS_MAX));
   fs.writeFileSync(copy + USERS_SUFFIX, text, { mode: 0o600, flush: true });
 }
 
-function remove(copy: string): void {
-  for (const suffix of [...NOTE_SUFFIXES, ""]) fs.rmSync(copy + suffix, { force: true });
-}
-
-/** The name of a copy is `STEM.OWNER.CONTENT`, with the digests of its owner and of its first content. */
-function digestsIn(path: string): { readonly owner: string; readonly content: string } {
-  const [owner = "", content = ""] = path.split(".").slice(-2);
-  return { owner, content };
+function removeNotes(copy: string): void {
+  for (const suffix of NOTE_SUFFIXES) fs.rmSync(copy + suffix, { force: true });
 }
 
 export class WritableFiles {
@@ -98,13 +104,14 @@ export class WritableFiles {
         this.#dir,
         `${stem}.${digestOf(JSON.stringify(owner))}.${digestOf(file.data)}`,
       );
-      const user = JSON.stringify([task.serviceId, name]);
-      if (!isChanged(copy)) this.#takeOver(copy, user);
+      const user = { service, id: task.serviceId, target: name };
+      const joins = !isOneOff && !isUsedBy(copy, user);
+      if (joins) this.#bringAlong(copy, user);
       const isNew = !fs.existsSync(copy);
       if (isNew) this.#copy(path, copy);
       // A one-off command may come from another checkout, and must not lock the service out.
       if (isNew || !isOneOff) setAccess(copy, path, [uid, gid, mode].join());
-      if (!isOneOff) addUser(copy, user);
+      if (joins) setUsers(copy, [...othersOf(copy, user), user]);
       return { file, path: copy, isWritable: true };
     });
     this.#held.set(
@@ -131,32 +138,32 @@ export class WritableFiles {
     const used = new Set([...mounted, ...[...this.#held.values()].flat()]);
     for (const path of fs.readdirSync(this.#dir).map((name) => join(this.#dir, name))) {
       if (used.has(path) || NOTE_SUFFIXES.some((one) => path.endsWith(one))) continue;
-      if (path.endsWith(UNFINISHED_SUFFIX) || !isChanged(path)) remove(path);
+      if (!path.endsWith(UNFINISHED_SUFFIX) && isChanged(path)) continue;
+      removeNotes(path);
+      fs.rmSync(path, { force: true });
     }
   }
 
   /**
-   * Gives the name `copy` to the changed copy that `user` has had, with the same first content. The stem changes when the file's
-   * path in the project does. The owner changes only when an admin gives the service to another team.
+   * Lets `copy` begin with what `user` has written to another one with the same first content. Names change when a file is moved
+   * in the project, or the service goes to another team. A copy that exists already is not touched, and two names never
+   * stand for one file.
    */
-  #takeOver(copy: string, user: string): void {
-    const { owner, content } = digestsIn(copy);
-    const formers = (fs.existsSync(this.#dir) ? fs.readdirSync(this.#dir) : [])
+  #bringAlong(copy: string, user: User): void {
+    const former = (fs.existsSync(this.#dir) ? fs.readdirSync(this.#dir) : [])
       .map((name) => join(this.#dir, name))
-      .filter((path) => digestsIn(path).content === content)
-      .filter((path) => usersOf(path).includes(user) && isChanged(path));
-    const [former] = formers;
+      .find((path) => extname(path) === extname(copy) && isUsedBy(path, user));
     if (!former) return;
-    for (const suffix of [...NOTE_SUFFIXES, ""]) {
-      fs.rmSync(copy + suffix, { force: true });
-      // Other services may go on with the former name.
-      if (fs.existsSync(former + suffix)) fs.linkSync(former + suffix, copy + suffix);
+    const others = othersOf(former, user);
+    if (others.length > 0 || !isChanged(former)) {
+      if (isChanged(former) && !fs.existsSync(copy)) this.#copy(former, copy);
+      return setUsers(former, others);
     }
+    // Nobody may find the former name again: its content would be stale, and may be another team's by now.
+    const aside = `${former}.left-${fs.statSync(former).ino}`;
+    fs.renameSync(former, fs.existsSync(copy) ? aside : copy);
     syncPathSync(this.#dir);
-    // The former team must get nothing by reusing the stack's name.
-    const { ino } = fs.statSync(copy);
-    for (const path of formers)
-      if (digestsIn(path).owner !== owner && fs.statSync(path).ino === ino) remove(path);
+    removeNotes(former);
   }
 
   /** A partial copy would count as a changed one. */

@@ -62,23 +62,43 @@ describe("a node's copy of a writable secret", () => {
     );
   });
 
-  it("follows its service to another team, and is then out of the former team's reach", () => {
+  describe("whose name changes", () => {
     const read = (task: Task) => fs.readFileSync(place(task), "utf8");
-    fs.writeFileSync(place(taskOf("t1")), "written");
-    assert.equal(read(taskOf("t2", "blue")), "first");
-    assert.equal(read(taskOf("t1", "blue")), "written");
-    assert.equal(read(taskOf("t2", "blue")), "written");
-    assert.equal(read(taskOf("t3")), "first");
-  });
+    const moved = (id: string) => taskOf(id, "red", "shop_moved");
+    beforeEach(() => fs.writeFileSync(place(taskOf("t1")), "written"));
 
-  it("follows its service when the file's path in the project changes, and back", () => {
-    const read = (task: Task) => fs.readFileSync(place(task), "utf8");
-    fs.writeFileSync(place(taskOf("t1")), "written");
-    assert.equal(read(taskOf("t2", "red", "shop_moved")), "first");
-    fs.appendFileSync(place(taskOf("t1", "red", "shop_moved")), " twice");
-    assert.equal(read(taskOf("t1")), "written twice");
-    assert.equal(read(taskOf("t1", "blue")), "written twice");
-    assert.equal(read(taskOf("t3", "red", "shop_moved")), "first");
+    it("follows its service to another team, and is then out of the former team's reach", () => {
+      assert.equal(read(taskOf("t1", "blue")), "written");
+      assert.equal(read(taskOf("t2", "blue")), "written");
+      assert.equal(read({ ...taskOf("t1"), serviceId: "another" }), "first");
+    });
+
+    it("follows all its services when the file is moved, and back", () => {
+      place(taskOf("t2"));
+      fs.appendFileSync(place(moved("t1")), " twice");
+      assert.equal(read(moved("t2")), "written twice");
+      assert.equal(read(taskOf("t1")), "written twice");
+    });
+
+    it("parts from the copy of the services that stay", () => {
+      place(taskOf("t2"));
+      fs.appendFileSync(place(taskOf("t1", "blue")), " by blue");
+      fs.appendFileSync(place(taskOf("t2")), " by red");
+      assert.deepEqual([taskOf("t1", "blue"), taskOf("t2")].map(read), [
+        "written by blue",
+        "written by red",
+      ]);
+    });
+
+    it("replaces no copy that another service has, and is kept", () => {
+      place(moved("t2"));
+      assert.deepEqual([moved("t1"), moved("t2")].map(read), ["first", "first"]);
+      const left = fs.readdirSync(join(dir, "copies")).filter((name) => name.includes(".left-"));
+      assert.deepEqual(
+        left.map((name) => fs.readFileSync(join(dir, "copies", name), "utf8")),
+        ["written"],
+      );
+    });
   });
 
   it("keeps its content when a service asks for another mode, and the mode that a task gave it otherwise", () => {
