@@ -2,9 +2,11 @@
  * Where the images of well-known databases keep their data. Two servers on one directory destroy it, because neither sees the
  * other's lock, and one that is led to another directory starts empty without any error.
  */
+import { tryOr } from "../lib/errno.ts";
 import { containersIn } from "./api/extra-containers.ts";
 import type { Mount, ServiceSpec } from "./api/service-types.ts";
 import { cleanPath } from "./bind-mount.ts";
+import { AUTOSCALE } from "./options/autoscale.ts";
 
 interface Kind {
   /** The last part of the image's repository. */
@@ -154,13 +156,39 @@ export function databaseFilesOf(
   );
 }
 
+/** The storage on which both would run a database server; undefined if there is none. */
+export function commonStorage(spec: ServiceSpec, other: ServiceSpec): string | undefined {
+  if (areKeptApart(spec, other)) return undefined;
+  const keys = new Set(databaseFilesOf(other).map(({ key }) => key));
+  return databaseFilesOf(spec).find(({ key }) => keys.has(key))?.source;
+}
+
+/** Like {@link commonStorage}, for the service of a one-off run. It has the first replica's source in place of a template. */
+export function storageOfRun(run: ServiceSpec, spec: ServiceSpec): string | undefined {
+  const sourcesOf = (one: ServiceSpec): readonly string[] =>
+    databasesIn(one).flatMap(({ data }) => data?.source ?? []);
+  const isOwn =
+    run.Name?.startsWith(`${spec.Name}-run-`) && sourcesOf(spec).some((one) => one.includes("{{"));
+  return isOwn ? sourcesOf(run)[0] : commonStorage(run, spec);
+}
+
+function mostReplicas({ Mode, Labels }: ServiceSpec): number {
+  // Validation refuses a wrong label later, with its place in the file.
+  const autoscale = tryOr(() => AUTOSCALE.parse(Labels?.["skep.autoscale"] ?? ""), null);
+  return Math.max(
+    Mode?.Replicated?.Replicas ?? 1,
+    autoscale?.dryRun === false ? autoscale.replicasMax : 0,
+  );
+}
+
 /** The storage on which `spec` would begin to run several database servers, one in each replica; undefined if there is none. */
 export function multipliedDatabase(
   spec: ServiceSpec,
   before: ServiceSpec | undefined,
 ): string | undefined {
+  if (databaseFilesOf(spec).length === 0) return undefined;
   const filesOf = (one: ServiceSpec): ReturnType<typeof databaseFilesOf> =>
-    (one.Mode?.Replicated?.Replicas ?? 1) > 1 && one.TaskTemplate.Placement?.MaxReplicas !== 1
+    mostReplicas(one) > 1 && one.TaskTemplate.Placement?.MaxReplicas !== 1
       ? databaseFilesOf(one)
       : [];
   const had = before ? filesOf(before).map(({ key }) => key) : [];

@@ -1,8 +1,35 @@
-import { SHARED_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
-import { noSuchObject } from "../../lib/errors.ts";
+import {
+  FILES_OF_LABEL,
+  SHARED_LABEL,
+  STACK_LABEL,
+  TEAM_LABEL,
+} from "../../contract/api/labels.ts";
+import { failedPrecondition, noSuchObject } from "../../lib/errors.ts";
+import { labelOf, nameOf } from "../../model/owner.ts";
+import { make } from "../../proto/codec.ts";
 import { checkTeam, objectsOfStack } from "../access/ownership.ts";
+import type { ApiRequest } from "../api-request.ts";
 import { empty, type Handlers } from "../route.ts";
 import { readRecords } from "./stack-records.ts";
+
+/** A run would stay with the former team, which could reach the volumes through it for as long as it lasts. */
+async function mustHaveNoRuns(
+  { control, consistency, call }: ApiRequest,
+  kind: "stack" | "service",
+  ref: string,
+): Promise<void> {
+  const filter = make("ListFilter", { labels: [FILES_OF_LABEL] });
+  const { services } = await control().listServices({ filter, page: null, consistency }, call);
+  if (services.length === 0) return;
+  const asked = { ref, consistency, insertDefaults: false };
+  const own = kind === "service" ? (await control().getService(asked, call)).service : null;
+  const owner = own ? labelOf(own.spec, STACK_LABEL) || nameOf(own) : ref;
+  const runs = services.filter(({ spec }) => labelOf(spec, FILES_OF_LABEL) === owner).map(nameOf);
+  if (runs.length > 0)
+    throw failedPrecondition(
+      `${owner} has one-off runs, which would stay with its present owner. Wait for their end, or end them: swarm service rm ${runs.join(" ")}`,
+    );
+}
 
 /** Admins give objects to teams, and share them. */
 export const ownershipRoutes = {
@@ -19,6 +46,7 @@ export const ownershipRoutes = {
       all.map(({ id }) => ({ kind: table, ref: id })),
     );
     if (objects.length === 0) throw noSuchObject(kind, ref);
+    if (kind === "stack" || kind === "service") await mustHaveNoRuns(request, kind, ref);
     await request.control().setLabel({ objects, key: TEAM_LABEL, value }, request.call);
     return empty();
   },

@@ -1,16 +1,13 @@
 /** What the API adds and says when a service is written, so that its data is protected as its user expects. */
 import { COMPOSE_LABEL, DATA_LABEL } from "../../contract/api/labels.ts";
 import { isDeclaredData, isSystemPath, mayHoldData } from "../../contract/bind-mount.ts";
-import { multipliedDatabase } from "../../contract/database.ts";
-import { failedPrecondition } from "../../lib/errors.ts";
 import { labelOf } from "../../model/owner.ts";
 import { storageOf } from "../../model/task-storage.ts";
 import { hasWaitPolicy } from "../../model/volume-binding.ts";
 import { allOf } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
-import { MountType, type Mount, type Service, type ServiceSpec } from "../../proto/generated.ts";
+import { MountType, type Mount, type ServiceSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { serviceSpecJson } from "../translate/service-spec.ts";
 
 /** Files of the node that many services mount without `:ro`. */
 const NODE_SETTINGS = /^\/etc\/(?:localtime|timezone|hosts|machine-id)$/;
@@ -74,23 +71,4 @@ export async function dataWarnings(
     );
   }
   return warnings;
-}
-
-/**
- * In Compose mode, replicas share their volumes. A deployment asks before it gives a database several, but scaling cannot.
- * @throws SwarmError `failed-precondition` if the update would
- */
-export async function mustAddNoDatabaseServer(
-  spec: ServiceSpec,
-  readStored: () => Promise<Service>,
-): Promise<void> {
-  if (!isCompose(spec)) return;
-  const next = serviceSpecJson(spec);
-  if (!multipliedDatabase(next, undefined)) return;
-  const { spec: had } = await readStored();
-  const source = multipliedDatabase(next, had ? serviceSpecJson(had) : undefined);
-  if (source)
-    throw failedPrecondition(
-      `the replicas of ${next.Name} would each run a database server on ${source}, which damages it. If all may write at once, scale it with swarm up --data share`,
-    );
 }

@@ -27,7 +27,8 @@ import { scaleJson } from "../translate/scale.ts";
 import { revisionsJson } from "../translate/revision.ts";
 import { readImported, serviceJson } from "../translate/service.ts";
 import { can, knownBody } from "../version-changes.ts";
-import { dataWarnings, mustAddNoDatabaseServer, withComposeWait } from "./service-data.ts";
+import { mustAddNoDatabaseReplica, mustStartBesideNoRun } from "./database-servers.ts";
+import { dataWarnings, withComposeWait } from "./service-data.ts";
 import { withOwner } from "../access/ownership.ts";
 import { withFreeNames, type WarnedSpec } from "../access/reach.ts";
 import { omittedLabels } from "../../contract/options/labels.ts";
@@ -166,6 +167,7 @@ export async function readCreate(request: ApiRequest): Promise<Warned<CreateServ
   const name = read.annotations?.name || randomName(request.modules.random);
   const spec = { ...read, annotations: { labels: {}, ...read.annotations, name } };
   const imported = readImported(request.body.object("Imported"));
+  await mustStartBesideNoRun(request, spec, null);
   const taken = await checkHostPorts(request, spec, null);
   return { message: { spec, imported }, warnings: [...ignored, ...taken] };
 }
@@ -202,8 +204,14 @@ async function canSkipRuns(request: ApiRequest): Promise<boolean> {
   );
 }
 
-/** Reads and admits a request to update a service, or to roll it back. Throws 400, 403 and 404. */
-export async function readUpdate(request: ApiRequest): Promise<Warned<UpdateServiceRequest>> {
+/**
+ * Reads and admits a request to update a service, or to roll it back. Throws 400, 403 and 404.
+ * @param check a further one, of the spec that the service would get
+ */
+export async function readUpdate(
+  request: ApiRequest,
+  check?: (spec: ServiceSpec | null, stored: ServiceSpec | null) => void,
+): Promise<Warned<UpdateServiceRequest>> {
   const { query } = request;
   const version = versionOf(query, "service");
   const back = readRollback(query);
@@ -220,6 +228,8 @@ export async function readUpdate(request: ApiRequest): Promise<Warned<UpdateServ
   request.control();
   // A missing service is reported after errors in the spec.
   const stored = await findService(request, param(request, "id")).catch(onCode(null, "not-found"));
+  if (stored?.isOneOff)
+    throw badRequest("a one-off run cannot be updated, or its command would run twice");
   // Without a spec, a manager that does not know revisions refuses the update.
   const read = back.rollbackTo ? null : readSpec(request, stored);
   const { id, spec: had } = stored ?? (await findService(request, param(request, "id")));
@@ -229,6 +239,9 @@ export async function readUpdate(request: ApiRequest): Promise<Warned<UpdateServ
   const revision = stored?.revisions.find(({ number }) => number === back.rollbackTo);
   const previous = back.rollback === UpdateServiceRequestRollback.PREVIOUS && stored?.previousSpec;
   const result = revision ? codec("ServiceSpec").decode(revision.spec) : previous || spec;
+  check?.(result, had);
+  const started = result && startAgain ? { ...result, stopped: false } : result;
+  await mustStartBesideNoRun(request, started, had);
   const taken = await checkHostPorts(request, result, stored?.spec ?? null);
   const registryAuthFromPrevious = authFrom === "previous-spec";
   const target = skipsRun ? { rollbackWithoutRunTo: back.rollbackTo } : back;
@@ -238,9 +251,7 @@ export async function readUpdate(request: ApiRequest): Promise<Warned<UpdateServ
 }
 
 async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/update">> {
-  const read = await readUpdate(request);
-  const { id, spec } = read.message;
-  if (spec) await mustAddNoDatabaseServer(spec, () => findService(request, id));
+  const read = await readUpdate(request, mustAddNoDatabaseReplica);
   const { warnings } = await request.control().updateService(read.message, request.call);
   return json({ Warnings: some([...read.warnings, ...warnings]) ?? null });
 }

@@ -13,7 +13,6 @@ import type { Work } from "../work.ts";
 import { withConfigs } from "./older-configs.ts";
 import { nameOf } from "./planner/storage.ts";
 import type { Recorded } from "./record.ts";
-import { mustWriteBesideNoRun } from "./second-server.ts";
 import { stackFilters, type StackObjects } from "./stack-objects.ts";
 import { writeInSteps, type Write } from "./write-in-steps.ts";
 
@@ -151,7 +150,6 @@ async function commitInParts(work: Work, commit: Commit, version: number): Promi
 export async function commitStack(work: Work, given: Commit): Promise<Written> {
   const commit = { ...given, record: bounded(work, given.record) };
   const { stack, present, recorded, writes, removed, record, isRelease } = commit;
-  await mustWriteBesideNoRun(work.api, writes);
   const version = recorded.record?.Version ?? 0;
   if (recorded.canStore)
     return commitAtOnce(work, commit, version).catch((error: unknown) => {

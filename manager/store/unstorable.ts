@@ -119,7 +119,7 @@ export function inUse(keys: ReadonlySet<FieldKey>, view: StoreView): ReadonlyMap
 
 function refuse({ key, name }: FoundField, missing: Unstorable): never {
   const [message, field] = name.split(".");
-  const setting = key === "ServiceSpec.1010" ? "a stopped service" : name;
+  const setting = ["ServiceSpec.1010", "Service.1010"].includes(key) ? "a stopped service" : name;
   const what = message === "StoreObject" ? `a ${nounOf(field as Kind)}` : setting;
   const managers = (missing.get(key) ?? []).join(", ");
   throw failedPrecondition(

@@ -323,6 +323,35 @@ describe("swarm compose run", function () {
       );
     });
 
+    it("cannot be repeated by an update, stays with its team, and goes with rm --stop", async () => {
+      await rig.deploy();
+      const name = await detach("web import");
+      assert.match(await rig.swarm(`service restart ${name}`, 1), /cannot be updated/);
+      await rig.swarm("team create other");
+      for (const what of ["stack shop", "service shop_web"])
+        assert.match(await rig.swarm(`team assign ${what} other`, 1), /has one-off runs/);
+      await rig.compose("stop web");
+      assert.match(await rig.compose("rm -f web", 1), /is a detached run/);
+      await rig.compose("rm -fs web");
+      assert.deepEqual(names(), []);
+    });
+
+    it("keeps a database from being scaled up beside its server, but not after that has failed", async () => {
+      rig.project(`  db: { image: postgres, volumes: ["rows:/var/lib/postgresql/data"] }
+volumes: { rows: {} }`);
+      await rig.deploy();
+      await eventually("db runs", () => runningOf("shop_db") !== undefined);
+      const other = nodeBesides(runningOf("shop_db")!.nodeId);
+      await rig.swarm(`node update --availability pause ${other}`);
+      await rig.swarm("service scale shop_db=0");
+      const name = await detach("db");
+      for (const line of ["scale -d shop_db=1", "rollback -d shop_db"])
+        assert.match(await rig.swarm(`service ${line}`, 1), /runs a database server on shop_rows/);
+      await end(name, TaskState.FAILED);
+      await end(await detach("db"), TaskState.FAILED);
+      await rig.swarm("service scale -d shop_db=1");
+    });
+
     it("leaves nothing if the command does not start, and takes no input", async () => {
       whileRunning = () => Promise.reject(invalid("no such program"));
       assert.match(await rig.compose("run -d tool", 1), /no such program/);
@@ -351,7 +380,8 @@ volumes: { rows: {} }`);
       await rig.compose("run db psql");
     };
     await rig.compose("run db");
-    assert.equal(said.filter((one) => /swarm service rm shop_db-run-/.test(one)).length, 4);
+    assert.equal(said.length, 4);
+    for (const one of said) assert.match(one, /swarm service rm shop_db-run-/);
     await eventually("the run is gone", () =>
       [...view().service.all()].every((one) => !one.isOneOff),
     );

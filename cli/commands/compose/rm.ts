@@ -1,6 +1,7 @@
-import { removeServices } from "../../../client/stack/remove.ts";
+import { detachedRunsOf, removeRuns, removeServices } from "../../../client/stack/remove.ts";
 import { serviceName } from "../../../client/views/swarm.ts";
 import { cancelled } from "../../../lib/abort.ts";
+import { failedPrecondition } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { readContainers } from "../../compose/containers.ts";
 import { announceDeletion, deleteVolumes, planVolumes } from "../../compose/delete-volumes.ts";
@@ -13,7 +14,7 @@ import { boolFlag } from "../../flags/option.ts";
 import { noteRemoval } from "../../stack/note-removal.ts";
 import { stackWorkOf } from "../../stack/stack-work.ts";
 import { isStopped } from "../../../client/views/stopped.ts";
-import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
+import { DETACHED_LABEL, SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 
 interface Flags {
@@ -52,11 +53,21 @@ export function addComposeRm(command: SwarmCommand, context: Context): void {
     const going = project.services.filter(({ deployed }) => deployed && removed.includes(deployed));
     const plan = flags.volumes && (await planVolumes(project, going, "unnamed", context));
     if (plan) announceDeletion(plan, context);
-    const question = `Remove ${removed.map(serviceName).join(", ")}?`;
+    const runs = (await detachedRunsOf(project.api, project.name)).filter(({ Spec }) =>
+      removed.some((one) => serviceName(one) === Spec.Labels?.[DETACHED_LABEL]),
+    );
+    const [run] = runs;
+    if (run && !flags.stop)
+      throw failedPrecondition(
+        `${serviceName(run)} is a detached run of a service that would be removed. Add --stop to remove it too`,
+      );
+    const question = `Remove ${[...removed, ...runs].map(serviceName).join(", ")}?`;
     if (!flags.force && !(await confirm(question, "--force", context)))
       throw cancelled("nothing was removed");
     await quietly(flags, context, async (inner) => {
-      await removeServices(stackWorkOf(project.api, inner), project.name, removed, "all");
+      const work = stackWorkOf(project.api, inner);
+      await removeRuns(work, project.name, runs);
+      await removeServices(work, project.name, removed, "all");
       if (plan) await deleteVolumes(project, plan, inner);
     });
     noteRemoval(project.name, removed, { hasVolumes: true }, context);
