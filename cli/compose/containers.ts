@@ -123,8 +123,13 @@ const wasCalledOff = ({ Status }: Task): boolean =>
 /** The tasks of each replica, the oldest first. Replicas that were scaled away are left out once they have ended. */
 function replicasOf(deployed: Service, all: readonly Task[]): ReadonlyMap<number, readonly Task[]> {
   const own = all.filter(({ ServiceID }) => ServiceID === deployed.ID);
+  // If a rollback has skipped a job's run, an earlier one stands for it.
+  const counts = (task: Task): boolean =>
+    deployed.JobStatus?.Completions === undefined
+      ? isOfThisRun(task, { service: deployed })
+      : task.Status.State === "complete";
   const tasks = own
-    .filter((task) => isOfThisRun(task, { service: deployed }) && !wasCalledOff(task))
+    .filter((task) => counts(task) && !wasCalledOff(task))
     .filter((task) => task.DesiredState !== "remove" || task.Status.State === "running")
     .toSorted((a, b) => byTime(a.OrderedAt ?? a.CreatedAt, b.OrderedAt ?? b.CreatedAt));
   const replicas = new Map<number, readonly Task[]>(groupBy(tasks, (task) => replicaOf(task, own)));

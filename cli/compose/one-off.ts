@@ -53,7 +53,8 @@ async function isReady(project: Project, service: ProjectService): Promise<boole
   const completed = (await tasksOf(project.api, deployed.ID)).filter(
     (task) => isOfThisRun(task, { service: deployed }) && task.Status.State === "complete",
   );
-  return completed.length >= (deployed.Spec.Mode?.ReplicatedJob?.TotalCompletions ?? 1);
+  const count = deployed.JobStatus?.Completions ?? completed.length;
+  return count >= (deployed.Spec.Mode?.ReplicatedJob?.TotalCompletions ?? 1);
 }
 
 async function waitFor(

@@ -146,7 +146,9 @@ function progressTo(goal: Goal, snapshot: Snapshot): { isReached: boolean; error
     const runs = isJob ? task.Status.State === "running" : isRunningAsWanted(task);
     return runs || (goal === "started" && failed.includes(task));
   };
-  const reached = new Set(tasks.filter(counts).map(placeOf)).size;
+  // A run that a rollback has skipped has no tasks.
+  const reached =
+    snapshot.service.JobStatus?.Completions ?? new Set(tasks.filter(counts).map(placeOf)).size;
   // A job runs only some of its tasks at a time.
   const total = isJob && goal !== "completed" ? 1 : tally(snapshot, new Map()).total;
   return { isReached: reached > 0 && reached >= total, error: failed[0]?.Status.Err ?? "" };

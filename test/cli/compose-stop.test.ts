@@ -106,6 +106,16 @@ describe("swarm compose stop, start, restart and kill", function () {
     assert.match(await rig.compose("start --wait --wait-timeout 1", 1), /not all services run/);
   });
 
+  it("takes a migration that a rollback has skipped as complete", async () => {
+    await deploy(PROJECT);
+    await deploy(PROJECT.replace("image: migrate", 'image: "migrate:2"'));
+    await rig.swarm("stack rollback --yes shop");
+    assert.equal((await readService(rig.admin, "shop_migrate")).JobStatus?.Completions, 1);
+    await rig.compose("stop web");
+    assert.equal(steps(await rig.compose("start web")), "web Starting, web Started");
+    assert.match(await rig.compose("ps --all migrate"), /Exited \(0\)/);
+  });
+
   it("leaves a dependent stopped if its migration fails", async () => {
     await deploy(PROJECT);
     await rig.compose("stop");
