@@ -611,6 +611,17 @@ describe("an edit of a project", function () {
       assert.match(await rig.up(fresh), unchanged);
     });
 
+    it("asks when it was removed, and returns under another service's name with another directory", async () => {
+      await rig.up(db() + web());
+      await rig.fill("shop_dir.data", "shop_db");
+      await rig.swarm("service rm shop_db");
+      const next = db("web", "./other") + web("front");
+      assert.match(
+        await rig.up(next, "--yes", 1),
+        /data (of shop_db )?in the volume shop_dir.data/,
+      );
+    });
+
     it("asks when its mount is removed", async () => {
       await rig.up(db());
       assert.match(await rig.up(pg("db"), "--yes", 1), /an empty directory at \/data/);

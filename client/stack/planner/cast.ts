@@ -60,10 +60,14 @@ export function castOf({ loaded, stack, live, removed, volumes }: Facts): Cast {
   const unnamed = others.filter((spec) => !absorbed.has(spec));
   const deployed = byName(live);
   // A service that was removed from a running stack was meant to end. It may be back only if its storage is mounted again,
-  // or if a new service with its image has a mount where it had its data. That leads to a question.
+  // or if a service that newly has its image has a mount where it had its data. That leads to a question.
   const mounted = sourcesOf(stack.services);
+  const newcomers = stack.services.filter((spec) => {
+    const namesake = earlier.get(nameOf(spec));
+    return !namesake || repositoryOf(namesake) !== repositoryOf(spec);
+  });
   const newPlaces = new Set(
-    added.flatMap((spec) => writesOf(spec).map((use) => placeIn(spec, use))),
+    newcomers.flatMap((spec) => writesOf(spec).map((use) => placeIn(spec, use))),
   );
   const mayGoOn = (spec: ServiceSpec): boolean =>
     live.length === 0 ||
