@@ -135,9 +135,15 @@ export class WritableFiles {
     // A container that is created or removed meanwhile is listed, is held, or needs its copies no more.
     const all = await engineCall(() => docker.listContainers({ all: true }), signal);
     const mounted = all.flatMap(({ Mounts }) => (Mounts ?? []).map(({ Source }) => Source));
+    const services = new Set(all.map(({ Labels }) => Labels?.["com.docker.swarm.service.id"]));
     const used = new Set([...mounted, ...[...this.#held.values()].flat()]);
     for (const path of fs.readdirSync(this.#dir).map((name) => join(this.#dir, name))) {
-      if (used.has(path) || NOTE_SUFFIXES.some((one) => path.endsWith(one))) continue;
+      if (NOTE_SUFFIXES.some((one) => path.endsWith(one))) continue;
+      // Services that were removed would keep the others from taking the copy along.
+      const users = usersOf(path);
+      const present = users.filter(({ id }) => services.has(id));
+      if (present.length > 0 && present.length < users.length) setUsers(path, present);
+      if (used.has(path)) continue;
       if (!path.endsWith(UNFINISHED_SUFFIX) && isChanged(path)) continue;
       removeNotes(path);
       fs.rmSync(path, { force: true });

@@ -80,6 +80,15 @@ describe("a node's copy of a writable secret", () => {
       assert.equal(read(taskOf("t1")), "written twice");
     });
 
+    it("leaves nothing under its former name for a service that is gone", async () => {
+      place(taskOf("t2"));
+      const Labels = { "com.docker.swarm.service.id": "of-t1" };
+      const engine = { listContainers: () => Promise.resolve([{ Labels }]) } as unknown as Docker;
+      await files.release(taskOf("t2"), engine, signal);
+      assert.equal(read(taskOf("t1", "blue")), "written");
+      assert.equal(read(taskOf("t3")), "first");
+    });
+
     it("parts from the copy of the services that stay", () => {
       place(taskOf("t2"));
       fs.appendFileSync(place(taskOf("t1", "blue")), " by blue");
