@@ -16,11 +16,16 @@ export function withFollowers(
   fresh: ReadonlySet<string>,
 ): readonly PreparedService[] {
   const replaced = new Set(services.flatMap((one) => (one.replacesTasks ? one.name : [])));
+  // A job's results are gone too if those of a job before it are. Each service comes after its dependencies.
+  const emptied = new Set(fresh);
+  for (const { name, spec } of compose ? services : []) {
+    const runsOnce = isJobSpec(spec) && !spec.Labels?.[SCHEDULE_LABEL];
+    if (runsOnce && neededBy(spec).some((one) => emptied.has(one))) emptied.add(name);
+  }
   return services.map((one) => {
-    const runsOnce = compose && isJobSpec(one.spec) && !one.spec.Labels?.[SCHEDULE_LABEL];
     const follows =
       restartsWith?.get(one.name)?.some((name) => replaced.has(name)) ||
-      (runsOnce && neededBy(one.spec).some((name) => fresh.has(name)));
+      (emptied.has(one.name) && !fresh.has(one.name));
     if (!follows || !one.service || one.replacesTasks) return one;
     const before = one.spec.TaskTemplate.ForceUpdate ?? 0;
     const change = { Field: "ForceUpdate", Before: String(before), After: String(before + 1) };

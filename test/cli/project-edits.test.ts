@@ -602,12 +602,16 @@ describe("an edit of a project", function () {
     it("runs the migration again when it starts afresh, and only then", async () => {
       const others =
         '  migrate: { image: "migrate:1", depends_on: [db] }\n' +
-        web("web", "depends_on: { migrate: { condition: service_completed_successfully } }");
-      const unchanged = /Job shop_migrate has not changed/;
+        '  seed: { image: "seed:1", depends_on: { migrate: { condition: service_completed_successfully } } }\n' +
+        web("web", "depends_on: { seed: { condition: service_completed_successfully } }");
+      const unchanged = /Job shop_migrate has not changed[^]*Job shop_seed has not changed/;
       await rig.up(db() + others);
       assert.match(await rig.up(db("db", "./moved") + others, "--data keep"), unchanged);
       const fresh = db("db", "./fresh") + others;
-      assert.match(await rig.up(fresh, "--data leave"), /Updating service shop_migrate/);
+      assert.match(
+        await rig.up(fresh, "--data leave"),
+        /Updating service shop_migrate[^]*Updating service shop_seed/,
+      );
       assert.match(await rig.up(fresh), unchanged);
     });
 
