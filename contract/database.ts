@@ -172,7 +172,8 @@ export function storageOfRun(run: ServiceSpec, spec: ServiceSpec): string | unde
   return isOwn ? sourcesOf(run)[0] : commonStorage(run, spec);
 }
 
-function mostReplicas({ Mode, Labels }: ServiceSpec): number {
+/** The service's replicas, or as many as its autoscaler may give it. */
+export function mostReplicas({ Mode, Labels }: ServiceSpec): number {
   // Validation refuses a wrong label later, with its place in the file.
   const autoscale = tryOr(() => AUTOSCALE.parse(Labels?.["skep.autoscale"] ?? ""), null);
   return Math.max(
@@ -181,7 +182,7 @@ function mostReplicas({ Mode, Labels }: ServiceSpec): number {
   );
 }
 
-/** The storage on which `spec` would begin to run several database servers, one in each replica; undefined if there is none. */
+/** The storage on which `spec` would run several database servers, one in each replica, and more than before; undefined if there is none. */
 export function multipliedDatabase(
   spec: ServiceSpec,
   before: ServiceSpec | undefined,
@@ -191,7 +192,10 @@ export function multipliedDatabase(
     mostReplicas(one) > 1 && one.TaskTemplate.Placement?.MaxReplicas !== 1
       ? databaseFilesOf(one)
       : [];
-  const had = before ? filesOf(before).map(({ key }) => key) : [];
+  const had =
+    before && mostReplicas(spec) <= mostReplicas(before)
+      ? filesOf(before).map(({ key }) => key)
+      : [];
   return filesOf(spec).find(({ key }) => !had.includes(key))?.source;
 }
 

@@ -1,17 +1,36 @@
 /** The data that the replicas of a service have in common. In Compose they see the same files, so in Compose mode they run on one node. */
 import { COMPOSE_LABEL } from "../contract/api/labels.ts";
-import { PublishMode, type EndpointSpec, type Service, type Task } from "../proto/generated.ts";
+import { databaseFilesOf } from "../contract/database.ts";
+import {
+  PlacementStrategy,
+  PublishMode,
+  type EndpointSpec,
+  type ReplicaDirectory,
+  type Service,
+  type Task,
+} from "../proto/generated.ts";
 import { storageAt } from "./bind-sources.ts";
 import { isSharedCopy, storageOf } from "./task-storage.ts";
-import { volumeKey, type VolumeLookup } from "./volume-copies.ts";
+import { isOutdated, replicaOfTask, volumeKey, type VolumeLookup } from "./volume-copies.ts";
 import { replicaOf, volumeRuntime } from "./volume-mounts.ts";
 
 const NONE: readonly string[] = [];
 
 /** Whether the user has asked for replicas on several nodes. */
-function asksToSpread({ spec }: Task, endpoint: EndpointSpec | null | undefined): boolean {
+function asksToSpread(
+  { spec, serviceAnnotations }: Task,
+  endpoint: EndpointSpec | null | undefined,
+): boolean {
   const { maxReplicas = 0, preferences = [], scheduler = "" } = spec?.placement ?? {};
   if (maxReplicas > 0 || preferences.length > 0 || scheduler !== "") return true;
+  if (spec?.placement?.strategy === PlacementStrategy.SPREAD) return true;
+  if (spec?.networks.some(({ nodeNetwork }) => nodeNetwork === "host")) return true;
+  const isOwn = (label: string): boolean =>
+    Object.entries(serviceAnnotations?.labels ?? {}).some(
+      ([key, value]) => label === key || label === `${key}=${value}`,
+    );
+  if (spec?.placement?.affinities.some(({ apart, serviceLabel }) => apart && isOwn(serviceLabel)))
+    return true;
   return (endpoint?.ports ?? []).some(
     ({ publishMode, publishedPort }) => publishMode === PublishMode.HOST && publishedPort !== 0,
   );
@@ -24,11 +43,16 @@ export function commonSourcesOf({ serviceAnnotations, slot, spec }: Task): reado
   return [...volumes, ...directories].filter((source) => !source.includes("{{"));
 }
 
+/** A quick check: {@link sharingOf} has nothing for a task that fails it. */
+export function mayShareData(task: Task): boolean {
+  return commonSourcesOf(task).length > 0 && !asksToSpread(task, task.endpoint?.spec);
+}
+
 /**
- * The {@link commonSourcesOf} that keep the task on one node with the other replicas: those that no file server has.
+ * The {@link commonSourcesOf} that are meant to keep the task on one node with the other replicas: those that no file server has.
  * A read-only volume counts too, since whatever has filled it did so on one node.
  */
-export function sharedSourcesOf(
+function intendedSourcesOf(
   task: Task,
   lookup: VolumeLookup,
   endpoint = task.endpoint?.spec,
@@ -45,12 +69,79 @@ export function sharedSourcesOf(
   );
 }
 
-/** The {@link sharedSourcesOf} the service's replicas, however many it has at present. */
-export function sharedDataOf(service: Service, lookup: VolumeLookup): readonly string[] {
+/** The {@link intendedSourcesOf} the service's replicas, however many it has at present. */
+export function intendedDataOf(service: Service, lookup: VolumeLookup): readonly string[] {
   const { spec } = service;
   if (spec?.mode !== "replicated" && spec?.mode !== "replicatedJob") return NONE;
   if (spec.annotations?.labels[COMPOSE_LABEL] !== "true") return NONE;
-  return sharedSourcesOf(replicaOf(service, 1), lookup, spec.endpoint);
+  return intendedSourcesOf(replicaOf(service, 1), lookup, spec.endpoint);
+}
+
+type ReplicaCopy = Pick<ReplicaDirectory, "slot" | "nodeId">;
+
+/** Where the replicas of the task's service have `sources`, also those that were scaled away; empty if they have one copy of each. */
+function separateCopiesIn(
+  sources: readonly string[],
+  task: Task,
+  lookup: VolumeLookup,
+): readonly ReplicaCopy[] {
+  const { service } = replicaOfTask(task);
+  const isOwn = (one: { readonly service: string }): boolean => one.service === service;
+  return sources.flatMap((name): readonly ReplicaCopy[] => {
+    if (name.startsWith("/")) return lookup.directory(name)?.replicas.filter(isOwn) ?? [];
+    const all = [...lookup.copies(volumeKey({ runtime: volumeRuntime(task.spec), name }))];
+    const used = (all.length > 1 ? all : [])
+      .filter((copy) => !isOutdated(copy))
+      .map(({ nodeId, claims }) =>
+        claims.filter((one) => isOwn(one) && one.slot > 0).map((one) => ({ ...one, nodeId })),
+      );
+    // Replicas that share a copy leave it one by one, which does not divide them.
+    const kept = used.filter(
+      (claims) => claims.length > 0 && !claims.some(({ hasLeft }) => hasLeft),
+    );
+    return kept.length > 1 ? used.flat().filter(({ hasLeft }) => !hasLeft) : [];
+  });
+}
+
+/** The copies of replicas that are meant to share one, but were spread earlier. Only a user joins them: a program may allow one writer. */
+export function separateCopiesOf(service: Service, lookup: VolumeLookup): readonly ReplicaCopy[] {
+  const sources = intendedDataOf(service, lookup);
+  return sources.length > 0 ? separateCopiesIn(sources, replicaOf(service, 1), lookup) : [];
+}
+
+export interface Sharing {
+  /** What keeps the task on one node with the other replicas. */
+  readonly sources: readonly string[];
+  /** See {@link separateCopiesOf}. If there are any, there are no `sources`. */
+  readonly separate: readonly ReplicaCopy[];
+}
+
+export function sharingOf(task: Task, lookup: VolumeLookup): Sharing {
+  const sources = intendedSourcesOf(task, lookup);
+  const separate = separateCopiesIn(sources, task, lookup);
+  return { sources: separate.length > 0 ? NONE : sources, separate };
+}
+
+/** The volumes and directories that keep the service's replicas on one node. */
+export function sharedDataOf(service: Service, lookup: VolumeLookup): readonly string[] {
+  const sources = intendedDataOf(service, lookup);
+  if (sources.length === 0) return NONE;
+  return separateCopiesIn(sources, replicaOf(service, 1), lookup).length > 0 ? NONE : sources;
+}
+
+/** Whether the main container is the server of a known database, on storage with one name for all replicas. */
+export function servesDatabase({ spec }: Service): boolean {
+  if (spec?.task?.runtime !== "container") return false;
+  const { image: Image, command: Command, args: Args, env: Env, mounts } = spec.task.container;
+  const Mounts = mounts.map((one) => ({
+    Source: one.source,
+    Target: one.target,
+    ReadOnly: one.readOnly,
+  }));
+  return (
+    databaseFilesOf({ TaskTemplate: { ContainerSpec: { Image, Command, Args, Env, Mounts } } })
+      .length > 0
+  );
 }
 
 export function sharesData(service: Service, lookup: VolumeLookup): boolean {

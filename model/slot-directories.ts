@@ -9,6 +9,7 @@ import { newestOf } from "./newest-task.ts";
 import { hostnameOf, isStandIn, isWanted } from "./task-state.ts";
 import { storageOf, withDataTargets } from "./task-storage.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
+import { nameOf } from "./owner.ts";
 import { replicaOf } from "./volume-mounts.ts";
 import { hasStarted } from "./volume-use.ts";
 import {
@@ -54,9 +55,19 @@ function precedes(running: Task, successor: Task): boolean {
 export function writtenNodesOf(
   { service, volumes }: Subject,
   tasks: readonly Task[],
+  slot = tasks[0]?.slot,
 ): readonly LeftVolumes[] {
   const last = lastWithDirectories(service, tasks);
-  if (!last) return recordedNodeOf({ service, volumes });
+  if (!last) {
+    const own = storageOf(service.spec?.task)
+      .directories.flatMap((path) => volumes.directory(path)?.replicas ?? [])
+      .find((one) => one.service === nameOf(service) && one.slot === slot);
+    const host = volumes.node(own?.nodeId ?? "");
+    const isExcluded = host && !nodeFits(host, service.spec?.task?.placement?.constraints ?? []);
+    return own && !isExcluded
+      ? [{ nodeId: own.nodeId, hostname: own.hostname }]
+      : recordedNodeOf({ service, volumes });
+  }
   const before = last.origin?.writtenNodes ?? [];
   const hasWritten = hasStarted(last) && !last.hasOutdatedDirectories;
   const nodes = hasWritten ? withNode(before, last.nodeId, volumes) : before;

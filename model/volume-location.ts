@@ -78,6 +78,9 @@ export class Locator {
   /** By {@link volumeKey}, since many replicas may share a name. */
   readonly #unconfirmed = new Map<string, boolean>();
 
+  /** By source: the copy that new replicas join. */
+  readonly #joined = new Map<string, VolumeCopy | undefined>();
+
   #sharedData: readonly string[] | undefined;
 
   constructor(service: Service, lookup: VolumeLookup) {
@@ -140,13 +143,16 @@ export class Locator {
 
   /** The copy of the service's lowest slot that has one. It may be deleted: a new replica then waits as that one does. */
   #ofFirstReplica(name: string, task: Task): VolumeCopy | undefined {
+    if (this.#joined.has(name)) return this.#joined.get(name);
     const { service } = replicaOfTask(task);
     const key = volumeKey(volumeAt(name, task, nodeScopeOf(undefined)));
-    return [...this.#lookup.copies(key)]
+    const first = [...this.#lookup.copies(key)]
       .filter((copy) => !isOutdated(copy))
       .flatMap((copy) => activeClaims(copy).map((claim) => ({ copy, claim })))
       .filter(({ claim }) => claim.service === service && claim.slot > 0)
       .toSorted((a, b) => a.claim.slot - b.claim.slot)[0]?.copy;
+    this.#joined.set(name, first);
+    return first;
   }
 
   /** The current copies of the volume that have data. */

@@ -3284,6 +3284,15 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 650
+        },
+        "dividedDirectories": {
+         "rule": "repeated",
+         "type": "ReplicaDirectory",
+         "id": 900
+        },
+        "sharedNodeId": {
+         "type": "string",
+         "id": 901
         }
        }
       },
@@ -5535,6 +5544,35 @@ export const descriptor = JSON.parse(`{
         },
         "shareNodeIds": {
          "rule": "repeated",
+         "type": "string",
+         "id": 5
+        },
+        "replicas": {
+         "rule": "repeated",
+         "type": "ReplicaDirectory",
+         "id": 6
+        }
+       }
+      },
+      "ReplicaDirectory": {
+       "fields": {
+        "path": {
+         "type": "string",
+         "id": 1
+        },
+        "service": {
+         "type": "string",
+         "id": 2
+        },
+        "slot": {
+         "type": "uint64",
+         "id": 3
+        },
+        "nodeId": {
+         "type": "string",
+         "id": 4
+        },
+        "hostname": {
          "type": "string",
          "id": 5
         }

@@ -1850,6 +1850,10 @@ export interface ServiceTaskCounts {
   readonly notReady: number;
   /** Shared storage that two of its tasks would write to if the node of one were cut off. */
   readonly unguardedShares: readonly string[];
+  /** The directories of replicas that are meant to share one, but have their own. */
+  readonly dividedDirectories: readonly ReplicaDirectory[];
+  /** A node on which two replicas in Compose mode run with the same data. */
+  readonly sharedNodeId: string;
 }
 
 export interface DependencyStatus {
@@ -2703,6 +2707,17 @@ export interface Directory {
   readonly node: LeftVolumes | null;
   /** The nodes that have had the share mounted there. Whatever they have without it lies below the mount point. */
   readonly shareNodeIds: readonly string[];
+  /** Where each replica has its own, for the services in Compose mode whose replicas have it on several nodes. */
+  readonly replicas: readonly ReplicaDirectory[];
+}
+
+export interface ReplicaDirectory {
+  readonly path: string;
+  /** The name, so that it holds for a service that is created again. */
+  readonly service: string;
+  readonly slot: number;
+  readonly nodeId: string;
+  readonly hostname: string;
 }
 
 /** The record of a local volume on one node. It outlives tasks, services and the node. Written only by manager/node-storage. */
@@ -5824,6 +5839,7 @@ export interface Messages {
   VolumeClaim: VolumeClaim;
   KeptImage: KeptImage;
   Directory: Directory;
+  ReplicaDirectory: ReplicaDirectory;
   VolumeCopy: VolumeCopy;
   MountGuard: MountGuard;
   VolumeAccess: VolumeAccess;

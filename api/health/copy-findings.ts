@@ -5,6 +5,8 @@ import { isSpread, localVolumes } from "../../client/views/volumes.ts";
 import { ago } from "../../lib/ago.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import { databaseFilesOf } from "../../contract/database.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { shellWord } from "../../lib/words.ts";
@@ -132,6 +134,25 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
   };
 }
 
+/**
+ * How to end the separate copies of a service's replicas.
+ * @param merge how to bring the files together
+ * @param giveUp the sentence about the choice that follows
+ */
+export function joiningAdvice(
+  spec: ServiceSpec | undefined,
+  merge: string,
+  giveUp: string,
+): string {
+  if (!spec || databaseFilesOf(spec).length === 0)
+    return `${merge}. ${giveUp}. That suits only programs that can write to one directory at once. If each node is meant to have its own, set max_replicas_per_node or a placement preference`;
+  const step =
+    (spec.Mode?.Replicated?.Replicas ?? 1) > 1
+      ? "deploy it with one replica"
+      : `add what you need from the other by a dump. ${giveUp}`;
+  return `These are separate databases, whose files cannot be mixed. If that is meant, set max_replicas_per_node: 1. To keep one, ${step}`;
+}
+
 /** The finding for a service whose replicas use several of the copies. That of its first replica is the one to keep. */
 function divided(copies: readonly NodeVolume[], service: string, facts: Facts): Words | undefined {
   const uses = copies
@@ -148,9 +169,11 @@ function divided(copies: readonly NodeVolume[], service: string, facts: Facts): 
     Cause: `the replicas of ${service} have separate copies of volume ${name}, and do not see each other's files`,
     Evidence:
       `${describeAll([...new Set(uses.map(({ copy }) => copy))], facts.nowMs)}. ` +
-      `Save the copy on ${node}, and add the files that you need to the one on ${nodeOf(main)} with swarm compose cp. ` +
-      `This then gives up the copy on ${node}: ${choose(main)} --replica ${shellWord(userName(other.user))}. ` +
-      "If each node is meant to have its own, set max_replicas_per_node or a placement preference",
+      joiningAdvice(
+        spec,
+        `Save the copy on ${node}, and add the files that you need to the one on ${nodeOf(main)} with swarm compose cp`,
+        `This then gives up the copy on ${node}: ${choose(main)} --replica ${shellWord(userName(other.user))}`,
+      ),
     Next: `swarm volume backup --node ${shellWord(node)} ${shellWord(name)} ${shellWord(`${name}-${node}.tar`)}`,
   };
 }

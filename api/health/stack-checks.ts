@@ -5,7 +5,7 @@ import type { StackNotice } from "../../contract/api/stack-record-types.ts";
 import { areKeptApart, databaseFilesOf, keepsRunning } from "../../contract/database.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
-import { aboutService, CLUSTER, type Check } from "./check.ts";
+import { aboutNode, aboutService, CLUSTER, type Check } from "./check.ts";
 import { isStopped } from "../../client/views/stopped.ts";
 
 type Words = Pick<KnownFinding, "Code" | "Cause" | "Evidence" | "Next">;
@@ -67,7 +67,8 @@ export const stackNotices: Check = ({ stacks = [], services = [] }) => {
 };
 
 /** Two servers of a database on one directory, which a user has agreed to, or an earlier version has deployed. */
-export const databaseTwins: Check = ({ services = [] }) => {
+export const databaseTwins: Check = (facts) => {
+  const { services = [] } = facts;
   // Outside Compose mode, services with one volume name may have a copy each, on different nodes.
   const entries = services
     .filter(({ Spec }) => Spec.Labels?.[COMPOSE_LABEL] && keepsRunning(Spec) && !isStopped(Spec))
@@ -89,5 +90,20 @@ export const databaseTwins: Check = ({ services = [] }) => {
           Next: `swarm stop ${shellWord(serviceName(service))}`,
         })),
   );
-  return { well: "", findings };
+  const replicas = entries.flatMap(({ service, source }): readonly KnownFinding[] => {
+    const [name, nodeId] = [serviceName(service), service.ServiceStatus?.SharedNodeID];
+    if (!nodeId) return [];
+    return [
+      {
+        Code: "databases-share-data",
+        Level: "warning",
+        Subject: aboutService(service),
+        Cause: `replicas of ${name} run two database servers on ${source} on node ${aboutNode(facts, nodeId).Name}`,
+        Evidence:
+          "neither sees the other's lock, so they overwrite each other's data. Give it one replica, also in the files and without autoscaling, and check the data",
+        Next: `swarm service scale ${shellWord(`${name}=1`)}`,
+      },
+    ];
+  });
+  return { well: "", findings: [...findings, ...replicas] };
 };

@@ -17,7 +17,7 @@ import type { Task } from "../../contract/api/types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, aboutService, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
-import { copyFindings } from "./copy-findings.ts";
+import { copyFindings, joiningAdvice } from "./copy-findings.ts";
 
 /** Without volume records, only a running task's label shows that it has left its volumes. */
 function leftVolumes(service: Service, tasks: readonly Task[]): KnownFinding | undefined {
@@ -60,6 +60,28 @@ function leftDirectory(
     Evidence: `${leftDirectoriesText(task)}. To go on without it: ${choose(here)}. If all nodes see the same files there, set the label skep.volume=shared`,
     Next: choose(directoriesLeftOn(task)[0] ?? ""),
     TaskID: task.ID,
+  };
+}
+
+/** As with volumes, the directory of the first replica is the one to keep. */
+function dividedDirectory(service: Service): KnownFinding | undefined {
+  const [main, ...rest] = service.ServiceStatus?.DividedDirectories ?? [];
+  const other = rest.find(({ Path, Node }) => Path === main?.Path && Node !== main.Node);
+  if (!main || !other) return undefined;
+  const name = serviceName(service);
+  const choose = `swarm volume choose ${shellWord(main.Path)} --node ${shellWord(main.Node)} --replica ${shellWord(`${name}.${other.Slot}`)}`;
+  const advice = joiningAdvice(
+    service.Spec,
+    `Copy the files that you need from ${other.Node} to ${main.Node}`,
+    `This then gives up the directory on ${other.Node}: ${choose}`,
+  );
+  return {
+    Code: "directory-divided",
+    Level: "warning",
+    Subject: aboutService(service),
+    Cause: `the replicas of ${name} have ${main.Path} on different nodes, and do not see each other's files`,
+    Evidence: `${name}.${main.Slot} has it on ${main.Node}, and ${name}.${other.Slot} on ${other.Node}. ${advice}`,
+    Next: `swarm service ps ${shellWord(name)}`,
   };
 }
 
@@ -109,7 +131,10 @@ export const volumes: Check = (facts) => {
         .flatMap((one) => unguarded(one) ?? unpinned(one) ?? [])
     : [];
   const directories = services.flatMap(
-    (service) => leftDirectory(service, byService.get(service.ID) ?? [], facts) ?? [],
+    (service) =>
+      leftDirectory(service, byService.get(service.ID) ?? [], facts) ??
+      dividedDirectory(service) ??
+      [],
   );
   return { well: "", findings: [...found, ...directories, ...notes] };
 };

@@ -116,6 +116,14 @@ function countsJson(counts: ServiceTaskCounts | undefined): Docker.Service["Serv
     DesiredTasks: counts.desired,
     CompletedTasks: counts.completed,
     UnguardedShares: some(counts.unguardedShares),
+    DividedDirectories: some(
+      counts.dividedDirectories.map(({ path, slot, nodeId, hostname }) => ({
+        Path: path,
+        Slot: slot,
+        Node: hostname || nodeId,
+      })),
+    ),
+    SharedNodeID: counts.sharedNodeId || undefined,
     Dependencies: some(
       counts.dependencies.map(({ dependency, met }): Docker.DependencyStatus => ({
         Service: dependency?.serviceName ?? "",

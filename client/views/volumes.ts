@@ -1,5 +1,6 @@
 /** Services whose data is on one node: those that may leave it, and those that have. */
 import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
+import { entriesOf } from "../../contract/api/host-access.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { writesData } from "../../contract/bind-mount.ts";
 import {
@@ -43,6 +44,12 @@ export function isSpread({ Mode, Labels, TaskTemplate, EndpointSpec }: ServiceSp
     ({ PublishMode, PublishedPort }) => PublishMode === "host" && PublishedPort,
   );
   const isGlobal = Mode?.Global ?? Mode?.GlobalJob;
+  const apart = entriesOf(Labels?.["skep.anti-affinity"]);
+  const isApart = Object.entries(Labels ?? {}).some(
+    ([key, value]) => apart.includes(key) || apart.includes(`${key}=${value}`),
+  );
+  const isOnHost = TaskTemplate.Networks?.some(({ Target }) => Target === "host");
+  if (isApart || isOnHost || Labels?.["skep.strategy"] === "spread") return true;
   return [isGlobal, MaxReplicas, Preferences?.length, Labels?.["skep.scheduler"], hasHostPort].some(
     Boolean,
   );

@@ -73,6 +73,7 @@ export type FindingCode =
   | "file-changed"
   | "volumes-unpinned"
   | "directory-left-behind"
+  | "directory-divided"
   | "shared-storage-unguarded"
   | "task-held"
   | "service-needs-admin"

@@ -35,6 +35,14 @@ export interface Service extends Stored {
     readonly Dependencies?: readonly DependencyStatus[];
     /** Shared storage that two of its tasks would write to if the node of one were cut off. */
     readonly UnguardedShares?: readonly string[];
+    /** In Compose mode, the directories of replicas that are meant to share one, but have their own. */
+    readonly DividedDirectories?: readonly {
+      readonly Path: string;
+      readonly Slot: number;
+      readonly Node: string;
+    }[];
+    /** In Compose mode, a node on which two replicas run with the same data. */
+    readonly SharedNodeID?: string;
   };
   /** The init step that runs once for the service, while it runs or after it has failed. `Job` names its service. */
   readonly PreStart?: { readonly Step: string; readonly Job: string; readonly Error?: string };

@@ -10,6 +10,9 @@ import type { StoreView } from "../store/tables.ts";
 import { unmetDependencies } from "../../model/dependencies.ts";
 import { exclusiveShares, waitsForEviction } from "../../model/stop-rule.ts";
 import { storageOf } from "../../model/task-storage.ts";
+import { nameOf } from "../../model/owner.ts";
+import { commonSourcesOf, intendedDataOf } from "../../model/shared-data.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import { importedCompletions } from "../../model/imported.ts";
 import { scaledSpec } from "../../model/scale.ts";
@@ -104,8 +107,23 @@ export function countTasks(
       completed,
       dependencies,
       unguardedShares: unguardedShares(service, view),
+      dividedDirectories: intendedDataOf(service, volumeLookupOf(view))
+        .flatMap((path) => view.directory.get(path)?.replicas ?? [])
+        .filter((one) => one.service === nameOf(service)),
+      sharedNodeId: sharedNodeOf(service, view),
     });
   });
+}
+
+/** A node on which two replicas in Compose mode run with the same data; empty if there is none. */
+function sharedNodeOf({ id }: Service, view: StoreView): string {
+  const slots = new Map<string, number>();
+  for (const task of view.task.by("running", id)) {
+    if (commonSourcesOf(task).length === 0) return "";
+    if ((slots.get(task.nodeId) ?? task.slot) !== task.slot) return task.nodeId;
+    slots.set(task.nodeId, task.slot);
+  }
+  return "";
 }
 
 /** The running tasks of a service have the same mounts, so one stands for all. */

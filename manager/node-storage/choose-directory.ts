@@ -3,7 +3,8 @@ import { cleanPath } from "../../contract/bind-mount.ts";
 import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { askedPath, parentsOf, reportOn } from "../../model/bind-sources.ts";
 import { replicasOf } from "../../model/scale.ts";
-import { sharesData } from "../../model/shared-data.ts";
+import { nameOf } from "../../model/owner.ts";
+import { intendedDataOf, separateCopiesOf, sharesData } from "../../model/shared-data.ts";
 import { writtenNodesOf } from "../../model/slot-directories.ts";
 import { hasEnded, hostnameOf, isLost, isWanted } from "../../model/task-state.ts";
 import { storageOf } from "../../model/task-storage.ts";
@@ -21,11 +22,19 @@ import {
   type Task,
 } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
-import { recordDirectory } from "../store/directory-record.ts";
+import { recordDirectory, recordReplicas } from "../store/directory-record.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
-import { asTask, chosenName, haveStopped, mustFit, setHolds, tasksOf } from "./choose.ts";
+import {
+  asTask,
+  chosenName,
+  haveStopped,
+  mustFit,
+  mustJoinNoServers,
+  setHolds,
+  tasksOf,
+} from "./choose.ts";
 import { mustNotBeHalfRestored } from "./holds.ts";
 import { LeaseSet } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
@@ -45,9 +54,10 @@ function slotsOf(view: StoreView, service: Service): number {
 
 /** The service's one replica, or all that share its data. One that was scaled away would otherwise return to the old copy. */
 function replicasIn(view: StoreView, service: Service): readonly ChosenReplica[] {
-  const tasks = sharesData(service, volumeLookupOf(view))
-    ? [...view.task.by("service", service.id)]
-    : [];
+  const tasks =
+    intendedDataOf(service, volumeLookupOf(view)).length > 0
+      ? [...view.task.by("service", service.id)]
+      : [];
   const slots = new Set(tasks.length > 0 ? tasks.map(({ slot }) => slot) : [1]);
   return [...slots].map((slot) => ({ service, slot }));
 }
@@ -55,7 +65,8 @@ function replicasIn(view: StoreView, service: Service): readonly ChosenReplica[]
 /** Whether the slot only remembers a replica that the service no longer has. */
 function isScaledAway(view: StoreView, replica: ChosenReplica): boolean {
   const tasks = tasksOf(view, replica);
-  return tasks.length > 0 && tasks.every(({ desiredState }) => desiredState === TaskState.REMOVE);
+  if (tasks.length === 0) return replica.slot > Math.max(1, slotCount(replica.service));
+  return tasks.every(({ desiredState }) => desiredState === TaskState.REMOVE);
 }
 
 /** Whether the service has one replica, or several that use the directories of one node. */
@@ -81,7 +92,10 @@ function replicasOn(
   if (named ? !writers.includes(named) : writers.length === 0 && !view.directory.get(path))
     throw new SwarmError("not-found", `no such replica keeps data in a bind mount of ${path}`);
   if (named && !hasOneCopy(view, named)) {
-    if (request.slot > 0 && request.slot <= slotCount(named))
+    const isKnown = separateCopiesOf(named, volumeLookupOf(view)).some(
+      ({ slot }) => slot === request.slot,
+    );
+    if (isKnown || (request.slot > 0 && request.slot <= slotCount(named)))
       return [{ service: named, slot: request.slot }];
     const text = `name one of the ${slotCount(named)} replicas of ${request.service} with --replica SERVICE.SLOT. It must not be scaled away`;
     throw invalid(text);
@@ -181,6 +195,16 @@ function forgetOthers(
     for (const one of [path, ...partsOf(tx.view, path)])
       recordDirectory(tx, one, reportOn(node, one)?.isNetwork ? null : chosen);
   for (const replica of replicas) {
+    const name = nameOf(replica.service);
+    for (const one of storageOf(replica.service.spec?.task).directories) {
+      const places = (tx.view.directory.get(one)?.replicas ?? [])
+        .filter(
+          ({ service, slot }) =>
+            service === name && (slot === replica.slot || slotsOf(tx.view, replica.service) <= 1),
+        )
+        .map(({ slot }) => ({ ...chosen, slot }));
+      recordReplicas(tx, one, name, places);
+    }
     const tasks = tasksOf(tx.view, replica);
     // The next task of a stopped replica would follow the last one. Without that, it goes by the record.
     if (slotCount(replica.service) === 0 || isScaledAway(tx.view, replica))
@@ -210,6 +234,7 @@ export async function chooseDirectory(
   const node = store.view.node.resolve(request.node);
   const replicas = replicasOn(store.view, path, request);
   mustHaveData(node, path, request);
+  mustJoinNoServers(store.view, replicas, node.id);
   const moving = replicas.filter(
     (one) =>
       replicasOf(one.service) > 0 &&

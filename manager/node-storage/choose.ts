@@ -2,6 +2,9 @@
 import { failedPrecondition, invalid, SwarmError, unavailable } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { isIncomingName, isReplacedName } from "../../contract/local-volume.ts";
+import { nameOf } from "../../model/owner.ts";
+import { separateCopiesOf, servesDatabase } from "../../model/shared-data.ts";
+import { slotCount } from "../../model/volume-location.ts";
 import { leftVolumesOf } from "../../model/task-storage.ts";
 import { hasEnded, isLive, isLost, isWanted } from "../../model/task-state.ts";
 import { isOutdated, volumeKey } from "../../model/volume-copies.ts";
@@ -16,6 +19,7 @@ import { decidedBy } from "../store/asker.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { putHolds } from "./holds.ts";
 import { leaseVolume } from "./incoming.ts";
 import { LeaseSet } from "./leases.ts";
@@ -104,6 +108,25 @@ export function mustFit({ store }: DataModules, replica: ChosenReplica, nodeId: 
   throw failedPrecondition(
     `${chosenName(replica)} cannot run on node ${node.description?.hostname}. First ${changes}`,
   );
+}
+
+/** Throws if a database server with a copy of its own would come to that of another. */
+export function mustJoinNoServers(
+  view: StoreView,
+  replicas: readonly ChosenReplica[],
+  nodeId: string,
+): void {
+  for (const { service, slot } of replicas.filter((one) => servesDatabase(one.service))) {
+    const there = separateCopiesOf(service, volumeLookupOf(view)).filter(
+      (one) => one.nodeId === nodeId && one.slot <= slotCount(service),
+    );
+    if (slot > slotCount(service) || there.length === 0 || there.some((one) => one.slot === slot))
+      continue;
+    const name = nameOf(service);
+    throw failedPrecondition(
+      `${name}.${slot} and ${name}.${there[0]?.slot} would run two database servers on one directory, which damages it. First: swarm service scale ${name}=1`,
+    );
+  }
 }
 
 /** Adds the holds of replicas, or releases them for `nodeId`. */
@@ -219,6 +242,7 @@ export async function chooseVolume(
   await records.refresh(nodeId, client.signal);
   const choice = choiceOf(store.view, request);
   const planned = ownChoice(choice, new CopyDraft(store.view), modules);
+  mustJoinNoServers(store.view, planned.replicas, nodeId);
   const starting = planned.replicas.filter((one) =>
     tasksOf(store.view, one).some((task) => isLive(task) && task.nodeId !== nodeId),
   );

@@ -1,10 +1,16 @@
 import { askedPath, reportOn, storageAt } from "../../model/bind-sources.ts";
 import { hasOneNode, hasOneTask } from "../../model/linked-services.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { nameOf } from "../../model/owner.ts";
+import { commonSourcesOf } from "../../model/shared-data.ts";
+import { lastWithDirectories } from "../../model/slot-directories.ts";
+import { replicaOf } from "../../model/volume-mounts.ts";
+import { hasStarted } from "../../model/volume-use.ts";
 import { hostnameOf, isRunning, isWanted, stateOf } from "../../model/task-state.ts";
-import { storageOf } from "../../model/task-storage.ts";
-import { TaskState, type Task } from "../../proto/generated.ts";
+import { leftDirectoriesOf, storageOf } from "../../model/task-storage.ts";
+import { TaskState, type Service, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
-import { recordDirectory } from "../store/directory-record.ts";
+import { recordDirectory, recordReplicas } from "../store/directory-record.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
@@ -20,7 +26,40 @@ function writesToDirectory(task: Task): boolean {
   );
 }
 
-function record(tx: Transaction, task: Task): void {
+/** Notes where each replica has the directories, if they have them on several nodes. Returns whether they run on several. */
+function recordDivision(tx: Transaction, service: Service): boolean {
+  const lookup = volumeLookupOf(tx.view);
+  const first = replicaOf(service, 1);
+  const common = commonSourcesOf(first);
+  if (common.length === 0 || service.isOneOff) return false;
+  const tasks = [...tx.view.task.by("service", service.id)];
+  const lasts = [...groupBy(tasks, ({ slot }) => slot).values()]
+    .flatMap((slot) => lastWithDirectories(service, slot.filter(hasStarted)) ?? [])
+    .filter(({ hasOutdatedDirectories }) => !hasOutdatedDirectories);
+  // Replicas that share a directory leave it one by one, which does not divide them.
+  const left = new Set(lasts.flatMap(leftDirectoriesOf).map(({ nodeId }) => nodeId));
+  const name = nameOf(service);
+  for (const path of storageAt(first, lookup).directories.filter((one) => common.includes(one))) {
+    const users = lasts.filter((task) => storageAt(task, lookup).directories.includes(path));
+    // A known division follows only the tasks that run, so that an old one cannot undo a user's choice.
+    const isKnown = lookup.directory(path)?.replicas.some((one) => one.service === name);
+    const kept = new Set(users.map(({ nodeId }) => nodeId).filter((id) => !left.has(id)));
+    if (!isKnown && kept.size < 2) continue;
+    const places = (isKnown ? users.filter(writesToDirectory) : users).map(({ slot, nodeId }) => ({
+      slot,
+      nodeId,
+      hostname: hostnameOf(nodeId, lookup.node),
+    }));
+    recordReplicas(tx, path, name, places);
+  }
+  return (
+    new Set(
+      tasks.filter((one) => isRunning(one) && writesToDirectory(one)).map(({ nodeId }) => nodeId),
+    ).size > 1
+  );
+}
+
+function record(tx: Transaction, task: Task, isSpread: boolean): void {
   const lookup = volumeLookupOf(tx.view);
   const service = tx.view.service.get(task.serviceId);
   const { nodeId } = task;
@@ -29,8 +68,7 @@ function record(tx: Transaction, task: Task): void {
       recordDirectory(tx, askedPath(source), null);
   if (!service || !hasOneNode(service, lookup)) return;
   // Replicas that were spread earlier have a directory each, and none of those is the current one.
-  const isElsewhere = (other: Task): boolean => writesToDirectory(other) && other.nodeId !== nodeId;
-  if (!hasOneTask(service) && [...tx.view.task.by("running", service.id)].some(isElsewhere)) return;
+  if (!hasOneTask(service) && isSpread) return;
   for (const path of storageAt(task, lookup).directories)
     // A run may be the first to write there, but it does not decide which copy is the current one.
     if (path === askedPath(path) && !(service.isOneOff && lookup.directory(path)))
@@ -49,7 +87,12 @@ class DirectoryRecords implements Controller {
 
   init(view: StoreView): void {
     for (const { id, spec } of view.service.all())
-      if (storageOf(spec?.task).writtenPaths.length > 0) this.#add(view.task.by("running", id));
+      if (storageOf(spec?.task).writtenPaths.length > 0) {
+        this.#add(view.task.by("running", id));
+        // Replicas that do not run may have been spread too.
+        const [any] = view.task.by("service", id);
+        if (any) this.#dirty.add(any.id, true);
+      }
   }
 
   mark(event: StoreEvent): void {
@@ -69,10 +112,14 @@ class DirectoryRecords implements Controller {
   }
 
   #plan(tx: Transaction): void {
+    const spread = new Map<Service, boolean>();
     for (const [id] of this.#dirty) {
       if (tx.size >= TRANSACTION_CHANGES_MAX) return;
       const task = tx.view.task.get(id);
-      if (task && writesToDirectory(task)) record(tx, task);
+      const service = tx.view.service.get(task?.serviceId ?? "");
+      if (service && !spread.has(service)) spread.set(service, recordDivision(tx, service));
+      if (task && writesToDirectory(task))
+        record(tx, task, Boolean(service && spread.get(service)));
       this.#dirty.take(id);
     }
   }

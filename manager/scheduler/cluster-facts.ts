@@ -1,7 +1,7 @@
 import { deleteFrom } from "../../lib/multimap.ts";
 import type { PathLookup } from "../../model/bind-sources.ts";
 import { linkedServices } from "../../model/linked-services.ts";
-import { sharedSourcesOf } from "../../model/shared-data.ts";
+import { sharingOf, type Sharing } from "../../model/shared-data.ts";
 import type { RuleContext } from "../../model/stop-rule.ts";
 import { hasEnded, isCompleted, isWanted } from "../../model/task-state.ts";
 import { hasWaitPolicy } from "../../model/volume-binding.ts";
@@ -40,8 +40,7 @@ export interface ClusterFacts extends PathLookup {
   /** The slots of a service whose next task will want to run on the node: see {@link awaitedOn}, and holds. */
   readonly slotsAwaitedOn: (serviceId: string, nodeId: string) => Set<number>;
   readonly tasksOf: (serviceId: string) => Iterable<Task>;
-  /** See {@link sharedSourcesOf}. */
-  readonly sharedSources: (task: Task) => readonly string[];
+  readonly sharing: (task: Task) => Sharing;
   readonly node: (id: string) => Node | undefined;
   readonly nodes: () => Iterable<Node>;
   /** The services that have to run on the same node as this one. */
@@ -65,7 +64,7 @@ export const NO_FACTS: ClusterFacts = {
   nodesWith: () => [],
   directory: () => undefined,
   tasksOf: () => [],
-  sharedSources: () => [],
+  sharing: () => ({ sources: [], separate: [] }),
   node: () => undefined,
   nodes: () => [],
   linkedTo: () => [],
@@ -95,7 +94,7 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
     nodesWith: (path) => store.view.node.by("bindSource", path),
     directory: (path) => store.view.directory.get(path),
     tasksOf: (serviceId) => store.view.task.by("service", serviceId),
-    sharedSources: (task) => sharedSourcesOf(task, volumeLookupOf(store.view)),
+    sharing: (task) => sharingOf(task, volumeLookupOf(store.view)),
     node: (id) => store.view.node.get(id),
     nodes: () => store.view.node.all(),
     linkedTo: (serviceId) => {

@@ -1,4 +1,4 @@
-import { commonSourcesOf } from "../../model/shared-data.ts";
+import { commonSourcesOf, mayShareData } from "../../model/shared-data.ts";
 import { genericAmount, genericKind, reservationOf } from "../../model/reservation.ts";
 import { stateOf } from "../../model/task-state.ts";
 import {
@@ -15,10 +15,13 @@ import { isPerSlot, volumeSources } from "../../model/volume-mounts.ts";
 import { clusterMounts } from "../../model/workload.ts";
 
 /** What distinguishes a task from others of its service and version because of its local volumes; usually nothing. */
-export function volumeGroup({ spec, slot, volumeNodeId, volumeWait }: Task): string {
+export function volumeGroup(task: Task): string {
+  const { spec, slot, volumeNodeId, volumeWait } = task;
   if (volumeWait !== VolumeWait.NONE) return `?${volumeWait}`;
   const node = volumeNodeId === "" ? "" : `@${volumeNodeId}`;
-  return volumeSources(spec).some(isPerSlot) ? `${node}#${slot}` : node;
+  // Among replicas with separate copies, each may go only to its own.
+  const isOwn = volumeSources(spec).some(isPerSlot) || (node === "" && mayShareData(task));
+  return isOwn ? `${node}#${slot}` : node;
 }
 
 /** Key of a task's group, whose tasks are placed alike: `service/version`, and its {@link volumeGroup}. */

@@ -1,12 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
 import { reportOn } from "../../model/bind-sources.ts";
 import { make } from "../../proto/codec.ts";
-import type { Directory } from "../../proto/generated.ts";
+import type { Directory, ReplicaDirectory } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** Beyond this many records, a new one replaces the oldest that no service mounts. */
 const DIRECTORIES_MAX = 10_000;
+
+/** Further replicas are known only from their tasks. */
+const REPLICAS_MAX = 1_000;
 
 /** The nodes of the swarm that have, or have had, a network file system at `path`. */
 function mountersOf(
@@ -21,12 +24,40 @@ function mountersOf(
 
 /** Records where the data of the directory at `path` is: on `node`, or on a network file system if that is null. */
 export function recordDirectory(tx: Transaction, path: string, node: Directory["node"]): void {
-  const { directory, service } = tx.view;
-  const old = directory.get(path);
+  const old = tx.view.directory.get(path);
   const shareNodeIds = node ? [] : mountersOf(tx.view, path, old);
-  const fields = { id: path, isShared: node === null, node, shareNodeIds };
+  const replicas = (node && old?.replicas) ?? [];
+  put(tx, path, { isShared: node === null, node, shareNodeIds, replicas });
+}
+
+/** Records where these replicas of a service have the directory. Once all of them have it on one node, they are forgotten. */
+export function recordReplicas(
+  tx: Transaction,
+  path: string,
+  service: string,
+  places: readonly Omit<ReplicaDirectory, "path" | "service">[],
+): void {
+  const old = tx.view.directory.get(path)?.replicas ?? [];
+  const all = [
+    ...old.filter((one) => one.service === service),
+    ...places.map((one) => ({ ...one, path, service })),
+  ];
+  const own = [...new Map(all.map((one) => [one.slot, one])).values()];
+  const isDivided = new Set(own.map(({ nodeId }) => nodeId)).size > 1;
+  if (!isDivided && old.length === 0) return;
+  const replicas = [...old.filter((one) => one.service !== service), ...(isDivided ? own : [])]
+    .toSorted(
+      (a, b) => Number(a.service > b.service) - Number(a.service < b.service) || a.slot - b.slot,
+    )
+    .slice(0, REPLICAS_MAX);
+  put(tx, path, { replicas });
+}
+
+function put(tx: Transaction, id: string, fields: Partial<Directory>): void {
+  const { directory, service } = tx.view;
+  const old = directory.get(id);
   if (old) {
-    if (!isDeepStrictEqual([old.node, old.shareNodeIds], [node, shareNodeIds]))
+    if (!isDeepStrictEqual({ ...old }, { ...old, ...fields }))
       tx.update("directory", { ...old, ...fields });
     return;
   }
@@ -37,5 +68,5 @@ export function recordDirectory(tx: Transaction, path: string, node: Directory["
     if (!oldest) return;
     tx.remove("directory", oldest);
   }
-  tx.create("directory", make("Directory", fields));
+  tx.create("directory", make("Directory", { ...fields, id }));
 }

@@ -160,7 +160,8 @@ describe("an edit of a project", function () {
       assert.match(await rig.swarm("service scale -d shop_db=2", 1), refusal);
       await rig.up(pg("deploy: { replicas: 2, placement: { max_replicas_per_node: 1 } }"));
       await rig.up(pg("scale: 2"), "--data share");
-      await rig.swarm("service scale -d shop_db=3");
+      assert.match(await rig.swarm("service scale -d shop_db=3", 1), refusal);
+      await rig.up(pg("scale: 3"), "--data share");
       await rig.up(pg("scale: 3", ""), "--data leave");
     });
 

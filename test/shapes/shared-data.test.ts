@@ -3,8 +3,11 @@ import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
 import { effectsOf } from "../../client/stack/planner/effects.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import { troublesIn } from "../../manager/node-storage/records/troubles.ts";
+import type { StoreView } from "../../manager/store/tables.ts";
 import { isRunning, isWanted } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
+import { VolumeTrouble } from "../../proto/generated.ts";
 import {
   BACKUPS,
   DIRECTORY,
@@ -43,6 +46,28 @@ function large(project: Project, spec: ServiceSpec): ServiceSpec {
   const { memoryBytes } = project.cluster.view.node.resolve("w1").description!.resources!;
   const Resources = { Reservations: { MemoryBytes: Math.floor(memoryBytes * 0.4) } };
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Resources } };
+}
+
+/** Gives each replica a copy of its own, as 0.5.0 did, and returns their nodes. */
+async function divide(project: Project, spec: ServiceSpec): Promise<readonly string[]> {
+  const Placement = { Preferences: [{ Spread: { SpreadDescriptor: "node.id" } }] };
+  await project.deploy({ ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement } });
+  const before = await places(project, "web");
+  assert.equal(new Set(before).size, before.length);
+  await project.deploy(spec);
+  assert.deepEqual(await project.starts(), []);
+  return before;
+}
+
+function database(spec: ServiceSpec): ServiceSpec {
+  const Mounts = spec.TaskTemplate.ContainerSpec!.Mounts!.map((one) => ({
+    ...one,
+    Target: "/var/lib/postgresql/data",
+  }));
+  return {
+    ...spec,
+    TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { Image: "postgres:16", Mounts } },
+  };
 }
 
 describe("replicas that share data", () => {
@@ -159,6 +184,7 @@ describe("replicas that share data", () => {
     const own = (Source: string): typeof VOLUME => ({ ...VOLUME, Source });
     const nfs = { DriverConfig: { Name: "local", Options: { type: "nfs", device: ":/x" } } };
     const Ports = [{ TargetPort: 80, PublishedPort: 80, PublishMode: "host" }];
+    const host = service("host", own("h"));
     for (const spec of [
       plain("stack", own("a")),
       service("slots", own("b-{{.Task.Slot}}")),
@@ -166,20 +192,98 @@ describe("replicas that share data", () => {
       service("declared", DIRECTORY, { "skep.volume": "shared" }),
       spread(service("limited", own("d"))),
       { ...service("ports", own("e")), EndpointSpec: { Ports } },
+      service("strategy", own("f"), { "skep.strategy": "spread" }),
+      service("apart", own("g"), { role: "g", "skep.anti-affinity": "role=g" }),
+      { ...host, TaskTemplate: { ...host.TaskTemplate, Networks: [{ Target: "host" }] } },
     ]) {
       await project.deploy(times(3, spec));
       assert.equal(new Set(await places(project, spec.Name!)).size, 3, spec.Name);
     }
   });
 
-  story("keep the copies that they got while they were spread", async (project) => {
-    const web = (count: number): ServiceSpec => times(count, service("web", VOLUME));
-    await project.deploy(spread(web(2)));
-    const before = await places(project, "web");
-    await project.deploy(web(2));
-    assert.deepEqual(await project.starts(), []);
-    await project.deploy(times(3, service("web", VOLUME, {}, 2)));
-    assert.deepEqual(await places(project, "web"), [...before, before[0]]);
+  for (const mount of [VOLUME, DIRECTORY]) {
+    const web = (count: number, labels = {}): ServiceSpec =>
+      times(count, service("web", mount, labels));
+    const code = mount === VOLUME ? "volume-divided" : "directory-divided";
+    const choose = (project: Project, node: string): Promise<void> => {
+      const fields = { volume: { runtime: "", name: mount.Source }, node, service: "web", slot: 2 };
+      return project.work({ kind: "chooseVolume", chooseVolume: make("ChooseVolumeWork", fields) });
+    };
+
+    story(`keep a separate ${mount.Type} each through scaling and removal`, async (project) => {
+      await project.begin(web(1));
+      const before = await divide(project, web(2));
+      await project.deploy(web(5));
+      const all = await places(project, "web");
+      assert.deepEqual(
+        [all.slice(0, 2), new Set(all).size, all.filter((one) => one === "-").length],
+        [before, 5, 1],
+      );
+      await project.deploy(web(0));
+      await project.starts();
+      await project.deploy(web(5));
+      assert.deepEqual(await places(project, "web"), all);
+      await send(project.api, "DELETE /services/:id", { id: "web" });
+      await project.starts();
+      await project.deploy(web(5));
+      assert.deepEqual(await places(project, "web"), all);
+      assert.ok(code in (await project.advice()));
+    });
+
+    story(`do not go from a lost separate ${mount.Type} to another's`, async (project) => {
+      await project.begin(web(1, LEAVES));
+      await divide(project, web(3, LEAVES));
+      await project.lose();
+      await project.removeNode();
+      assert.deepEqual((await places(project, "web")).toSorted(), ["m1", "w2", "w3"]);
+    });
+
+    story(`share a ${mount.Type} again once a user has joined them`, async (project) => {
+      const [first = ""] = await divide(project, web(2));
+      await choose(project, first);
+      await project.deploy(web(3));
+      assert.deepEqual(await places(project, "web"), [first, first, first]);
+      assert.ok(!(code in (await project.advice())));
+    });
+
+    story(`are not joined on a ${mount.Type} while they are database servers`, async (project) => {
+      const before = await divide(project, database(web(2)));
+      assert.match(await project.evidence(code), /separate databases.*deploy it with one replica$/);
+      await assert.rejects(choose(project, before[0]!), /two database servers/);
+      await assert.rejects(project.deploy(database(web(3))), /each run a database server/);
+      assert.deepEqual(await places(project, "web"), before);
+      await project.deploy(database(web(1)));
+      await project.starts();
+      assert.match(await project.evidence(code), /by a dump.*--replica web\.2$/);
+      await choose(project, before[0]!);
+      await project.starts();
+      assert.ok(!(code in (await project.advice())));
+    });
+  }
+
+  story("are reported if they are database servers on one directory", async (project) => {
+    await project.deploy(database(times(2, service("web", VOLUME))));
+    await project.starts();
+    assert.equal((await project.advice())["databases-share-data"], "swarm service scale web=1");
+  });
+
+  story("are reported while one reads an empty copy", async (project) => {
+    const [, second = ""] = await divide(
+      project,
+      times(2, service("web", { ...VOLUME, ReadOnly: true })),
+    );
+    const copy = project.cluster.view.volumeCopy.get(`${second}-0/docker/uploads`)!;
+    const { view } = project.cluster;
+    const emptied = [...view.volumeCopy.all()].map((one) => ({ ...one, isEmpty: one === copy }));
+    const { service: services, node, task, directory } = view;
+    const troubleOf = troublesIn({
+      service: services,
+      node,
+      task,
+      directory,
+      volumeCopy: { by: () => emptied },
+    } as unknown as StoreView);
+    assert.deepEqual(emptied.map(troubleOf), [VolumeTrouble.DIVIDED, VolumeTrouble.DIVIDED]);
   });
 
   story("are reported while they have files in several copies", async (project) => {
@@ -207,7 +311,7 @@ describe("replicas that share data", () => {
     assert.deepEqual([rows.length, project.rows(`${second}-0`)], [1, rows]);
   });
 
-  it("are said to get a copy each by the deployment that spreads them", () => {
+  it("are said to get a copy each, or one node, by the deployment from which on they do", () => {
     const notes = (before: ServiceSpec, after: ServiceSpec): readonly string[] =>
       effectsOf({
         live: [before],
@@ -225,6 +329,20 @@ describe("replicas that share data", () => {
       assert.match(notes(spread(one), after).join(), /each node has its own volume uploads/);
       assert.deepEqual(notes(after, after), []);
     }
-    assert.deepEqual(notes(one, times(2, one)), []);
+    for (const single of [one, service("web", DIRECTORY)]) {
+      assert.match(
+        notes(single, times(2, single)).join(),
+        /all run on one node.*max_replicas_per_node/,
+      );
+      assert.deepEqual(notes(times(2, single), times(3, single)), []);
+    }
+    for (const Labels of [
+      { "skep.strategy": "spread" },
+      { a: "b", "skep.anti-affinity": "a" },
+    ] as Record<string, string>[])
+      assert.match(
+        notes(one, times(2, service("web", VOLUME, Labels))).join(),
+        /^web is set to spread/,
+      );
   });
 });

@@ -169,8 +169,7 @@ export class Project {
     return parts.flatMap(({ volumes }) => volumes.map(nodeVolumeJson));
   }
 
-  /** The doctor's next steps, by the code of the finding. */
-  async advice(): Promise<Record<string, string>> {
+  async #findings(): Promise<ReturnType<typeof diagnose>["Findings"]> {
     const facts = {
       nowMs: this.cluster.nowMs,
       swarm: {},
@@ -180,7 +179,16 @@ export class Project {
       tasks: await send(this.api, "GET /tasks", { query: {} }),
       volumes: await this.volumes({ troubled: true }),
     } as unknown as Facts;
-    return Object.fromEntries(diagnose(facts).Findings.map(({ Code, Next }) => [Code, Next]));
+    return diagnose(facts).Findings;
+  }
+
+  /** The doctor's next steps, by the code of the finding. */
+  async advice(): Promise<Record<string, string>> {
+    return Object.fromEntries((await this.#findings()).map(({ Code, Next }) => [Code, Next]));
+  }
+
+  async evidence(code: string): Promise<string> {
+    return (await this.#findings()).find(({ Code }) => Code === code)?.Evidence ?? "";
   }
 
   async why(name: string): Promise<string> {

@@ -5,8 +5,9 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { HTTPS_LABEL } from "../../../contract/options/sites.ts";
 import { entriesOf } from "../../../contract/api/host-access.ts";
+import { mostReplicas } from "../../../contract/database.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { hasSeveralCopies, localVolumes } from "../../views/volumes.ts";
+import { hasSeveralCopies, isSpread, localDirectories, localVolumes } from "../../views/volumes.ts";
 import type { DataQuestion } from "./questions.ts";
 import { BACKUP_LABEL, sitesIn } from "./settings.ts";
 import {
@@ -156,6 +157,27 @@ function* spreadEffects({ live, wanted, renames }: Change): Iterable<PlanEffect>
   }
 }
 
+/** Several replicas suggest that the service outlasts a node. So the deployment from which on they share one says so. */
+function* togetherEffects({ live, wanted, renames }: Change): Iterable<PlanEffect> {
+  const tieOf = (spec: ServiceSpec | undefined): string | undefined =>
+    spec?.Labels?.[COMPOSE_LABEL] === "true" && mostReplicas(spec) > 1 && !isSpread(spec)
+      ? [...localVolumes(spec), ...localDirectories(spec)].find((one) => !one.includes("{{"))
+      : undefined;
+  for (const spec of wanted) {
+    const [name, source] = [nameOf(spec), tieOf(spec)];
+    const before = renames.get(name) ?? live.find((one) => nameOf(one) === name);
+    // Replicas that were spread keep their copies.
+    if (
+      !source ||
+      tieOf(before) ||
+      (before && hasSeveralCopies(before) && sourcesOf([before]).has(source))
+    )
+      continue;
+    const text = `The replicas of ${name} share ${storageText(source)}. Unless a file server has it, they all run on one node, and are down if that is lost. To spread them, with separate data on each node, set deploy.placement.max_replicas_per_node`;
+    yield effect("data", "keep", "notable")(name, source, text);
+  }
+}
+
 const scheduleOf = ({ Labels }: ServiceSpec): string => Labels?.[BACKUP_LABEL] ?? "";
 
 function* backupEffects(change: Change): Iterable<PlanEffect> {
@@ -245,6 +267,13 @@ function* leftOverEffects({ staying, renames }: Change): Iterable<PlanEffect> {
 
 export function effectsOf(change: Change): readonly PlanEffect[] {
   const all = { ...change, staying: [...change.staying, ...(change.unselected ?? [])] };
-  const finders = [dataEffects, spreadEffects, imageEffects, backupEffects, siteEffects];
+  const finders = [
+    dataEffects,
+    spreadEffects,
+    togetherEffects,
+    imageEffects,
+    backupEffects,
+    siteEffects,
+  ];
   return [...finders.flatMap((find) => [...find(all)]), ...leftOverEffects(change)];
 }

@@ -1,8 +1,8 @@
 /** Finds the copies of volumes that need a user's attention. */
 import { nameOf } from "../../../model/owner.ts";
-import { sharedDataOf } from "../../../model/shared-data.ts";
+import { intendedDataOf } from "../../../model/shared-data.ts";
 import { isWanted } from "../../../model/task-state.ts";
-import { storageOf } from "../../../model/task-storage.ts";
+import { slotCount } from "../../../model/volume-location.ts";
 import {
   activeClaims,
   holdsData,
@@ -57,17 +57,20 @@ function unclearAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly 
   return used ? [used, ...unclaimed] : unclaimed;
 }
 
-/** The copies of one volume that have files, if replicas that should share one use several. Those that were scaled away count. */
+/** The copies of one volume, if replicas that should share one use several. That of one that was scaled away counts if it has files. */
 function dividedAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly VolumeCopy[] {
-  const filled = copies.filter((copy) => !isOutdated(copy) && holdsData(copy) && !copy.isEmpty);
-  const [first] = filled;
-  if (!first || filled.length < 2) return [];
-  const services = mayBeNeededBy(view, first);
-  if (!services.some(({ spec }) => storageOf(spec?.task).written.includes(first.name))) return [];
-  return services
-    .filter((service) => sharedDataOf(service, volumeLookupOf(view)).includes(first.name))
+  const current = copies.filter((copy) => !isOutdated(copy) && holdsData(copy));
+  const [first] = current;
+  if (!first || current.length < 2) return [];
+  return mayBeNeededBy(view, first)
+    .filter((service) => intendedDataOf(service, volumeLookupOf(view)).includes(first.name))
     .map((service) =>
-      filled.filter((copy) => activeClaims(copy).some((one) => one.service === nameOf(service))),
+      current.filter((copy) =>
+        activeClaims(copy).some(
+          (one) =>
+            one.service === nameOf(service) && (!copy.isEmpty || one.slot <= slotCount(service)),
+        ),
+      ),
     )
     .flatMap((used) => (used.length > 1 ? used : []));
 }

@@ -215,7 +215,7 @@ export function placeTask(
     isRestart,
   });
   const standsInFor = originalIn(ctx, slot)?.id ?? "";
-  const writtenNodes = writtenNodesOf(ctx, history);
+  const writtenNodes = writtenNodesOf(ctx, history, slot.slot);
   const isTrial = mayDisplace(ctx, slot);
   const notes = { standsInFor, leftVolumes, writtenNodes, isTrial, waitsFor: "" };
   const isPlain = !given && !leftVolumes && !standsInFor && !isTrial && writtenNodes.length === 0;

@@ -49,7 +49,7 @@ export function bindingOf(
   const isFirst = !hasOwnCopy && !mayLeave && !tasks.some(hasStarted);
   const imported = isFirst ? importedBinding(ctx, slot) : undefined;
   if (imported) return imported;
-  const home = writtenNodesOf(ctx, tasks).at(-1)?.nodeId;
+  const home = writtenNodesOf(ctx, tasks, slot).at(-1)?.nodeId;
   const recorded = locations && bindingTo(ctx, locations, mayLeave);
   if (recorded) {
     // A volume that the service mounts from now on must not take it away from its directories.

@@ -1,10 +1,11 @@
 /**
  * Keeps replicas that share data on one node. The orchestrator binds a task to the node with that data. This filter is
- * for the tasks that were created before there was such a node, or that may leave it.
+ * for the tasks that were created before there was such a node, or that may leave it. Replicas that have separate
+ * copies are kept off each other's instead.
  */
 import { nodeFits } from "../../../model/constraint.ts";
 import { newestOf } from "../../../model/newest-task.ts";
-import { commonSourcesOf, mountsAny } from "../../../model/shared-data.ts";
+import { mayShareData, mountsAny, type Sharing } from "../../../model/shared-data.ts";
 import { hasEnded, isLost, isVacated, isWanted } from "../../../model/task-state.ts";
 import { hasStarted } from "../../../model/volume-use.ts";
 import { VolumeWait, type Task } from "../../../proto/generated.ts";
@@ -15,7 +16,7 @@ import { nameOf, nodes, type Filter } from "./filter.ts";
 /** Whether the filter may apply. Moves and choices ask about tasks that are not pending, and take all replicas along. */
 export function mayFollowReplicas(task: Task): boolean {
   const isFree = task.nodeId === "" && task.volumeNodeId === "" && !task.volumeWait;
-  return isFree && isPending(task) && commonSourcesOf(task).length > 0;
+  return isFree && isPending(task) && mayShareData(task);
 }
 
 /** The latest task that shows where the data is, although no replica runs there: it waits for it, or has ended meanwhile. */
@@ -31,7 +32,7 @@ function witnessOf(task: Task, sources: readonly string[], { facts }: NodeInfo):
   );
 }
 
-/** The nodes that the task may go to; undefined if any will do. Only replicas that were spread earlier have several. */
+/** The nodes that the task may go to; undefined if any will do. */
 function homesOf(
   task: Task,
   sources: readonly string[],
@@ -51,17 +52,45 @@ function homesOf(
   return witness && [witness.nodeId || witness.volumeNodeId].filter(Boolean);
 }
 
+/** Whether the node has the copy of another replica, or is about to get it. */
+function isTaken(task: Task, { separate }: Sharing, info: NodeInfo): boolean {
+  if (separate.length === 0) return false;
+  const here = separate.filter(({ nodeId }) => nodeId === info.id);
+  if (here.length > 0) return !here.some(({ slot }) => slot === task.slot);
+  return [...info.tasks].some(
+    (one) => one.serviceId === task.serviceId && one.slot !== task.slot && isWanted(one),
+  );
+}
+
 export const sharedDataFilter: Filter = {
   name: "shared-data",
   about: "node",
   prepare(task) {
     if (!mayFollowReplicas(task)) return undefined;
-    let sources: readonly string[] | undefined;
-    return (info) =>
-      homesOf(task, (sources ??= info.facts.sharedSources(task)), info)?.includes(info.id) ?? true;
+    let known: Sharing | undefined;
+    return (info) => {
+      const sharing = (known ??= info.facts.sharing(task));
+      return (
+        homesOf(task, sharing.sources, info)?.includes(info.id) ?? !isTaken(task, sharing, info)
+      );
+    };
   },
   shortages(task, info) {
-    const sources = mayFollowReplicas(task) ? info.facts.sharedSources(task) : [];
+    if (!mayFollowReplicas(task)) return [];
+    const sharing = info.facts.sharing(task);
+    const { sources } = sharing;
+    if (isTaken(task, sharing, info)) {
+      const change = "add a node, or join the separate copies of the replicas (swarm doctor)";
+      return [
+        {
+          what: "shared data",
+          needed: "a copy of its own",
+          available: "that of another replica",
+          change,
+          cost: 2,
+        },
+      ];
+    }
     if (homesOf(task, sources, info)?.includes(info.id) ?? true) return [];
     return [
       {
@@ -73,5 +102,5 @@ export const sharedDataFilter: Filter = {
       },
     ];
   },
-  explain: (count) => `data shared with other replicas is not on ${nodes(count)}`,
+  explain: (count) => `the data of other replicas rules out ${nodes(count)}`,
 };

@@ -650,6 +650,8 @@ describe("control: services", () => {
         notReady: 0,
         dependencies: [],
         unguardedShares: [],
+        dividedDirectories: [],
+        sharedNodeId: "",
       },
       make("ServiceTaskCounts", { serviceId: "gone" }),
     ]);
@@ -682,6 +684,8 @@ describe("control: services", () => {
         notReady: 0,
         dependencies: [],
         unguardedShares: [],
+        dividedDirectories: [],
+        sharedNodeId: "",
       },
     ]);
   });
