@@ -27,7 +27,8 @@ import { effectsOf } from "./planner/effects.ts";
 import { isInComposeMode } from "./planner/mode.ts";
 import { formerNamesOf, noticesAfter } from "./planner/next-record.ts";
 import { findRenames } from "./planner/renames.ts";
-import { nameOf, sourcesOf } from "./planner/storage.ts";
+import { byName, nameOf, sourcesOf, storageText } from "./planner/storage.ts";
+import { findTwins } from "./planner/twins.ts";
 import { withoutHeldClaims } from "./prepared.ts";
 import {
   isTouched,
@@ -142,6 +143,32 @@ async function planReturn(
   }
 }
 
+type Changes = Pick<Rollback, "present" | "returns" | "removed">;
+
+function specsAfter({ present, returns, removed }: Changes): readonly ServiceSpec[] {
+  const after = byName(present.services.map(({ Spec }) => Spec));
+  const gone = new Set(removed.map(({ Spec }) => nameOf(Spec)));
+  const staying = [...after].filter(([name]) => !gone.has(name));
+  return [
+    ...new Map([...staying, ...returns.map(({ name, spec }) => [name, spec] as const)]).values(),
+  ];
+}
+
+/**
+ * A rollback over several deployments may take only some services back, so its result need never have run. After renames,
+ * it can have a service under both its names.
+ */
+function secondWriters(changes: Changes): readonly string[] {
+  const live = byName(changes.present.services.map(({ Spec }) => Spec));
+  const returning = new Set(changes.returns.map(({ name }) => name));
+  return findTwins(specsAfter(changes), live)
+    .filter(({ service, other }) => returning.has(service) !== returning.has(other))
+    .map(
+      ({ service, other, source }) =>
+        `${service} and ${other} would run the same program on ${storageText(source)} at once`,
+    );
+}
+
 /** An older manager would ignore the request not to run a job. */
 async function checkJobs(api: Api, stack: string, returns: readonly Return[]): Promise<void> {
   const id = returns.find(({ spec, service }) => service && isJobSpec(spec))?.service?.ID;
@@ -206,6 +233,8 @@ export async function prepareRollback(
       doubts.push(
         `${Spec.Name} would be removed, but is older than the record that somebody else has made`,
       );
+  const twins = previous.Skipped > 0 ? secondWriters({ present, returns, removed }) : [];
+  if (twins.length > 0) throw refusal(stack, twins);
   if (doubts.length > 0 && !isForced) throw refusal(stack, doubts, true);
   await checkJobs(api, stack, returns);
   const ordered = inOrder(returns, ({ spec }) => spec);
@@ -216,13 +245,10 @@ export async function prepareRollback(
 /** What becomes of data, backups and sites. A rollback restores the specs as they were, so it has nothing to ask or to keep. */
 async function planEffects(
   api: Api,
-  { present, returns, removed }: Pick<Rollback, "present" | "returns" | "removed">,
+  { present, returns, removed }: Changes,
 ): Promise<Pick<Rollback, "renames" | "effects">> {
   const live = present.services.map(({ Spec }) => Spec);
-  const after = new Map(live.map((spec) => [nameOf(spec), spec]));
-  for (const { Spec } of removed) after.delete(nameOf(Spec));
-  for (const { name, spec } of returns) after.set(name, spec);
-  const wanted = [...after.values()];
+  const wanted = specsAfter({ present, returns, removed });
   const created = returns.flatMap(({ spec, service }) => (service ? [] : spec));
   const renames = findRenames(
     created,

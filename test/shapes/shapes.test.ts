@@ -104,6 +104,23 @@ describe("shapes and operations", () => {
     assert.deepEqual(tally.rarerThan([["history", HISTORIES]]), []);
   });
 
+  it("bring no database back under its first name, beside itself, in a rollback over several renames", async () => {
+    const steps = (
+      [
+        ["rename the folder", 59, 25000, 20],
+        ["restart of swarmd", 27, 10000, 20],
+        ["rename a service and the directory", 15, 2000, 12000],
+        ["exchange two names", 9, 40000, 500],
+        ["rename a volume", 22, 2000, 1500],
+        ["edit, and roll back", 35, 2000, 3000],
+        ["rename the folder", 23, 70000, 6000],
+      ] as const
+    ).map(([name, pick, lastsMs, pauseMs]) => ({ name, pick, lastsMs, pauseMs }));
+    const tally = new Tally();
+    await play({ shape: "project", policy: "start-empty", seed: 83811325 }, steps, tally);
+    assert.match(String(tally), /edit, and roll back refused 1/);
+  });
+
   it("keep a project's data, backups and site through every edit", async () => {
     const tally = new Tally();
     const names = namesIn(EDITS);
