@@ -2,6 +2,7 @@ import { DEFAULTS } from "../../contract/defaults.ts";
 import { Scope } from "../../lib/scope.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { countsConnections, isStoppedOrAtZero, replicasOf } from "../../model/scale.ts";
+import { servesDatabase, sharesData } from "../../model/shared-data.ts";
 import { make } from "../../proto/codec.ts";
 import {
   ChangeKind,
@@ -13,6 +14,7 @@ import type { MetricReader } from "../metric/ask-metric.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { Connections } from "./connections.ts";
 import { metricLoad, type Load } from "./load.ts";
 import { Metrics } from "./metrics.ts";
@@ -212,7 +214,14 @@ export class Autoscaler implements Controller {
       loads,
       nowMs: clock.monotonic(),
     };
-    const plan = planReplicas(situation, this.#plans.get(id)?.course);
+    const wanted = planReplicas(situation, this.#plans.get(id)?.course);
+    // Releases before 0.6.0 gave each replica a copy, so such a service may never have been asked about.
+    const addsServer =
+      wanted.replicas > Math.max(replicas, 1) &&
+      servesDatabase(service) &&
+      sharesData(service, volumeLookupOf(store.view));
+    const reason = "a further replica would be a second database server on the same files";
+    const plan = addsServer ? { ...wanted, replicas, reason } : wanted;
     this.#plans.set(id, plan);
     return plan.replicas !== replicas && !limits.dryRun;
   }

@@ -7,6 +7,7 @@ import { Store } from "../../../manager/store/store.ts";
 import { replicasOf } from "../../../model/scale.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
+  MountType,
   NodeState,
   TaskState,
   type Autoscale,
@@ -89,6 +90,20 @@ describe("the autoscaler", () => {
       loadScale?.steps.map(({ before, after, reason }) => [before, after, reason]),
       [[2, 4, "CPU is at 100% on average, and should be at 50%"]],
     );
+  });
+
+  it("adds no database server to the files that replicas share in Compose mode", async () => {
+    await serve({});
+    const mounts = [make("Mount", { type: MountType.VOLUME, source: "rows", target: "/data" })];
+    const container = make("ContainerSpec", { image: "redis:7", mounts });
+    const task = make("TaskSpec", { runtime: "container", container });
+    const annotations = make("Annotations", { name: "web", labels: { "skep.compose": "true" } });
+    await store.update((tx) =>
+      tx.update("service", { ...service(), spec: { ...service().spec!, annotations, task } }),
+    );
+    await work(60_000, 1);
+    assert.equal(replicasOf(service()), 2);
+    assert.match(autoscaler.planOf("web")?.reason ?? "", /second database server/);
   });
 
   it("only explains in a dry run", async () => {
