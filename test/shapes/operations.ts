@@ -180,7 +180,10 @@ export const OPERATIONS = {
       editService(work.api, name, (spec) => stoppedSpec(spec), work),
     );
     await history.cluster.sleep(lastsMs);
-    await history.insist("start", (work) => editService(work.api, name, startedSpec, work));
+    // An edit may have taken the service out of the project.
+    await history.insist("start", (work) =>
+      ifFound(editService(work.api, name, startedSpec, work)),
+    );
     end();
     return isDone;
   },
