@@ -54,7 +54,7 @@ export const DIFFERENCES: readonly Difference[] = [
       compose.facts.slice(0, 2).join() === skep.facts.slice(0, 2).join(),
   },
   {
-    text: "`run` always removes its container, since its task ends with it. So none is left to keep `down --volumes` from deleting a volume.",
+    text: "`run` without `--detach` always removes its container, since its task ends with it. So none is left to keep `down --volumes` from deleting a volume.",
     parts: ({ verb }, compose, skep, earlier) =>
       verb === "down" &&
       /Volume \w+ Resource is still in use/.test(compose.said) &&
