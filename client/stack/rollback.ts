@@ -27,6 +27,7 @@ import { effectsOf } from "./planner/effects.ts";
 import { isInComposeMode } from "./planner/mode.ts";
 import { formerNamesOf, noticesAfter } from "./planner/next-record.ts";
 import { findRenames } from "./planner/renames.ts";
+import { findPassings } from "./planner/replacements.ts";
 import { byName, nameOf, sourcesOf, storageText } from "./planner/storage.ts";
 import { findTwins } from "./planner/twins.ts";
 import { withoutHeldClaims } from "./prepared.ts";
@@ -154,6 +155,15 @@ function specsAfter({ present, returns, removed }: Changes): readonly ServiceSpe
   ];
 }
 
+/** A rollback only updates a service that gives up storage, whose old task would go on writing. A deployment replaces it. */
+function passings(changes: Changes): readonly string[] {
+  const live = changes.present.services.map(({ Spec }) => Spec);
+  return findPassings(live, [], specsAfter(changes)).map(
+    ({ from, effect: { Service: heir, Subject } }) =>
+      `${heir} would begin to write to ${storageText(Subject)} before ${from} has stopped`,
+  );
+}
+
 /**
  * A rollback over several deployments may take only some services back, so its result need never have run. After renames,
  * it can have a service under both its names.
@@ -233,8 +243,9 @@ export async function prepareRollback(
       doubts.push(
         `${Spec.Name} would be removed, but is older than the record that somebody else has made`,
       );
-  const twins = previous.Skipped > 0 ? secondWriters({ present, returns, removed }) : [];
-  if (twins.length > 0) throw refusal(stack, twins);
+  const changes = { present, returns, removed };
+  const overlaps = [...passings(changes), ...(previous.Skipped > 0 ? secondWriters(changes) : [])];
+  if (overlaps.length > 0) throw refusal(stack, overlaps);
   if (doubts.length > 0 && !isForced) throw refusal(stack, doubts, true);
   await checkJobs(api, stack, returns);
   const ordered = inOrder(returns, ({ spec }) => spec);

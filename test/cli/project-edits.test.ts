@@ -627,6 +627,15 @@ describe("an edit of a project", function () {
       );
     });
 
+    it("is not rolled back while the service that has taken its data would still write", async () => {
+      await rig.up(db() + web());
+      await rig.up(web("web", 'volumes: ["./data:/index"]'), "--prune --yes");
+      assert.match(
+        await rig.swarm("stack rollback --yes --force shop", 1),
+        /shop_db would begin to write to the volume shop_dir.data before shop_web has stopped/,
+      );
+    });
+
     it("asks when its mount is removed", async () => {
       await rig.up(db());
       assert.match(await rig.up(pg("db"), "--yes", 1), /an empty directory at \/data/);
