@@ -29,6 +29,7 @@ export const NODE_FEATURES = [
   "project-files",
   "own-exits",
   "fixed-addresses",
+  "stopped-sets",
 ] as const;
 
 export type NodeFeature = (typeof NODE_FEATURES)[number];

@@ -1,6 +1,7 @@
 /** One set of a replica's backups: it is made, stored on other nodes, and replaces older ones. */
 import { backupId, parseBackupId } from "../../../contract/backup-id.ts";
-import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { hasFeature } from "../../../model/node-features.ts";
 import { copyId } from "../../../model/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -58,7 +59,7 @@ export class ScheduledSet {
     const isAway = ({ node }: BackupNode): boolean => node.id !== own.nodeId;
     const awayFirst = [...ranked.filter(isAway), ...ranked.filter((keeper) => !isAway(keeper))];
     // Room is found before any replica stops. Another machine is preferred, because the set should outlive this one.
-    const first = await this.#firstTo(awayFirst, (nodeId) => this.#checkRoom(nodeId, set));
+    const first = await this.#firstTo(awayFirst, (nodeId) => this.#checkKeeper(nodeId, set));
     if (!first)
       throw new SwarmError("exhausted", `no node can store the backup: ${this.#whyNot()}`);
     const files = set.map((file) => ({ ...file, nodeId: first.node.id }));
@@ -91,7 +92,7 @@ export class ScheduledSet {
       (keeper) => keeper !== first && isTrusted(keeper),
     );
     await this.#firstTo(seconds, async (nodeId) => {
-      await this.#checkRoom(nodeId, set);
+      await this.#checkKeeper(nodeId, set);
       for (const file of files) await copyFile(file, nodeId, modules, client);
       this.#stored.push(set.map((file) => ({ ...file, nodeId })));
     }).catch(async (error: unknown) => {
@@ -160,13 +161,19 @@ export class ScheduledSet {
     return undefined;
   }
 
-  async #checkRoom(nodeId: string, set: readonly StoredBackup[]): Promise<void> {
+  /** Throws unless the node has room for the set, and can record what its retention depends on. */
+  async #checkKeeper(nodeId: string, set: readonly StoredBackup[]): Promise<void> {
+    const { store, nodes } = this.#modules;
+    if (set[0]?.wasStopped && !hasFeature(store.view.node.get(nodeId), "stopped-sets"))
+      throw failedPrecondition(
+        `swarmd on node ${nodes.nameOf(nodeId)} is older than 0.6.0, and cannot keep the backups of a stopped service`,
+      );
     const sizeBytes = set.reduce((sum, file) => sum + file.sizeBytes, 0);
     const end = onFiles(nodeId, {
       step: Step.CHECK_ROOM,
       backup: make("StoredBackup", { sizeBytes }),
     });
-    await this.#modules.nodes.call(end, this.#client.signal);
+    await nodes.call(end, this.#client.signal);
   }
 
   async #remove(file: StoredBackup, what: string): Promise<void> {

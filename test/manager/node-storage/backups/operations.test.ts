@@ -155,6 +155,26 @@ describe("operations on volumes", () => {
     assert.deepEqual(rows(), ["row 5", "row 6"]);
   });
 
+  it("store the sets of a stop on no node that would count them as ordinary ones", async () => {
+    await schedule("db", { keep: 1 });
+    await backUp();
+    const before = world.backupsOn("m1");
+    await world.addNodes("m2");
+    await world.store.update((tx) => {
+      const db = tx.view.service.resolve("db");
+      tx.update("service", withStopNoted({ ...db, spec: { ...db.spec!, stopped: true } }, db, 0));
+      const node = tx.view.node.resolve("m1");
+      const features = node.description!.features.filter((one) => one !== "stopped-sets");
+      tx.update("node", { ...node, description: { ...node.description!, features } });
+    });
+    await until(() => log.includes("stop"));
+    await night();
+    await ended("db", 1);
+    assert.equal(before.length, 2);
+    assert.deepEqual(world.backupsOn("m1"), before);
+    assert.equal(world.backupsOn("m2").length, 2);
+  });
+
   it("warn when a set is restored that has failed its drill", async () => {
     const warnings = () => world.told.filter(({ step }) => step === "warning");
     await schedule("db", {});
