@@ -13,13 +13,14 @@ export function isOnlySidecarNews(before: Status | null, after: Status): boolean
     state,
     message,
     err,
-    container: { ...container, extras: [], imageVolumes: [], changedFiles: [] },
+    container: { ...container, extras: [], imageVolumes: [], changedFiles: [], setAsideFiles: [] },
   });
   if (before?.state !== TaskState.RUNNING || !before.container || !after.container) return false;
-  const { extras, imageVolumes, changedFiles } = after.container;
+  const { extras, imageVolumes, changedFiles, setAsideFiles } = after.container;
   const hasNews =
     extras.length > 0 ||
     imageVolumes.length !== before.container.imageVolumes.length ||
-    !isDeepStrictEqual(changedFiles, before.container.changedFiles);
+    !isDeepStrictEqual(changedFiles, before.container.changedFiles) ||
+    !isDeepStrictEqual(setAsideFiles, before.container.setAsideFiles);
   return hasNews && isDeepStrictEqual(own(before), own(after));
 }

@@ -511,6 +511,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 640
+        },
+        "setAsideFiles": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 641
         }
        }
       },

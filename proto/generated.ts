@@ -669,6 +669,8 @@ export interface ContainerStatus {
   readonly imageVolumes: readonly string[];
   /** The targets of writable secrets whose content on this node differs from the secret's. */
   readonly changedFiles: readonly string[];
+  /** The names of the files on this node with what the service had written to a secret, and did not get back. */
+  readonly setAsideFiles: readonly string[];
 }
 
 export interface ExtraContainerStatus {

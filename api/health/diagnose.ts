@@ -19,7 +19,7 @@ import { sites } from "./site-checks.ts";
 import { databaseTwins, stackNotices } from "./stack-checks.ts";
 import { unchecked, whileLed, withoutCondition } from "./unchecked.ts";
 import { volumes } from "./volume-checks.ts";
-import { writtenFiles } from "./changed-file-checks.ts";
+import { setAsideFiles, writtenFiles } from "./changed-file-checks.ts";
 import { volumeOptions } from "./volume-option-checks.ts";
 
 const CHECKS: readonly Check[] = [
@@ -55,6 +55,7 @@ const CHECKS: readonly Check[] = [
   drills,
   volumeOptions,
   writtenFiles,
+  setAsideFiles,
   beyondOperators,
   receivers,
   answers,

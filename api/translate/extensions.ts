@@ -4,6 +4,7 @@ import type { Labels } from "../../contract/api/base-types.ts";
 import {
   AWAITED_NODE_LABEL,
   CHANGED_FILES_LABEL,
+  SET_ASIDE_FILES_LABEL,
   DATA_LABEL,
   LEFT_DIRECTORIES_LABEL,
   LEFT_VOLUMES_LABEL,
@@ -108,7 +109,7 @@ export function labelsJson<K extends SpecName>(name: K, spec: Messages[K] | null
 export function taskExtensionLabels(task: Task): Labels {
   const { origin, move, moveRefusal } = task;
   const left = leftVolumesOf(task);
-  const changedFiles = task.status?.container?.changedFiles ?? [];
+  const { changedFiles = [], setAsideFiles = [] } = task.status?.container ?? {};
   const isRefused = move !== null && moveRefusal?.requestedAtMs === move.requestedAtMs;
   const labels = Object.entries({
     "skep.reason": origin?.reason ?? "",
@@ -122,6 +123,7 @@ export function taskExtensionLabels(task: Task): Labels {
     "skep.stands-in-for": origin?.standsInFor ?? "",
     [OUTDATED_VOLUMES_LABEL]: task.status?.container?.outdatedVolumes.join(",") ?? "",
     [CHANGED_FILES_LABEL]: changedFiles.length > 0 ? JSON.stringify(changedFiles) : "",
+    [SET_ASIDE_FILES_LABEL]: setAsideFiles.length > 0 ? JSON.stringify(setAsideFiles) : "",
     [LEFT_VOLUMES_LABEL]: left ? left.hostname || left.nodeId : "",
     [LEFT_DIRECTORIES_LABEL]: leftDirectoriesOf(task)
       .map(({ hostname }) => hostname)

@@ -71,6 +71,7 @@ export type FindingCode =
   | "volume-node-removed"
   | "volume-options-outdated"
   | "file-changed"
+  | "file-set-aside"
   | "volumes-unpinned"
   | "directory-left-behind"
   | "directory-divided"

@@ -93,3 +93,6 @@ export const DIRECTORIES_LABEL = "skep.read-only-directories";
 
 /** The label of a task whose writable secrets have been changed on its node. Its value has their targets, as a JSON array. */
 export const CHANGED_FILES_LABEL = "skep.changed-files";
+
+/** The label of a task whose node has changes of a writable secret that the task lacks. Its value has the files' names, as a JSON array. */
+export const SET_ASIDE_FILES_LABEL = "skep.set-aside-files";

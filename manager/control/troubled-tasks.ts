@@ -40,7 +40,10 @@ function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
   const open = tasks.filter(isLive);
   const runs = open.length > 0 && open.every((task) => stateOf(task) === TaskState.RUNNING);
   if (!runs && tasks.some(hasFailed)) return "failed";
-  const hasChangedFiles = tasks.some(({ status }) => status?.container?.changedFiles.length);
+  const hasChangedFiles = tasks.some(
+    ({ status }) =>
+      status?.container?.changedFiles.length || status?.container?.setAsideFiles.length,
+  );
   if (open.length === 0 && tasks.some((task) => hasExited(task, view))) return "exited";
   if (open.length === 0) return hasChangedFiles ? "files" : undefined;
   if (!runs) return "waits";

@@ -195,6 +195,25 @@ describe("the files of a project", function () {
     assert.deepEqual(await findings(), []);
   });
 
+  it("are a finding for as long as a node has set a written copy aside", async () => {
+    const { store } = rig.cluster;
+    await rig.up(WEB);
+    await eventually("the task runs", async () =>
+      /running/i.test(await rig.swarm("service ps --format {{.CurrentState}} shop_web")),
+    );
+    const evidenceWith = async (...setAsideFiles: string[]) => {
+      await store.update((tx) => {
+        const [task] = tx.view.task.by("service", tx.view.service.resolve("shop_web").id);
+        const container = make("ContainerStatus", { setAsideFiles });
+        tx.update("task", { ...task!, status: { ...task!.status!, container } });
+      });
+      const { Findings } = await send(rig.admin, "GET /skep/v1/health");
+      return Findings.flatMap(({ Code, Evidence }) => (Code === "file-set-aside" ? Evidence : []));
+    };
+    assert.match((await evidenceWith("shop_site.a.b.left-7")).join(), /shop_site.a.b.left-7 on /);
+    assert.deepEqual(await evidenceWith(), []);
+  });
+
   it("are named by down if a task has written to a copy, which outlasts the volumes", async () => {
     const { store } = rig.cluster;
     await rig.up(WEB);

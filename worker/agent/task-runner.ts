@@ -397,6 +397,7 @@ export class TaskRunner {
           outdatedVolumes: facts.outdatedVolumes ?? [],
           imageVolumes: facts.imageVolumes ?? [],
           changedFiles: facts.changedFiles ?? [],
+          setAsideFiles: facts.setAsideFiles ?? [],
           paused: facts.isPaused ?? false,
           notReady: facts.notReady ?? "",
           extras: facts.extras ?? [],

@@ -122,6 +122,8 @@ export interface TaskFacts {
   readonly imageVolumes?: readonly string[];
   /** See `ContainerStatus.changedFiles`. @default none */
   readonly changedFiles?: readonly string[];
+  /** See `ContainerStatus.setAsideFiles`. @default none */
+  readonly setAsideFiles?: readonly string[];
   /** Whether its processes are frozen. @default false */
   readonly isPaused?: boolean;
   /** Why it must get no new connections although it runs. @default it is ready */

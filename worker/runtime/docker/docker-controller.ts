@@ -23,6 +23,7 @@ import type { ControllerContext, DockerModules } from "./docker-modules.ts";
 import { ExtraRunner, type Report } from "./extra-runner.ts";
 import { sidecarsToStopFirst } from "./stop-order.ts";
 import { TaskContainer } from "./task-container.ts";
+import type { WrittenFiles } from "./writable-files.ts";
 
 /** How often the writable files of a running task are compared with their secrets. */
 const FILES_PERIOD_MS = 5_000;
@@ -127,12 +128,15 @@ export class DockerController implements TaskController {
     const found = await this.#main.view.look(signal);
     const hasRun = found && (found.State.Status !== "created" || found.State.ExitCode !== 0);
     const imageVolumes = hasRun ? await this.#imageVolumes(signal) : [];
-    const changedFiles = hasRun ? await this.#changedFiles(signal) : [];
+    const { changedFiles = [], setAsideFiles = [] } = hasRun
+      ? await this.#writtenFiles(signal)
+      : {};
     const own = hasRun
       ? {
           ...(await this.#main.factsOf(found, signal)),
           ...(imageVolumes.length > 0 && { imageVolumes }),
           ...(changedFiles.length > 0 && { changedFiles }),
+          ...(setAsideFiles.length > 0 && { setAsideFiles }),
         }
       : null;
     const warning = this.#containers.find(({ stopFailure }) => stopFailure)?.stopFailure;
@@ -230,11 +234,12 @@ export class DockerController implements TaskController {
     await this.#network?.untilListening?.((ports) => containerListensOn(found, ports), signal);
   }
 
-  async #changedFiles(signal: AbortSignal): Promise<readonly string[]> {
-    const changed = new Set<string>();
-    for (const one of this.#containers)
-      for (const target of await one.changedFiles(signal)) changed.add(target);
-    return [...changed].toSorted();
+  async #writtenFiles(signal: AbortSignal): Promise<WrittenFiles> {
+    const all: WrittenFiles[] = [];
+    for (const one of this.#containers) all.push(await one.writtenFiles(signal));
+    const joined = (key: keyof WrittenFiles): readonly string[] =>
+      [...new Set(all.flatMap((one) => one[key]))].toSorted();
+    return { changedFiles: joined("changedFiles"), setAsideFiles: joined("setAsideFiles") };
   }
 
   /** Nothing announces a write to a file. */
@@ -243,7 +248,7 @@ export class DockerController implements TaskController {
     for (;;) {
       await sleep(this.#modules.clock, FILES_PERIOD_MS, signal);
       try {
-        const changed = JSON.stringify(await this.#changedFiles(signal));
+        const changed = JSON.stringify(await this.#writtenFiles(signal));
         if (changed !== reported) await report();
         reported = changed;
       } catch (error) {

@@ -18,6 +18,7 @@ import { readEngineLog } from "./engine-log.ts";
 import { Hooks } from "./hooks.ts";
 import { boundPorts, outdatedBinding } from "./host-config.ts";
 import { fatalSignals, watchOutsideStop } from "./outside-stops.ts";
+import type { WrittenFiles } from "./writable-files.ts";
 import { restartsUnlessComplete } from "../../../model/completion.ts";
 
 /** A shorter pause, as for `docker commit`, only delays the task's clients. */
@@ -184,10 +185,15 @@ export class TaskContainer {
     return containerSpec(this.#task).writableSecrets.length > 0;
   }
 
-  /** See `ContainerStatus.changedFiles`. */
-  async changedFiles(signal: AbortSignal): Promise<readonly string[]> {
+  /** See `ContainerStatus.changedFiles` and `setAsideFiles`. */
+  async writtenFiles(signal: AbortSignal): Promise<WrittenFiles> {
+    const { writableFiles } = this.#modules;
     const found = this.hasWritableFiles && (await this.view.look(signal));
-    return found ? this.#modules.writableFiles.changed(found.Mounts) : [];
+    const mounts = found ? found.Mounts : [];
+    return {
+      changedFiles: writableFiles.changed(mounts),
+      setAsideFiles: writableFiles.setAside(mounts),
+    };
   }
 
   async factsOf(found: ContainerInspectInfo, signal: AbortSignal): Promise<TaskFacts> {

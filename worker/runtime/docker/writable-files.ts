@@ -9,7 +9,11 @@ import type Docker from "dockerode";
 import { FILES_OF_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { syncPathSync, UNFINISHED_SUFFIX } from "../../../lib/durable-file.ts";
 import { tryOr } from "../../../lib/errno.ts";
-import { RestartPolicyCondition, type Task } from "../../../proto/generated.ts";
+import {
+  RestartPolicyCondition,
+  type ContainerStatus,
+  type Task,
+} from "../../../proto/generated.ts";
 import type { Identity } from "../identity.ts";
 import type { PlacedFile } from "../task-files.ts";
 import { containerSpec, keyOf } from "./container-config.ts";
@@ -26,6 +30,9 @@ const USERS_SUFFIX = ".services";
 const USERS_MAX = 200;
 
 const NOTE_SUFFIXES: readonly string[] = [ACCESS_SUFFIX, USERS_SUFFIX];
+
+/** Follows a copy's name in those of the files with other changes, which a service had before it got that copy. */
+const ASIDE_INFIX = ".left-";
 
 const digestOf = (data: string | Uint8Array): string =>
   createHash("sha256").update(data).digest("hex").slice(0, 24);
@@ -73,6 +80,8 @@ function setUsers(copy: string, users: readonly User[]): void {
 function removeNotes(copy: string): void {
   for (const suffix of NOTE_SUFFIXES) fs.rmSync(copy + suffix, { force: true });
 }
+
+export type WrittenFiles = Pick<ContainerStatus, "changedFiles" | "setAsideFiles">;
 
 export class WritableFiles {
   readonly #dir: string;
@@ -128,6 +137,14 @@ export class WritableFiles {
       .map(({ Destination }) => Destination);
   }
 
+  /** The names of the files that were set aside for the copies among a container's mounts. */
+  setAside(mounts: readonly { Source: string }[]): readonly string[] {
+    return mounts
+      .filter(({ Source }) => dirname(Source) === this.#dir)
+      .flatMap(({ Source }) => this.#asideFor(Source))
+      .map((path) => basename(path));
+  }
+
   /** Call it when the container of `task` is gone. Deletes the unchanged copies that no container has. */
   async release(task: Task, docker: Docker, signal: AbortSignal): Promise<void> {
     this.#held.delete(keyOf(task));
@@ -137,7 +154,7 @@ export class WritableFiles {
     const mounted = all.flatMap(({ Mounts }) => (Mounts ?? []).map(({ Source }) => Source));
     const services = new Set(all.map(({ Labels }) => Labels?.["com.docker.swarm.service.id"]));
     const used = new Set([...mounted, ...[...this.#held.values()].flat()]);
-    for (const path of fs.readdirSync(this.#dir).map((name) => join(this.#dir, name))) {
+    for (const path of this.#paths()) {
       if (NOTE_SUFFIXES.some((one) => path.endsWith(one))) continue;
       // Services that were removed would keep the others from taking the copy along.
       const users = usersOf(path);
@@ -152,24 +169,40 @@ export class WritableFiles {
 
   /**
    * Lets `copy` begin with what `user` has written to another one with the same first content. Names change when a file is moved
-   * in the project, or the service goes to another team. A copy that exists already is not touched, and two names never
-   * stand for one file.
+   * in the project, or the service goes to another team. Two names never stand for one file, and a copy that exists already
+   * is not touched: what the user had is set aside then, and reported until somebody deletes it.
    */
   #bringAlong(copy: string, user: User): void {
-    const former = (fs.existsSync(this.#dir) ? fs.readdirSync(this.#dir) : [])
-      .map((name) => join(this.#dir, name))
-      .find((path) => extname(path) === extname(copy) && isUsedBy(path, user));
+    const former = this.#paths().find(
+      (path) => extname(path) === extname(copy) && isUsedBy(path, user),
+    );
     if (!former) return;
     const others = othersOf(former, user);
-    if (others.length > 0 || !isChanged(former)) {
-      if (isChanged(former) && !fs.existsSync(copy)) this.#copy(former, copy);
-      return setUsers(former, others);
+    if (!isChanged(former)) setUsers(former, others);
+    else {
+      const { ino, mtimeMs } = fs.statSync(former);
+      const to = fs.existsSync(copy) ? `${copy}${ASIDE_INFIX}${ino}-${Math.floor(mtimeMs)}` : copy;
+      if (others.length > 0) {
+        this.#copy(former, to);
+        setUsers(former, others);
+      } else {
+        // Nobody may find the former name again: its content would be stale, and may be another team's by now.
+        fs.renameSync(former, to);
+        removeNotes(former);
+      }
     }
-    // Nobody may find the former name again: its content would be stale, and may be another team's by now.
-    const aside = `${former}.left-${fs.statSync(former).ino}`;
-    fs.renameSync(former, fs.existsSync(copy) ? aside : copy);
+    for (const path of others.length > 0 ? [] : this.#asideFor(former))
+      fs.renameSync(path, copy + path.slice(former.length));
     syncPathSync(this.#dir);
-    removeNotes(former);
+  }
+
+  #paths(): readonly string[] {
+    const names = fs.existsSync(this.#dir) ? fs.readdirSync(this.#dir) : [];
+    return names.map((name) => join(this.#dir, name));
+  }
+
+  #asideFor(copy: string): readonly string[] {
+    return this.#paths().filter((path) => path.startsWith(copy + ASIDE_INFIX));
   }
 
   /** A partial copy would count as a changed one. */

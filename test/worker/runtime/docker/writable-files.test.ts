@@ -99,14 +99,31 @@ describe("a node's copy of a writable secret", () => {
       ]);
     });
 
-    it("replaces no copy that another service has, and is kept", () => {
+    const aside = (task: Task) =>
+      files
+        .setAside([{ Source: place(task) }])
+        .map((name) => fs.readFileSync(join(dir, "copies", name), "utf8"));
+
+    it("replaces no copy that another service has, and is reported wherever that goes", () => {
       place(moved("t2"));
       assert.deepEqual([moved("t1"), moved("t2")].map(read), ["first", "first"]);
-      const left = fs.readdirSync(join(dir, "copies")).filter((name) => name.includes(".left-"));
-      assert.deepEqual(
-        left.map((name) => fs.readFileSync(join(dir, "copies", name), "utf8")),
-        ["written"],
-      );
+      assert.deepEqual(aside(moved("t1")), ["written"]);
+      place(taskOf("t2", "blue"));
+      assert.deepEqual(aside(taskOf("t1", "blue")), ["written"]);
+      assert.deepEqual(aside(taskOf("t3")), []);
+    });
+
+    it("is reported with what a service wrote after another had moved", () => {
+      const former = place(taskOf("t2"));
+      assert.deepEqual(aside(moved("t1")), []);
+      fs.appendFileSync(former, " late");
+      assert.deepEqual([read(moved("t2")), aside(moved("t2"))], ["written", ["written late"]]);
+    });
+
+    it("is reported to a service that leaves it to others for an existing copy", () => {
+      place(taskOf("t2"));
+      place(moved("t3"));
+      assert.deepEqual([aside(moved("t1")), read(taskOf("t2"))], [["written"], "written"]);
     });
   });
 
