@@ -85,8 +85,8 @@ export type WrittenFiles = Pick<ContainerStatus, "changedFiles" | "setAsideFiles
 
 export class WritableFiles {
   readonly #dir: string;
-  /** The copies of containers that the engine may not list yet, by their keys. */
-  readonly #held = new Map<string, readonly string[]>();
+  /** The services and copies of containers that the engine may not list yet, by their keys. */
+  readonly #held = new Map<string, { serviceId: string; paths: readonly string[] }>();
 
   constructor(dir: string) {
     this.#dir = dir;
@@ -123,10 +123,8 @@ export class WritableFiles {
       if (joins) setUsers(copy, [...othersOf(copy, user), user]);
       return { file, path: copy, isWritable: true };
     });
-    this.#held.set(
-      keyOf(task),
-      placed.map(({ path }) => path),
-    );
+    const paths = placed.map(({ path }) => path);
+    this.#held.set(keyOf(task), { serviceId: task.serviceId, paths });
     return placed;
   }
 
@@ -152,8 +150,12 @@ export class WritableFiles {
     // A container that is created or removed meanwhile is listed, is held, or needs its copies no more.
     const all = await engineCall(() => docker.listContainers({ all: true }), signal);
     const mounted = all.flatMap(({ Mounts }) => (Mounts ?? []).map(({ Source }) => Source));
-    const services = new Set(all.map(({ Labels }) => Labels?.["com.docker.swarm.service.id"]));
-    const used = new Set([...mounted, ...[...this.#held.values()].flat()]);
+    const held = [...this.#held.values()];
+    const services = new Set([
+      ...all.map(({ Labels }) => Labels?.["com.docker.swarm.service.id"]),
+      ...held.map(({ serviceId }) => serviceId),
+    ]);
+    const used = new Set([...mounted, ...held.flatMap(({ paths }) => paths)]);
     for (const path of this.#paths()) {
       if (NOTE_SUFFIXES.some((one) => path.endsWith(one))) continue;
       // Services that were removed would keep the others from taking the copy along.

@@ -89,6 +89,14 @@ describe("a node's copy of a writable secret", () => {
       assert.equal(read(taskOf("t3")), "first");
     });
 
+    it("follows a service whose container was still being created when another went", async () => {
+      place(taskOf("t2"));
+      const Labels = { "com.docker.swarm.service.id": "of-t2" };
+      const engine = { listContainers: () => Promise.resolve([{ Labels }]) } as unknown as Docker;
+      await files.release(taskOf("t2"), engine, signal);
+      assert.equal(read(moved("t1")), "written");
+    });
+
     it("parts from the copy of the services that stay", () => {
       place(taskOf("t2"));
       fs.appendFileSync(place(taskOf("t1", "blue")), " by blue");
