@@ -192,8 +192,10 @@ export function multipliedDatabase(
     mostReplicas(one) > 1 && one.TaskTemplate.Placement?.MaxReplicas !== 1
       ? databaseFilesOf(one)
       : [];
+  const countOf = ({ Mode }: ServiceSpec): number => Math.max(Mode?.Replicated?.Replicas ?? 1, 1);
+  // The autoscaler never adds a server, so its maximum does not stand for servers that have run.
   const had =
-    before && mostReplicas(spec) <= mostReplicas(before)
+    before && mostReplicas(spec) <= mostReplicas(before) && countOf(spec) <= countOf(before)
       ? filesOf(before).map(({ key }) => key)
       : [];
   return filesOf(spec).find(({ key }) => !had.includes(key))?.source;

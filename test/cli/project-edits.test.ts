@@ -155,6 +155,8 @@ describe("an edit of a project", function () {
       assert.match(await rig.up(pg("scale: 2"), "--yes", 1), refusal);
       const scaled = labelled('skep.autoscale: "min=1,max=3,cpu=70%"');
       assert.match(await rig.up(pg(scaled), "--yes", 1), refusal);
+      await rig.up(pg(scaled), "--data share");
+      assert.match(await rig.swarm("service scale -d shop_db=2", 1), refusal);
       await rig.up(pg());
       assert.match(await rig.up(pg(), "--scale db=2", 1), refusal);
       assert.match(await rig.swarm("service scale -d shop_db=2", 1), refusal);
