@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
 import { effectsOf } from "../../client/stack/planner/effects.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { troublesIn } from "../../manager/node-storage/records/troubles.ts";
 import type { StoreView } from "../../manager/store/tables.ts";
@@ -228,6 +229,30 @@ describe("replicas that share data", () => {
       await project.deploy(web(5));
       assert.deepEqual(await places(project, "web"), all);
       assert.ok(code in (await project.advice()));
+    });
+
+    story(`get no other name while each has a separate ${mount.Type}`, async (project) => {
+      const own = (Name: string) => ({ ...web(2, { [STACK_LABEL]: "shop" }), Name });
+      const [first = ""] = await divide(project, own("web"));
+      const rename = async () => {
+        const { ID, Version } = await send(project.api, "GET /services/:id", { id: "web" });
+        const Writes = [
+          { Action: "remove", ID, Version: Version.Index },
+          { Action: "create", Spec: own("app") },
+        ] as const;
+        await send(project.api, "POST /skep/v1/stacks/:name/commit", {
+          name: "shop",
+          body: { Writes },
+        });
+      };
+      await assert.rejects(
+        rename(),
+        /replicas of web have separate copies.*app would get only one/,
+      );
+      await choose(project, first);
+      await project.starts();
+      await rename();
+      assert.deepEqual(await places(project, "app"), [first, first]);
     });
 
     story(`do not go from a lost separate ${mount.Type} to another's`, async (project) => {

@@ -34,6 +34,7 @@ import {
 import { passingPorts, viewAtEnd, type EndState } from "./end-state.ts";
 import { withoutOutdated } from "./outdated.ts";
 import { deployedRecord, servicesOf } from "./record.ts";
+import { checkSeparateCopies } from "./separate-copies.ts";
 
 /** Whether a caller who is limited to `label` may access the object. */
 function isWithin(label: string, { spec }: { readonly spec: Annotated | null }): boolean {
@@ -153,6 +154,8 @@ function deploy(
     draft.stored ? { ...draft, service: pass(draft.service, draft.stored) } : draft,
   );
   const gone = steps.flatMap((step) => ("gone" in step ? step.gone : []));
+  const created = drafts.flatMap((draft) => (draft.stored ? [] : draft.service));
+  checkSeparateCopies(view, name, { created, gone });
   const end: EndState = new Map([
     ...gone.map(({ id }) => [id, null] as const),
     ...drafts.map(({ service }) => [service.id, service] as const),
