@@ -14,8 +14,6 @@ import {
   type RegistryLogins,
 } from "../calls/pin-image.ts";
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
-import { listTasks } from "../calls/tasks.ts";
-import { hasEnded } from "../progress/snapshot.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import type { Work } from "../work.ts";
 import { findAbsorbed } from "./absorbed.ts";
@@ -24,6 +22,7 @@ import { applyEdit, type StackEdit } from "./edit.ts";
 import { findVersions, withVersions, type FileVersions } from "./file-versions.ts";
 import { hostAccessChange } from "./host-access.ts";
 import { withOfferedGpus } from "./keys.ts";
+import { readLagging } from "./lagging.ts";
 import { withFollowers } from "./followers.ts";
 import { inOrder } from "./order.ts";
 import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
@@ -33,7 +32,6 @@ import { warnOfReplacedFiles } from "./replaced-files.ts";
 import { withRetries } from "./retries.ts";
 import { needsVolumes, type Wishes } from "./planner/facts.ts";
 import { planDeployment, type Plan } from "./planner/planner.ts";
-import { mayPassStorage } from "./planner/replacements.ts";
 import { nameOf, sourcesOf, uploadableIn } from "./planner/storage.ts";
 import { withVolumeNames, volumeNamesOf } from "./planner/volume-names.ts";
 import { editConflict } from "./read-kept.ts";
@@ -204,21 +202,6 @@ interface Planned {
   readonly untouched: ReadonlySet<string> | undefined;
 }
 
-/** The specs of the tasks that have not ended, and those that an update may still roll back to. */
-async function readLagging(
-  { api }: Work,
-  { services }: StackObjects,
-): Promise<readonly ServiceSpec[]> {
-  const specs = new Map(services.map(({ ID, Spec }) => [ID, Spec]));
-  const tasks = await listTasks(api, { service: [...specs.keys()] });
-  const running = tasks.flatMap((task) => {
-    const spec = specs.get(task.ServiceID ?? "");
-    return spec && !hasEnded(task) ? { ...spec, TaskTemplate: task.Spec } : [];
-  });
-  const updating = services.filter(({ UpdateStatus }) => UpdateStatus?.State === "updating");
-  return [...running, ...updating.flatMap(({ PreviousSpec }) => PreviousSpec ?? [])];
-}
-
 /** Gathers the facts for the planner, and asks it. */
 async function makePlan(
   work: Work,
@@ -261,7 +244,7 @@ async function makePlan(
     : undefined;
   const { services, volumes: recordedVolumes } = recorded;
   const { networkNames } = present;
-  const lagging = mayPassStorage(live, stack.services) ? await readLagging(work, present) : [];
+  const lagging = await readLagging(work.api, present, stack.services);
   const state = { live, lagging, removed, services, recordedVolumes, networkNames, volumes };
   const plan = planDeployment({ loaded, names, stack, ...state, filled, engineVolumes }, options);
   if (!recorded.canStore && plan.volumes.some(({ Name, Volume }) => Name !== Volume))

@@ -1,12 +1,8 @@
 /** Returns a stack to what it was before its last deployment (docs/stacks.md, "Rolling back"). */
+import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { Service, ServiceRequest, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { ServicePlan } from "../../contract/api/skep-types.ts";
-import type {
-  Deployed,
-  PlanEffect,
-  ServiceChange,
-  StackPlan,
-} from "../../contract/api/stack-types.ts";
+import type { Deployed, ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
 import type { RecordedService } from "../../contract/api/stack-record-types.ts";
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
@@ -21,15 +17,13 @@ import { serviceChanges } from "../views/service-changes.ts";
 import { announceRemovals } from "./announce.ts";
 import { commitStack, deploymentConflict } from "./commit.ts";
 import { hostAccessChange } from "./host-access.ts";
+import { readLagging } from "./lagging.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { readPlaces } from "./plan.ts";
-import { effectsOf } from "./planner/effects.ts";
 import { isInComposeMode } from "./planner/mode.ts";
 import { formerNamesOf, noticesAfter } from "./planner/next-record.ts";
-import { findRenames } from "./planner/renames.ts";
-import { findPassings } from "./planner/replacements.ts";
-import { byName, nameOf, sourcesOf, storageText } from "./planner/storage.ts";
-import { findTwins } from "./planner/twins.ts";
+import { planRollback, specsAfter, type RollbackPlan } from "./planner/rollback.ts";
+import { nameOf, sourcesOf } from "./planner/storage.ts";
 import { withoutHeldClaims } from "./prepared.ts";
 import {
   isTouched,
@@ -56,7 +50,7 @@ interface Return {
 }
 
 /** A valid rollback of which nothing has been written yet. */
-export interface Rollback {
+export interface Rollback extends Omit<RollbackPlan, "obstacles"> {
   readonly stack: string;
   readonly previous: Previous;
   readonly present: StackObjects;
@@ -65,9 +59,6 @@ export interface Rollback {
   readonly removed: readonly Service[];
   /** Why removed services do not come back, by their names. */
   readonly missing: ReadonlyMap<string, string>;
-  /** The former spec of each service that gets its earlier name back. */
-  readonly renames: ReadonlyMap<string, ServiceSpec>;
-  readonly effects: readonly PlanEffect[];
 }
 
 function refusal(stack: string, reasons: readonly string[], isForceable = false): SwarmError {
@@ -144,41 +135,6 @@ async function planReturn(
   }
 }
 
-type Changes = Pick<Rollback, "present" | "returns" | "removed">;
-
-function specsAfter({ present, returns, removed }: Changes): readonly ServiceSpec[] {
-  const after = byName(present.services.map(({ Spec }) => Spec));
-  const gone = new Set(removed.map(({ Spec }) => nameOf(Spec)));
-  const staying = [...after].filter(([name]) => !gone.has(name));
-  return [
-    ...new Map([...staying, ...returns.map(({ name, spec }) => [name, spec] as const)]).values(),
-  ];
-}
-
-/** A rollback only updates a service that gives up storage, whose old task would go on writing. A deployment replaces it. */
-function passings(changes: Changes): readonly string[] {
-  const live = changes.present.services.map(({ Spec }) => Spec);
-  return findPassings(live, [], specsAfter(changes)).map(
-    ({ from, effect: { Service: heir, Subject } }) =>
-      `${heir} would begin to write to ${storageText(Subject)} before ${from} has stopped`,
-  );
-}
-
-/**
- * A rollback over several deployments may take only some services back, so its result need never have run. After renames,
- * it can have a service under both its names.
- */
-function secondWriters(changes: Changes): readonly string[] {
-  const live = byName(changes.present.services.map(({ Spec }) => Spec));
-  const returning = new Set(changes.returns.map(({ name }) => name));
-  return findTwins(specsAfter(changes), live)
-    .filter(({ service, other }) => returning.has(service) !== returning.has(other))
-    .map(
-      ({ service, other, source }) =>
-        `${service} and ${other} would run the same program on ${storageText(source)} at once`,
-    );
-}
-
 /** An older manager would ignore the request not to run a job. */
 async function checkJobs(api: Api, stack: string, returns: readonly Return[]): Promise<void> {
   const id = returns.find(({ spec, service }) => service && isJobSpec(spec))?.service?.ID;
@@ -243,35 +199,37 @@ export async function prepareRollback(
       doubts.push(
         `${Spec.Name} would be removed, but is older than the record that somebody else has made`,
       );
-  const changes = { present, returns, removed };
-  const overlaps = [...passings(changes), ...(previous.Skipped > 0 ? secondWriters(changes) : [])];
-  if (overlaps.length > 0) throw refusal(stack, overlaps);
+  const specs = {
+    live: present.services.map(({ Spec }) => Spec),
+    returning: returns.map(({ spec }) => spec),
+    removed: removed.map(({ Spec }) => Spec),
+  };
+  const wanted = specsAfter(specs);
+  const { obstacles: dangers, ...plan } = planRollback({
+    ...specs,
+    stack,
+    lagging: await readLagging(api, present, wanted),
+    missing: previous.Services.flatMap(({ Name, Spec }) => (missing.has(Name) && Spec) || []),
+    isMixed: previous.Skipped > 0,
+    recordedVolumes: recorded.volumes,
+    volumes: await readVolumes(api, specs.live, wanted),
+  });
+  if (dangers.length > 0) throw refusal(stack, dangers);
   if (doubts.length > 0 && !isForced) throw refusal(stack, doubts, true);
   await checkJobs(api, stack, returns);
   const ordered = inOrder(returns, ({ spec }) => spec);
-  const rollback = { stack, previous, present, recorded, returns: ordered, removed, missing };
-  return { ...rollback, ...(await planEffects(api, rollback)) };
+  return { stack, previous, present, recorded, returns: ordered, removed, missing, ...plan };
 }
 
-/** What becomes of data, backups and sites. A rollback restores the specs as they were, so it has nothing to ask or to keep. */
-async function planEffects(
+/** Lists the swarm's volumes if the plan depends on them. In Compose mode it may: the volumes of images show only in the list. */
+async function readVolumes(
   api: Api,
-  { present, returns, removed }: Changes,
-): Promise<Pick<Rollback, "renames" | "effects">> {
-  const live = present.services.map(({ Spec }) => Spec);
-  const wanted = specsAfter({ present, returns, removed });
-  const created = returns.flatMap(({ spec, service }) => (service ? [] : spec));
-  const renames = findRenames(
-    created,
-    removed.map(({ Spec }) => Spec),
-  );
+  live: readonly ServiceSpec[],
+  wanted: readonly ServiceSpec[],
+): Promise<readonly NodeVolume[] | undefined> {
   const mounted = sourcesOf(wanted);
   const isLeft = [...sourcesOf(live)].some((one) => !one.startsWith("/") && !mounted.has(one));
-  // The volumes of images show only in the list.
-  const mayPass = removed.some(({ Spec }) => isInComposeMode(Spec));
-  const volumes = isLeft || mayPass ? await listVolumesIfAllowed(api, false) : undefined;
-  const change = { live, removed: [], wanted, staying: [], renames, volumes };
-  return { renames, effects: effectsOf({ ...change, isBesideFiles: () => false }) };
+  return isLeft || live.some(isInComposeMode) ? listVolumesIfAllowed(api, false) : undefined;
 }
 
 /** The tasks of a job that gets its earlier spec. */
@@ -333,13 +291,20 @@ function originsAfter(rollback: Rollback, files: string): readonly RecordedServi
 /**
  * Carries out a rollback, and returns all services that the stack has afterwards. It does not wait for tasks.
  * @param isConfirmed whether a person has agreed to its effects
+ * @throws SwarmError `failed-precondition` without that, if a mount would turn empty or get older data
  */
 export async function rollBackStack(
   work: StackWork,
   rollback: Rollback,
   isConfirmed = false,
 ): Promise<readonly Deployed[]> {
-  const { stack, previous, present, recorded, returns, removed, effects } = rollback;
+  const { stack, previous, present, recorded, returns, removed, effects, switches } = rollback;
+  if (switches.length > 0 && !isConfirmed)
+    throw failedPrecondition(
+      [`stack ${stack} was not rolled back:`, ...switches, "If that is intended, add --yes."].join(
+        "\n  ",
+      ),
+    );
   announceRemovals(work, removed);
   for (const { name: Name, service } of returns)
     work.onStep({

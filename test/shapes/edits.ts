@@ -197,9 +197,10 @@ export const EDITS = {
     write(history, oneOf(CHANGES, choices.pick), Math.floor(choices.pick / 5));
     if (!(await history.up({ isPerson: true }))) return false;
     await history.cluster.sleep(choices.lastsMs / 4);
-    return history.command("rollback", async (work) =>
-      rollBackStack(work, await prepareRollback(work.api, STACK, true)),
-    );
+    return history.command("rollback", async (work) => {
+      const rollback = await prepareRollback(work.api, STACK, true);
+      return rollBackStack(work, rollback, rollback.switches.length > 0);
+    });
   },
 
   "edit, with a release that fails": (history, choices) => {

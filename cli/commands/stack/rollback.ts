@@ -25,7 +25,7 @@ export function addStackRollback(parent: SwarmCommand, context: Context): void {
       boolFlag("d,detach", "Exit immediately instead of waiting for the services to run"),
       boolFlag("force", "Also undo later changes, stop jobs, or return to a failed release"),
       boolFlag("plan", "Show what would change, and change nothing"),
-      boolFlag("y,yes", "Do not ask before data is left behind, or backups or a site end"),
+      boolFlag("y,yes", "Agree that data is left behind, or that backups or a site end"),
     );
   command.action(async (name: string, flags: Flags) => {
     const { out, err } = context;

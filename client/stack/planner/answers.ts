@@ -39,7 +39,11 @@ export function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
     ...facts.recordedVolumes.map(({ Volume }) => Volume),
     ...[...cast.earlier.values()].flatMap(writesOf).map(({ source }) => source),
   ]);
-  const questions = dataQuestions(stack, { predecessors, unpaired, live, volumes, usedBefore });
+  const directories = new Set(stack.compose?.directories.map(({ volume }) => volume));
+  const questions = dataQuestions(
+    { ...stack, directories },
+    { predecessors, unpaired, live, volumes, usedBefore },
+  );
   // Other stacks switch volumes as they do with Docker. So does a removed one that was told to return outside Compose mode.
   const mustAnswer = Boolean(stack.compose) || facts.live.some(isInComposeMode);
   const open: DataQuestion[] = [];

@@ -8,7 +8,7 @@ import { entriesOf } from "../../../contract/api/host-access.ts";
 import { mostReplicas } from "../../../contract/database.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { hasSeveralCopies, isSpread, localDirectories, localVolumes } from "../../views/volumes.ts";
-import type { DataQuestion } from "./questions.ts";
+import { questionText, type DataQuestion } from "./questions.ts";
 import { BACKUP_LABEL, sitesIn } from "./settings.ts";
 import {
   contentOf,
@@ -58,6 +58,12 @@ export function keptUnder(service: string, name: string, volume: string): PlanEf
 export function movedTo({ service, from, to }: DataQuestion): PlanEffect {
   const text = `${service} goes on with its data in ${to.source}, where you have moved it from ${from.source}`;
   return effect("data", "hand-over", "notable")(service, to.source, text);
+}
+
+/** The storage stays in use, so the doctor has nothing to repeat: only the place changes at which the service finds its files. */
+export function switchedBy(question: DataQuestion): PlanEffect {
+  const { service, from } = question;
+  return effect("data", "keep", "risky")(service, from.source, questionText(question).slice(0, -1));
 }
 
 export function sharedBy({ service, other, source }: Twins, isAgreed: boolean): PlanEffect {

@@ -164,9 +164,12 @@ export interface DataFacts extends Predecessors {
 }
 
 /** The mounts that would turn empty, or get older data. */
-export function dataQuestions(stack: Stack, facts: DataFacts): readonly DataQuestion[] {
+export function dataQuestions(
+  stack: Pick<Stack, "name" | "services"> & { readonly directories: ReadonlySet<string> },
+  facts: DataFacts,
+): readonly DataQuestion[] {
   const { predecessors, live, volumes, usedBefore } = facts;
-  const directories = new Set(stack.compose?.directories.map(({ volume }) => volume));
+  const { directories } = stack;
   const pairs = mountPairs(stack.services, facts);
   const isSame = (from: Use, to: Use): boolean =>
     from.source === to.source && (from.subpath === to.subpath || !directories.has(to.source));

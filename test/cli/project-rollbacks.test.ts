@@ -1,0 +1,114 @@
+import assert from "node:assert/strict";
+import { planRollback } from "../../client/stack/planner/rollback.ts";
+import { IMAGE_PATH_LABEL, imageVolumeName } from "../../contract/image-volume.ts";
+import { answering, openProjectRig, type ProjectRig } from "./project-rig.ts";
+
+const DATA = "/var/lib/postgresql/data";
+const pg = (name = "db", more = "", mount = `"./data:${DATA}"`) =>
+  `  ${name}: { image: "postgres:16", volumes: [${mount}], ${more} }\n`;
+const WEB = '  web: { image: "app:1" }\n';
+
+describe("the rollback of a project", function () {
+  this.timeout(30_000);
+  let rig: ProjectRig;
+  beforeEach(async () => (rig = await openProjectRig()));
+  afterEach(() => rig.close());
+
+  /** Most releases cannot run here, so it is forced. */
+  const rollBack = (flags: string, status: number, terminal?: ReturnType<typeof answering>) =>
+    rig.swarm(`stack rollback -d --force ${flags} shop`, status, terminal);
+
+  it("brings back no second server of a database", async () => {
+    await rig.up(pg() + pg("db2"), "--data share");
+    await rig.up(pg(), "--prune --yes");
+    assert.match(await rollBack("--yes", 1), /shop_db2 and shop_db would run the same program/);
+    assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
+  });
+
+  it("brings back no second replica of a database", async () => {
+    const rows = (more: string) => `${pg("db", more, `"rows:${DATA}"`)}volumes: { rows: {} }`;
+    await rig.up(rows("scale: 2"), "--data share");
+    await rig.up(rows(""));
+    assert.match(await rollBack("--yes", 1), /the replicas of shop_db would run the same program/);
+  });
+
+  it("goes on beside a second server that a user has stopped", async () => {
+    await rig.up(pg() + pg("db2"), "--data share");
+    await rig.up(pg("db", "environment: [A=1]") + pg("db2"));
+    await rig.swarm("stop -p shop db2");
+    assert.match(await rollBack("", 0), /Updating service shop_db\b/);
+  });
+
+  it("needs a yes before a database looks in another directory", async () => {
+    await rig.up(pg());
+    await rig.fill("shop_dir.data", "shop_db");
+    await rig.up(pg("db", `environment: [PGDATA=${DATA}/pg]`), "--data keep");
+    const said = await rollBack("", 1);
+    assert.match(said, /instead of its data in pg in the volume shop_dir.data\.\n.*add --yes/);
+    assert.doesNotMatch(said, /keeps the volume/);
+    await rollBack("", 130, answering("n"));
+    await rollBack("", 0, answering("y"));
+  });
+
+  it("needs a yes before it returns to a path from which the data was moved", async () => {
+    await rig.up(pg("db", "", `"/srv/old:${DATA}"`));
+    await rig.up(pg("db", "", `"/srv/new:${DATA}"`), "--data keep");
+    assert.match(await rollBack("", 1), /would get \/srv\/old.*instead of its data in \/srv\/new/);
+    await rollBack("--yes", 0);
+    assert.equal(await rig.mounts(), "shop_db:/srv/old");
+  });
+
+  it("needs a yes before a mount hides the volume of the image again", async () => {
+    await rig.up(pg());
+    await rig.fill("shop_dir.data", "shop_db");
+    await rig.up(pg("db", "", ""), "--data leave");
+    await rig.fill(imageVolumeName("shop_db.1", "data"), "shop_db", { [IMAGE_PATH_LABEL]: DATA });
+    assert.match(await rollBack("", 1), /instead of its data in the volume shop_db/);
+  });
+
+  it("takes away a new mount without a question if nothing has used it", async () => {
+    await rig.up(WEB);
+    await rig.up(`  web: { image: "app:2", volumes: ["files:/files"] }\nvolumes: { files: {} }`);
+    await rollBack("", 0);
+    assert.equal(await rig.mounts(), "");
+  });
+
+  it("removes no renamed database that cannot get its earlier name back", async () => {
+    const step = "pre_start: [{ command: x, per_replica: false, volumes: [] }]";
+    await rig.up(pg("db", step) + WEB);
+    await rig.up(pg("pg", step) + WEB, "--yes");
+    assert.match(await rollBack("--yes", 1), /shop_pg would be removed, but cannot come back as/);
+    assert.match(await rig.mounts(), /shop_pg:shop_dir.data/);
+  });
+});
+
+describe("the plan of a rollback", () => {
+  const spec = (Name: string, Source?: string) => {
+    const Mounts = Source ? [{ Type: "volume", Source, Target: "/data" }] : [];
+    return { Name, TaskTemplate: { ContainerSpec: { Image: "app", Mounts } } };
+  };
+  const facts = {
+    stack: "shop",
+    lagging: [],
+    missing: [],
+    removed: [],
+    isMixed: false,
+    recordedVolumes: [],
+    volumes: undefined,
+  };
+
+  it("counts a task as a writer that its update has not replaced yet", () => {
+    const change = { ...facts, live: [spec("a"), spec("b")], returning: [spec("b", "rows")] };
+    assert.deepEqual(planRollback(change).obstacles, []);
+    assert.deepEqual(planRollback({ ...change, lagging: [spec("a", "rows")] }).obstacles, [
+      "b would begin to write to the volume rows before a has stopped",
+    ]);
+  });
+
+  it("has no service under two names after several deployments", () => {
+    const change = { ...facts, live: [spec("new", "rows")], returning: [spec("old", "rows")] };
+    assert.deepEqual(planRollback({ ...change, isMixed: true }).obstacles, [
+      "old and new would run the same program on the volume rows at once",
+    ]);
+  });
+});
