@@ -45,8 +45,8 @@ export const setAsideFiles: Check = ({ services = [], nodes = [], tasks = [] }) 
       Code: "file-set-aside",
       Level: "warning",
       Subject: aboutService(service),
-      Cause: `service ${name} got another service's copy of a file when that was moved or went to another team, and may lack what it had written`,
-      Evidence: `its former copy is ${[...new Set(places)].join(", ")}, in ${WRITABLE_FILES_DIR} of the state directory; compare it with the present one, whose name ends before ".left-", and then delete it`,
+      Cause: `a file of service ${name} had two versions when it was moved or went to another team, and its tasks have only one of them`,
+      Evidence: `the other is ${[...new Set(places)].join(", ")}, in ${WRITABLE_FILES_DIR} of the state directory; compare it with the present one, whose name ends before ".left-", and then delete it`,
       Next: `swarm service ps ${shellWord(name)}`,
     };
     return [finding];

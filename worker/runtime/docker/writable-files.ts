@@ -44,6 +44,15 @@ function isChanged(path: string): boolean {
   return stat.size > COMPARED_BYTES_MAX || !path.endsWith(`.${digestOf(fs.readFileSync(path))}`);
 }
 
+/** If the two are equal, the name makes it count as unchanged: it is reported only if a task that still has it writes again. */
+function asideName(former: string, copy: string): string {
+  const { ino, mtimeMs, size } = fs.statSync(former);
+  const name = `${copy}${ASIDE_INFIX}${ino}-${Math.floor(mtimeMs)}`;
+  if (size > COMPARED_BYTES_MAX || size !== fs.statSync(copy).size) return name;
+  const content = fs.readFileSync(former);
+  return content.equals(fs.readFileSync(copy)) ? `${name}.${digestOf(content)}` : name;
+}
+
 /** Gives `copy` the owner and mode of `model`, unless it got them for `access` before. */
 function setAccess(copy: string, model: string, access: string): void {
   const note = copy + ACCESS_SUFFIX;
@@ -139,7 +148,7 @@ export class WritableFiles {
   setAside(mounts: readonly { Source: string }[]): readonly string[] {
     return mounts
       .filter(({ Source }) => dirname(Source) === this.#dir)
-      .flatMap(({ Source }) => this.#asideFor(Source))
+      .flatMap(({ Source }) => this.#asideFor(Source).filter(isChanged))
       .map((path) => basename(path));
   }
 
@@ -182,8 +191,7 @@ export class WritableFiles {
     const others = othersOf(former, user);
     if (!isChanged(former)) setUsers(former, others);
     else {
-      const { ino, mtimeMs } = fs.statSync(former);
-      const to = fs.existsSync(copy) ? `${copy}${ASIDE_INFIX}${ino}-${Math.floor(mtimeMs)}` : copy;
+      const to = fs.existsSync(copy) ? asideName(former, copy) : copy;
       if (others.length > 0) {
         this.#copy(former, to);
         setUsers(former, others);

@@ -128,6 +128,11 @@ describe("a node's copy of a writable secret", () => {
       assert.deepEqual([read(moved("t2")), aside(moved("t2"))], ["written", ["written late"]]);
     });
 
+    it("is not reported if all its services move with the same content", () => {
+      place(taskOf("t2"));
+      assert.deepEqual([moved("t1"), moved("t2")].map(aside), [[], []]);
+    });
+
     it("is reported to a service that leaves it to others for an existing copy", () => {
       place(taskOf("t2"));
       place(moved("t3"));
