@@ -255,6 +255,23 @@ describe("replicas that share data", () => {
       assert.deepEqual(await places(project, "app"), [first, first]);
     });
 
+    story(`keep their name with a separate ${mount.Type} after a removal`, async (project) => {
+      const own = (Name: string) => ({ ...web(2, { [STACK_LABEL]: "shop" }), Name });
+      await divide(project, own("web"));
+      await send(project.api, "DELETE /services/:id", { id: "web" });
+      const add = async (...FormerNames: string[]) => {
+        const { Record } = await send(project.api, "GET /skep/v1/stacks/:name", { name: "shop" });
+        const body = {
+          Version: Record!.Version,
+          Record: { Services: [{ Name: "app", FormerNames }] },
+          Writes: [{ Action: "create", Spec: own("app") }],
+        } as const;
+        return send(project.api, "POST /skep/v1/stacks/:name/commit", { name: "shop", body });
+      };
+      await assert.rejects(add("web"), /deploy it as web/);
+      assert.equal((await add()).IDs.length, 1);
+    });
+
     story(`do not go from a lost separate ${mount.Type} to another's`, async (project) => {
       await project.begin(web(1, LEAVES));
       await divide(project, web(3, LEAVES));

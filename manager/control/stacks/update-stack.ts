@@ -155,7 +155,7 @@ function deploy(
   );
   const gone = steps.flatMap((step) => ("gone" in step ? step.gone : []));
   const created = drafts.flatMap((draft) => (draft.stored ? [] : draft.service));
-  checkSeparateCopies(view, name, { created, gone });
+  checkSeparateCopies(view, request, { created, gone });
   const end: EndState = new Map([
     ...gone.map(({ id }) => [id, null] as const),
     ...drafts.map(({ service }) => [service.id, service] as const),
