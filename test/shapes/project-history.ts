@@ -8,6 +8,7 @@ import { folderOf, mustBeNewProject } from "../../client/stack/same-folder.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { hostsOf, proxyOf } from "../../manager/store/site-lookup.ts";
+import { messageOf } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { Tally } from "../histories/history.ts";
 import type { SimNode } from "../histories/sim/node.ts";
@@ -174,7 +175,22 @@ export class ProjectHistory extends History {
       this.#isRecovered = true;
       data.giveUp(lost, cluster.nodes);
       const recover = make("RecoverWork", { node: lost.id });
-      return this.command("recover", ({ client }) => client.work({ kind: "recover", recover }));
+      let refusal = "";
+      const isDone = await this.command("recover", ({ client }) =>
+        client.work({ kind: "recover", recover }).catch((error: unknown) => {
+          refusal = messageOf(error);
+          throw error;
+        }),
+      );
+      // A copy from before a move may be newer than the backup, and only a user chooses between them.
+      const advised = [...refusal.matchAll(/swarm volume choose (\S+) --node (\S+)/g)];
+      for (const [, name = "", node] of advised) {
+        const chooseVolume = make("ChooseVolumeWork", { volume: { runtime: "", name }, node });
+        await this.command(`choose ${name}`, ({ client }) =>
+          client.work({ kind: "chooseVolume", chooseVolume }),
+        );
+      }
+      return isDone || advised.length > 0;
     }
     const mounts = waiting.flatMap(({ Spec }) => Spec.ContainerSpec?.Mounts ?? []);
     const { Source: name } = mounts.find(({ Target = "" }) => !data.owesRows(Target)) ?? {};
