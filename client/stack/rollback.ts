@@ -209,7 +209,13 @@ export async function prepareRollback(
     ...specs,
     stack,
     lagging: await readLagging(api, present, wanted),
-    missing: previous.Services.flatMap(({ Name, Spec }) => (missing.has(Name) && Spec) || []),
+    used: usedStorage([...live.values()]),
+    missing: new Map(
+      previous.Services.flatMap(({ Name, Spec }) => {
+        const why = missing.get(Name);
+        return Spec && why ? [[Spec, why] as const] : [];
+      }),
+    ),
     isMixed: previous.Skipped > 0,
     recordedVolumes: recorded.volumes,
     volumes: await readVolumes(api, specs.live, wanted),
@@ -219,6 +225,16 @@ export async function prepareRollback(
   await checkJobs(api, stack, returns);
   const ordered = inOrder(returns, ({ spec }) => spec);
   return { stack, previous, present, recorded, returns: ordered, removed, missing, ...plan };
+}
+
+function usedStorage(all: readonly Live[]): ReadonlySet<string> {
+  return sourcesOf(
+    all.flatMap(({ service, tasks, newest }) =>
+      [...tasks, ...newest.values()]
+        .filter(({ Status }) => Status.State === "running" || Status.ContainerStatus?.ContainerID)
+        .map(({ Spec }) => ({ ...service.Spec, TaskTemplate: Spec })),
+    ),
+  );
 }
 
 /** Lists the swarm's volumes if the plan depends on them. In Compose mode it may: the volumes of images show only in the list. */
@@ -291,17 +307,17 @@ function originsAfter(rollback: Rollback, files: string): readonly RecordedServi
 /**
  * Carries out a rollback, and returns all services that the stack has afterwards. It does not wait for tasks.
  * @param isConfirmed whether a person has agreed to its effects
- * @throws SwarmError `failed-precondition` without that, if a mount would turn empty or get older data
+ * @throws SwarmError `failed-precondition` without that, if the plan has questions
  */
 export async function rollBackStack(
   work: StackWork,
   rollback: Rollback,
   isConfirmed = false,
 ): Promise<readonly Deployed[]> {
-  const { stack, previous, present, recorded, returns, removed, effects, switches } = rollback;
-  if (switches.length > 0 && !isConfirmed)
+  const { stack, previous, present, recorded, returns, removed, effects, questions } = rollback;
+  if (questions.length > 0 && !isConfirmed)
     throw failedPrecondition(
-      [`stack ${stack} was not rolled back:`, ...switches, "If that is intended, add --yes."].join(
+      [`stack ${stack} was not rolled back:`, ...questions, "If that is intended, add --yes."].join(
         "\n  ",
       ),
     );

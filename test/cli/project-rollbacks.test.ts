@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { planRollback } from "../../client/stack/planner/rollback.ts";
+import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL, imageVolumeName } from "../../contract/image-volume.ts";
 import { answering, openProjectRig, type ProjectRig } from "./project-rig.ts";
 
@@ -30,6 +31,20 @@ describe("the rollback of a project", function () {
     await rig.up(rows("scale: 2"), "--data share");
     await rig.up(rows(""));
     assert.match(await rollBack("--yes", 1), /the replicas of shop_db would run the same program/);
+    await rig.swarm("stop -p shop");
+    assert.match(await rollBack("--yes", 1), /the replicas of shop_db would run the same program/);
+  });
+
+  it("needs a yes for the exact copy of a writer, and names one that is only alike", async () => {
+    const worker = (name: string, more = "") =>
+      `  ${name}: { image: "app:1", volumes: ["./data:/files"], ${more} }\n`;
+    await rig.up(worker("w1") + worker("w2"));
+    await rig.up(worker("w1"), "--prune --yes");
+    assert.match(await rollBack("", 1), /would run the same program.*\n.*add --yes/);
+    await rollBack("--yes", 0);
+    await rig.up(worker("w1") + worker("w2", "environment: [QUEUE=2]"));
+    await rig.up(worker("w1"), "--prune --yes");
+    assert.match(await rollBack("", 0), /shop_w2 and shop_w1 run the same program/);
   });
 
   it("goes on beside a second server that a user has stopped", async () => {
@@ -66,18 +81,14 @@ describe("the rollback of a project", function () {
     assert.match(await rollBack("", 1), /instead of its data in the volume shop_db/);
   });
 
-  it("takes away a new mount without a question if nothing has used it", async () => {
-    await rig.up(WEB);
-    await rig.up(`  web: { image: "app:2", volumes: ["files:/files"] }\nvolumes: { files: {} }`);
-    await rollBack("", 0);
-    assert.equal(await rig.mounts(), "");
-  });
-
   it("removes no renamed database that cannot get its earlier name back", async () => {
     const step = "pre_start: [{ command: x, per_replica: false, volumes: [] }]";
     await rig.up(pg("db", step) + WEB);
     await rig.up(pg("pg", step) + WEB, "--yes");
-    assert.match(await rollBack("--yes", 1), /shop_pg would be removed, but cannot come back as/);
+    assert.match(
+      await rollBack("--yes", 1),
+      /shop_pg would be removed, but cannot come back as shop_db \(its init steps/,
+    );
     assert.match(await rig.mounts(), /shop_pg:shop_dir.data/);
   });
 });
@@ -90,7 +101,8 @@ describe("the plan of a rollback", () => {
   const facts = {
     stack: "shop",
     lagging: [],
-    missing: [],
+    used: new Set<string>(),
+    missing: new Map(),
     removed: [],
     isMixed: false,
     recordedVolumes: [],
@@ -103,6 +115,30 @@ describe("the plan of a rollback", () => {
     assert.deepEqual(planRollback({ ...change, lagging: [spec("a", "rows")] }).obstacles, [
       "b would begin to write to the volume rows before a has stopped",
     ]);
+  });
+
+  it("asks about a volume that a task has had, although no node has reported it", () => {
+    const composed = (source: string) => ({
+      ...spec("db", source),
+      Labels: { [COMPOSE_LABEL]: "true" },
+    });
+    const change = { ...facts, live: [composed("new")], returning: [composed("old")], volumes: [] };
+    assert.deepEqual(planRollback(change).questions, []);
+    assert.deepEqual(planRollback({ ...change, used: new Set(["new"]) }).questions, [
+      "Service db would get the volume old at /data, instead of its data in the volume new.",
+    ]);
+  });
+
+  it("takes away a new mount without a question if no task has had it", () => {
+    const web = (...Mounts: object[]) => ({
+      Name: "web",
+      Labels: { [COMPOSE_LABEL]: "true" },
+      TaskTemplate: { ContainerSpec: { Image: "app", Mounts } },
+    });
+    const live = [web({ Type: "bind", Source: "/srv/files", Target: "/files" })];
+    const change = { ...facts, live, returning: [web()], volumes: [] };
+    assert.deepEqual(planRollback(change).questions, []);
+    assert.equal(planRollback({ ...change, used: new Set(["/srv/files"]) }).questions.length, 1);
   });
 
   it("has no service under two names after several deployments", () => {

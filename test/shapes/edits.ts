@@ -199,7 +199,7 @@ export const EDITS = {
     await history.cluster.sleep(choices.lastsMs / 4);
     return history.command("rollback", async (work) => {
       const rollback = await prepareRollback(work.api, STACK, true);
-      return rollBackStack(work, rollback, rollback.switches.length > 0);
+      return rollBackStack(work, rollback, rollback.questions.length > 0);
     });
   },
 

@@ -60,7 +60,7 @@ export function movedTo({ service, from, to }: DataQuestion): PlanEffect {
   return effect("data", "hand-over", "notable")(service, to.source, text);
 }
 
-/** The storage stays in use, so the doctor has nothing to repeat: only the place changes at which the service finds its files. */
+/** A mount gets other files, while the stack still uses the storage that it had. So nothing is left behind for the doctor to name. */
 export function switchedBy(question: DataQuestion): PlanEffect {
   const { service, from } = question;
   return effect("data", "keep", "risky")(service, from.source, questionText(question).slice(0, -1));

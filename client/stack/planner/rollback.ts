@@ -5,22 +5,25 @@ import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { databaseFilesOf } from "../../../contract/database.ts";
 import { isStopped } from "../../views/stopped.ts";
-import { effectsOf, switchedBy } from "./effects.ts";
+import { effectsOf, sharedBy, switchedBy } from "./effects.ts";
 import { isDirectoryVolume, isInComposeMode } from "./mode.ts";
 import { dataQuestions, questionText, type DataQuestion } from "./questions.ts";
 import { findRenames } from "./renames.ts";
 import { findPassings } from "./replacements.ts";
 import { byName, contentOf, nameOf, sourcesOf, storageText } from "./storage.ts";
-import { findTwins } from "./twins.ts";
+import { findTwins, type Twins } from "./twins.ts";
 
 export interface RollbackFacts {
   readonly stack: string;
   readonly live: readonly ServiceSpec[];
   /** The specs that tasks have or may return to. */
   readonly lagging: readonly ServiceSpec[];
-  /** The earlier specs that are written, and those of the removed services that cannot come back. */
+  /** The storage that tasks have had which have started. */
+  readonly used: ReadonlySet<string>;
+  /** The earlier specs that are written. */
   readonly returning: readonly ServiceSpec[];
-  readonly missing: readonly ServiceSpec[];
+  /** Why removed services cannot come back, by their last specs. */
+  readonly missing: ReadonlyMap<ServiceSpec, string>;
   /** Those of `live` that are removed. */
   readonly removed: readonly ServiceSpec[];
   /** Whether it passes over failed deployments. It may then take only some services back, so its result need never have run. */
@@ -33,8 +36,8 @@ export interface RollbackFacts {
 export interface RollbackPlan {
   /** Why it must not be carried out. */
   readonly obstacles: readonly string[];
-  /** The mounts that would turn empty or get older data, as sentences. Even a script has to agree to those. */
-  readonly switches: readonly string[];
+  /** What even a script has to agree to, as sentences: mounts that turn empty or get older data, and exact copies of a writer. */
+  readonly questions: readonly string[];
   /** The former spec of each service that gets its earlier name back. */
   readonly renames: ReadonlyMap<string, ServiceSpec>;
   readonly effects: readonly PlanEffect[];
@@ -48,26 +51,43 @@ export function specsAfter({
   return [...byName([...live.filter((spec) => !removed.includes(spec)), ...returning]).values()];
 }
 
-function secondWriters(
-  facts: RollbackFacts,
+/** The services that would begin to run one program on one storage, and of which one returns. */
+function returningTwins(
+  { returning }: RollbackFacts,
   wanted: readonly ServiceSpec[],
   predecessors: ReadonlyMap<string, ServiceSpec>,
-): readonly string[] {
-  const returning = byName(facts.returning);
-  const isCompose = wanted.some(isInComposeMode);
-  // The start of a database is checked by itself.
+): readonly Twins[] {
+  const names = byName(returning);
+  // The start of a database looks for the servers of other services, but not at its own replicas.
   const active = wanted.filter((spec) => !isStopped(spec) || databaseFilesOf(spec).length === 0);
-  return findTwins(active, predecessors).flatMap(({ service, other, source, isLikelyWrong }) => {
-    const [one, two] = [returning.has(service), returning.has(other)];
-    // After renames, a mixed result can have a service under both its names.
-    const isWrong = (isCompose && isLikelyWrong && (one || two)) || (facts.isMixed && one !== two);
-    const who = service === other ? `the replicas of ${service}` : `${service} and ${other}`;
-    return isWrong ? `${who} would run the same program on ${storageText(source)} at once` : [];
-  });
+  return [
+    ...findTwins(active, predecessors).filter(({ service, other }) => service !== other),
+    ...findTwins(wanted, predecessors).filter(({ service, other }) => service === other),
+  ].filter(({ service, other }) => names.has(service) || names.has(other));
+}
+
+/** After renames, a mixed result can have a service under both its names. */
+function isRefused(
+  { returning, isMixed }: RollbackFacts,
+  wanted: ReadonlyMap<string, ServiceSpec>,
+  { service, other, source }: Twins,
+): boolean {
+  const returns = (name: string): boolean => returning.some((spec) => nameOf(spec) === name);
+  const serves = (name: string): boolean => {
+    const spec = wanted.get(name);
+    if (!spec || !isInComposeMode(spec)) return false;
+    return databaseFilesOf(spec).some((one) => one.source === source);
+  };
+  return (serves(service) && serves(other)) || (isMixed && returns(service) !== returns(other));
+}
+
+function twinText({ service, other, source }: Twins): string {
+  const who = service === other ? `the replicas of ${service}` : `${service} and ${other}`;
+  return `${who} would run the same program on ${storageText(source)} at once`;
 }
 
 function switchedMounts(
-  { stack, live, removed, recordedVolumes, volumes }: RollbackFacts,
+  { stack, live, used, removed, recordedVolumes, volumes }: RollbackFacts,
   wanted: readonly ServiceSpec[],
   predecessors: ReadonlyMap<string, ServiceSpec>,
 ): readonly DataQuestion[] {
@@ -88,7 +108,13 @@ function switchedMounts(
     },
   );
   // A release that failed before it ran must stay easy to undo.
-  return questions.filter(({ from }) => contentOf(from.source, volumes) !== "missing");
+  const isUnused = ({ from, to }: DataQuestion): boolean => {
+    const content = contentOf(from.source, volumes);
+    // A user may have moved data to a path that replaces another.
+    const mayBeFilled = content === "data" || (content === "unknown" && to.source !== "");
+    return !used.has(from.source) && !mayBeFilled;
+  };
+  return questions.filter((one) => !isUnused(one));
 }
 
 export function planRollback(facts: RollbackFacts): RollbackPlan {
@@ -101,19 +127,22 @@ export function planRollback(facts: RollbackFacts): RollbackPlan {
   const predecessors = new Map([...byName(staying), ...renames]);
   const continued = new Set(renames.values());
   const ended = findRenames(
-    missing,
+    [...missing.keys()],
     removed.filter((spec) => !continued.has(spec)),
   );
+  const twins = returningTwins(facts, wanted, predecessors);
   const obstacles = [
     // A service that gives up storage is only updated, so its old task would go on writing.
     ...findPassings(live, lagging, wanted).map(
       ({ from, effect: { Service: heir, Subject } }) =>
         `${heir} would begin to write to ${storageText(Subject)} before ${from} has stopped`,
     ),
-    ...secondWriters(facts, wanted, predecessors),
-    ...[...ended].map(
-      ([name, spec]) => `${nameOf(spec)} would be removed, but cannot come back as ${name}`,
-    ),
+    ...twins.filter((one) => isRefused(facts, byName(wanted), one)).map(twinText),
+    ...[...missing].flatMap(([former, why]) => {
+      const spec = ended.get(nameOf(former));
+      if (!spec) return [];
+      return `${nameOf(spec)} would be removed, but cannot come back as ${nameOf(former)} (${why})`;
+    }),
   ];
   const switched = switchedMounts(facts, wanted, predecessors);
   const change = { live, removed: [], wanted, staying: [], renames, volumes };
@@ -125,10 +154,17 @@ export function planRollback(facts: RollbackFacts): RollbackPlan {
     Kind === "data" &&
     Action === "keep" &&
     untold.some(({ service, from }) => service === Service && from.source === Subject);
+  const copies = twins
+    .filter(({ isLikelyWrong }) => isLikelyWrong && wanted.some(isInComposeMode))
+    .map((one) => ({ kind: "twin" as const, ...one }));
   return {
     obstacles,
-    switches: [...new Set(switched.map(questionText))],
+    questions: [...new Set([...switched, ...copies].map(questionText))],
     renames,
-    effects: [...untold.map(switchedBy), ...effects.filter((one) => !isOverruled(one))],
+    effects: [
+      ...twins.map((one) => sharedBy(one, false)),
+      ...untold.map(switchedBy),
+      ...effects.filter((one) => !isOverruled(one)),
+    ],
   };
 }
