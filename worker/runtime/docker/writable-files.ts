@@ -29,7 +29,10 @@ const ACCESS_SUFFIX = ".access";
 const USERS_SUFFIX = ".services";
 const USERS_MAX = 200;
 
-const NOTE_SUFFIXES: readonly string[] = [ACCESS_SUFFIX, USERS_SUFFIX];
+/** A third marks a name that some services have left, and that still stands for the same file as their new one. */
+const LINKED_SUFFIX = ".linked";
+
+const NOTE_SUFFIXES: readonly string[] = [ACCESS_SUFFIX, USERS_SUFFIX, LINKED_SUFFIX];
 
 /** Follows a copy's name in those of the files with other changes, which a service had before it got that copy. */
 const ASIDE_INFIX = ".left-";
@@ -43,6 +46,9 @@ function isChanged(path: string): boolean {
   if (!stat) return false;
   return stat.size > COMPARED_BYTES_MAX || !path.endsWith(`.${digestOf(fs.readFileSync(path))}`);
 }
+
+/** A copy's name is `STEM.OWNER.CONTENT`. */
+const ownerOf = (copy: string): string | undefined => copy.split(".").at(-2);
 
 /** If the two are equal, the name makes it count as unchanged: it is reported only if a task that still has it writes again. */
 function asideName(former: string, copy: string): string {
@@ -125,6 +131,7 @@ export class WritableFiles {
       const user = { service, id: task.serviceId, target: name };
       const joins = !isOneOff && !isUsedBy(copy, user);
       if (joins) this.#bringAlong(copy, user);
+      this.#part(copy);
       const isNew = !fs.existsSync(copy);
       if (isNew) this.#copy(path, copy);
       // A one-off command may come from another checkout, and must not lock the service out.
@@ -180,8 +187,8 @@ export class WritableFiles {
 
   /**
    * Lets `copy` begin with what `user` has written to another one with the same first content. Names change when a file is moved
-   * in the project, or the service goes to another team. Two names never stand for one file, and a copy that exists already
-   * is not touched: what the user had is set aside then, and reported until somebody deletes it.
+   * in the project, or the service goes to another team. A copy that exists already is not touched: what the user had is
+   * set aside then, and reported until somebody deletes it.
    */
   #bringAlong(copy: string, user: User): void {
     const former = this.#paths().find(
@@ -189,21 +196,32 @@ export class WritableFiles {
     );
     if (!former) return;
     const others = othersOf(former, user);
-    if (!isChanged(former)) setUsers(former, others);
-    else {
-      const to = fs.existsSync(copy) ? asideName(former, copy) : copy;
-      if (others.length > 0) {
-        this.#copy(former, to);
-        setUsers(former, others);
-      } else {
-        // Nobody may find the former name again: its content would be stale, and may be another team's by now.
-        fs.renameSync(former, to);
-        removeNotes(former);
-      }
+    const existing = fs.statSync(copy, { throwIfNoEntry: false });
+    const isLinked = existing?.ino === fs.statSync(former).ino;
+    // The other services usually follow within seconds, and write to the file until then. Two teams never share one.
+    if (isLinked || (!existing && others.length > 0 && ownerOf(former) === ownerOf(copy))) {
+      fs.writeFileSync(former + LINKED_SUFFIX, "", { mode: 0o600 });
+      if (!isLinked) fs.linkSync(former, copy);
+      fs.rmSync(copy + LINKED_SUFFIX, { force: true });
+      if (others.length === 0) fs.rmSync(former);
+    } else if (isChanged(former)) {
+      const to = existing ? asideName(former, copy) : copy;
+      if (others.length > 0) this.#copy(former, to);
+      // Nobody may find the former name again: its content would be stale, and may be another team's by now.
+      else fs.renameSync(former, to);
     }
+    if (fs.existsSync(former)) setUsers(former, others);
+    else removeNotes(former);
     for (const path of others.length > 0 ? [] : this.#asideFor(former))
       fs.renameSync(path, copy + path.slice(former.length));
     syncPathSync(this.#dir);
+  }
+
+  /** A new task under a name that others have left shows that the project has two files now. */
+  #part(copy: string): void {
+    if (!fs.existsSync(copy + LINKED_SUFFIX)) return;
+    if (fs.existsSync(copy)) this.#copy(copy, copy);
+    fs.rmSync(copy + LINKED_SUFFIX);
   }
 
   #paths(): readonly string[] {

@@ -121,16 +121,32 @@ describe("a node's copy of a writable secret", () => {
       assert.deepEqual(aside(taskOf("t3")), []);
     });
 
-    it("is reported with what a service wrote after another had moved", () => {
+    it("keeps what the services write while they move one after the other", () => {
       const former = place(taskOf("t2"));
-      assert.deepEqual(aside(moved("t1")), []);
+      fs.appendFileSync(place(moved("t1")), " early");
       fs.appendFileSync(former, " late");
-      assert.deepEqual([read(moved("t2")), aside(moved("t2"))], ["written", ["written late"]]);
+      assert.deepEqual([read(moved("t2")), aside(moved("t2"))], ["written early late", []]);
+      assert.equal(read(taskOf("t3")), "first");
     });
 
-    it("is not reported if all its services move with the same content", () => {
+    it("becomes two files when a service gets a new task under the former name", () => {
       place(taskOf("t2"));
-      assert.deepEqual([moved("t1"), moved("t2")].map(aside), [[], []]);
+      place(moved("t1"));
+      fs.appendFileSync(place(taskOf("t2")), " here");
+      assert.deepEqual([moved("t1"), taskOf("t2")].map(read), ["written", "written here"]);
+    });
+
+    it("is reported with what a service wrote after another had gone to a team", () => {
+      const former = place(taskOf("t2"));
+      assert.deepEqual(aside(taskOf("t1", "blue")), []);
+      fs.appendFileSync(former, " late");
+      const last = taskOf("t2", "blue");
+      assert.deepEqual([read(last), aside(last)], ["written", ["written late"]]);
+    });
+
+    it("is not reported if all its services go to a team with the same content", () => {
+      place(taskOf("t2"));
+      assert.deepEqual([taskOf("t1", "blue"), taskOf("t2", "blue")].map(aside), [[], []]);
     });
 
     it("is reported to a service that leaves it to others for an existing copy", () => {
