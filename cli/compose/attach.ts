@@ -129,20 +129,23 @@ export class Attachment {
     const names = new Set(this.#services.map(({ name }) => name));
     const all = await listServices(api, stackFilters(this.#project.name), false);
     const live = all.filter(({ Spec }) => names.has(Spec.Name ?? ""));
-    const logs = { ...this.#logs, follow: true };
+    let isStopped = false;
+    const logs = { ...this.#logs, follow: true, expectsTasks: () => !isStopped };
     const scope = new Scope(this.#context.signal);
-    scope.run(async (signal) => {
-      // A log in which nothing runs yet would end at once.
-      const work = { ...workOf(api, this.#context), signal };
-      for await (const tasks of polls(() => tasksOfAll(api, live), work))
-        if (tasks.some(({ ID }) => !this.#earlier.has(ID))) break;
-      await printProjectLogs(this.#project, this.#shown, logs, this.#context, signal);
-    });
+    scope.run((signal) =>
+      printProjectLogs(this.#project, this.#shown, logs, this.#context, signal).catch(
+        (error: unknown) => {
+          // It has said that lines are missing. The status is that of the container.
+          if (!(error instanceof QuietExit)) throw error;
+        },
+      ),
+    );
     let first: Task | undefined;
     try {
       first = await this.#firstExit(live);
       this.#context.err.write("Aborting on container exit\n");
       await stopServices(stopWorkOf(api, this.#context), live);
+      isStopped = true;
       // The log ends by itself once nothing runs, after its last lines.
       await scope.join();
     } finally {

@@ -17,8 +17,8 @@ import type { Project, ProjectService } from "./project.ts";
 export interface ProjectLogOptions {
   /** Goes on until nothing runs any more, or the signal aborts. Also shows tasks and services that start later. */
   readonly follow?: boolean | undefined;
-  /** With `follow`: goes on even if nothing runs, as before a deployment. @default false */
-  readonly isEndless?: boolean | undefined;
+  /** With `follow`: while this holds, it goes on even if nothing runs, as before the tasks of a deployment. @default never */
+  readonly expectsTasks?: () => boolean;
   readonly since?: string | undefined;
   readonly until?: string | undefined;
   /** Lines of each container, or `all`. */
@@ -78,13 +78,13 @@ class ProjectLog {
   }
 
   async run(): Promise<void> {
-    const { follow, isEndless } = this.#options;
+    const { follow, expectsTasks } = this.#options;
     const recentMs = Math.max(this.#sinceMs, this.#context.clock.now() - SKEW_MS);
     const containers = await this.#containers();
     const services = deployedOf(containers);
     const ended = (await this.#readTasks(services)).filter(hasEnded).map(({ ID }) => ID);
     await this.#printPast(services);
-    if (follow && (isEndless || containers.some(({ isActive }) => isActive)))
+    if (follow && (expectsTasks?.() || containers.some(({ isActive }) => isActive)))
       await this.#follow(containers, new Set(ended), recentMs);
   }
 
@@ -175,7 +175,9 @@ class ProjectLog {
         containers = await this.#containers();
         exits = containers.filter(({ state, name }) => state === "exited" && active.has(name));
         idle =
-          this.#options.isEndless || containers.some(({ isActive }) => isActive) ? 0 : idle + 1;
+          this.#options.expectsTasks?.() || containers.some(({ isActive }) => isActive)
+            ? 0
+            : idle + 1;
       }
     } finally {
       await scope.close();

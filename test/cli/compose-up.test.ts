@@ -214,6 +214,17 @@ describe("the flags of swarm compose up", function () {
       assert.equal(running(), "db web");
     });
 
+    it("follows the log of tests that start late, after an earlier run", async () => {
+      rig.project(SHOP + service("tests", "depends_on: [web]"));
+      const ends = { state: TaskState.FAILED, afterMs: 10 };
+      rig.cluster.fate = (task) => (nameOf(task) === "tests" ? { ends } : undefined);
+      await up("--exit-code-from tests tests", 1);
+      rig.cluster.fate = (task) => (nameOf(task) === "tests" ? { ends } : { prepareMs: 500 });
+      followers = 0;
+      assert.match(await up("--exit-code-from tests tests", 1), /tests is here/);
+      assert.equal(followers, 1);
+    });
+
     it("stops the project when its tests end, each time, and exits as they did", async () => {
       rig.project(SHOP + service("tests", "depends_on: [web]"));
       const endIn = (state: TaskState) =>
