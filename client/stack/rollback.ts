@@ -199,10 +199,11 @@ export async function prepareRollback(
       doubts.push(
         `${Spec.Name} would be removed, but is older than the record that somebody else has made`,
       );
+  const gone = new Set(removed.map(({ ID }) => ID));
   const specs = {
     live: present.services.map(({ Spec }) => Spec),
     returning: returns.map(({ spec }) => spec),
-    removed: removed.map(({ Spec }) => Spec),
+    removed: present.services.flatMap(({ ID, Spec }) => (gone.has(ID) ? Spec : [])),
   };
   const wanted = specsAfter(specs);
   const { obstacles: dangers, ...plan } = planRollback({
@@ -245,7 +246,9 @@ async function readVolumes(
 ): Promise<readonly NodeVolume[] | undefined> {
   const mounted = sourcesOf(wanted);
   const isLeft = [...sourcesOf(live)].some((one) => !one.startsWith("/") && !mounted.has(one));
-  return isLeft || live.some(isInComposeMode) ? listVolumesIfAllowed(api, false) : undefined;
+  return isLeft || [...live, ...wanted].some(isInComposeMode)
+    ? listVolumesIfAllowed(api, false)
+    : undefined;
 }
 
 /** The tasks of a job that gets its earlier spec. */

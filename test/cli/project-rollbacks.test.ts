@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { planRollback } from "../../client/stack/planner/rollback.ts";
+import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL, imageVolumeName } from "../../contract/image-volume.ts";
 import { answering, openProjectRig, type ProjectRig } from "./project-rig.ts";
@@ -35,13 +36,17 @@ describe("the rollback of a project", function () {
     assert.match(await rollBack("--yes", 1), /the replicas of shop_db would run the same program/);
   });
 
-  it("needs a yes for the exact copy of a writer, and names one that is only alike", async () => {
-    const worker = (name: string, more = "") =>
-      `  ${name}: { image: "app:1", volumes: ["./data:/files"], ${more} }\n`;
+  const worker = (name: string, more = "") =>
+    `  ${name}: { image: "app:1", volumes: ["./data:/files"], ${more} }\n`;
+
+  it("needs a yes for the exact copy of a writer", async () => {
     await rig.up(worker("w1") + worker("w2"));
     await rig.up(worker("w1"), "--prune --yes");
     assert.match(await rollBack("", 1), /would run the same program.*\n.*add --yes/);
     await rollBack("--yes", 0);
+  });
+
+  it("names a second writer that is only alike", async () => {
     await rig.up(worker("w1") + worker("w2", "environment: [QUEUE=2]"));
     await rig.up(worker("w1"), "--prune --yes");
     assert.match(await rollBack("", 0), /shop_w2 and shop_w1 run the same program/);
@@ -79,6 +84,21 @@ describe("the rollback of a project", function () {
     await rig.up(pg("db", "", ""), "--data leave");
     await rig.fill(imageVolumeName("shop_db.1", "data"), "shop_db", { [IMAGE_PATH_LABEL]: DATA });
     assert.match(await rollBack("", 1), /instead of its data in the volume shop_db/);
+  });
+
+  it("needs a yes to bring back a database whose volume has been deleted", async () => {
+    await rig.up(pg() + WEB);
+    await rig.up(WEB, "--prune --yes");
+    assert.match(await rollBack("", 1), /shop_db would start empty/);
+    await rig.fill("shop_dir.data", "shop_db");
+    await rollBack("", 0);
+  });
+
+  it("names the data of a service that it removes", async () => {
+    await rig.up(WEB);
+    await rig.up(pg() + WEB);
+    await rig.fill("shop_dir.data", "shop_db");
+    assert.match(await rollBack("", 0), /The data of shop_db stays behind/);
   });
 
   it("removes no renamed database that cannot get its earlier name back", async () => {
@@ -122,7 +142,8 @@ describe("the plan of a rollback", () => {
       ...spec("db", source),
       Labels: { [COMPOSE_LABEL]: "true" },
     });
-    const change = { ...facts, live: [composed("new")], returning: [composed("old")], volumes: [] };
+    const volumes = [{ Name: "old" } as NodeVolume];
+    const change = { ...facts, live: [composed("new")], returning: [composed("old")], volumes };
     assert.deepEqual(planRollback(change).questions, []);
     assert.deepEqual(planRollback({ ...change, used: new Set(["new"]) }).questions, [
       "Service db would get the volume old at /data, instead of its data in the volume new.",

@@ -10,7 +10,7 @@ import { isDirectoryVolume, isInComposeMode } from "./mode.ts";
 import { dataQuestions, questionText, type DataQuestion } from "./questions.ts";
 import { findRenames } from "./renames.ts";
 import { findPassings } from "./replacements.ts";
-import { byName, contentOf, nameOf, sourcesOf, storageText } from "./storage.ts";
+import { byName, contentOf, nameOf, sourcesOf, storageText, writesOf } from "./storage.ts";
 import { findTwins, type Twins } from "./twins.ts";
 
 export interface RollbackFacts {
@@ -117,6 +117,20 @@ function switchedMounts(
   return questions.filter((one) => !isUnused(one));
 }
 
+/** The volumes that the stack gets back, and that somebody has deleted since. */
+function deletedVolumes({ live, returning, volumes }: RollbackFacts): readonly string[] {
+  const mounted = sourcesOf(live);
+  return returning.filter(isInComposeMode).flatMap((spec) =>
+    writesOf(spec)
+      .filter(({ source, kind }) => kind === "local" && !mounted.has(source))
+      .filter(({ source }) => contentOf(source, volumes) === "missing")
+      .map(
+        ({ source }) =>
+          `Service ${nameOf(spec)} would start empty, because no node has the volume ${source} any more.`,
+      ),
+  );
+}
+
 export function planRollback(facts: RollbackFacts): RollbackPlan {
   const { live, lagging, returning, missing, removed, volumes } = facts;
   const wanted = specsAfter(facts);
@@ -159,7 +173,9 @@ export function planRollback(facts: RollbackFacts): RollbackPlan {
     .map((one) => ({ kind: "twin" as const, ...one }));
   return {
     obstacles,
-    questions: [...new Set([...switched, ...copies].map(questionText))],
+    questions: [
+      ...new Set([...[...switched, ...copies].map(questionText), ...deletedVolumes(facts)]),
+    ],
     renames,
     effects: [
       ...twins.map((one) => sharedBy(one, false)),
