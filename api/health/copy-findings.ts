@@ -1,7 +1,8 @@
 /** The findings derived from volume records: one for each volume that needs a user's attention. */
 import { userName } from "../../client/views/inventory.ts";
 import { serviceName } from "../../client/views/swarm.ts";
-import { isSpread, localVolumes } from "../../client/views/volumes.ts";
+import { localVolumes } from "../../client/views/volumes.ts";
+import { isSpread } from "../../contract/spread.ts";
 import { ago } from "../../lib/ago.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";

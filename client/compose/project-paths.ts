@@ -23,6 +23,7 @@ import {
   TARGETS,
   type Directory,
 } from "../../contract/options/files.ts";
+import { isSpread } from "../../contract/spread.ts";
 import type { StackFile } from "./objects.ts";
 import type { Place, Problems } from "./problems.ts";
 
@@ -140,12 +141,13 @@ const declaredIn = ({ Labels }: ServiceSpec): readonly string[] =>
   entriesOf(Labels?.[DATA_LABEL] ?? "");
 
 /** Whether the tasks of the service may be on several nodes, each with volumes of its own. */
-function isSpread({ Mode, TaskTemplate }: ServiceSpec): boolean {
+function hasSeveralNodes(spec: ServiceSpec): boolean {
+  const { Mode, TaskTemplate } = spec;
   const count = Mode?.Replicated?.Replicas ?? Mode?.ReplicatedJob?.TotalCompletions ?? 1;
   const isPinned = TaskTemplate.Placement?.Constraints?.some((one) =>
     /^node\.(id|hostname) *==/.test(one),
   );
-  return !isPinned && (count > 1 || Boolean(Mode?.Global || Mode?.GlobalJob));
+  return !isPinned && isSpread(spec) && (count > 1 || Boolean(Mode?.Global || Mode?.GlobalJob));
 }
 
 class Relocation {
@@ -224,7 +226,7 @@ class Relocation {
 
   /** In Compose, replicas share a directory. Here each node would get a volume of its own. */
   #checkReplicas(spec: ServiceSpec): void {
-    if (!isSpread(spec)) return;
+    if (!hasSeveralNodes(spec)) return;
     for (const mount of mountsIn(spec)) {
       const { Source: source = "", Target: target = "" } = mount;
       const at = this.#placeOf(mount);
@@ -235,7 +237,7 @@ class Relocation {
         this.#context.problems.error(
           at,
           `the replicas of ${spec.Name} cannot share ${this.#shown(source)} across nodes: ` +
-            "mount it read-only everywhere, or add a constraint such as node.hostname==NAME",
+            "mount it read-only everywhere, or do not set the service to spread",
         );
     }
   }
@@ -301,7 +303,7 @@ class Relocation {
     const { Source: source = "", Target: target = "", ReadOnly } = mount;
     const { project, problems, readFile } = this.#context;
     const root = this.#dataFiles.get(source);
-    if (root && !isSpread(service))
+    if (root && !hasSeveralNodes(service))
       return { mounts: [this.#volumeMount(root, source, target, ReadOnly)] };
     const isExact = project.directoriesIn?.(source, []) !== undefined;
     const isWritable = isExact && !ReadOnly && !root;
@@ -317,7 +319,7 @@ class Relocation {
         at,
         root
           ? `the replicas of ${service.Name} cannot share ${shown} across nodes: ` +
-              "mount it read-only everywhere, or add a constraint such as node.hostname==NAME"
+              "mount it read-only everywhere, or do not set the service to spread"
           : `a task could not write to ${shown}: deploy it from the project's folder with swarm up`,
       );
     const around = [...this.#roots.keys()].find((one) => isWithin(source, one));
@@ -343,7 +345,9 @@ class Relocation {
     const inner = [...this.#roots.keys()].filter((one) => isWithin(one, source));
     const data = [...this.#dataFiles.keys()].filter(
       (path) =>
-        isWithin(path, source) && !isSpread(service) && !inner.some((one) => isWithin(path, one)),
+        isWithin(path, source) &&
+        !hasSeveralNodes(service) &&
+        !inner.some((one) => isWithin(path, one)),
     );
     // Like the directory in Compose, the tmpfs hides what the image has there.
     const cover = { Type: "tmpfs", Target: target, TmpfsOptions: { Mode: 0o755 } };

@@ -1,6 +1,5 @@
 /** Services whose data is on one node: those that may leave it, and those that have. */
 import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
-import { entriesOf } from "../../contract/api/host-access.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { writesData } from "../../contract/bind-mount.ts";
 import {
@@ -11,6 +10,7 @@ import {
   VOLUME_POLICY_LABEL,
 } from "../../contract/api/labels.ts";
 import { boundDirectory, isLocalVolumeMount } from "../../contract/local-volume.ts";
+import { isSpread } from "../../contract/spread.ts";
 import { containerSpecs } from "./containers.ts";
 import { isWanted } from "./swarm.ts";
 
@@ -35,24 +35,6 @@ export function waitsInComposeMode({ Labels, Mode }: ServiceSpec): boolean {
   const setting = Labels?.[STICKY.key] ?? "";
   if (Labels?.[COMPOSE_LABEL] !== "true" || setting === START_EMPTY) return false;
   return setting !== "" || !Mode?.Replicated;
-}
-
-/** Whether the service is meant to run on several nodes even in Compose mode, as the managers decide it in model/shared-data.ts. */
-export function isSpread({ Mode, Labels, TaskTemplate, EndpointSpec }: ServiceSpec): boolean {
-  const { MaxReplicas, Preferences } = TaskTemplate.Placement ?? {};
-  const hasHostPort = EndpointSpec?.Ports?.some(
-    ({ PublishMode, PublishedPort }) => PublishMode === "host" && PublishedPort,
-  );
-  const isGlobal = Mode?.Global ?? Mode?.GlobalJob;
-  const apart = entriesOf(Labels?.["skep.anti-affinity"]);
-  const isApart = Object.entries(Labels ?? {}).some(
-    ([key, value]) => apart.includes(key) || apart.includes(`${key}=${value}`),
-  );
-  const isOnHost = TaskTemplate.Networks?.some(({ Target }) => Target === "host");
-  if (isApart || isOnHost || Labels?.["skep.strategy"] === "spread") return true;
-  return [isGlobal, MaxReplicas, Preferences?.length, Labels?.["skep.scheduler"], hasHostPort].some(
-    Boolean,
-  );
 }
 
 /** Whether the replicas of the service may each have their own copy of a volume with one name. */

@@ -6,8 +6,9 @@ import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { HTTPS_LABEL } from "../../../contract/options/sites.ts";
 import { entriesOf } from "../../../contract/api/host-access.ts";
 import { mostReplicas } from "../../../contract/database.ts";
+import { isSpread } from "../../../contract/spread.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { hasSeveralCopies, isSpread, localDirectories, localVolumes } from "../../views/volumes.ts";
+import { hasSeveralCopies, localDirectories, localVolumes } from "../../views/volumes.ts";
 import { questionText, type DataQuestion } from "./questions.ts";
 import { BACKUP_LABEL, sitesIn } from "./settings.ts";
 import {

@@ -122,7 +122,7 @@ services:
   admin: { image: a, volumes: ["./conf/sub/rules:/rules", "./conf/link.conf:/link"] }
   server: { image: a, volumes: ["./conf:/etc/server"] }
   reader: { image: a, volumes: ["./conf/sub/rules:/rules:ro", "./conf/other:/other:ro"] }
-  many: { image: a, volumes: ["./conf/sub/rules:/rules"], deploy: { replicas: 2 } }`,
+  many: { image: a, volumes: ["./conf/sub/rules:/rules"], deploy: { mode: global } }`,
       { "conf/sub/rules": "1", "conf/other": "2", "own.conf": "3" },
     );
     assert.deepEqual(mounts, [
@@ -207,9 +207,9 @@ services:
       load(
         `services: { web: { image: a, volumes: ["./html:/html", /cache], deploy: { ${more} } } }`,
       );
-    for (const more of ["replicas: 2", "mode: global"])
+    for (const more of ["replicas: 2, placement: { max_replicas_per_node: 1 }", "mode: global"])
       assert.throws(() => web(more), /cannot share/);
-    const { warnings } = web("replicas: 2, placement: { constraints: [node.hostname==a] }");
+    const { warnings } = web("replicas: 2");
     assert.match(warnings[0]!.message, /has no name/);
   });
 
