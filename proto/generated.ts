@@ -2319,7 +2319,7 @@ export interface UpdateStatus {
   readonly release: ReleaseProgress | null;
   /** What holds the update, or has paused it, before it has replaced a task. */
   readonly obstacle: UpdateStatusObstacle;
-  /** All tasks are replaced and have run for five seconds. Only the default period for their checks is still running. */
+  /** All tasks are replaced, and clients need not wait: what is left is the default period for their checks, or in Compose mode the monitor period of tasks that have followed the first. */
   readonly hasConverged: boolean;
   /** For a rollback that began by itself: why the update failed. Empty if a user asked for it, or the leader was older. */
   readonly failure: string;

@@ -50,6 +50,7 @@ function updateStatusJson(service: Service): Docker.Service["UpdateStatus"] {
     Message: some(status.message),
     Release: releaseJson(service),
     HeldByDependency: status.obstacle === UpdateStatusObstacle.DEPENDENCY || undefined,
+    HasConverged: status.hasConverged || undefined,
     Failure: some(status.failure),
     FailedTaskID: some(status.failedTaskId),
   };

@@ -64,6 +64,8 @@ class Watched {
   #progressedAt: number | undefined;
   #doneMax = 0;
   #hasCrashed = false;
+  /** Otherwise the status may be that of an earlier update. */
+  #hasSeenUpdate = false;
   /** The deployment has not changed it, and no update was seen. */
   #isUntouched: boolean;
 
@@ -85,7 +87,9 @@ class Watched {
     const before = this.#state.failures;
     const failures = countFailures(before, tasks);
     const { done, total, isConverged } = tally(snapshot, failures);
-    this.#isUntouched &&= !isUpdating(service);
+    const { State, HasConverged } = service.UpdateStatus ?? {};
+    this.#isUntouched &&= !isUpdating(service) || HasConverged === true;
+    this.#hasSeenUpdate ||= State === "updating" && !HasConverged;
     const seen = this.#judged(snapshot, isConverged, failures.size > 0);
     const { state, outcome, trouble } = stepProgress(this.#state, seen, now);
     this.#state = state;
@@ -107,11 +111,18 @@ class Watched {
     // Unchanged tasks need not run for their monitor period, but those in a crash loop also run for a moment.
     const proofMs = !before && failures.size === 0 ? 0 : DEFAULTS.updateMonitorMs;
     const isProven = this.#isUntouched && now - (state.convergedSince ?? Infinity) >= proofMs;
+    // The managers have watched the release, so a second period here would protect nothing.
+    const hasPassed =
+      this.#hasSeenUpdate &&
+      isInComposeMode(service.Spec) &&
+      isConverged &&
+      failures.size === 0 &&
+      (State === "completed" || (State === "updating" && HasConverged));
     const crash = [...failures].find(([at, { times }]) => times > (before?.get(at)?.times ?? 0));
     const completed = outcome.kind === "converged" ? completedIn(snapshot) : 0;
     if (completed > 0) this.#complete(service, completed);
-    else if (outcome.kind === "converged" || isProven || service.Spec.Labels?.[SCHEDULE_LABEL])
-      this.#end("running");
+    else if (outcome.kind === "converged" || isProven || hasPassed) this.#end("running");
+    else if (service.Spec.Labels?.[SCHEDULE_LABEL]) this.#end("running");
     else if (outcome.kind === "failed") this.#end("failed", outcome.message);
     else if (now - (this.#unplacedSince ?? now) >= PLACEMENT_PATIENCE_MS)
       this.#end("unplaceable", trouble?.text);

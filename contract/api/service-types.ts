@@ -17,6 +17,8 @@ export interface Service extends Stored {
     readonly Release?: ReleaseStatus;
     /** The update waits for a service that this one depends on, or was paused because of it. */
     readonly HeldByDependency?: boolean;
+    /** All tasks are replaced, and the release has passed its watch. The last ones can still fail it. */
+    readonly HasConverged?: boolean;
     /** Why the update failed, if its rollback began by itself, and the task whose output may say more. */
     readonly Failure?: string;
     readonly FailedTaskID?: string;

@@ -6,7 +6,12 @@ import type { Task } from "../../contract/api/types.ts";
 import { service, task } from "../cli/objects.ts";
 
 /** A service at each second. */
-type Life = (second: number) => { tasks: readonly Task[]; update?: string; spec?: object };
+type Life = (second: number) => {
+  tasks: readonly Task[];
+  update?: string;
+  HasConverged?: boolean;
+  spec?: object;
+};
 
 const NODES = new Map([
   ["n".padEnd(25, "0"), "one"],
@@ -40,12 +45,12 @@ function watch(lives: Record<string, Life>, Changed = true): string {
   const verdicts = new Verdicts(Object.keys(lives).map((ID) => ({ ID, Name: ID, Changed })));
   for (let second = 0; second < 1000; second++) {
     const snapshots = Object.entries(lives).map(([name, life]): [string, Snapshot] => {
-      const { tasks, update, spec } = life(second);
+      const { tasks, update, HasConverged, spec } = life(second);
       const plain = service(
         name,
         name,
         1,
-        update ? { UpdateStatus: { State: update } } : {},
+        update ? { UpdateStatus: { State: update, HasConverged } } : {},
       ) as unknown as Service;
       const one = { ...plain, Spec: { ...plain.Spec, ...spec } };
       return [name, { service: one, tasks, ...ofAllSpecs(tasks), activeNodes: NODES }];
@@ -62,6 +67,17 @@ describe("the verdicts of a deployment", () => {
       assert.equal(watch({ web: after(update, runs) }, false), "running at 0");
     assert.equal(watch({ web: after("paused", crashing()) }, false), "failed at 1");
     assert.equal(watch({ web: after("completed", crashing()) }, false), "failed at 167");
+  });
+
+  it("end with the managers' watch in Compose mode, but not with that of an earlier update", () => {
+    const spec = { Labels: { "skep.compose": "true" } };
+    const passes =
+      (second: number, more: object = { spec }): Life =>
+      (at) => ({ ...runs(at), update: "updating", HasConverged: at >= second, ...more });
+    assert.equal(watch({ web: passes(2) }), "running at 2");
+    assert.equal(watch({ web: passes(2, {}) }), "running at 5");
+    assert.equal(watch({ web: passes(0) }), "running at 5");
+    assert.equal(watch({ web: passes(0) }, false), "running at 0");
   });
 
   it("accept a service in Compose mode that has exited with 0, unless it has a port or a site", () => {

@@ -45,6 +45,8 @@ export interface UpdateProgress {
   readonly failures: readonly UpdateFailure[];
   /** See {@link Trial}. */
   readonly trial: Trial["state"];
+  /** When the first slot was finished; Infinity if none is. */
+  readonly firstDoneAt: number;
   /** When the last slot was finished; −Infinity if none is. */
   readonly lastDoneAt: number;
 }
@@ -152,6 +154,7 @@ class Tally implements UpdateProgress {
   begun = 0;
   slots = 0;
   trial: Trial["state"] = "over";
+  firstDoneAt = Infinity;
   lastDoneAt = -Infinity;
   readonly #ctx: ServiceContext;
   readonly #plan: PlanOfUpdate;
@@ -227,7 +230,9 @@ class Tally implements UpdateProgress {
       this.busy += slots;
       if (doneAt !== undefined) draft.wake(doneAt + options.delayMs);
     }
-    if (doneAt !== undefined) this.lastDoneAt = Math.max(this.lastDoneAt, doneAt);
+    if (doneAt === undefined) return;
+    this.firstDoneAt = Math.min(this.firstDoneAt, doneAt);
+    this.lastDoneAt = Math.max(this.lastDoneAt, doneAt);
   }
 }
 

@@ -1,6 +1,8 @@
 import { stepName } from "../../../contract/api/extra-containers.ts";
+import { COMPOSE_LABEL } from "../../../contract/api/labels.ts";
 import { timeAsId } from "../../../lib/timeline.ts";
 import { briefDuration, NS_PER_MS } from "../../../lib/units.ts";
+import { labelOf } from "../../../model/owner.ts";
 import { awaitsSteps, digestOf } from "../../../model/pre-start.ts";
 import {
   currentShare,
@@ -46,6 +48,9 @@ import { isOutOfDate, type UpdateFailure } from "./update-verdict.ts";
 
 /** Added to a delay that is longer than the monitor period, so that the last task is monitored too. */
 const MONITOR_MARGIN_MS = 1_000;
+
+/** How long the last task runs before a release has converged whose first one has passed. One that cannot start on its node ends sooner. */
+const SETTLE_MS = 1_000;
 
 const CONVERGED = "all tasks are updated, and are watched until their checks can have failed";
 
@@ -228,7 +233,7 @@ function missedDeadline(
 /** Whether the last task has passed the monitor period. */
 function isWatched(
   { now, service }: ServiceContext,
-  { total, lastDoneAt }: UpdateProgress,
+  { total, firstDoneAt, lastDoneAt, failures }: UpdateProgress,
   { delayMs, monitorMs, checksMs }: UpdateOptions,
   draft: Draft,
 ): boolean {
@@ -236,7 +241,15 @@ function isWatched(
     lastDoneAt + (delayMs >= periodMs ? delayMs + MONITOR_MARGIN_MS : periodMs);
   if (total === 0 || endOf(monitorMs) <= now) return true;
   // Clients report success before the checks can have failed, and users go on from there.
-  const convergedAt = endOf(monitorMs - checksMs);
+  // In Compose mode they wait for only one monitor period. The last tasks have theirs all the same, and may still fail the update.
+  const isWatchedOnce =
+    labelOf(service.spec, COMPOSE_LABEL) === "true" &&
+    failures.length === 0 &&
+    !isRollback(service);
+  const convergedAt = Math.min(
+    endOf(monitorMs - checksMs),
+    isWatchedOnce ? Math.max(firstDoneAt + monitorMs - checksMs, lastDoneAt + SETTLE_MS) : Infinity,
+  );
   draft.wake(convergedAt > now ? convergedAt : endOf(monitorMs));
   const status = service.updateStatus;
   if (convergedAt <= now && status && !status.release && status.message !== CONVERGED)
