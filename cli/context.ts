@@ -22,6 +22,8 @@ export interface Output {
   readonly isTTY: boolean;
   /** Width in characters; 80 when unknown. */
   readonly columns: number;
+  /** Height in lines. @default unknown */
+  readonly rows?: number | undefined;
 }
 
 /** Reads files by name; `-` is standard input. */

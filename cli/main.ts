@@ -48,6 +48,9 @@ function output(name: "stdout" | "stderr"): Output {
     get columns() {
       return open().columns || COLUMNS_UNKNOWN;
     },
+    get rows() {
+      return open().rows || undefined;
+    },
   };
 }
 

@@ -8556,6 +8556,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "StackFolder",
          "id": 8
+        },
+        "told": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 9
         }
        }
       },

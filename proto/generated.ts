@@ -3835,6 +3835,8 @@ export interface StackSpec {
   readonly volumes: readonly StackVolume[];
   readonly notices: readonly StackNotice[];
   readonly folders: readonly StackFolder[];
+  /** Digests of the notes that held at the last deployment, which the next one does not repeat. */
+  readonly told: readonly string[];
 }
 
 /** A deployment or rollback that has changed a service or the files. */

@@ -58,6 +58,7 @@ export function stackRecordJson(stack: Stack): StackRecord {
     Files: some(spec?.files),
     Removed: removed.map((one) => serviceSpecJson(one)),
     Previous: some(spec?.previous),
+    Told: spec?.told.length ? spec.told : undefined,
     PreviousWriter: writer ? writerJson(writer) : undefined,
   };
 }
@@ -85,6 +86,7 @@ export function readStackSpec(record: Decoded<StackRecordSpec>): StackSpec {
       isConfirmed: IsConfirmed,
       timeMs: Date.parse(At) || 0,
     })),
+    told: record.Told,
     folders: record.Folders.map(({ Path, Identity }) => ({ path: Path, identity: Identity })),
   });
 }

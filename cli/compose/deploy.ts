@@ -50,13 +50,14 @@ export async function deployProject(
   deployment: ProjectDeployment,
   context: Context,
 ): Promise<Stack> {
+  const startedAtMs = context.clock.monotonic();
   const { api, stack } = await openProjectStack(command, deployment, context);
   const { name, composeFile, projectDirectory, envFile } = projectSourceOf(command);
   const isInProject = !name && !composeFile && !projectDirectory && !envFile;
   await applyStack(
     api,
     stack,
-    { sparesInactive: true, ...deployment, isInProject, compose: true },
+    { sparesInactive: true, ...deployment, isInProject, startedAtMs, compose: true },
     context,
   );
   return stack;

@@ -20,7 +20,7 @@ export function openDisplay({ out }: Context, label?: string): Display {
   return {
     show(view) {
       if (out.isTTY && label === undefined) {
-        const lines = progressLines(view, out.columns);
+        const lines = progressLines(view, out.columns, out.rows);
         if (lines.join("\n") !== drawn.join("\n")) out.write(redraw(lines, drawn.length));
         drawn = lines;
       } else for (const line of changedLines(view, before)) out.write(`${prefix}${line}\n`);

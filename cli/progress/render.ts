@@ -7,11 +7,30 @@ const BAR_COLUMNS = 50;
 /** Width of the longest state name, to align the bars. */
 const STATE_COLUMNS = 10;
 
-/** The lines of the view for a terminal with `columns`, none of them wider. */
-export function progressLines(view: ProgressView, columns: number): readonly string[] {
+/** The lines around those with bars, and the one with the cursor. */
+const OTHER_ROWS = 6;
+
+/** Lines that have scrolled out of a terminal cannot be redrawn, so where they do not all fit, the finished ones go first. */
+function fitting(lines: readonly ProgressLine[], rows: number): readonly ProgressLine[] {
+  const room = Math.max(rows - OTHER_ROWS, 1);
+  if (lines.length <= room) return lines;
+  const isDone = ({ step }: ProgressLine): number => Number(step === STEPS_TOTAL);
+  const shown = new Set(lines.toSorted((a, b) => isDone(a) - isDone(b)).slice(0, room));
+  return lines.filter((line) => shown.has(line));
+}
+
+/** The lines of the view for a terminal of that size, none of them wider. */
+export function progressLines(
+  view: ProgressView,
+  columns: number,
+  rows: number = Infinity,
+): readonly string[] {
+  const shown = fitting(view.lines, rows);
+  const hidden = view.lines.length - shown.length;
   return [
     view.overall,
-    ...view.lines.map((line) => barLine(line, columns)),
+    ...shown.map((line) => barLine(line, columns)),
+    ...(hidden > 0 ? [`and ${hidden} more`] : []),
     ...(view.note === undefined ? [] : [`rollback: ${view.note}`]),
     ...(view.release === undefined ? [] : [view.release]),
     ...(view.verify === undefined ? [] : [view.verify]),
@@ -26,8 +45,13 @@ function barLine({ id, text, step }: ProgressLine, columns: number): string {
   const label = `${id}: ${text.padEnd(STATE_COLUMNS)}`;
   const room = Math.min(BAR_COLUMNS, columns - label.length - 3);
   if (step === 0 || room < 10) return label.trimEnd();
-  const filled = Math.max(Math.round((room * step) / STEPS_TOTAL), 1);
-  return `${label}[${"=".repeat(filled - 1)}>${" ".repeat(room - filled)}]`;
+  return label + bar(step / STEPS_TOTAL, room);
+}
+
+/** A bar with `room` characters between its brackets, filled to `share`, which is at most 1. */
+export function bar(share: number, room: number): string {
+  const filled = Math.max(Math.round(room * share), 1);
+  return `[${"=".repeat(filled - 1)}>${" ".repeat(room - filled)}]`;
 }
 
 /** Redraws `lines` over the `drawn` lines above the cursor. */
@@ -45,7 +69,7 @@ export function changedLines(
 ): readonly string[] {
   const had = new Map(before?.lines.map((line) => [line.id, line.text]));
   const changes: string[] = [];
-  if (view.overall !== before?.overall) changes.push(view.overall);
+  if (view.overall !== "" && view.overall !== before?.overall) changes.push(view.overall);
   for (const { id, text } of view.lines)
     if (text !== "" && text !== had.get(id)) changes.push(`${id}: ${text}`);
   if (view.note !== undefined && view.note !== before?.note) changes.push(`rollback: ${view.note}`);

@@ -14,7 +14,6 @@ import type { Deployed, StackPlan } from "../../contract/api/stack-types.ts";
 import { onCode } from "../../lib/errors.ts";
 import { confirm as askToConfirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
-import { printable } from "../render/printable.ts";
 import { readLogins } from "../service/registry-logins.ts";
 import { answersIn, confirmEffects, withAnswers, type Answers } from "./answers.ts";
 import {
@@ -47,6 +46,8 @@ export interface ApplyFlags {
   readonly resolveImage?: ResolveImage;
   /** Whether services of profiles that are off stay, even with `prune`. */
   readonly sparesInactive?: boolean;
+  /** When the command began, by the monotonic clock. Its time is then part of the result. */
+  readonly startedAtMs?: number;
   /** Seconds after which the services must run. @default no limit */
   readonly waitTimeout?: number;
   readonly withRegistryAuth?: boolean;
@@ -65,7 +66,7 @@ export function confirmation(stack: string, { yes }: ApplyFlags, context: Contex
   };
 }
 
-/** Says which of the project's paths are sent along. Returns whether the stack changes its mode. */
+/** Says so if the stack changes its mode, and returns whether it does. */
 async function explainMode(
   api: Api,
   stack: Stack,
@@ -77,11 +78,7 @@ async function explainMode(
     flags.compose === undefined ? undefined : await listServices(api, stackFilters(name), false);
   if (compose && live?.length === 0 && !flags.plan) await checkComposeIsDown(stack, context);
   const isChange = changesMode(stack, live?.map(({ Spec }) => Spec) ?? []);
-  const notes = [
-    ...(isChange ? [`Stack ${name} ${compose ? "enters" : "leaves"} Compose mode.`] : []),
-    ...(compose?.notes ?? []),
-  ];
-  for (const note of notes) context.err.write(`${printable(note)}\n`);
+  if (isChange) context.err.write(`Stack ${name} ${compose ? "enters" : "leaves"} Compose mode.\n`);
   return isChange;
 }
 
@@ -115,7 +112,11 @@ export async function applyStack(
     hasFiles,
     engineVolumes: engineVolumesOf(api, work, context),
     https: flags.https,
-    onPlanned: (plan) => explainDirectories(work, plan, context),
+    notesOn: async (plan) => [
+      ...(stack.compose?.notes ?? []),
+      ...(await explainDirectories(work, plan, context)),
+    ],
+    repeatsNotes: flags.plan,
   };
   let answers = answersIn(flags);
   let planned = flags.planned;
@@ -124,7 +125,7 @@ export async function applyStack(
     [plan, answers] = await withAnswers(answers, context, (given) =>
       planStack(work, stack, { ...options, ...given }),
     );
-    if (flags.plan && stack.compose) await noteImageVolumes(api, stack.name, context);
+    if (flags.plan && stack.compose) await noteImageVolumes(api, stack.name, [], context);
     if (flags.plan) return context.out.write(shownText(plan));
     if (isEmpty(plan)) {
       context.out.write(`Nothing has to change in stack ${stack.name}.\n${planText(plan)}`);
@@ -134,6 +135,7 @@ export async function applyStack(
     if (!(await confirm?.(plan))) return;
     planned = plan.ID;
   }
+  let knownNotes: readonly string[] = [];
   const deploy = (given: Answers): Promise<readonly Deployed[]> =>
     deployStack(work, stack, {
       ...options,
@@ -149,7 +151,7 @@ export async function applyStack(
             Action !== "leave-behind" || !prepared.plan.answered.has(Subject),
         );
         const isConfirmed = planned !== undefined || (await confirmEffects(open, flags, context));
-        if (stack.compose) await confirmImageVolumes(api, prepared, flags, context);
+        if (stack.compose) knownNotes = await confirmImageVolumes(api, prepared, flags, context);
         await copyDirectories(api, prepared, given, context);
         await copyEngineVolumes(api, prepared, context);
         await placeVolumes(api, prepared, context);
@@ -159,23 +161,27 @@ export async function applyStack(
     });
   const [deployed] = await withAnswers(answers, context, deploy);
   await noteUnpinned(api, stack, context);
-  if (!flags.detach) await watch(api, stack, deployed, flags, context);
+  if (!flags.detach) await watch(api, stack, deployed, { ...flags, knownNotes }, context);
 }
 
 async function watch(
   api: Api,
   { name, compose }: Stack,
   deployed: readonly Deployed[],
-  { isInProject, waitTimeout }: ApplyFlags,
+  flags: ApplyFlags & { readonly knownNotes?: readonly string[] },
   context: Context,
 ): Promise<void> {
+  const { isInProject, waitTimeout, startedAtMs, knownNotes = [] } = flags;
+  const hasNotes = compose && deployed.some(({ Changed }) => Changed);
   await watchStack(api, deployed, context, {
+    isBrief: Boolean(compose),
+    beforeResult: hasNotes ? () => noteImageVolumes(api, name, knownNotes, context) : undefined,
+    startedAtMs,
     stack: name,
     isInProject,
     limitSeconds: waitTimeout,
     wayBack: () => wayBack(api, name),
   });
-  if (compose) await noteImageVolumes(api, name, context);
   await watchSites(api, name, context);
 }
 

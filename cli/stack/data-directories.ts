@@ -68,14 +68,17 @@ async function newerFile(path: string, atMs: number, { env, signal }: Context): 
   return (await tryProgram(command, { env, signal })).out.trim();
 }
 
-/** Says which volume each directory is, and that the files of the folder do not reach one that exists. */
+/**
+ * The notes on which volume each directory is, and that the files of the folder do not reach one that exists. Where those
+ * have changed, somebody may expect them to, so that is a warning every time.
+ */
 export async function explainDirectories(
-  { api, onWarning: say }: Work,
+  { api, onWarning }: Work,
   { stack }: Plan,
   context: Context,
-): Promise<void> {
+): Promise<readonly string[]> {
   const { directories = [] } = stack.compose ?? {};
-  for (const { shown, volume } of directories) say(`${shown} is the volume ${volume}`);
+  const notes = directories.map(({ shown, volume }) => `${shown} is the volume ${volume}`);
   const filled = directories.filter(({ path }) => hasFiles(path));
   const volumes = filled.length > 0 ? await knownVolumes(api) : [];
   for (const { path, volume } of filled) {
@@ -85,12 +88,13 @@ export async function explainDirectories(
     const copiedMs = Math.min(...copies.map(({ RecordedAt = "" }) => Date.parse(RecordedAt)));
     // `find` compares whole seconds.
     const newer = Number.isFinite(copiedMs) && (await newerFile(path, copiedMs + 1_000, context));
-    say(
-      newer
-        ? `${kept}. ${newer} has changed since, which does not reach the swarm. Only if it has code or settings and no data, mount it with :ro to send it along`
-        : kept,
-    );
+    if (!newer) notes.push(kept);
+    else
+      onWarning(
+        `${kept}. ${newer} has changed since, which does not reach the swarm. Only if it has code or settings and no data, mount it with :ro to send it along`,
+      );
   }
+  return notes;
 }
 
 /** The `docker` command has one exit status for every failure. */

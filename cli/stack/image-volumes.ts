@@ -101,33 +101,42 @@ function warn(texts: readonly string[], { err }: Context): void {
   for (const advice of new Set(texts)) err.write(`Warning: ${printable(advice)}\n`);
 }
 
-/** Only advice, so it never fails a deployment that has succeeded. */
-export async function noteImageVolumes(api: Api, stack: string, context: Context): Promise<void> {
+/**
+ * Only advice, so it never fails a deployment that has succeeded.
+ * @param known the notes that held before the deployment, which are left out
+ */
+export async function noteImageVolumes(
+  api: Api,
+  stack: string,
+  known: readonly string[],
+  context: Context,
+): Promise<void> {
   const { risky, notes } = await imageVolumes(api, stack).catch(() => NOTHING);
-  for (const note of notes) context.err.write(`Note: ${printable(note)}\n`);
+  for (const note of notes.filter((one) => !known.includes(one)))
+    context.err.write(`Note: ${printable(note)}\n`);
   warn(
     risky.map(({ advice }) => advice),
     context,
   );
 }
 
-/** Asks before a deployment changes a service whose files the swarm is too old to keep. */
+/** Asks before a deployment changes a service whose files the swarm is too old to keep. Returns the notes that hold now. */
 export async function confirmImageVolumes(
   api: Api,
   { stack, services, plan, pruned, replaced }: Prepared,
   { yes }: { readonly yes?: boolean },
   context: Context,
-): Promise<void> {
+): Promise<readonly string[]> {
   const formerNames = new Set(plan.services.flatMap(({ FormerNames = [] }) => FormerNames));
   const changed = [
     ...services.flatMap(({ service, changes }) => (service && changes.length > 0 ? service : [])),
     ...pruned.filter(({ Spec }) => formerNames.has(Spec.Name ?? "")),
     ...replaced,
   ].map(({ ID }) => ID);
-  if (changed.length === 0) return;
-  const { risky } = await imageVolumes(api, stack.name);
+  if (changed.length === 0 && services.every(({ service }) => service)) return [];
+  const { risky, notes } = await imageVolumes(api, stack.name);
   const lost = risky.filter(({ serviceId, hasData }) => hasData && changed.includes(serviceId));
-  if (lost.length === 0) return;
+  if (lost.length === 0) return notes;
   warn(
     lost.map(({ advice }) => advice),
     context,
@@ -135,4 +144,5 @@ export async function confirmImageVolumes(
   context.err.write("A new task starts without the files that are there now: save them first.\n");
   if (!yes && !(await confirm("Deploy anyway?", "--yes", context)))
     throw cancelled("nothing was deployed");
+  return notes;
 }

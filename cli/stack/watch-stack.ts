@@ -32,6 +32,12 @@ interface StackWatch {
   readonly isInProject?: boolean | undefined;
   /** After this time it fails, and the deployment goes on. @default no limit */
   readonly limitSeconds?: number | undefined;
+  /** Without a terminal, prints only what happens to the services, and no totals. @default false */
+  readonly isBrief?: boolean;
+  /** When the command began, by the monotonic clock. @default its time is not printed */
+  readonly startedAtMs?: number | undefined;
+  /** Called if all services run, before the lines that say so. */
+  readonly beforeResult?: (() => Promise<void>) | undefined;
   /** Gives a line that is printed unless all services run. */
   readonly wayBack?: () => Promise<string | undefined>;
 }
@@ -44,8 +50,10 @@ export async function watchStack(
   api: Api,
   deployed: readonly Deployed[],
   context: Context,
-  { isRollback = false, stack, isInProject, limitSeconds, wayBack }: StackWatch = {},
+  options: StackWatch = {},
 ): Promise<void> {
+  const { isRollback = false, stack, isInProject, limitSeconds, wayBack, startedAtMs } = options;
+  const isBrief = options.isBrief && !context.out.isTTY;
   const told = new Set<string>();
   const changed = new Set(deployed.flatMap(({ Name, Changed }) => (Changed ? Name : [])));
   const display = openDisplay(context);
@@ -60,7 +68,7 @@ export async function watchStack(
       told.add(`${name} ${trouble.kind}`);
       advise(await adviceOn(trouble, service, api));
     }
-    display.show(viewOf(services, changed));
+    display.show((isBrief ? eventsOf : viewOf)(services, changed));
   };
   const late = failedPrecondition(
     `not all services run after ${limitSeconds} seconds, and the deployment goes on. Next: swarm compose ps`,
@@ -79,7 +87,12 @@ export async function watchStack(
     if (served.length > 0) display.print(served);
     const hint = hasFailed && (await wayBack?.());
     if (hint) display.print([hint]);
+    if (!hasFailed) await options.beforeResult?.();
     end(services, context);
+    if (startedAtMs !== undefined)
+      context.out.write(
+        `Done in ${((context.clock.monotonic() - startedAtMs) / 1_000).toFixed(1)} s.\n`,
+      );
   } catch (error) {
     if (!context.signal.aborted) throw error;
     context.err.write('\nThe deployment continues. "swarm stack ps" shows its state.\n');
@@ -120,13 +133,15 @@ function end(services: readonly ServiceProgress[], { out, err }: Context): void 
 }
 
 function lineOf(progress: ServiceProgress, isUpdate: boolean): ProgressLine {
-  const { name, done, total, trouble, service } = progress;
+  const { name, state, done, total, trouble, service } = progress;
   if (progress.isComplete) return { id: name, text: "complete", step: STEPS_TOTAL };
   const waiting = service?.PreStart && releaseText(service);
   if (waiting) return { id: name, text: waiting, step: 0 };
   if (trouble) return { id: name, text: trouble.text, step: 0 };
   const step = total === 0 ? STEPS_TOTAL : Math.round((STEPS_TOTAL * done) / total);
-  return { id: name, text: `${done}/${total}${isUpdate && done < total ? " updated" : ""}`, step };
+  const isWatched = state === "converging" && total > 0 && done === total;
+  const word = isWatched ? ", watched" : isUpdate && done < total ? " updated" : "";
+  return { id: name, text: `${done}/${total}${word}`, step };
 }
 
 /** The counts leave out old replicas that still serve, so during an update they must not read as an outage. */
@@ -145,4 +160,21 @@ function viewOf(services: readonly ServiceProgress[], changed: ReadonlySet<strin
     note: undefined,
     verify: undefined,
   };
+}
+
+/** The view without what is no event: totals, services that nothing happens to, and counts of 0. A line without text is not printed. */
+function eventsOf(
+  services: readonly ServiceProgress[],
+  changed: ReadonlySet<string>,
+): ProgressView {
+  const hasNews = ({ name, state, done, trouble }: ServiceProgress): boolean =>
+    trouble !== undefined ||
+    (changed.has(name) && done > 0) ||
+    (state === "converging" && done > 0);
+  const holds = ({ service }: ServiceProgress): boolean => Boolean(service?.PreStart);
+  const view = viewOf(
+    services.filter((one) => hasNews(one) || holds(one)),
+    changed,
+  );
+  return { ...view, overall: "" };
 }

@@ -129,7 +129,7 @@ export async function deployStack(
 }
 
 function recordOf(
-  { plan, recorded: { record } }: Prepared,
+  { plan, told, recorded: { record } }: Prepared,
   folder: StackFolder | undefined,
   consent: Consent,
 ): StackRecordSpec {
@@ -139,6 +139,7 @@ function recordOf(
     Volumes: plan.volumes,
     Notices: noticesAfter(record?.Notices ?? [], plan, consent),
     Folders: [...others, ...(folder ? [folder] : [])].slice(-FOLDERS_MAX),
+    Told: told,
   };
 }
 

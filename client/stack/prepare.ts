@@ -24,6 +24,7 @@ import { hostAccessChange } from "./host-access.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { readLagging } from "./lagging.ts";
 import { withFollowers } from "./followers.ts";
+import { tellNew } from "./notes.ts";
 import { inOrder } from "./order.ts";
 import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
 import { checkRefusedAddresses, withoutRefusedAddresses } from "./refused-addresses.ts";
@@ -53,8 +54,10 @@ export interface DeployOptions extends Wishes {
   readonly hasFiles?: ((path: string) => boolean) | undefined;
   /** Those of the volumes that the client's machine has, from Compose. @default it has none */
   readonly engineVolumes?: ((names: readonly string[]) => Promise<readonly string[]>) | undefined;
-  /** Called when the planner has decided, before the services are validated. @default nothing */
-  readonly onPlanned?: ((plan: Plan) => Promise<void>) | undefined;
+  /** Gives the notes about a plan. Those that the last deployment had too are not said again. @default there are none */
+  readonly notesOn?: ((plan: Plan) => Promise<readonly string[]>) | undefined;
+  /** Says all of the notes. @default false */
+  readonly repeatsNotes?: boolean | undefined;
   /** Deploys only the difference from the kept files. The API sets it for a request with `Base`. @default none */
   readonly edit?: StackEdit | undefined;
 }
@@ -281,7 +284,9 @@ export async function prepare(
   );
   const { stack } = plan;
   for (const warning of plan.warnings) work.onWarning(warning);
-  await options.onPlanned?.(plan);
+  const { Told = [] } = recorded.record ?? {};
+  const notes = await options.notesOn?.(plan);
+  const told = notes ? tellNew(work, notes, options.repeatsNotes ? [] : Told) : Told;
   const isReplaced = ({ Spec }: Service): boolean => plan.replaced.has(nameOf(Spec));
   const continued = present.services.filter((service) => !isReplaced(service));
   const byName = new Map(continued.map((service) => [service.Spec.Name, service]));
@@ -325,6 +330,7 @@ export async function prepare(
     pruned,
     replaced: present.services.filter(isReplaced),
     absorbed,
+    told,
   };
   const prepared = { ...asked, services: await withoutRefusedAddresses(work, asked) };
   await validate(work, prepared, limit);

@@ -38,6 +38,8 @@ export interface PreparedService {
 
 /** A valid deployment of which nothing has been written yet. */
 export interface Prepared {
+  /** For the stack's record. */
+  readonly told: readonly string[];
   readonly stack: Stack;
   readonly present: StackObjects;
   readonly recorded: Recorded;

@@ -333,7 +333,7 @@ export async function rollBackStack(
       ID: service?.ID ?? "",
     });
   const Files = Buffer.from(previous.Files?.Data ?? "", "base64").toString();
-  const { Notices = [], Folders } = recorded.record ?? {};
+  const { Notices = [], Folders, Told } = recorded.record ?? {};
   const ids = await commitStack(work, {
     stack,
     present,
@@ -347,6 +347,7 @@ export async function rollBackStack(
       Volumes: recorded.volumes,
       Notices: noticesAfter(Notices, { effects }, isConfirmed ? "plan" : "none"),
       Folders,
+      Told,
     },
     isRelease: returns.length + removed.length > 0 || Files !== recorded.files,
     conflict: deploymentConflict(stack),

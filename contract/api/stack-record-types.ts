@@ -64,6 +64,8 @@ export interface StackRecordSpec {
   readonly Volumes?: readonly RecordedVolume[];
   readonly Notices?: readonly StackNotice[];
   readonly Folders?: readonly StackFolder[];
+  /** Digests of the notes that held at the last deployment, which the next one does not repeat. */
+  readonly Told?: readonly string[];
 }
 
 /** A deployment or rollback that has changed a service or the files. */

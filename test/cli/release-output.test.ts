@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { progressLines } from "../../cli/progress/render.ts";
+import { STEPS_TOTAL } from "../../client/progress/snapshot.ts";
+import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
+
+describe("the output of a release", function () {
+  this.timeout(30_000);
+  let rig: ComposeRig;
+  beforeEach(async () => (rig = await openComposeRig()));
+  afterEach(() => rig.close());
+
+  const QUICK = "update_config: { monitor: 50ms }";
+  const shop = (tag: number, mounts = '"./site.conf:/site.conf:ro"') =>
+    `  web: { image: "web:${tag}", volumes: [${mounts}], deploy: { replicas: 2, ${QUICK} } }\n` +
+    `  db: { image: "db:1", volumes: ["./data:/data"], deploy: { ${QUICK} } }\n`;
+  const up = (services: string, flags = "") => {
+    rig.write("shop/site.conf", "one");
+    rig.project(services);
+    return rig.swarm(`up --resolve-image never ${flags} -f ${join(rig.root, rig.file)}`);
+  };
+
+  it("has a line for each event, and ends with the result and the time", async () => {
+    await up(shop(1));
+    const said = await up(shop(2));
+    assert.match(said, /^shop_web: 2\/2\nAll 2 services run\.\nDone in \d+\.\d s\.\n/m);
+    assert.doesNotMatch(said, / of 2 services|: 0\/|^shop_db:/m);
+  });
+
+  it("has a note only when that becomes true, or in a plan", async () => {
+    const notes = (said: string) => said.match(/\S+ is (sent along|the volume)/g) ?? [];
+    const first = ["./site.conf is sent along", "./data is the volume"];
+    assert.deepEqual(notes(await up(shop(1), "-d")), first);
+    assert.deepEqual(notes(await up(shop(2), "-d")), []);
+    assert.deepEqual(notes(await up(shop(2), "--plan")), first);
+    await up(shop(2, ""), "-d");
+    assert.deepEqual(notes(await up(shop(2), "-d")), ["./site.conf is sent along"]);
+  });
+});
+
+describe("the progress of more services than a terminal has lines", () => {
+  it("fits, and shows those that are not finished", () => {
+    const lines = Array.from({ length: 40 }, (_, n) => ({
+      id: `s${n}`,
+      text: "",
+      step: n === 39 ? 0 : STEPS_TOTAL,
+    }));
+    const view = { overall: "all", lines, note: undefined, verify: undefined };
+    const drawn = progressLines(view, 80, 24);
+    assert.ok(drawn.length < 24);
+    assert.deepEqual(drawn.slice(-2), ["s39:", "and 22 more"]);
+  });
+});
