@@ -6,6 +6,8 @@ import { dirname, join } from "node:path";
 import type { Context } from "../../../../cli/context.ts";
 import { readStack } from "../../../../cli/stack/read-stack.ts";
 import type { Stack } from "../../../../client/compose/load.ts";
+import { checkRefusedAddresses } from "../../../../client/stack/refused-addresses.ts";
+import type { Work } from "../../../../client/work.ts";
 import { isSwarmError, SwarmError } from "../../../../lib/errors.ts";
 import { composeMeaning } from "./compose-meaning.ts";
 import { isAnnounced, isKnownRefusal } from "./limits.ts";
@@ -71,7 +73,10 @@ async function runSkep(directory: string, call: Call): Promise<Stack | string> {
   const before = process.cwd();
   process.chdir(directory);
   try {
-    return await readStack(call.name ?? "", source, context);
+    const stack = await readStack(call.name ?? "", source, context);
+    // Only a service that is deployed already goes on without an address that it cannot have.
+    checkRefusedAddresses({} as Work, stack, []);
+    return stack;
   } catch (error) {
     if (isSwarmError(error)) return error.message;
     throw error;
