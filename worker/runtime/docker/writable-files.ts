@@ -191,9 +191,11 @@ export class WritableFiles {
    * set aside then, and reported until somebody deletes it.
    */
   #bringAlong(copy: string, user: User): void {
-    const former = this.#paths().find(
-      (path) => extname(path) === extname(copy) && isUsedBy(path, user),
-    );
+    const alike = this.#paths().filter((path) => path !== copy && extname(path) === extname(copy));
+    // After `down` a service has another ID. Within one team and stack, its name is proof enough.
+    const hadName = (path: string): boolean =>
+      ownerOf(path) === ownerOf(copy) && othersOf(path, user).length < usersOf(path).length;
+    const former = alike.find((path) => isUsedBy(path, user)) ?? alike.find(hadName);
     if (!former) return;
     const others = othersOf(former, user);
     const existing = fs.statSync(copy, { throwIfNoEntry: false });

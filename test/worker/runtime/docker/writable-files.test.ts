@@ -80,6 +80,11 @@ describe("a node's copy of a writable secret", () => {
       assert.equal(read(taskOf("t1")), "written twice");
     });
 
+    it("follows a service that was removed and is created again, but not into another team", () => {
+      assert.equal(read({ ...taskOf("t1", "blue", "shop_moved"), serviceId: "other" }), "first");
+      assert.equal(read({ ...moved("t1"), serviceId: "again" }), "written");
+    });
+
     it("leaves nothing under its former name for a service that is gone", async () => {
       place(taskOf("t2"));
       const Labels = { "com.docker.swarm.service.id": "of-t1" };
