@@ -73,7 +73,10 @@ export async function planVolumes(
 
 export function announceDeletion({ deleted }: VolumePlan, { err }: Context): void {
   const list = deleted.map((copy) => `  ${printable(placeOf(copy))}\n`).join("");
-  if (list) err.write(`This deletes the data in these volumes. It makes no backup, and deletes none.\n${list}`);
+  if (list)
+    err.write(
+      `This deletes the data in these volumes. It makes no backup, and deletes none.\n${list}`,
+    );
 }
 
 export async function confirmDeletion(
