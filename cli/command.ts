@@ -1,5 +1,6 @@
 import { Command, CommanderError, type CommandOptions, type Option } from "commander";
 import type { Api } from "../client/api.ts";
+import { printable } from "./render/printable.ts";
 import { endpointOf, nodeEndpointOf, type ConnectionFlags } from "./connection.ts";
 import type { Context } from "./context.ts";
 import { DEFAULT_CONTEXT } from "./contexts/saved-context.ts";
@@ -285,5 +286,7 @@ export async function apiOf(command: Command, context: Context): Promise<Api> {
     isDue = false;
   };
   const find = NODE_VERBS.has(command.name()) ? nodeEndpointOf : endpointOf;
-  return context.connect(find(connectionFlags(command), context), context.signal, warn);
+  const onFallback = (reason: string, url: string): void =>
+    context.err.write(`WARNING: using the manager ${url}: ${printable(reason)}\n`);
+  return context.connect(find(connectionFlags(command), context), context.signal, warn, onFallback);
 }

@@ -4,9 +4,16 @@ import {
   tokenEndpoint,
   type CertificateFiles,
   type Endpoint,
+  type KnownSwarm,
 } from "../client/transport/endpoint.ts";
 import type { Context } from "./context.ts";
-import { currentContext, DEFAULT_CONTEXT, readContext } from "./contexts/saved-context.ts";
+import { readKnownNodes } from "./contexts/known-nodes.ts";
+import {
+  currentContext,
+  DEFAULT_CONTEXT,
+  readContext,
+  type SavedContext,
+} from "./contexts/saved-context.ts";
 import { certificateFiles, type TlsFlags } from "./flags/tls-options.ts";
 
 export interface ConnectionFlags extends TlsFlags {
@@ -61,7 +68,23 @@ export function endpointOf(flags: ConnectionFlags, context: Context): Endpoint {
     ...endpoint,
     ...(team && { team }),
     ...(saved?.fallbacks && { fallbacks: saved.fallbacks }),
+    ...(saved?.sudo && { maySudo: true }),
+    ...(saved?.swarmId && { swarm: knownSwarm(saved.swarmId, saved, context) }),
   };
+}
+
+/** Each machine that is down costs a timeout. */
+const FALLBACKS_MAX = 6;
+
+/** Workers are tried last, because they may have been promoted since. */
+function knownSwarm(id: string, { host }: SavedContext, { configDir }: Context): KnownSwarm {
+  const nodes = readKnownNodes(configDir, id);
+  const destinations = nodes
+    .toSorted((a, b) => Number(b.isManager) - Number(a.isManager))
+    .map(({ destination }) => destination)
+    .filter((destination) => `ssh://${destination}` !== host)
+    .slice(0, FALLBACKS_MAX);
+  return { id, nodeIds: nodes.map((node) => node.id), destinations };
 }
 
 function defaultEndpoint(flags: ConnectionFlags, context: Context): Endpoint {
@@ -76,6 +99,7 @@ function defaultEndpoint(flags: ConnectionFlags, context: Context): Endpoint {
 /** The same for a command that changes the node that it reaches: no other manager may answer in its place. */
 export function nodeEndpointOf(flags: ConnectionFlags, context: Context): Endpoint {
   const endpoint = endpointOf(flags, context);
+  if (endpoint.kind === "ssh" && endpoint.swarm) return { ...endpoint, swarm: undefined };
   return endpoint.kind === "tcp" && endpoint.fallbacks ? { ...endpoint, fallbacks: [] } : endpoint;
 }
 

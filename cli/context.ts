@@ -65,6 +65,8 @@ export interface Context {
     endpoint: Endpoint,
     signal: AbortSignal,
     onLeaderless?: () => void,
+    /** Called when the manager at `url` takes the place of another. */
+    onFallback?: (reason: string, url: string) => void,
   ) => Promise<Api>;
   readonly daemon: DaemonStarter;
   /** Restores a decrypted backup in memory and returns a summary. Throws `invalid` when it cannot be restored. */

@@ -2,14 +2,18 @@
 import { networkInterfaces } from "node:os";
 import type { Api } from "../client/api.ts";
 import { parseSshHost } from "../client/transport/endpoint.ts";
-import type { Logins } from "../client/hosts/destinations.ts";
+import type { KnownNode, Logins } from "../client/hosts/destinations.ts";
 import { openHost, THIS_HOST, type Host } from "../client/hosts/host.ts";
+import { swarmInfo } from "../client/hosts/membership.ts";
 import type { NodeAccess } from "../client/hosts/node-hosts.ts";
 import { packageOfBundle, packagesAt, type Package } from "../client/hosts/package-choice.ts";
 import type { HostWork } from "../client/hosts/until.ts";
+import { nodeName } from "../client/views/swarm.ts";
 import { packageRoot } from "../lib/package-root.ts";
 import { apiOf, type SwarmCommand } from "./command.ts";
 import type { Context } from "./context.ts";
+import { readKnownNodes } from "./contexts/known-nodes.ts";
+import { rememberNodes } from "./contexts/remember-nodes.ts";
 import { repeatedFlag, textFlag, valueFlag } from "./flags/option.ts";
 import { isBundle } from "./install/bundle.ts";
 import { printable } from "./render/printable.ts";
@@ -65,16 +69,41 @@ export function loginsOf({ ssh = [], sshUser }: LoginFlags, user: string | undef
   const interfaces = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
   return {
     named: Object.fromEntries(ssh),
-    user: sshUser ?? user,
+    user: sshUser,
+    usualUser: user,
     ownAddresses: interfaces.map(({ address }) => address),
   };
 }
 
+async function knownNodesOf(api: Api, { configDir }: Context): Promise<readonly KnownNode[]> {
+  const swarmId = (await swarmInfo(api)).Cluster?.ID;
+  return swarmId === undefined ? [] : readKnownNodes(configDir, swarmId);
+}
+
+/** Saves what `--ssh` has named, for later commands. */
+export function rememberLogins(
+  { ssh = [] }: LoginFlags,
+  api: Api,
+  context: Context,
+): Promise<void> {
+  const named = new Map(ssh);
+  return rememberNodes(api, (node) => named.get(nodeName(node)), context);
+}
+
 /** How the nodes of the swarm behind `api` are reached and unlocked. */
-export function nodeAccessOf(flags: LoginFlags, { endpoint }: Api, context: Context): NodeAccess {
+export async function nodeAccessOf(
+  flags: LoginFlags,
+  api: Api,
+  context: Context,
+): Promise<NodeAccess> {
+  const known = await knownNodesOf(api, context);
+  const { endpoint } = api;
   return {
     askUnlockKey: () => context.ask("Enter unlock key: ", context.signal, true),
-    logins: loginsOf(flags, endpoint.kind === "ssh" ? endpoint.machine.user : undefined),
+    logins: {
+      ...loginsOf(flags, endpoint.kind === "ssh" ? endpoint.machine.user : undefined),
+      known,
+    },
     openHost: (destination) => hostOf(destination, context),
   };
 }

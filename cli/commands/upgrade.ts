@@ -8,6 +8,7 @@ import {
   hostWorkOf,
   nodeAccessOf,
   packagesOf,
+  rememberLogins,
   swarmdOf,
   type LoginFlags,
   type PackageFlags,
@@ -24,8 +25,9 @@ export function addUpgrade(command: SwarmCommand, context: Context): void {
     context.out.write("Upgrading nodes\n");
     const upgraded = await upgradeNodes(hostWorkOf(context), api, {
       packages,
-      ...nodeAccessOf(flags, api, context),
+      ...(await nodeAccessOf(flags, api, context)),
     });
+    await rememberLogins(flags, api, context);
     context.out.write(`Nodes upgraded: ${upgraded}\n`);
   });
 }

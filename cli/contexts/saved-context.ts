@@ -15,6 +15,10 @@ export interface SavedContext {
   readonly team?: string | undefined;
   /** Other managers, in case `host` does not answer. */
   readonly fallbacks?: readonly string[];
+  /** Whether the SSH user needs sudo for root's swarmd. */
+  readonly sudo?: boolean | undefined;
+  /** Set by `node add --init`: only this swarm is used, through any of its known nodes. */
+  readonly swarmId?: string | undefined;
   /** Set if `swarm login` made it. */
   readonly login?: {
     readonly dockerContexts: readonly string[];

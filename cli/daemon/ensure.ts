@@ -12,8 +12,9 @@ import { lingerAdvice } from "../../contract/advice.ts";
 import { parseEndpoint, type Endpoint } from "../../client/transport/endpoint.ts";
 import type { Api } from "../../client/api.ts";
 import { connectionFlags, type SwarmCommand } from "../command.ts";
-import { defaultHost, nodeEndpointOf, isNamed } from "../connection.ts";
+import { contextName, defaultHost, nodeEndpointOf, isNamed } from "../connection.ts";
 import type { Context } from "../context.ts";
+import { followSwarm } from "../contexts/follow-swarm.ts";
 import { textFlag, choiceFlag } from "../flags/option.ts";
 import { isAbsent } from "../system-swarmd.ts";
 import type { StartedDaemon } from "./start.ts";
@@ -62,7 +63,9 @@ export async function withDaemon<T>(
   );
   if (unreachable === undefined) {
     warnOfUnusedFlags(flags, endpoint, context);
-    return work(api);
+    const result = await work(api);
+    await followSwarm(api, contextName(connectionFlags(command), context), context);
+    return result;
   }
   if (!isAbsent(unreachable) || endpoint.kind !== "unix") throw unreachable;
   const started = await startDaemon(api, endpoint, flags, context);

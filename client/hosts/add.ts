@@ -161,14 +161,14 @@ async function join(
 
 /**
  * Checks all hosts, and only then installs Skep and joins them. Without a `manager`, the first host creates the swarm.
- * Hosts that have joined before only get the role and the labels.
+ * Hosts that have joined before only get the role and the labels. Returns the id of each host's node.
  */
 export async function addNodes(
   work: HostWork,
   hosts: readonly Host[],
   given: Api | undefined,
   options: AddOptions,
-): Promise<void> {
+): Promise<readonly string[]> {
   let examined = await examine(work, hosts, given, options);
   // Some facts could not be read before: those of the engine, and without iproute2 the ports in use.
   if (await installMissing(work, examined, options))
@@ -185,7 +185,7 @@ export async function addNodes(
   });
   const founder = given ? undefined : hosts[0];
   const manager = given ?? founder?.swarmd;
-  if (!manager) return;
+  if (!manager) return [];
   if (founder) {
     const body = (): Promise<object> => {
       work.onStep("creating the swarm", founder.destination);
@@ -206,4 +206,5 @@ export async function addNodes(
   work.onStep("Testing overlay networks");
   await checkOverlays(work, manager, nodeIds);
   for (const { destination } of hosts) work.onStep("ready", destination);
+  return nodeIds;
 }

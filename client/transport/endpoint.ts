@@ -14,6 +14,16 @@ export type Endpoint = Address & { readonly team?: string | undefined };
 
 export type TcpEndpoint = Extract<Endpoint, { readonly kind: "tcp" }>;
 
+export type SshEndpoint = Extract<Endpoint, { readonly kind: "ssh" }>;
+
+/** The swarm that an SSH endpoint stands for. */
+export interface KnownSwarm {
+  readonly id: string;
+  readonly nodeIds: readonly string[];
+  /** Other machines, which are tried in turn if the endpoint is no manager of this swarm now. */
+  readonly destinations: readonly string[];
+}
+
 type Address =
   | { readonly kind: "unix"; readonly path: string; readonly url: string }
   | {
@@ -22,6 +32,9 @@ type Address =
       /** The socket on that machine; undefined for the default one. */
       readonly path: string | undefined;
       readonly url: string;
+      /** Whether it is root's swarmd, through sudo if the user may not use its socket. */
+      readonly maySudo?: boolean | undefined;
+      readonly swarm?: KnownSwarm | undefined;
     }
   | {
       readonly kind: "tcp";

@@ -2,7 +2,7 @@ import type { Readable } from "node:stream";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { pinOf } from "../../contract/token-text.ts";
 import { readCertificates } from "./certificates.ts";
-import type { Endpoint } from "./endpoint.ts";
+import type { Endpoint, SshEndpoint } from "./endpoint.ts";
 import { unreachable } from "./errors.ts";
 import type { Call, Api } from "../api.ts";
 import { streamsOf, textOf, type Target } from "./exchange.ts";
@@ -12,6 +12,7 @@ export async function openApi(
   endpoint: Endpoint,
   signal: AbortSignal,
   onLeaderless?: () => void,
+  onFallback?: (reason: string, url: string) => void,
 ): Promise<Api> {
   const target = { endpoint, certificates: await readCertificates(endpoint), onLeaderless };
   const { certificates } = target;
@@ -27,28 +28,36 @@ export async function openApi(
   }
   if (endpoint.kind !== "ssh") return apiOver(target, signal);
   // Loaded on demand.
-  const [{ dialing }, { programLine, sshCommand }] = await Promise.all([
+  const [{ dialing }, { dialCommand }] = await Promise.all([
     import("./dial.ts"),
     import("./ssh.ts"),
   ]);
-  const socket = endpoint.path === undefined ? [] : ["-H", `unix://${endpoint.path}`];
-  const command = sshCommand(endpoint.machine, programLine(["swarm", ...socket, "dial-stdio"]));
-  return apiOver({ ...target, ...dialing(() => command) }, signal);
+  const open = (at: SshEndpoint): Api =>
+    apiOver({ ...target, endpoint: at, ...dialing(() => dialCommand(at)) }, signal);
+  if (!endpoint.swarm) return open(endpoint);
+  const { sshManagers } = await import("./ssh-managers.ts");
+  return failingOver(endpoint, sshManagers(endpoint, endpoint.swarm, open, onFallback));
 }
 
 /** Calls `find` for the first request, and after one that found its manager unavailable. No request is repeated. */
 function failingOver(endpoint: Endpoint, find: () => Promise<Api>): Api {
   let found: Promise<Api> | undefined;
+  let current = endpoint;
   async function via<T>(use: (api: Api) => Promise<T>): Promise<T> {
+    const used = (found ??= find());
     try {
-      return await use(await (found ??= find()));
+      const api = await used;
+      if (endpoint.kind === "ssh") current = api.endpoint;
+      return await use(api);
     } catch (error) {
-      if (isSwarmError(error, "unavailable")) found = undefined;
+      if (found === used && isSwarmError(error, "unavailable")) found = undefined;
       throw error;
     }
   }
   return {
-    endpoint,
+    get endpoint(): Endpoint {
+      return current;
+    },
     ping: () => via((api) => api.ping()),
     request: (call) => via((api) => api.request(call)),
     stream: (call) => via((api) => api.stream(call)),

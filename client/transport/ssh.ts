@@ -3,7 +3,8 @@ import { mkdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { isErrnoException } from "../../lib/errno.ts";
-import type { SshHost } from "./endpoint.ts";
+import { SYSTEM_SOCKET } from "../../contract/default-paths.ts";
+import type { SshEndpoint, SshHost } from "./endpoint.ts";
 
 /** Seconds until a host that does not answer is given up, and between two signs of life. */
 const ANSWER_SECONDS = 15;
@@ -42,7 +43,7 @@ export function scriptLine(script: string): string {
 }
 
 /** A line with which a program replaces any login shell, so that this prints nothing afterwards. rbash refuses `exec`. */
-export function programLine(command: readonly string[]): string {
+function programLine(command: readonly string[]): string {
   return `exec ${loginWords(command)} || ${loginWords(command)}`;
 }
 
@@ -60,4 +61,17 @@ export function sshCommand({ user, host, port }: SshHost, line: string): readonl
     host,
     line,
   ];
+}
+
+/** sudo may remove /usr/local from the path. */
+const DIAL_SYSTEM_SOCKET = `PATH=$PATH:/usr/local/bin
+set -- "$(command -v swarm || echo swarm)" -H unix://${SYSTEM_SOCKET} dial-stdio
+if [ "$(id -u)" = 0 ] || [ -w ${SYSTEM_SOCKET} ]; then exec "$@"; fi
+exec sudo -n "$@"`;
+
+/** The command whose input and output are a connection to the swarmd at an endpoint. */
+export function dialCommand({ machine, path, maySudo }: SshEndpoint): readonly string[] {
+  if (maySudo) return sshCommand(machine, `exec ${scriptLine(DIAL_SYSTEM_SOCKET)}`);
+  const socket = path === undefined ? [] : ["-H", `unix://${path}`];
+  return sshCommand(machine, programLine(["swarm", ...socket, "dial-stdio"]));
 }

@@ -152,7 +152,7 @@ describe("swarm node add, when SSH fails", () => {
 
 describe("the context of a new swarm", () => {
   const swarmdOf = (NodeID: string) =>
-    ({ request: async () => ({ Swarm: { NodeID } }) }) as unknown as Api;
+    ({ request: async () => ({ Swarm: { NodeID, Cluster: { ID: "s1" } } }) }) as unknown as Api;
   let configDir: string;
   beforeEach(() => {
     configDir = fs.mkdtempSync(path.join(os.tmpdir(), "skep-adopt-"));
@@ -166,10 +166,12 @@ describe("the context of a new swarm", () => {
     world: World = {},
     reached = swarmdOf("founder"),
     maySwitch = true,
+    bySudo = swarmdOf("founder"),
   ) {
     let text = "";
     const context = contextOf(undefined, { configDir, ...world }, (_, more) => (text += more));
-    const connect: Context["connect"] = async () => reached;
+    const connect: Context["connect"] = async (at) =>
+      at.kind === "ssh" && at.maySudo ? bySudo : reached;
     const host = { destination, swarmd: swarmdOf("founder") } as Host;
     await adoptSwarm(host, maySwitch, { ...context, connect });
     return { text, current: currentContext(configDir) };
@@ -181,7 +183,7 @@ describe("the context of a new swarm", () => {
       text,
       /^The current context is swarm-a. To go back: swarm context use prod\nNext: /,
     );
-    assert.equal(readContext(configDir, "swarm-a").host, "ssh://root@a");
+    assert.deepEqual(readContext(configDir, "swarm-a"), { host: "ssh://root@a", swarmId: "s1" });
     const again = await adopt("root@a");
     assert.match(again.text, /^Next: /);
     assert.equal(again.current, "swarm-a");
@@ -211,23 +213,25 @@ describe("the context of a new swarm", () => {
     assert.match((await adopt("a", { env: { SWARM_HOST: "ssh://old" } })).text, /unset SWARM_HOST/);
   });
 
-  it("does not become current if the user cannot use the socket", async () => {
-    const request: Api["request"] = () => Promise.reject(failedPrecondition("permission denied"));
-    const { text, current } = await adopt("ann@a", {}, { request } as Api);
-    assert.match(text, /WARNING: .*permission denied\n.*--group.*swarm context use swarm-a/);
-    assert.doesNotMatch(text, /proxy enable/);
-    assert.equal(current, "prod");
-  });
+  const refusing = {
+    request: () => Promise.reject(failedPrecondition("permission denied")),
+  } as unknown as Api;
 
-  it("does not become current if it reaches the user's own swarmd on that host", async () => {
-    for (const nodeId of ["", "of-another-swarm"]) {
-      const { text, current } = await adopt("ann@a", {}, swarmdOf(nodeId));
-      assert.match(
-        text,
-        /^WARNING: .*another swarmd.* -H ssh:\/\/ann@a\/run\/swarm\/swarm.sock\n$/,
-      );
-      assert.equal(current, "prod");
-    }
+  for (const [what, reached] of [
+    ["cannot use the socket", refusing],
+    ["has a swarmd of their own there", swarmdOf("own")],
+  ] as const)
+    it(`uses sudo if the user ${what}, also if an earlier release has stored it`, async () => {
+      const earlier = { host: "ssh://ann@a:2222", description: "mine" };
+      writeContext(configDir, "old", earlier, true);
+      assert.equal((await adopt(earlier.host.slice(6), {}, reached)).current, "old");
+      assert.deepEqual(readContext(configDir, "old"), { ...earlier, sudo: true, swarmId: "s1" });
+    });
+
+  it("does not become current if sudo does not help", async () => {
+    const { text, current } = await adopt("ann@a", {}, refusing, true, refusing);
+    assert.match(text, /^WARNING: .*permission denied\n$/);
+    assert.equal(current, "prod");
   });
 
   it("is the default one for root on localhost, and none for other users there", async () => {

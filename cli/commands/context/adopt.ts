@@ -1,6 +1,5 @@
 import { THIS_HOST, type Host } from "../../../client/hosts/host.ts";
 import { swarmInfo } from "../../../client/hosts/membership.ts";
-import { about } from "../../../client/hosts/until.ts";
 import { parseEndpoint, parseSshHost } from "../../../client/transport/endpoint.ts";
 import { SYSTEM_SOCKET } from "../../../contract/default-paths.ts";
 import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
@@ -26,7 +25,7 @@ function isFor(host: string, configDir: string, name: string): boolean {
   }
 }
 
-/** The name of a context for the swarmd at an SSH destination. No existing context is changed. */
+/** The name of a context for the swarmd at an SSH destination. It is created if there is none. */
 function contextFor(destination: string, configDir: string): string {
   const host = `ssh://${destination}`;
   const names = contextNames(configDir);
@@ -39,22 +38,26 @@ function contextFor(destination: string, configDir: string): string {
   return name;
 }
 
-/** The context through which the user reaches the swarmd of a host. Throws if that takes sudo, as the set-up may have. */
+/** The context through which the user reaches the swarmd of a host. It uses sudo only if that is needed. */
 async function workingContext({ destination, swarmd }: Host, context: Context): Promise<string> {
   if (destination === THIS_HOST) {
     if (context.paths.socket === SYSTEM_SOCKET) return DEFAULT_CONTEXT;
     throw failedPrecondition("this machine's swarmd belongs to root: run swarm with sudo");
   }
-  const name = contextFor(destination, context.configDir);
-  const api = await context.connect(parseEndpoint(`ssh://${destination}`), context.signal);
-  const advice = `\nThe user must be in the group of "swarm install --group" there. Then: swarm context use ${name}`;
-  const reached = await about(name, swarmInfo(api), advice);
-  if (reached.NodeID === (await swarmInfo(swarmd)).NodeID) return name;
-  // `swarm dial-stdio` prefers the user's own swarmd to root's.
-  throw failedPrecondition(
-    `${name} reaches another swarmd on that host, probably the user's own. ` +
-      `For a context of the new swarm: swarm context create NAME -H ssh://${destination}${SYSTEM_SOCKET}`,
-  );
+  const { configDir, signal } = context;
+  const { NodeID, Cluster } = await swarmInfo(swarmd);
+  const reaches = async (maySudo: boolean): Promise<boolean> => {
+    const endpoint = { ...parseEndpoint(`ssh://${destination}`), maySudo };
+    return (await swarmInfo(await context.connect(endpoint, signal))).NodeID === NodeID;
+  };
+  // Without sudo, the user may be refused, or reach a swarmd of their own.
+  const sudo = !(await reaches(false).catch(() => false));
+  if (sudo && !(await reaches(true)))
+    throw failedPrecondition(`ssh://${destination} reaches another swarmd`);
+  const name = contextFor(destination, configDir);
+  const saved = { ...readContext(configDir, name), sudo: sudo || undefined, swarmId: Cluster?.ID };
+  writeContext(configDir, name, saved, false);
+  return name;
 }
 
 /** Points the user's next commands at the swarm on a host. The swarm works either way, so a failure is only a warning. */

@@ -4,6 +4,7 @@ import { parseEndpoint, type CertificateFiles } from "../../../client/transport/
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { readDockerContext } from "../../contexts/docker-context.ts";
+import { readKnownNodes } from "../../contexts/known-nodes.ts";
 import { readContext, type SavedContext } from "../../contexts/saved-context.ts";
 import { writeContext } from "../../contexts/write-context.ts";
 import { HostOption } from "../../flags/host-option.ts";
@@ -66,7 +67,7 @@ export async function withFlags(
     swarmTeam: team = base?.team,
     ...tls
   }: ContentFlags,
-  { readFile }: Context,
+  { readFile, configDir }: Context,
 ): Promise<SavedContext> {
   const host = swarmHost ?? base?.host;
   if (host === undefined)
@@ -82,8 +83,12 @@ export async function withFlags(
   const certificates: CertificateFiles = { ...base?.certificates, ...Object.fromEntries(named) };
   const hasTls = Object.values(certificates).some(Boolean);
   parseEndpoint(host, hasTls ? certificates : undefined);
+  const known = base?.swarmId && host !== base.host ? readKnownNodes(configDir, base.swarmId) : [];
+  const isKnown = known.some(({ destination }) => `ssh://${destination}` === host);
   return {
     host,
+    ...((isKnown || (host === base?.host && base.sudo)) && { sudo: true }),
+    ...((isKnown || host === base?.host) && base?.swarmId && { swarmId: base.swarmId }),
     ...(description && { description }),
     ...(hasTls && { certificates }),
     ...(team && { team }),

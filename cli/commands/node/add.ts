@@ -3,6 +3,7 @@ import { listNodes } from "../../../client/hosts/membership.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { confirm } from "../../confirm.ts";
 import type { Context } from "../../context.ts";
+import { rememberNodes } from "../../contexts/remember-nodes.ts";
 import { toMap } from "../../flags/fields.ts";
 import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
 import {
@@ -52,7 +53,10 @@ export function addNodeAdd(command: SwarmCommand, context: Context): void {
       // Fails with advice if this node is not a manager.
       if (manager) await listNodes(manager);
       context.out.write("Adding nodes\n");
-      await addNodes(hostWorkOf(context), hosts, manager, options);
+      const nodeIds = await addNodes(hostWorkOf(context), hosts, manager, options);
+      const swarmd = manager ?? hosts[0]?.swarmd;
+      if (swarmd)
+        await rememberNodes(swarmd, ({ ID }) => hosts[nodeIds.indexOf(ID)]?.destination, context);
       // Scripts written for 0.4.0 have no --yes, and their later commands must keep their swarm.
       const maySwitch = flags.yes === true || context.terminal.isInputTTY;
       if (flags.init && hosts[0]) await adoptSwarm(hosts[0], maySwitch, context);

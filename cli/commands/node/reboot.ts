@@ -5,7 +5,14 @@ import { NS_PER_MS } from "../../../lib/units.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { readText, type Context } from "../../context.ts";
 import { boolFlag, durationFlag, textFlag } from "../../flags/option.ts";
-import { addLoginFlags, hostWorkOf, nodeAccessOf, swarmdOf, type LoginFlags } from "../../hosts.ts";
+import {
+  addLoginFlags,
+  hostWorkOf,
+  nodeAccessOf,
+  rememberLogins,
+  swarmdOf,
+  type LoginFlags,
+} from "../../hosts.ts";
 
 const TIMEOUT_MINUTES = 15;
 
@@ -38,7 +45,7 @@ export function addNodeReboot(command: SwarmCommand, context: Context): void {
       const api = await swarmdOf(command, context);
       context.out.write("Rebooting nodes\n");
       const rebooted = await rebootNodes(hostWorkOf(context), api, {
-        ...nodeAccessOf(flags, api, context),
+        ...(await nodeAccessOf(flags, api, context)),
         names,
         command: flags.run,
         ifRequired: flags.ifRequired ?? false,
@@ -52,6 +59,8 @@ export function addNodeReboot(command: SwarmCommand, context: Context): void {
           context.err.write("\nNo further node is rebooted. Repeat the command to continue.\n");
         throw error;
       });
+      // Without --ssh nothing more is asked, because this machine may be going down.
+      if (flags.ssh?.length) await rememberLogins(flags, api, context);
       context.out.write(`Nodes rebooted and back: ${rebooted}\n`);
     });
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { destinationsOf } from "../../../client/hosts/destinations.ts";
+import { destinationsOf, knownNodesAfter } from "../../../client/hosts/destinations.ts";
 import { forEach } from "../../../client/hosts/each.ts";
 import { packageFor, packagesAt } from "../../../client/hosts/package-choice.ts";
 import {
@@ -125,6 +125,27 @@ describe("hosts", () => {
       ["admin@10.0.0.1", "localhost", "admin@fd00::3", "me@far:2222"],
     );
     assert.throws(() => destinationsOf(nodes, { ...logins, named: { e: "x" } }), /--ssh names e/);
+  });
+
+  it("are reached as before, at their present address, unless the user says otherwise", () => {
+    const node = (ID: string, Addr: string) =>
+      ({ ID, Description: { Hostname: ID }, Spec: { Role: "worker" }, Status: { Addr } }) as Node;
+    const reached: Record<string, string> = { a: "ann@10.0.0.1:2222", b: "alias", c: "localhost" };
+    const first = [node("a", "10.0.0.1"), node("b", "10.0.0.2"), node("c", "10.0.0.3")];
+    const known = knownNodesAfter([], first, ({ ID }) => reached[ID]);
+    const nodes = [node("a", "10.0.0.7"), node("b", "10.0.0.8"), node("c", "10.0.0.3")];
+    const logins = { named: {}, user: undefined, usualUser: "root", ownAddresses: [], known };
+    const at = (more: object) => [...destinationsOf(nodes, { ...logins, ...more }).values()];
+    assert.deepEqual(at({}), ["ann@10.0.0.7:2222", "alias", "root@10.0.0.3"]);
+    assert.deepEqual(at({ user: "bob", named: { b: "far" } }), [
+      "bob@10.0.0.7:2222",
+      "far",
+      "bob@10.0.0.3",
+    ]);
+    assert.deepEqual(
+      knownNodesAfter(known, nodes.slice(0, 1), () => undefined),
+      [{ id: "a", destination: "ann@10.0.0.7:2222", address: "10.0.0.7", isManager: false }],
+    );
   });
 
   it("are all processed even if some fail, and each failure is reported", async () => {

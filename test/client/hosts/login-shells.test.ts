@@ -66,6 +66,11 @@ describe("commands over ssh", () => {
             await openHost("far", signal).swarmd.request(call),
             /^-H unix:\S+ dial-stdio$/,
           );
+          const ofRoot = { ...parseEndpoint("ssh://far"), maySudo: true };
+          assert.equal(
+            await (await openApi(ofRoot, signal)).request(call),
+            "-H unix:///run/swarm/swarm.sock dial-stdio",
+          );
         });
       });
     });

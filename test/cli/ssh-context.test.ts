@@ -1,0 +1,127 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { endpointOf, nodeEndpointOf } from "../../cli/connection.ts";
+import { followSwarm } from "../../cli/contexts/follow-swarm.ts";
+import { knownNodesFile } from "../../cli/contexts/known-nodes.ts";
+import { readContext } from "../../cli/contexts/saved-context.ts";
+import { storeFile, useContext, writeContext } from "../../cli/contexts/write-context.ts";
+import { runProgram } from "../../cli/program.ts";
+import { openApi } from "../../client/transport/open-api.ts";
+import { withEnv } from "../with-env.ts";
+import { contextOf, words } from "./harness.ts";
+
+/** Answers one request with the file that is named like the host, and notes it. A write is lost with its connection. */
+const SSH = String.raw`#!/bin/sh
+while [ "$1" != -- ]; do shift; done
+[ -e "$HOME/$2" ] || { echo "No route to host" >&2; exit 255; }
+read -r method target _
+echo "$2 $method $target" >>"$HOME/requests"
+[ "$method" = GET ] || { echo "Broken pipe" >&2; exit 255; }
+printf 'HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n'
+if [ "$target" = /info ]; then cat "$HOME/$2"; else echo '[]'; fi`;
+
+const OURS = { ControlAvailable: true, Cluster: { ID: "ours" } };
+const FOREIGN = { ControlAvailable: true, Cluster: { ID: "theirs" } };
+const WORKER = { ControlAvailable: false };
+
+describe("a context that knows its swarm", () => {
+  let dir: string;
+  beforeEach(() => {
+    dir = fs.mkdtempSync(path.join(os.tmpdir(), "skep-ssh-"));
+    fs.writeFileSync(path.join(dir, "ssh"), SSH, { mode: 0o755 });
+    fs.writeFileSync(path.join(dir, "requests"), "");
+    writeContext(dir, "prod", { host: "ssh://a", swarmId: "ours" }, true);
+    useContext(dir, "prod");
+    const nodes = ["w", "a", "b", "c"].map((id) => ({
+      id,
+      destination: id,
+      isManager: id !== "w",
+    }));
+    storeFile(knownNodesFile(dir, "ours"), JSON.stringify({ nodes }));
+  });
+  afterEach(() => fs.rmSync(dir, { recursive: true }));
+
+  type Machines = Readonly<Record<string, object>>;
+  function among<T>(machines: Machines, work: () => Promise<T>): Promise<T> {
+    for (const [name, Swarm] of Object.entries(machines))
+      fs.writeFileSync(path.join(dir, name), JSON.stringify({ Swarm }));
+    return withEnv({ PATH: `${dir}:${process.env["PATH"]}`, HOME: dir }, work);
+  }
+
+  const sent = (): string[] =>
+    fs
+      .readFileSync(path.join(dir, "requests"), "utf8")
+      .split("\n")
+      .filter((line) => line !== "" && !line.endsWith("/info"));
+
+  async function run(line: string, machines: Machines = {}) {
+    let err = "";
+    const context = contextOf(undefined, { configDir: dir }, (stream, text) => {
+      if (stream === "err") err += text;
+    });
+    return { code: await among(machines, () => runProgram(words(line), context)), err };
+  }
+
+  for (const [what, machines, used, warning] of [
+    ["its own manager while that is up", { a: OURS, b: OURS }, "a", /^$/],
+    ["another if that is down", { c: OURS, w: OURS }, "c", /^WARNING: .*ssh:\/\/c: .*No route/],
+    ["another if that was demoted", { a: WORKER, b: OURS }, "b", /a is not an active manager/],
+    ["no manager of another swarm", { a: FOREIGN, b: FOREIGN, c: OURS }, "c", /another swarm/],
+    ["a worker that was promoted", { w: OURS }, "w", /ssh:\/\/w/],
+    ["its own machine if none is a manager", { a: WORKER, b: FOREIGN }, "a", /^$/],
+    [
+      "its manager if that cannot read its state",
+      { a: { ControlAvailable: true, NodeID: "a" } },
+      "a",
+      /^$/,
+    ],
+  ] as const)
+    it(`uses ${what}`, async () => {
+      const { code, err } = await run("secret ls", machines);
+      assert.match(err, warning);
+      assert.deepEqual([code, sent()], [0, [`${used} GET /secrets`]]);
+    });
+
+  it("says of each machine why it is not used", async () => {
+    const { code, err } = await run("secret ls", { a: FOREIGN, b: WORKER });
+    assert.match(err, /a is a manager of another swarm\n.*b is not an active.*\n.*c: No route/);
+    assert.deepEqual([code, sent()], [1, []]);
+  });
+
+  it("does not repeat a write that got no answer, and sends the next request elsewhere", () =>
+    among({ a: OURS, b: OURS }, async () => {
+      const context = contextOf(undefined, { configDir: dir });
+      const api = await openApi(endpointOf({}, context), context.signal);
+      await assert.rejects(api.request({ method: "POST", path: "/x" }), /Broken pipe/);
+      fs.rmSync(path.join(dir, "a"));
+      await api.request({ method: "GET", path: "/y" });
+      assert.deepEqual(sent(), ["a POST /x", "b GET /y"]);
+    }));
+
+  it("lets no other manager leave in the place of its own", async () => {
+    assert.deepEqual([(await run("leave --force", { b: OURS })).code, sent()], [1, []]);
+  });
+
+  it("stands for a new swarm that the user has made through it", () =>
+    among({ a: FOREIGN }, async () => {
+      const context = contextOf(undefined, { configDir: dir });
+      await followSwarm(
+        await openApi(nodeEndpointOf({}, context), context.signal),
+        "prod",
+        context,
+      );
+      assert.equal(readContext(dir, "prod").swarmId, "theirs");
+    }));
+
+  it("keeps its swarm when it is changed, unless it gets an unknown address", async () => {
+    await run("context update prod --description d");
+    assert.equal(readContext(dir, "prod").swarmId, "ours");
+    await run("context update prod -H ssh://b");
+    const kept = { host: "ssh://b", description: "d", sudo: true, swarmId: "ours" };
+    assert.deepEqual(readContext(dir, "prod"), kept);
+    await run("context update prod -H ssh://new");
+    assert.deepEqual(readContext(dir, "prod"), { host: "ssh://new", description: "d" });
+  });
+});
