@@ -75,7 +75,10 @@ export function loginsOf({ ssh = [], sshUser }: LoginFlags, user: string | undef
   };
 }
 
-async function knownNodesOf(api: Api, { configDir }: Context): Promise<readonly KnownNode[]> {
+export async function knownNodesOf(
+  api: Api,
+  { configDir }: Context,
+): Promise<readonly KnownNode[]> {
   const swarmId = (await swarmInfo(api)).Cluster?.ID;
   return swarmId === undefined ? [] : readKnownNodes(configDir, swarmId);
 }

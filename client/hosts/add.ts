@@ -4,6 +4,7 @@ import type { Labels } from "../../contract/api/types.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { Limit } from "../../lib/limit.ts";
+import { closedPorts, type Peer } from "./closed-ports.ts";
 import { connectFailure } from "./connect-failure.ts";
 import { installCommand, installScript, onceInstalled } from "./distribution.ts";
 import { forEach } from "./each.ts";
@@ -40,6 +41,8 @@ export interface AddOptions {
   readonly advertiseAddr: string;
   readonly dockerSocket: boolean;
   readonly packages: readonly Package[];
+  /** The machine of a manager of the swarm, from which the ports of the hosts can be tried too. */
+  readonly managerHost?: Host | undefined;
   /** Without it, no prerequisites are installed. `isNeeded` is false if the hosts can join without them. */
   readonly mayInstall?: (plan: string, isNeeded: boolean) => Promise<boolean>;
 }
@@ -83,6 +86,34 @@ async function obstaclesOf(
   ];
 }
 
+async function firewallObstacles(
+  work: HostWork,
+  examined: readonly Examined[],
+  manager: Api | undefined,
+  { role, advertiseAddr, managerHost }: AddOptions,
+): Promise<readonly Obstacle[]> {
+  if (examined.every(({ facts }) => facts.isMember)) return [];
+  const peers = examined.map(({ host, facts }, index): Peer => {
+    const isManager = role === "manager" || (!manager && index === 0);
+    return { host, isManager, isMember: facts.isMember };
+  });
+  // The hosts can join without a login on that manager.
+  const isListed = peers.some(({ host }) => host.destination === managerHost?.destination);
+  if (
+    managerHost &&
+    !isListed &&
+    (await managerHost.run("true").then(
+      () => true,
+      () => false,
+    ))
+  )
+    peers.push({ host: managerHost, isManager: true, isMember: true });
+  const leader = manager ? splitHostPort(joinAddress(await listNodes(manager))).host : "";
+  const cluster = manager && (await swarmInfo(manager)).Cluster;
+  const dataPathPort = cluster?.DataPathPort ?? DEFAULTS.dataPathPort;
+  return closedPorts(peers, { advertiseAddr, leader, dataPathPort }, work.signal);
+}
+
 /** One host after the other, because ssh may ask the user about each. Throws if one cannot join, and says what was `changed`. */
 async function examine(
   work: HostWork,
@@ -105,6 +136,7 @@ async function examine(
     }
   }
   refuseObstacles(obstacles, changed);
+  refuseObstacles(await firewallObstacles(work, examined, manager, options), changed);
   return examined;
 }
 

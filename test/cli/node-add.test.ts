@@ -26,6 +26,8 @@ interface FakeHost {
   readonly before: string;
   readonly after?: string;
   readonly failure?: string;
+  /** The ports that its firewall closes, such as `2377/tcp`. */
+  readonly closed?: readonly string[];
 }
 
 /** Runs `swarm node add --init` on the hosts. `installs` has the scripts that have installed packages. */
@@ -38,6 +40,13 @@ async function add(flags: string, hosts: Readonly<Record<string, FakeHost>>, ans
       if (script.includes("swarm install")) throw failedPrecondition(PASSED);
       if (script.includes("date +%s"))
         return `time=${clock.now() / 1_000}\nsystemd=yes\ninstallation=deb\n${installs[destination] ? after : before}`;
+      if (script.startsWith("ip -o")) return `10.0.0.${Object.keys(hosts).indexOf(destination)}\n`;
+      const [, protocol, port, index] =
+        /"\/dev\/(tcp|udp)\/\$0\/(\d+)"' '?10\.0\.0\.(\d)/.exec(script) ?? [];
+      const isClosed = Object.values(hosts)[Number(index)]?.closed?.includes(`${port}/${protocol}`);
+      if (protocol === "tcp") return isClosed ? "exit 124" : "";
+      if (protocol === "udp") return isClosed ? "yes" : "";
+      if (script.includes("ss -Hln")) return "yes";
       if (failure) throw failedPrecondition(failure);
       installs[destination] = script;
       return "";
@@ -116,6 +125,32 @@ describe("swarm node add, on hosts that lack packages", () => {
     const { text, hasPassed } = await add("-y", { a: { before: BARE, after: `tcp=2377\n${FIT}` } });
     assert.match(text, /only packages were installed, .*\n {2}a: port 2377\/tcp is in use/);
     assert.ok(!hasPassed);
+  });
+});
+
+describe("swarm node add, behind firewalls", () => {
+  const closed = ["2377/tcp", "2378/tcp", "4789/udp"];
+  const found = (text: string): string[] => text.match(/\w: \w cannot reach its port \S+/g) ?? [];
+
+  it("names each closed port before it installs anything", async () => {
+    const hosts = { a: { before: BARE }, b: { before: BARE, closed }, c: { before: FIT } };
+    const { text, installs, hasPassed } = await add("--yes --role manager", hosts);
+    assert.match(text, /nothing was changed[^]*ufw allow 2378\/tcp/);
+    assert.deepEqual(
+      found(text),
+      closed.map((port) => `b: c cannot reach its port ${port}`),
+    );
+    assert.deepEqual([installs, hasPassed], [{}, false]);
+  });
+
+  it("asks only for the ports that each role needs", async () => {
+    const { text } = await add("", { a: { before: FIT, closed }, b: { before: FIT, closed } });
+    assert.deepEqual(found(text), [
+      "a: b cannot reach its port 2377/tcp",
+      "a: b cannot reach its port 4789/udp",
+      "b: a cannot reach its port 4789/udp",
+    ]);
+    assert.ok((await add("", { a: { before: FIT, closed } })).hasPassed);
   });
 });
 

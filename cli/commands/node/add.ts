@@ -1,4 +1,6 @@
+import type { Api } from "../../../client/api.ts";
 import { addNodes } from "../../../client/hosts/add.ts";
+import type { Host } from "../../../client/hosts/host.ts";
 import { listNodes } from "../../../client/hosts/membership.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { confirm } from "../../confirm.ts";
@@ -10,6 +12,7 @@ import {
   addPackageFlag,
   hostOf,
   hostWorkOf,
+  knownNodesOf,
   packagesOf,
   swarmdOf,
   type PackageFlags,
@@ -23,6 +26,17 @@ interface AddFlags extends PackageFlags {
   readonly label?: readonly string[];
   readonly role?: "worker" | "manager";
   readonly yes?: boolean;
+}
+
+/** The machine of a manager that is up, if an earlier command has logged in there. */
+async function managerHostOf(manager: Api, context: Context): Promise<Host | undefined> {
+  const up = (await listNodes(manager)).filter(
+    ({ ManagerStatus }) => ManagerStatus?.Reachability === "reachable",
+  );
+  const known = (await knownNodesOf(manager, context)).find(({ id }) =>
+    up.some(({ ID }) => ID === id),
+  );
+  return known && hostOf(known.destination, context);
 }
 
 export function addNodeAdd(command: SwarmCommand, context: Context): void {
@@ -53,7 +67,11 @@ export function addNodeAdd(command: SwarmCommand, context: Context): void {
       // Fails with advice if this node is not a manager.
       if (manager) await listNodes(manager);
       context.out.write("Adding nodes\n");
-      const nodeIds = await addNodes(hostWorkOf(context), hosts, manager, options);
+      const managerHost = manager && (await managerHostOf(manager, context));
+      const nodeIds = await addNodes(hostWorkOf(context), hosts, manager, {
+        ...options,
+        managerHost,
+      });
       const swarmd = manager ?? hosts[0]?.swarmd;
       if (swarmd)
         await rememberNodes(swarmd, ({ ID }) => hosts[nodeIds.indexOf(ID)]?.destination, context);

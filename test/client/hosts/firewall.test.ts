@@ -9,7 +9,7 @@ import path from "node:path";
 import { promisify } from "node:util";
 import { connectFailure } from "../../../client/hosts/connect-failure.ts";
 import type { Host } from "../../../client/hosts/host.ts";
-import { isBlocked } from "../../../client/migrate/raft-port.ts";
+import { dropsDatagrams, isBlocked } from "../../../client/hosts/firewall.ts";
 import type { HostPort } from "../../../lib/host-port.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { imageRoot } from "../../lab/image.ts";
@@ -117,6 +117,17 @@ describe("the check of a port between two hosts", () => {
     });
     assert.equal(await isBlocked(hostWith([], { bash: REJECTS }), to, address), false);
     await eventually("the listener has ended", () => fs.existsSync(ended), 10_000);
+  });
+
+  it("finds datagrams that are lost, and blames no firewall if none can be sent", async () => {
+    const drops = (from: Pick<Host, "run">, host: string): Promise<boolean> =>
+      dropsDatagrams(from, hostWith([LISTENER]), { ...address, host });
+    const verdicts = await Promise.all([
+      drops(hostWith(["bash"]), "127.0.0.1"),
+      drops(hostWith([], { bash: "true", sleep: "true" }), "127.0.0.2"),
+      drops(hostWith([]), "127.0.0.3"),
+    ]);
+    assert.deepEqual(verdicts, [false, true, false]);
   });
 
   it("finds nothing if the host has no program to connect with", async () => {
