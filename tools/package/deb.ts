@@ -49,7 +49,7 @@ Version: ${version}
 Architecture: ${arch}
 Maintainer: The Skep maintainers
 Installed-Size: ${kibibytes}
-Depends: libc6 (>= ${runtime.glibc}), libgcc-s1, libstdc++6
+Depends: libc6 (>= ${runtime.glibc}), libgcc-s1, libstdc++6${runtime.needsLibatomic ? ", libatomic1" : ""}
 Suggests: docker.io | docker-ce, nftables, iproute2, conntrack, restic, rsync
 Section: admin
 Priority: optional

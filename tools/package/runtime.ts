@@ -14,10 +14,14 @@ export interface Runtime {
   readonly arch: string;
   /** The oldest glibc with which it runs. */
   readonly glibc: string;
+  /** Builds of nodejs.org do since version 25. Not every server has it, so packages depend on it. */
+  readonly needsLibatomic: boolean;
 }
 
 /** The libraries of glibc and GCC that every server has. */
 const BASE_LIBRARIES = /^(?:ld-linux.*|lib(?:c|dl|m|pthread|rt|gcc_s|stdc\+\+))\.so/;
+
+const LIBATOMIC = "libatomic.so.1";
 
 /** Where the licence is, relative to the program: in the archives of nodejs.org, and in Debian packages. */
 const LICENCES = ["../LICENSE", "../share/doc/nodejs/LICENSE", "../share/doc/nodejs/copyright"];
@@ -29,9 +33,10 @@ export function runtimeAt(file: string): Runtime {
   if (!fs.existsSync(file)) throw refusal(file, "does not exist");
   const program = fs.realpathSync(file);
   const libraries = runTool("ldd", ["-v", program]);
-  const foreign = [...libraries.matchAll(/^\t(\S+) =>/gm)]
-    .map(([, name = ""]) => path.basename(name))
-    .filter((name) => !BASE_LIBRARIES.test(name));
+  const names = [...libraries.matchAll(/^\t(\S+) =>/gm)].map(([, name = ""]) =>
+    path.basename(name),
+  );
+  const foreign = names.filter((name) => !BASE_LIBRARIES.test(name) && name !== LIBATOMIC);
   if (foreign.length > 0)
     throw refusal(file, `is not self-contained: it needs ${foreign.join(", ")}`);
   const licence = LICENCES.map((name) => path.join(path.dirname(program), name)).find((name) =>
@@ -40,7 +45,8 @@ export function runtimeAt(file: string): Runtime {
   if (licence === undefined) throw refusal(file, `has no licence of Node.js at ${LICENCES[0]}`);
   const facts = runTool(program, ["-p", "process.version + ' ' + process.arch"]);
   const [version = "", arch = ""] = facts.trim().split(" ");
-  return { program, licence, version, arch, glibc: glibcOf(program, libraries) };
+  const needsLibatomic = names.includes(LIBATOMIC);
+  return { program, licence, version, arch, glibc: glibcOf(program, libraries), needsLibatomic };
 }
 
 /** The newest version of glibc's symbols in the program's own section of `ldd -v`. */
