@@ -22,11 +22,17 @@ export function installCommand(facts: RemoteHostFacts): string {
   return missing.length === 0 ? "" : installAdvice(facts.packageManager, missing);
 }
 
+/** A package manager's `command`, so that it asks nothing. zypper takes an option after the packages for another package. */
+function unattended(manager: string, command: string): string {
+  if (manager === "zypper") return command.replace("zypper", "zypper --non-interactive");
+  return `${command} ${manager === "apt" ? APT_FLAGS : "-y"}`;
+}
+
 /** A script that runs {@link installCommand} without questions, and starts an engine that it has installed. */
 export function installScript(facts: RemoteHostFacts): string {
-  const command = installCommand(facts);
-  const apt = `export DEBIAN_FRONTEND=noninteractive; apt-get update; ${command} ${APT_FLAGS}`;
-  const install = facts.packageManager === "apt" ? apt : `${command} -y`;
+  const command = unattended(facts.packageManager, installCommand(facts));
+  const apt = `export DEBIAN_FRONTEND=noninteractive; apt-get update; ${command}`;
+  const install = facts.packageManager === "apt" ? apt : command;
   return facts.lacksEngine ? `${install}\nsystemctl enable --now docker` : install;
 }
 

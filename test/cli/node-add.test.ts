@@ -98,7 +98,7 @@ describe("swarm node add, on hosts that lack packages", () => {
 
   for (const [manager, command] of [
     ["dnf", "dnf install moby-engine -y"],
-    ["zypper", "zypper install docker -y"],
+    ["zypper", "zypper --non-interactive install docker"],
   ])
     it(`runs ${command}`, async () => {
       const { installs } = await add("--yes", { a: { before: `bare=yes\nmanager=${manager}` } });
