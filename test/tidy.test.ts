@@ -64,6 +64,7 @@ const MESSAGE_READERS = [
   "client/hosts/package.ts dpkgLockHolder",
   "client/transport/errors.ts detailsInText",
   "contract/offsite/restic.ts Restic",
+  "contract/registry-login.ts loginAdvice",
   "proto/rpc-error.ts bindErrno",
   "raft/shell/log/storage-error.ts storageError",
   "worker/agent/task-store.ts openTaskStore",

@@ -1,4 +1,4 @@
-/** Builds an image on a node, for a machine without an engine. */
+/** Builds an image on a node, for a machine without an engine or with another CPU. */
 import {
   createReadStream,
   existsSync,
@@ -15,16 +15,19 @@ import tar from "tar-stream";
 import { callTo, send, type Api } from "../../client/api.ts";
 import { operation, type DataWork } from "../../client/calls/operation.ts";
 import type { Pin } from "../../client/calls/pin-image.ts";
-import type { Build } from "../../client/compose/build.ts";
+import type { BuildJob } from "../../client/compose/build-plan.ts";
+import { optionValues, type Build } from "../../client/compose/build.ts";
 import { withDefaultTag } from "../../contract/api/image.ts";
 import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
-import type { Context } from "../context.ts";
+import type { Context, Output } from "../context.ts";
+import { unsendableSecret, withSecrets } from "./build-secrets.ts";
 import { dataWorkOf } from "./data-work.ts";
 
 const FILE_FLAG = "--file=";
 
 /** Options that name something on this machine, which the node does not have. */
-const LOCAL_OPTION = /^--(?:ssh=|secret=|build-context=[^=]*=\/|cache-(?:from|to)=.*type=local)/;
+const LOCAL_OPTION =
+  /^--(?:ssh=|builder=|build-context=[^=]*=(?:\/|oci-layout:)|cache-(?:from|to)=.*type=local)/;
 
 /** The paths below `directory` that its ignore file leaves in, each directory before its content. */
 export function* contextPaths(directory: string, dockerfile: string): Iterable<string> {
@@ -75,18 +78,37 @@ function contextArchive(directory: string, dockerfile: string): Readable {
   return archive;
 }
 
-/** Builds the image, shows the builder's output, and returns what pins a service to the image. */
-export async function buildOnNode(api: Api, build: Build, context: Context): Promise<Pin> {
-  const { image: Name, variables: Variables, context: place } = build;
+/** The Dockerfile of a build, relative to its context. */
+export function dockerfileOf(build: Build): string {
+  const [given] = optionValues(build, "file");
+  return given && isAbsolute(build.context)
+    ? relative(build.context, given)
+    : (given ?? "Dockerfile");
+}
+
+/** What a build needs from this machine, and a node cannot get. */
+export function localNeed(build: Build): string | undefined {
+  if (dockerfileOf(build).startsWith("../")) return optionValues(build, "file")[0];
+  const secret = unsendableSecret(build);
+  if (secret) return `the secret ${secret}, which is binary or large`;
+  return build.options.find((one) => LOCAL_OPTION.test(one));
+}
+
+/** Builds a job that has no {@link localNeed}. Returns what pins a service to the image, by its names. */
+export async function buildOnNode(
+  api: Api,
+  { build: plain, images, needsBuildKit }: BuildJob,
+  context: Context,
+  log: Output,
+): Promise<ReadonlyMap<string, Pin>> {
+  const build = withSecrets(plain, "node");
+  const { image: Name, context: place } = build;
+  // With this variable, a node of any version uses BuildKit or fails.
+  const Variables = { ...build.variables, ...(needsBuildKit && { DOCKER_BUILDKIT: "1" }) };
   const refusal = (why: string, cause?: unknown): SwarmError =>
     failedPrecondition(`${Name} was not built, so nothing was deployed: ${why}`, { cause });
   const isUrl = !isAbsolute(place);
-  const given = build.options.find((one) => one.startsWith(FILE_FLAG))?.slice(FILE_FLAG.length);
-  const dockerfile = given && !isUrl ? relative(place, given) : (given ?? "Dockerfile");
-  const local = dockerfile.startsWith("../")
-    ? given
-    : build.options.find((one) => LOCAL_OPTION.test(one));
-  if (local) throw refusal(`a node cannot reach ${local}. Start a Docker Engine on this machine`);
+  const dockerfile = dockerfileOf(build);
   if (!isUrl && !existsSync(join(place, dockerfile)))
     throw refusal(`there is no ${join(place, dockerfile)}`);
   const Options = [
@@ -106,16 +128,15 @@ export async function buildOnNode(api: Api, build: Build, context: Context): Pro
     const uploads = isUrl ? {} : { bytes: contextArchive(place, dockerfile) };
     const decoder = new TextDecoder();
     for await (const chunk of operation({ ...work, onProgress }, call, uploads))
-      context.err.write(decoder.decode(chunk, { stream: true }));
+      log.write(decoder.decode(chunk, { stream: true }));
   } catch (error) {
     if (context.signal.aborted || !(error instanceof Error)) throw error;
     const denied = "only an admin may build on a node. Start a Docker Engine on this machine";
     throw refusal(isSwarmError(error, "denied") ? denied : error.message, error);
   }
-  const image = `${withDefaultTag(Name)}@${id}`;
-  const { Images } = await send(api, "GET /skep/v1/images", { query: { reference: image } });
-  return {
-    image,
-    platforms: Images.slice(0, 1).map(({ OS, Architecture }) => ({ OS, Architecture })),
-  };
+  const pinned = (name: string): string => `${withDefaultTag(name)}@${id}`;
+  const query = { reference: pinned(Name) };
+  const { Images } = await send(api, "GET /skep/v1/images", { query });
+  const platforms = Images.slice(0, 1).map(({ OS, Architecture }) => ({ OS, Architecture }));
+  return new Map(images.map((name) => [name, { image: pinned(name), platforms }]));
 }

@@ -5,7 +5,7 @@ import type { Build } from "../../client/compose/build.ts";
 import { withoutLayers } from "../../contract/api/image-archive.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { startProgram, tryProgram } from "../../lib/run-program.ts";
-import type { Context } from "../context.ts";
+import type { Context, Output } from "../context.ts";
 
 interface Inspected {
   readonly Id: string;
@@ -14,9 +14,12 @@ interface Inspected {
   readonly RootFS: { readonly Layers?: readonly string[] };
 }
 
-export async function hasOwnEngine({ env, signal }: Context): Promise<boolean> {
+/** The architecture of the user's engine, which is empty if it does not tell. Undefined without an engine. */
+export async function ownArchitecture({ env, signal }: Context): Promise<string | undefined> {
   const ran = await tryProgram(["docker", "version"], { env, signal }).catch(() => undefined);
-  return ran?.code === 0;
+  if (ran?.code !== 0) return undefined;
+  // The client's comes first. A template would fail with Podman, which has no server.
+  return [...ran.out.matchAll(/OS\/Arch:\s*\w+\/(\w+)/g)].at(-1)?.[1] ?? "";
 }
 
 /** The image `name` in the user's engine; undefined without that image, an engine or the command. */
@@ -37,17 +40,20 @@ export async function ownImage(name: string, context: Context): Promise<ImagePus
   return { image: { ID, OS, Architecture, Layers }, archive };
 }
 
-export async function buildImage(build: Build, context: Context): Promise<void> {
+/** Docker's output goes to `log`. If that is a terminal, docker draws on it directly. */
+export async function buildImage(build: Build, context: Context, log: Output): Promise<void> {
   const args = ["docker", "build", `--tag=${build.image}`, ...build.options, "--", build.context];
   // The default provenance differs in every build, so that an unchanged image would be sent again. Nodes do not get it.
   const env = { BUILDX_NO_DEFAULT_ATTESTATIONS: "1", ...context.env, ...build.variables };
-  // Both outputs go to the user's standard error. With SIGTERM, docker cancels the build.
-  const { exit } = startProgram(args, {
-    env,
-    signal: context.signal,
-    stdio: ["ignore", build.options.includes("--quiet") ? "ignore" : 2, 2],
-    killSignal: "SIGTERM",
-  });
+  const output = log.isTTY ? 2 : "pipe";
+  const write = (text: string): void => log.write(text);
+  // With SIGTERM, docker cancels the build.
+  const { child, exit } = startProgram(
+    args,
+    { env, signal: context.signal, stdio: ["ignore", output, output], killSignal: "SIGTERM" },
+    write,
+  );
+  child.stderr?.setEncoding("utf8").on("data", write);
   const code = (await exit) ?? 1;
   if (code === 0) return;
   const text = `${build.image} was not built, so nothing was deployed: docker build ended with exit code ${code}`;

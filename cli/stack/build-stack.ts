@@ -13,8 +13,9 @@ import type { Context } from "../context.ts";
 import { findTagged, isBehind, projectTag, usersOf, type Built } from "./built-images.ts";
 import { makeImages } from "./make-images.ts";
 
-/** What a command may build: every image, those that the swarm lacks, or none. With `existing`, a missing one is an error. */
-export type Building = "all" | "missing" | "none" | "existing";
+/** What a command may build: every image, those that the swarm lacks, or none. With `existing`, a missing one is an error.
+ * `needed` is `missing` for a command that deploys no service. */
+export type Building = "all" | "missing" | "needed" | "none" | "existing";
 
 interface Facts {
   readonly api: Api;
@@ -132,6 +133,16 @@ export async function buildStack(
   }
   const wanted = builds.filter(({ image }) => isAll || lacking.has(image));
   const pins = await obtain(facts, stack, wanted, building);
+  const kept = live.flatMap(({ Spec }) => {
+    const running = [...containersIn(Spec).values()].map(imageOf);
+    const [, own] = [...known].find(([{ Name }]) => Name === Spec.Name) ?? [];
+    const isKept = [...(own?.values() ?? [])].some((pin) => pin && running.includes(pin.image));
+    return isKept ? (Spec.Name ?? []) : [];
+  });
+  if (building === "missing" && kept.length > 0 && !context.isQuiet)
+    context.err.write(
+      `Keeping the image of ${kept.toSorted().join(", ")}. To release new code, add --build.\n`,
+    );
   const services = stack.services.map((spec) =>
     withImageLabels(
       withImages(spec, (image, name) => known.get(spec)?.get(name) ?? pins.get(image)),

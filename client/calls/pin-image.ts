@@ -5,6 +5,7 @@ import {
   withTask,
 } from "../../contract/api/extra-containers.ts";
 import type { NodeImage } from "../../contract/api/data-types.ts";
+import { loginAdvice } from "../../contract/registry-login.ts";
 import { pinnedId, PROCESS_IMAGE, registryOf, withDefaultTag } from "../../contract/api/image.ts";
 import type { Placement, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { RegistryLogin } from "../../contract/api/stack-types.ts";
@@ -168,7 +169,7 @@ async function findPin(
       (isKept
         ? "the service keeps the one it has."
         : "each node will look it up separately, and nodes may run different versions of it.") +
-      (isSwarmError(found) ? ` (${found.message})` : ""),
+      (isSwarmError(found) ? ` (${found.message})${loginAdvice(found)}` : ""),
   );
   return isKept ? before : undefined;
 }

@@ -3,7 +3,7 @@ import { wrongDnsName } from "../../contract/api/object-rules.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { linesOf } from "../../lib/text-file.ts";
 import { Budget } from "./budget.ts";
-import { buildOf, type Build } from "./build.ts";
+import { buildReader, type Build } from "./build.ts";
 import { inferredIn, otherNamesOf, withComposeDefaults } from "./compose-mode.ts";
 import type { Value } from "./document.ts";
 import { awaitedIn, findCircle, restartingDependencies } from "./dependencies.ts";
@@ -204,8 +204,16 @@ function readStack(
     profilesOf: inactiveProfiles,
   };
   const builds: Build[] = [];
+  const buildOf = buildReader(around, {
+    secrets: options.build ? root.sections("secrets") : new Map(),
+    service: (key) => {
+      const other = inactive.get(key);
+      if (other?.kind !== "mapping") return sections.get(key);
+      return new Section(other, `services.${key}`, problems);
+    },
+  });
   const read = [...sections].map(([key, section]): ReadService => {
-    const build = options.build ? buildOf(key, section, around) : undefined;
+    const build = options.build ? buildOf(key) : undefined;
     if (build) builds.push(build);
     const { spec, facts } = serviceSpec(key, section, around, build);
     return { key, section, facts, spec: withFixedAddresses(spec, section, around) };

@@ -184,6 +184,13 @@ function readNetwork(section: Section, key: string, context: ObjectContext): Sta
   return { ...base, create };
 }
 
+function buildSecretKeys(root: Section): readonly string[] {
+  return [...root.sections("services").values()]
+    .filter((service) => service.value("build")?.kind === "mapping")
+    .flatMap((service) => service.section("build")?.list("secrets") ?? [])
+    .map((use) => fieldOf(use, "source") ?? textOf(use));
+}
+
 /** The secrets or configs of a file, by their keys, with their content. */
 export function readFiles(
   root: Section,
@@ -193,7 +200,10 @@ export function readFiles(
   const files = new Map<string, StackFile>();
   const uses = [...root.sections("services").values()].flatMap((service) => service.list(kind));
   const used = new Set(uses.map((use) => fieldOf(use, "source") ?? textOf(use)));
+  const ofBuilds = kind === "secrets" && context.isCompose ? buildSecretKeys(root) : [];
   for (const [key, section] of root.sections(kind)) {
+    // The swarm does not store what only builds use.
+    if (ofBuilds.includes(key) && !used.has(key)) continue;
     const base = named(section, key, context);
     const driver = driverOf(section);
     const templating = section.text("template_driver");

@@ -30,10 +30,14 @@ function unattended(manager: string, command: string): string {
 
 /** A script that runs {@link installCommand} without questions, and starts an engine that it has installed. */
 export function installScript(facts: RemoteHostFacts): string {
-  const command = unattended(facts.packageManager, installCommand(facts));
+  const { packageManager: manager } = facts;
+  const command = unattended(manager, installCommand(facts));
   const apt = `export DEBIAN_FRONTEND=noninteractive; apt-get update; ${command}`;
-  const install = facts.packageManager === "apt" ? apt : command;
-  return facts.lacksEngine ? `${install}\nsystemctl enable --now docker` : install;
+  const install = manager === "apt" ? apt : command;
+  if (!facts.lacksEngine) return install;
+  // Distributions with an engine before version 23 have no such package, and need none for BuildKit.
+  const buildx = unattended(manager, installAdvice(manager, ["docker-buildx"]));
+  return `${install}\n${buildx} || true\nsystemctl enable --now docker`;
 }
 
 /** The facts that a host is expected to have after {@link installScript}. */

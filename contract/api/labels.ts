@@ -96,3 +96,6 @@ export const CHANGED_FILES_LABEL = "skep.changed-files";
 
 /** The label of a task whose node has changes of a writable secret that the task lacks. Its value has the files' names, as a JSON array. */
 export const SET_ASIDE_FILES_LABEL = "skep.set-aside-files";
+
+/** `true` on a node: builds for clients run there, and on no node without it. */
+export const BUILDER_LABEL = "skep.builder";

@@ -1,26 +1,43 @@
-/** Builds an image on a node, for a client without an engine. */
+/** Builds an image on a node, for a client without an engine or with another CPU. */
+import { BUILDER_LABEL } from "../../contract/api/labels.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { hasFeature } from "../../model/node-features.ts";
+import { architectureOf } from "../../lib/architecture.ts";
 import { isSchedulable } from "../../model/task-state.ts";
-import type { BuildImageWork, Node } from "../../proto/generated.ts";
-import type { StoreView } from "../store/tables.ts";
+import { NodeState, type BuildImageWork, type Node } from "../../proto/generated.ts";
 import type { ImageCopies } from "./images.ts";
 import { engineNodes, listImages } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { hostnameOf } from "./node-calls.ts";
 
-/** A node of the most common architecture. It is always the same while it is there, because it has the cache of earlier builds. */
-function builderIn(view: StoreView): Node {
-  const nodes = engineNodes(view).filter(
-    (node) => isSchedulable(node) && hasFeature(node, "builds"),
-  );
-  const counts = new Map<string | undefined, number>();
-  const kindOf = ({ description }: Node): string | undefined => description?.platform?.architecture;
-  for (const node of nodes) counts.set(kindOf(node), (counts.get(kindOf(node)) ?? 0) + 1);
-  const countOf = (node: Node): number => counts.get(kindOf(node)) ?? 0;
-  const [node] = nodes.toSorted((a, b) => countOf(b) - countOf(a) || a.id.localeCompare(b.id));
+/**
+ * One of the labelled nodes, which may be drained, or of the active ones if none is labelled. It has the architecture of the
+ * build, or else the most common one. It is always the same while it is there, because it has the cache of earlier builds.
+ */
+export function builderAmong(all: readonly Node[], options: readonly string[]): Node {
+  const labelled = all.filter(({ spec }) => spec?.annotations?.labels[BUILDER_LABEL] === "true");
+  const usable =
+    labelled.length > 0
+      ? labelled.filter(({ status }) => status?.state === NodeState.READY)
+      : all.filter(isSchedulable);
+  const nodes = usable.filter((node) => hasFeature(node, "builds"));
+  const wanted = options.flatMap((one) => /^--platform=(?:linux\/)?([^/]+)/.exec(one)?.[1] ?? []);
+  const kindOf = ({ description }: Node): string =>
+    architectureOf(description?.platform?.architecture ?? "");
+  const counts = new Map<string, number>();
+  for (const kind of nodes.map(kindOf)) counts.set(kind, (counts.get(kind) ?? 0) + 1);
+  const rankOf = (node: Node): number =>
+    wanted.map(architectureOf).includes(kindOf(node))
+      ? nodes.length + 1
+      : (counts.get(kindOf(node)) ?? 0);
+  const [node] = nodes.toSorted((a, b) => rankOf(b) - rankOf(a) || a.id.localeCompare(b.id));
   if (node) return node;
-  throw failedPrecondition("no active node has a Docker Engine and a swarmd that can build");
+  const [absent] = labelled.map(hostnameOf);
+  throw failedPrecondition(
+    absent === undefined
+      ? "no active node has a Docker Engine and a swarmd that can build"
+      : `no node with the label ${BUILDER_LABEL} is ready to build. To let another build: swarm node update --label-rm ${BUILDER_LABEL} ${absent}`,
+  );
 }
 
 /** Ends with the step `pushed`, like the upload of a build. */
@@ -31,7 +48,7 @@ export async function buildImage(
 ): Promise<void> {
   const { name } = buildImage;
   const { signal, inputs } = client;
-  const node = builderIn(modules.store.view);
+  const node = builderAmong(engineNodes(modules.store.view), buildImage.options);
   client.report({ step: "build", subject: name, node: hostnameOf(node) });
   const end = { nodeId: node.id, work: { kind: "buildImage", buildImage } } as const;
   for await (const output of modules.nodes.outputs(end, signal, inputs))

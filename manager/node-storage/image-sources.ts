@@ -1,6 +1,6 @@
 /** Decides from which nodes an image may be copied. Pure. */
 import { listedName, nameIn, pinnedId, pinnedTo } from "../../contract/api/image.ts";
-import { architectureOf } from "../../model/platform.ts";
+import { architectureOf } from "../../lib/architecture.ts";
 import type { KeptImage, Node, NodeImage } from "../../proto/generated.ts";
 
 /** Whether `node` can run the image without emulation. */

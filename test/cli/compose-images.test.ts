@@ -8,7 +8,8 @@ import { runProgram } from "../../cli/program.ts";
 import type { Api, Call } from "../../client/api.ts";
 import { imageOf } from "../../client/calls/pin-image.ts";
 import { nameIn } from "../../contract/api/image.ts";
-import type { PushRequest } from "../../contract/api/request-types.ts";
+import type { Node } from "../../contract/api/types.ts";
+import type { BuildRequest, PushRequest } from "../../contract/api/request-types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { encodeFrame, EXEC_FRAMES } from "../../lib/frames.ts";
 import { splitWords } from "../../lib/words.ts";
@@ -18,9 +19,11 @@ import { contextOf } from "./harness.ts";
 /** Builds the image whose id is in the file `source`, and records its builds and pushes. */
 const DOCKER = `#!/bin/sh
 case $1 in
-  build|push) echo "$* $TOKEN" >>"$DIR/calls"; [ ! -e "$DIR/broken" ] ;;
+  push) echo "$* " >>"$DIR/calls" ;;
+  build) echo "$* $TOKEN$SKEP_BUILD_SECRET_0" >>"$DIR/calls"; echo "BuildKit=$DOCKER_BUILDKIT" >&2; [ ! -e "$DIR/broken" ] ;;
+  buildx) [ ! -e "$DIR/legacy" ] ;;
   image) read id <"$DIR/source"; echo '[{"Id":"'$id'","Os":"linux","Architecture":"amd64","RootFS":{}}]' ;;
-  version) [ ! -e "$DIR/no-engine" ] ;;
+  version) [ ! -e "$DIR/arm" ] || echo " OS/Arch: linux/arm64"; [ ! -e "$DIR/no-engine" ] ;;
 esac`;
 
 const idOf = (text: string): string => `sha256:${createHash("sha256").update(text).digest("hex")}`;
@@ -31,10 +34,12 @@ describe("the images of a project", function () {
   /** The node's images and the registry's digests, by name. */
   let tags: Map<string, { ID: string; TaggedAt: string }>;
   let registry: Map<string, string>;
+  let nodeBuilds: BuildRequest[];
+  let isAdmin: boolean;
 
   beforeEach(async () => {
     rig = await openComposeRig();
-    [tags, registry] = [new Map(), new Map()];
+    [tags, registry, nodeBuilds, isAdmin] = [new Map(), new Map(), [], true];
     rig.write("docker", DOCKER, 0o755);
     rig.write("calls", "");
     source("one");
@@ -49,6 +54,11 @@ describe("the images of a project", function () {
         if (!digest) throw new SwarmError("not-found", "manifest unknown");
         return { Descriptor: { digest } };
       }
+      if (call.path === "/nodes") {
+        const nodes = (await api.request(call)) as readonly Node[];
+        const Platform = { OS: "linux", Architecture: "x86_64" };
+        return nodes.map((node) => ({ ...node, Description: { ...node.Description, Platform } }));
+      }
       if (call.path !== "/skep/v1/images") return api.request(call);
       const found = tags.get(nameIn(String(call.query?.["reference"])));
       const Images = found ? [{ ...found, OS: "linux", Architecture: "amd64" }] : [];
@@ -56,9 +66,12 @@ describe("the images of a project", function () {
     };
     const upgrade = async ({ body }: Call): Promise<Duplex> => {
       const { Name, Upload } = body as PushRequest;
-      tags.set(nameIn(Name), { ID: Upload!.ID, TaggedAt: new Date().toISOString() });
-      const socket = new Duplex({ read() {} });
-      const progress = JSON.stringify({ Step: "pushed", Subject: Upload!.ID });
+      if (!Upload && !isAdmin) throw new SwarmError("denied", "for admins");
+      if (!Upload) nodeBuilds.push(body as BuildRequest);
+      const ID = Upload?.ID ?? idOf("three");
+      tags.set(nameIn(Name), { ID, TaggedAt: new Date().toISOString() });
+      const socket = new Duplex({ read() {}, write: (_, __, done) => done() });
+      const progress = JSON.stringify({ Step: "pushed", Subject: ID });
       socket.push(encodeFrame(EXEC_FRAMES.progress, Buffer.from(progress)));
       socket.push(encodeFrame(EXEC_FRAMES.exit, Buffer.from("0")));
       return socket;
@@ -154,22 +167,91 @@ describe("the images of a project", function () {
     assert.equal(
       calls().replace(rig.root, ""),
       "build --tag=app --build-arg=TOKEN --builder=b --memory=1g --progress=plain --ssh=default --no-cache --pull --quiet " +
-        "--build-arg=TOKEN --build-arg=FROM_SHELL -- /shop a=b\npush -- app \n",
+        "--build-arg=TOKEN --build-arg=FROM_SHELL --platform=linux/amd64 -- /shop a=b\npush -- app \n",
     );
     const built = async (line: string): Promise<string> => {
       await compose(line);
       return [...calls().matchAll(/--tag=(\S+)/g)].map(([, name]) => name).join(" ");
     };
-    assert.equal(await built("build"), "app shop-api");
+    assert.equal(await built("build"), "shop-api app");
     assert.equal(await built("build -q -m 1g --with-dependencies web"), "shop-api app");
     assert.equal(await built("build tool"), "shop-tool");
     assert.equal(await built("build db"), "");
     assert.match(await compose("build nothing", 1), /no such service: nothing/);
     rig.write("broken", "");
-    assert.match(await compose("build -q", 1), /app was not built/);
+    assert.match(await compose("build -q web", 1), /app was not built/);
     rig.write("no-engine", "");
     assert.match(await compose("build --push", 1), /--push needs a Docker Engine/);
     assert.equal(await deployed(), "");
+  });
+
+  it("are built once for services with the same build, and kept without --build", async () => {
+    rig.project("  web: { build: . }\n  worker: { build: { context: . } }");
+    const said = await compose("up");
+    assert.match(said, /^Building shop-web, shop-worker$/m);
+    assert.doesNotMatch(said, /BuildKit=|Keeping/);
+    assert.match(calls(), /^build --tag=shop-web --tag=shop-worker .*\n$/);
+    assert.equal(await deployed(), "shop_web=one shop_worker=one");
+    assert.match(await compose("up"), /Keeping the image of shop_web, shop_worker\. .* --build/);
+    assert.match(await compose("build --progress plain"), /BuildKit=1/);
+    rig.write("broken", "");
+    assert.match(await compose("up --build", 1), /BuildKit=1\n.*shop-web was not built/);
+  });
+
+  it("are refused if the legacy builder would get them wrong", async () => {
+    rig.project("  web: { build: . }");
+    rig.write("legacy", "");
+    rig.write("shop/Dockerfile", "FROM a\nRUN <<EOF\nEOF");
+    assert.match(await compose("up", 1), /BuildKit for RUN with a here-document.*docker-buildx/);
+    assert.equal(calls(), "");
+    rig.write("shop/Dockerfile", "FROM a");
+    await compose("up");
+  });
+
+  it("are built for the nodes' CPU: on a node, unless the file or the role forbids it", async () => {
+    rig.write("arm", "");
+    rig.write("shop/Dockerfile", "FROM a\nCOPY --chmod=755 a /");
+    rig.project("  web: { build: . }\n  worker: { build: . }");
+    await compose("up --build");
+    assert.deepEqual([calls(), await deployed()], ["", "shop_web=three shop_worker=three"]);
+    assert.deepEqual(
+      nodeBuilds.map(({ Options, Variables }) => [Options, Variables]),
+      [
+        [
+          ["--tag=shop-worker", "--platform=linux/amd64", "--file=Dockerfile"],
+          { DOCKER_BUILDKIT: "1" },
+        ],
+      ],
+    );
+    isAdmin = false;
+    await compose("build");
+    assert.match(calls(), /--platform=linux\/amd64/);
+    isAdmin = true;
+    rig.project("  web: { build: ., platform: linux/riscv64 }\n  worker: { image: a }");
+    await compose("build");
+    assert.match(calls(), /--platform=linux\/riscv64/);
+    rig.project("  web: { build: { ssh: [default] } }\n  worker: { image: a }");
+    await compose("build");
+    assert.match(calls(), /--ssh=default --platform=linux\/amd64/);
+    rig.write("no-engine", "");
+    assert.match(await compose("build", 1), /a node cannot reach --ssh=default/);
+    assert.equal(nodeBuilds.length, 1);
+  });
+
+  it("get their secrets outside the arguments, here and on a node", async () => {
+    rig.write("shop/Dockerfile", "FROM a");
+    rig.project(`  web: { build: { secrets: [a, { source: b, target: c }] } }
+secrets: { a: { environment: FROM_SHELL }, b: { file: token } }`);
+    assert.match(await compose("build", 1), /needs the secret c: create the file .*token/);
+    rig.write("shop/token", "hush\n");
+    await compose("build");
+    assert.match(calls(), /=id=a,env=SKEP_BUILD_SECRET_0 --secret=id=c,src=\S*\/token -- \S* x\n/);
+    rig.write("no-engine", "");
+    await compose("build");
+    assert.equal(nodeBuilds[0]!.Variables!["SKEP_BUILD_SECRET_1"], "hush\n");
+    assert.ok(nodeBuilds[0]!.Options!.includes("--secret=id=c,env=SKEP_BUILD_SECRET_1"));
+    rig.write("shop/token", "\0");
+    assert.match(await compose("build", 1), /cannot reach the secret .*binary or large/);
   });
 
   it("are looked up by pull, which says what has changed and deploys nothing", async () => {

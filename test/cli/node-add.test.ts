@@ -71,6 +71,7 @@ describe("swarm node add, on hosts that lack packages", () => {
     );
     assert.deepEqual([Object.keys(installs), hasPassed], [["a", "c"], true]);
     assert.match(installs["a"] ?? "", /--no-remove.*\nsystemctl enable --now docker$/);
+    assert.match(installs["a"] ?? "", /^apt install docker-buildx --yes .*\|\| true$/m);
     assert.doesNotMatch(installs["c"] ?? "", /docker/);
     assert.doesNotMatch(text, /WARNING/);
   });
@@ -102,7 +103,8 @@ describe("swarm node add, on hosts that lack packages", () => {
   ])
     it(`runs ${command}`, async () => {
       const { installs } = await add("--yes", { a: { before: `bare=yes\nmanager=${manager}` } });
-      assert.equal(installs["a"], `${command}\nsystemctl enable --now docker`);
+      const buildx = `${manager} install docker-buildx -y || true`;
+      assert.equal(installs["a"], `${command}\n${buildx}\nsystemctl enable --now docker`);
     });
 
   for (const [what, before] of [

@@ -52,6 +52,11 @@ describe("an image in a private registry", () => {
       assert.deepEqual(JSON.parse(written().login), { ...sent, serveraddress });
     });
 
+  it("is refused with the flag that sends the login", async () => {
+    const { err } = await swarm(`service create -d ${IMAGE}`, {});
+    assert.match(err, /unauthorized.*docker login and add --with-registry-auth/);
+  });
+
   it("is pinned for a sidecar with its own login, on the platforms that all images have", async () => {
     api.script(({ path }) => {
       if (path === "/services/create") return { status: 201, json: { ID: "new" } };

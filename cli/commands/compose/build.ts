@@ -4,7 +4,7 @@ import type { SwarmCommand } from "../../command.ts";
 import { selectImages } from "../../compose/selected-images.ts";
 import { quietly } from "../../compose/quietly.ts";
 import type { Context } from "../../context.ts";
-import { hasOwnEngine, pushToRegistry } from "../../data/own-docker.ts";
+import { ownArchitecture, pushToRegistry } from "../../data/own-docker.ts";
 import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
 import { refusedFlags } from "../../flags/refused.ts";
 import { projectTag } from "../../stack/built-images.ts";
@@ -23,7 +23,7 @@ interface Flags {
   readonly withDependencies?: boolean;
 }
 
-function withFlags(build: Build, flags: Flags, { env }: Context): Build {
+function withFlags(build: Build, flags: Flags, context: Context): Build {
   const { builder, memory, progress, ssh, pull, quiet, cache, buildArg = [] } = flags;
   const values = Object.entries({ builder, memory, progress, ssh });
   const switches = Object.entries({ "no-cache": !cache, pull, quiet });
@@ -34,9 +34,10 @@ function withFlags(build: Build, flags: Flags, { env }: Context): Build {
   ];
   const pairs = buildArg.map((pair) => {
     const [name = "", ...value] = pair.split("=");
-    return [name, value.length > 0 ? value.join("=") : env[name]] as const;
+    return [name, value.length > 0 ? value.join("=") : context.env[name]] as const;
   });
-  return withArguments({ ...build, options }, pairs);
+  const bases = build.bases?.map((base) => withFlags(base, flags, context));
+  return withArguments({ ...build, options, ...(bases && { bases }) }, pairs);
 }
 
 export async function buildServices(
@@ -51,13 +52,13 @@ export async function buildServices(
   if (builds.length === 0)
     return context.err.write("No service has build, so nothing was built.\n");
   const pushed = flags.push ? builds.filter(({ isNamed }) => isNamed) : [];
-  if (pushed.length > 0 && !(await hasOwnEngine(context)))
+  if (pushed.length > 0 && (await ownArchitecture(context)) === undefined)
     throw failedPrecondition(
       "--push needs a Docker Engine on this machine, with your logins. Start one, or omit --push: the swarm needs no registry",
     );
   const tags = new Map(builds.map(({ image }) => [image, projectTag(stack, image)]));
   const make = async (own: Context): Promise<void> => {
-    await makeImages(api, builds, tags, own);
+    await makeImages(api, builds, tags, own, pushed.length > 0);
     for (const build of pushed) await pushToRegistry(build, own);
     for (const image of tags.keys())
       own.err.write(`Built ${image}. The next swarm up deploys it.\n`);

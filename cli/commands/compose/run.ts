@@ -162,7 +162,7 @@ async function run(
     );
   const { pull = "missing", data = [] } = flags;
   const resolveImage = pull === "missing" ? "changed" : pull;
-  const oneOff: OneOff = { project, service, building: "missing", resolveImage, data };
+  const oneOff: OneOff = { project, service, building: "needed", resolveImage, data };
   const { spec, volumes } = await quietly(flags, aside, async (inner) => {
     // The next deployment must get this build too, or old code would serve what the new one has migrated.
     if (flags.build)

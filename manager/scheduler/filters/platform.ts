@@ -1,4 +1,4 @@
-import { architectureOf } from "../../../model/platform.ts";
+import { architectureOf } from "../../../lib/architecture.ts";
 import type { Platform } from "../../../proto/generated.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 

@@ -39,8 +39,31 @@ describe("build in a Compose file", () => {
     ]);
   });
 
+  it("reads ssh in each form, with paths beside the file", () => {
+    const options = (ssh: string) => load(`{ build: { ssh: ${ssh} } }`).builds![0]!.options;
+    assert.deepEqual(options("[default, a=key]"), ["--ssh=default", "--ssh=a=/project/key"]);
+    assert.deepEqual(options("{ default: null, a: key }"), options("[default, a=key]"));
+  });
+
+  it("neither stores nor demands a secret that only a build uses", () => {
+    const text = `services: { web: { build: { secrets: [a, b] } } }
+secrets: { a: { environment: A }, b: { environment: UNSET } }`;
+    const stack = loadText(text, { build: true, isCompose: true, variables: { A: "hush" } });
+    assert.deepEqual([stack.secrets, stack.warnings], [[], []]);
+    assert.doesNotMatch(JSON.stringify({ ...stack, builds: [] }), /hush/);
+  });
+
+  it("refuses services that are each other's contexts", () => {
+    const on = (key: string) => `{ build: { additional_contexts: { x: "service:${key}" } } }`;
+    assert.throws(
+      () => loadText(`services: { a: ${on("b")}, b: ${on("a")} }`, { build: true }),
+      /service:a is itself built from this service/,
+    );
+  });
+
   it("rejects unsupported build options", () => {
-    assert.throws(() => load("{ build: { secrets: [a] } }"), /secrets.*does not support/);
+    assert.throws(() => load("{ build: { sbom: true } }"), /sbom.*does not support/);
+    assert.throws(() => load("{ build: { secrets: [a] } }"), /define a under the top-level/);
     assert.throws(() => load("{ build: { platforms: [a, b] } }"), /for one platform/);
     assert.throws(() => load("{ build: { contxt: . } }"), /contxt/);
   });

@@ -114,13 +114,13 @@ describe("Compose's meaning of values", () => {
     assert.equal(web(["profiles: [a]"], { ...options, ...OUTSIDE }).services.length, 2);
   });
 
-  it("passes no_cache_filter on, and refuses a service as a build context", () => {
+  it("passes no_cache_filter on, and refuses a service without build as a build context", () => {
     assert.deepEqual(web(["build: { no_cache_filter: a }"]).builds![0]!.options, [
       "--no-cache-filter=a",
     ]);
     assert.throws(
       () => web(['build: { additional_contexts: { a: "service:db" } }']),
-      /service:NAME/,
+      /service:db is not a service with build/,
     );
   });
 

@@ -60,6 +60,7 @@ function buildOf({ context, dockerfile, extra_hosts, ssh, ...rest }: Json): Json
     context,
     dockerfile: context.startsWith("/") ? resolve(context, dockerfile ?? "Dockerfile") : dockerfile,
     extra_hosts: asSet(extra_hosts),
+    secrets: asSet(rest.secrets?.map(({ source, target }: Json) => target ?? source)),
     ssh: asSet(ssh?.map((one: string) => one.replace(": ", "="))),
     tags: asSet(rest.tags),
     cache_from: asSet(rest.cache_from),

@@ -30,7 +30,7 @@ const PARTLY_WARNED: readonly (readonly [path: RegExp, warning: RegExp])[] = [
 const DEFAULTED = /^deploy\.(update|rollback)_config\./;
 
 const REFUSED: readonly RegExp[] = [
-  /--build does not support/,
+  /build\.(dockerfile_inline|entitlements|isolation|privileged|provenance|sbom|ulimits): --build does not support/,
   /is empty, which a swarm does not accept/,
   /a global service runs one task on each node/,
   /cannot share .* across nodes/,

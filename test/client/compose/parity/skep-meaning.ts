@@ -44,7 +44,7 @@ const snakeCased = (map: Json = {}): Json =>
     ]),
   );
 
-function buildOf({ context, options, variables }: Build): Json {
+function buildOf({ context, options, variables, secrets = [] }: Build): Json {
   const all = (flag: string) =>
     options.filter((one) => one.startsWith(`--${flag}=`)).map((one) => one.slice(flag.length + 3));
   return {
@@ -62,6 +62,7 @@ function buildOf({ context, options, variables }: Build): Json {
     labels: pairsOf(all("label")),
     additional_contexts: pairsOf(all("build-context")),
     extra_hosts: asSet(all("add-host").map((host) => host.replace(":", "="))),
+    secrets: asSet(secrets.map(({ id }) => id)),
     ssh: asSet(all("ssh")),
     tags: asSet(all("tag")),
     cache_from: asSet(all("cache-from")),

@@ -4,11 +4,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, type Readable, type Writable } from "node:stream";
 import { linked } from "../../../../lib/abort.ts";
+import { BUILDX_ADVICE, hasBuildKit } from "../../../../lib/buildkit.ts";
 import { chunksOf } from "../../../../lib/chunks.ts";
 import { onErrno } from "../../../../lib/errno.ts";
 import { failedPrecondition } from "../../../../lib/errors.ts";
-import { startProgram } from "../../../../lib/run-program.ts";
+import { startProgram, tryProgram } from "../../../../lib/run-program.ts";
 import type { BuildImageWork } from "../../../../proto/generated.ts";
+
+/** BuildKit's cache is cut to this size after each build. Many engines set no limit of their own. */
+const CACHE_MAX = "10GB";
 
 /** Yields all that docker prints, and throws unless it has built the image. */
 export async function* buildImage(
@@ -22,7 +26,13 @@ export async function* buildImage(
   using link = linked(signal);
   try {
     const own = { PATH: process.env["PATH"], DOCKER_CONFIG: config, DOCKER_HOST: dockerHost };
-    const env = { ...variables, ...own, BUILDX_NO_DEFAULT_ATTESTATIONS: "1" };
+    const isBuildKit = await hasBuildKit({ env: own, signal });
+    if (!isBuildKit && variables["DOCKER_BUILDKIT"] === "1")
+      throw failedPrecondition(
+        `the build needs BuildKit, and the node has only the legacy builder. Next, on that node: ${BUILDX_ADVICE}`,
+      );
+    const builder = { ...own, DOCKER_BUILDKIT: isBuildKit ? "1" : "0" };
+    const env = { ...variables, ...builder, BUILDX_NO_DEFAULT_ATTESTATIONS: "1" };
     const command = [
       "docker",
       "build",
@@ -39,6 +49,18 @@ export async function* buildImage(
     if (url === "") context.pipe(child.stdin as Writable);
     yield* chunksOf(output);
     const code = await exit.catch(onErrno(undefined, "ENOENT"));
+    if (isBuildKit) {
+      const prune = [
+        "docker",
+        "builder",
+        "prune",
+        "--all",
+        "--force",
+        `--keep-storage=${CACHE_MAX}`,
+      ];
+      const pruned = await tryProgram(prune, { env: builder, signal });
+      if (pruned.code !== 0) yield Buffer.from(`The cache was not pruned: ${pruned.messages}\n`);
+    }
     if (code === 0) return;
     const why =
       code === undefined ? "it has no docker command" : `docker build ended with exit code ${code}`;

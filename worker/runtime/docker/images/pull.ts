@@ -1,5 +1,6 @@
 import type { Readable } from "node:stream";
 import type Docker from "dockerode";
+import { loginAdvice } from "../../../../contract/registry-login.ts";
 import { linked, onAbort } from "../../../../lib/abort.ts";
 import { every, type Clock } from "../../../../lib/clock.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
@@ -96,6 +97,6 @@ export async function pullImage(
 
 function refused(image: string, cause: SwarmError): SwarmError {
   if (cause.code === "unavailable" || cause.code === "invalid") return cause;
-  const message = `No such image: ${image} (pulling it failed: ${cause.message})`;
+  const message = `No such image: ${image} (pulling it failed: ${cause.message})${loginAdvice(cause)}`;
   return new SwarmError("not-found", message, { cause, details: cause.details });
 }

@@ -1,0 +1,48 @@
+/** Hands the secrets of a build to `docker build`, without putting their values into arguments. */
+import { isUtf8 } from "node:buffer";
+import { existsSync, readFileSync } from "node:fs";
+import type { Build, BuildSecret } from "../../client/compose/build.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
+
+/** Linux allows 128 KiB for a variable. */
+const VARIABLE_BYTES_MAX = 100 << 10;
+
+/** Docker reads the value of `--secret` as a line of CSV. */
+function field(text: string): string {
+  return /[",]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+}
+
+function fitsVariable(file: string): boolean {
+  const bytes = readFileSync(file);
+  return bytes.length <= VARIABLE_BYTES_MAX && isUtf8(bytes) && !bytes.includes(0);
+}
+
+/** The file of a secret that cannot be sent to a node, which gets secrets as variables. */
+export function unsendableSecret({ secrets = [] }: Build): string | undefined {
+  return secrets.find(({ file }) => file !== undefined && !fitsVariable(file))?.file;
+}
+
+/** @throws SwarmError if a secret has no value. Only a command that builds needs them. */
+export function checkSecrets({ image, secrets = [] }: Build): void {
+  const isMissing = ({ file, value }: BuildSecret): boolean =>
+    file === undefined ? value === undefined : !existsSync(file);
+  const { id, file, variable } = secrets.find(isMissing) ?? {};
+  if (id === undefined) return;
+  const next = file === undefined ? `set the variable ${variable}` : `create the file ${file}`;
+  throw failedPrecondition(`the build of ${image} needs the secret ${id}: ${next}`);
+}
+
+/** The build with its secrets as options and variables. */
+export function withSecrets(build: Build, place: "here" | "node"): Build {
+  const options = [...build.options];
+  const variables = { ...build.variables };
+  for (const [at, { id, file, value = "" }] of (build.secrets ?? []).entries()) {
+    const variable = `SKEP_BUILD_SECRET_${at}`;
+    const isFile = file !== undefined && place === "here";
+    if (!isFile) variables[variable] = file === undefined ? value : readFileSync(file, "utf8");
+    options.push(
+      `--secret=${field(`id=${id}`)},${field(isFile ? `src=${file}` : `env=${variable}`)}`,
+    );
+  }
+  return { ...build, options, variables };
+}

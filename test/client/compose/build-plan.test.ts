@@ -1,0 +1,101 @@
+import assert from "node:assert/strict";
+import { basename } from "node:path";
+import { planBuilds } from "../../../client/compose/build-plan.ts";
+import { buildKitFeature } from "../../../client/compose/dockerfile.ts";
+import { loadText } from "./load-text.ts";
+
+function jobsOf(services: string, dockerfiles: Record<string, string>) {
+  const { builds } = loadText(`services: { ${services} }`, { build: true, isCompose: true });
+  return planBuilds(builds!, ({ context }) => dockerfiles[basename(context)]);
+}
+
+/** Each job as `images<the images of those that it waits for`. */
+const plan = (services: string, dockerfiles: Record<string, string> = {}): string =>
+  jobsOf(services, dockerfiles)
+    .map((job) => [job, ...job.after].map(({ images }) => images.join("+")).join("<"))
+    .join(" ")
+    .replaceAll("app-", "");
+
+describe("the plan of builds", () => {
+  it("has one job for equal builds, and separate ones for any difference", () => {
+    const first = "a: { build: { args: [X=1, Y=2] } }";
+    const same = "b: { build: { dockerfile: Dockerfile, args: { Y: 2, X: 1 }, tags: [t] } }";
+    assert.equal(plan(`${first}, ${same}`), "a+b");
+    for (const other of [
+      "build: { args: [X=1, Y=3] }",
+      "build: { args: [X=1, Y=2], target: t }",
+      "build: { args: [X=1, Y=2], context: sub }",
+      "build: { args: [X=1, Y=2] }, platform: linux/arm64",
+    ])
+      assert.equal(plan(`${first}, b: { ${other} }`), "a b", other);
+  });
+
+  it("puts an image before those that are made from it", () => {
+    for (const a of [
+      "FROM app-b",
+      "from --platform=x docker.io/library/app-b:latest as one\nFROM one",
+      "FROM x\nCOPY \\\n  --from=app-b / /",
+      "FROM x\nRUN --mount=type=bind,from=app-b,target=/b true",
+      'ARG BASE="app-b"\nFROM ${BASE}',
+      "ARG GIVEN=x\nFROM app-$GIVEN",
+    ])
+      assert.equal(
+        plan("a: { build: { context: a, args: [GIVEN=b] } }, b: { build: b }", { a }),
+        "b a<b",
+        a,
+      );
+  });
+
+  it("follows depends_on only where the Dockerfile does not tell", () => {
+    const services = "a: { build: a, depends_on: [b] }, b: { build: b }";
+    assert.equal(plan(services, { a: "FROM x AS app-b\nFROM app-b" }), "a b");
+    assert.equal(plan(services, { a: "FROM ${UNKNOWN%x}" }), "b a<b");
+    assert.equal(plan(services), "b a<b");
+  });
+
+  it("counts only the stages that a target needs", () => {
+    const project = "FROM x AS c\nFROM app-c AS b\nFROM app-b AS a";
+    const services = ["c", "a", "b"].map((key) => `${key}: { build: { target: ${key} } }`);
+    assert.equal(plan(services.join(), { project }), "c b<c a<b");
+  });
+
+  it("builds a service that is a context, even from another profile", () => {
+    const services =
+      'a: { build: { additional_contexts: { x: "service:b" } } }, b: { build: b, profiles: [p] }';
+    assert.equal(plan(services), "b a<b");
+    assert.deepEqual(jobsOf(services, {})[1]!.build.options, [
+      "--build-context=x=docker-image://app-b",
+    ]);
+  });
+
+  it("lets different builds of one name take turns, and survives a circle", () => {
+    assert.equal(plan("a: { build: a, image: i }, b: { build: b, image: i }"), "i i<i");
+    const circle = { a: "FROM app-b", b: "FROM app-a" };
+    assert.equal(plan("a: { build: a }, b: { build: b }", circle), "b a<b");
+  });
+});
+
+describe("what a Dockerfile needs BuildKit for", () => {
+  it("is found", () => {
+    for (const [text, feature] of Object.entries({
+      "# syntax=docker/dockerfile:1\nFROM a": "# syntax",
+      "FROM a\nRUN cat <<-'END' >x\nEND": "RUN with a here-document",
+      "FROM a\r\nrun \\\r\n# why\r\n --mount=type=cache,target=/c x": "RUN --mount",
+      "FROM a\nCOPY --chown=1 --link a b": "COPY --link",
+      "FROM a\nADD https://example.org/a.git#v1 /a": "ADD of a Git repository",
+      "FROM a\nARG TARGETARCH": "the argument TARGETARCH",
+      "FROM --platform=$BUILDPLATFORM a": "the argument BUILDPLATFORM",
+    }))
+      assert.equal(buildKitFeature(text), feature);
+  });
+
+  it("is not seen in what the legacy builder gets right", () => {
+    const text = `FROM --platform=linux/amd64 a
+# syntax=late, RUN --mount
+ARG TARGETARCH=amd64
+COPY --from=b --chown=1 a b
+RUN echo $((1<<2)) "a <<EOF b" && cat <<<word && tool --mount=x
+HEALTHCHECK --interval=1s CMD true`;
+    assert.equal(buildKitFeature(text), undefined);
+  });
+});
