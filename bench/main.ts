@@ -24,6 +24,7 @@ import { probesSuite } from "./probes.ts";
 import { processesSuite } from "./processes/suite.ts";
 import { raftSuite } from "./raft/suite.ts";
 import { movingSuite } from "./moving.ts";
+import { releaseSuite } from "./release.ts";
 import { stacksSuite } from "./stacks.ts";
 import { startupSuite } from "./startup.ts";
 import { storeSuite } from "./store/suite.ts";
@@ -58,6 +59,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["traces", tracesSuite],
   ["page", pageSuite],
   ["moving", movingSuite],
+  ["release", releaseSuite],
 ]);
 
 async function main(): Promise<void> {

@@ -14,6 +14,8 @@ export interface CommandLine extends BenchOptions {
 const RUNS_MAX = 1000;
 const NODES_MAX = 10_000;
 const TASKS_MAX = 1_000_000;
+const MEGABYTES_MAX = 10_000;
+const STORES: readonly string[] = ["classic", "containerd", "mixed"];
 
 function upTo(most: number): (value: string) => number {
   return (value) => {
@@ -28,6 +30,12 @@ const count = upTo(RUNS_MAX);
 
 function collect(value: string, before: readonly string[]): readonly string[] {
   return [...before, ...value.split(",")];
+}
+
+function storesIn(value: string): readonly string[] {
+  const stores = value.split(",");
+  if (stores.every((store) => STORES.includes(store))) return stores;
+  throw new InvalidArgumentError(`use ${STORES.join(", ")}.`);
 }
 
 /** Parses the arguments of `npm run bench -- …`. Prints help or an error, and exits, if necessary. */
@@ -57,6 +65,16 @@ export function parseCommandLine(argv: readonly string[], names: readonly string
     .addOption(new Option("--minutes <n>", "cluster: of churn").argParser(count).default(0))
     .addOption(new Option("--profile <dir>", "cluster: write CPU profiles there").default(""))
     .addOption(new Option("--checkout <dir>", "failover: measure its swarmd").default(""))
+    .addOption(
+      new Option("--stores <list>", "release: image stores")
+        .argParser(storesIn)
+        .default(["classic", "containerd"]),
+    )
+    .addOption(
+      new Option("--megabytes <list>", "release: sizes of the image")
+        .argParser((value) => value.split(",").map(upTo(MEGABYTES_MAX)))
+        .default([200, 1_000]),
+    )
     .addOption(
       new Option("--against <commit>", "alternate with a build of that commit")
         .default("")

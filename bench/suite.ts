@@ -20,6 +20,9 @@ export interface BenchOptions {
   readonly profile: string;
   /** The built checkout whose swarmd the suites `failover` and `footprint` measure; empty for this one. */
   readonly checkout: string;
+  /** The engines' image stores in the suite `release`, and the sizes of its image. */
+  readonly stores: readonly string[];
+  readonly megabytes: readonly number[];
 }
 
 /** The environment of a suite. */
