@@ -232,6 +232,7 @@ export class Leader implements StandbyApi {
       drills: (inner) => runDrillSchedules(operations, data, inner),
       stackRecords: (inner) => runStackExpiry(data, inner),
       keptImages: (inner) => work.keepImages(inner),
+      imagesAhead: (inner) => work.sendImagesAhead(inner),
       gates: (inner) => runGates({ ...modules, nodeId, taskAccess }, inner),
       proxies: (inner) => runProxyUpdates({ ...modules, nodeId, taskAccess }, inner),
       handovers: (inner) => runHandovers(modules, inner),

@@ -1,5 +1,5 @@
 /** The user's own `docker` command, with its context, logins and builders. */
-import type { Readable } from "node:stream";
+import { Readable } from "node:stream";
 import type { ImagePush } from "../../client/calls/images.ts";
 import type { Build } from "../../client/compose/build.ts";
 import { withoutLayers } from "../../contract/api/image-archive.ts";
@@ -31,12 +31,14 @@ export async function ownImage(name: string, context: Context): Promise<ImagePus
   if (!found) return undefined;
   const { Id: ID, Os: OS, Architecture, RootFS } = found;
   const Layers = RootFS.Layers ?? [];
-  async function* archive(known: number, signal: AbortSignal): AsyncIterable<Uint8Array> {
+  async function* saved(signal: AbortSignal): AsyncIterable<Uint8Array> {
     const save = startProgram(["docker", "image", "save", ID], { env, signal });
-    yield* withoutLayers(save.child.stdout as Readable, Layers, known);
+    yield* save.child.stdout as Readable;
     if ((await save.exit) === 0) return;
     throw failedPrecondition(`docker could not save ${name}: ${save.messages()}`);
   }
+  const archive = (known: number, signal: AbortSignal): AsyncIterable<Uint8Array> =>
+    withoutLayers(async () => Readable.from(saved(signal), { objectMode: false }), Layers, known);
   return { image: { ID, OS, Architecture, Layers }, archive };
 }
 

@@ -4,7 +4,8 @@ import type { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import type { Headers } from "tar-stream";
 import { invalid, type SwarmError } from "../../lib/errors.ts";
-import { repack, type Fate } from "../volume-archive/repack.ts";
+import { checked, repack, type Fate } from "../volume-archive/repack.ts";
+import { END } from "../volume-archive/tar-blocks.ts";
 import { DOCUMENT_BYTES_MAX, Documents } from "./image-config.ts";
 
 /** The lists of an archive's images are small. */
@@ -25,20 +26,49 @@ function repacked(archive: Readable, fateOf: (header: Headers) => Fate): Readabl
   return repack(archive, { headerOf, fateOf, damaged });
 }
 
+/** The files of the layers in a `manifest.json`, the lowest first. */
+function layerFilesIn(content: Buffer): readonly string[] {
+  try {
+    const [{ Layers }] = JSON.parse(content.toString()) as [{ Layers: string[] | null }];
+    return (Layers ?? []).map((name) => posix.normalize(name));
+  } catch (cause) {
+    throw damaged(cause);
+  }
+}
+
 /**
- * Leaves out the lowest `known` of `layers`. An engine does not open the file of a layer that it has. Only archives of
- * Engine 25 and later name these files by their digests; others stay whole.
+ * The archive that `save` gives, without the lowest `known` of `layers`. An engine does not open the file of a layer that
+ * it has. Archives of engines before 25 stay whole.
+ *
+ * The classic store names a layer's file by the digest in `layers`. containerd's store may have compressed it, and then
+ * only the list at the archive's end tells which layer it is. So large files with other names are skipped, and `save` is
+ * called again if one of them was needed.
  */
-export function withoutLayers(
-  archive: Readable,
+export async function* withoutLayers(
+  save: () => Promise<Readable>,
   layers: readonly string[],
   known: number,
-): Readable {
-  const needed = new Set(layers.slice(known));
-  const skipped = layers.slice(0, known).filter((layer) => !needed.has(layer));
-  const names = new Set(skipped.map((layer) => `blobs/${layer.replace(":", "/")}`));
-  if (names.size === 0) return archive;
-  return repacked(archive, ({ name }) => (names.has(name) ? "drop" : "keep"));
+): AsyncIterable<Uint8Array> {
+  if (known === 0) return yield* await save();
+  const files = layers.map((layer) => `blobs/${layer.replace(":", "/")}`);
+  const skipped = new Set<string>();
+  let listed: readonly string[] = [];
+  const fateOf = ({ name, size = 0 }: Headers): Fate => {
+    if (name === "manifest.json" && size <= LIST_BYTES_MAX)
+      return (content) => {
+        listed = layerFilesIn(content);
+        return content;
+      };
+    if (files.includes(name)) return files.includes(name, known) ? "keep" : "drop";
+    if (!name.startsWith("blobs/") || size <= DOCUMENT_BYTES_MAX) return "keep";
+    skipped.add(name);
+    return "drop";
+  };
+  yield* checked(repacked(await save(), fateOf));
+  const missing = new Set(listed.slice(known).filter((name) => skipped.has(name)));
+  if (missing.size > 0)
+    yield* checked(repacked(await save(), ({ name }) => (missing.has(name) ? "keep" : "drop")));
+  yield END;
 }
 
 function withoutNames(content: Buffer): string {

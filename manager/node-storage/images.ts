@@ -26,8 +26,10 @@ import {
   withCommonId,
 } from "./image-sources.ts";
 import { engineNodes, hasOlderEngineNodes, listImages } from "./inventory.ts";
+import { isFromRegistry } from "./keep-plan.ts";
 import type { Client, DataModules, Reporter } from "./modules.ts";
 import { Feed, hostnameOf, type End } from "./node-calls.ts";
+import { Uploads, type Archive } from "./uploads.ts";
 import { hasBuilt } from "../../model/team-images.ts";
 import { imagesOf } from "../../model/containers.ts";
 
@@ -38,9 +40,6 @@ const KNOWN_IMAGES_MAX = 1_000;
 const KNOWN_COPIES_MAX = 8;
 /** Maximum number of nodes tried for one copy. */
 const ATTEMPTS_MAX = 3;
-
-/** Yields the archive of an image without its lowest `knownLayers`. */
-type Archive = (knownLayers: number, signal: AbortSignal) => AsyncIterable<Uint8Array>;
 
 type Delivery = Pick<Transfer, "subject" | "receiver" | "onSent">;
 
@@ -53,6 +52,7 @@ export class ImageCopies {
   readonly #searches = new Map<string, Promise<readonly NodeImage[]>>();
   /** A node receives one image at a time, so that it never gets the same one twice. */
   readonly #receivers = new BoundedMap<string, Limit>(KNOWN_IMAGES_MAX);
+  readonly #uploads = new Uploads();
   readonly #life: AbortSignal;
 
   /** @param life aborts when the leadership ends */
@@ -135,6 +135,14 @@ export class ImageCopies {
     if (sources.length > 0) await this.#copy(sources, nodeId, work, waiter);
   }
 
+  /** Gives a node an image that is pinned by its id, if that is known to be on nodes and in no registry. */
+  async offer(reference: string, node: Node, signal: AbortSignal): Promise<void> {
+    const known = this.#known.get(pinnedId(reference) ?? "") ?? [];
+    const sources = known.filter((image) => isRunnableOn(image, node));
+    if (sources.length > 0 && !isFromRegistry(reference, { images: known, unasked: [] }))
+      await this.keepOn(node.id, reference, sources, signal);
+  }
+
   /** Gives a node a copy that it keeps while the swarm needs it. */
   async keepOn(
     nodeId: string,
@@ -168,8 +176,11 @@ export class ImageCopies {
     const targets = this.#targets(request, image);
     if (request.nodes.length === 0 && !request.toOneNode) this.#warnOfAbsent(image, client);
     if (request.upload) {
-      const work = { image, name, isPushed: true, isBuilt: request.toOneNode };
-      image = await this.#load(targets.shift()?.id ?? "", work, uploadOf(client), client);
+      const work = { name, isPushed: true, isBuilt: request.toOneNode };
+      const nodeId = targets.shift()?.id ?? "";
+      image = await this.#uploads.receive(image, uploadOf(client), (asked, archive) =>
+        this.#load(nodeId, { ...work, image: asked }, archive, client),
+      );
     }
     const { id } = image;
     const failures: string[] = [];
@@ -244,8 +255,7 @@ export class ImageCopies {
       try {
         const receiver = this.#receivers.get(nodeId) ?? new Limit(1);
         this.#receivers.set(nodeId, receiver);
-        const load = (): Promise<NodeImage> =>
-          this.#load(nodeId, { ...work, image }, image, waiter);
+        const load = (): Promise<NodeImage> => this.#loadCopy(nodeId, work, image, waiter);
         return await receiver.run(() => this.#copies.run(load, waiter.signal), waiter.signal);
       } catch (error) {
         if (waiter.signal.aborted || !isSwarmError(error)) throw error;
@@ -253,6 +263,23 @@ export class ImageCopies {
       }
     }
     throw failure;
+  }
+
+  /** Prefers the client's upload, because an engine reads the whole image to export any of its layers. */
+  async #loadCopy(
+    nodeId: string,
+    work: Omit<LoadImageWork, "image">,
+    image: NodeImage,
+    waiter: Reporter,
+  ): Promise<NodeImage> {
+    const uploaded = this.#uploads.archiveOf(image.id);
+    try {
+      if (uploaded) return await this.#load(nodeId, { ...work, image }, uploaded, waiter);
+    } catch (error) {
+      if (waiter.signal.aborted || !isSwarmError(error)) throw error;
+      this.#modules.log.debug({ err: error, nodeId }, "an upload could not be used again");
+    }
+    return this.#load(nodeId, { ...work, image }, image, waiter);
   }
 
   /** Loads an image on a node, from another node's copy or from an archive. */

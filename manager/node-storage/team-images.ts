@@ -5,11 +5,10 @@ import { hasBuilt, shortImageId, teamPrefix, teamTag } from "../../model/team-im
 import type { Inventory, NodeImage, PushImageWork, Team } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ImageCopies } from "./images.ts";
+import { UNKNOWN_ID } from "./uploads.ts";
 
 /** Ids that are remembered for a team, besides those of the images that the swarm keeps. */
 const TEAM_IMAGES_MAX = 2_000;
-/** No node has this image, so the client has to send its archive: knowing an id must not make an image the team's. */
-const UNKNOWN_ID = `sha256:${"0".repeat(64)}`;
 
 /** A member's push, which moves only the team's own tag. Throws `denied` unless it is the upload of a build. */
 export function teamPush(team: Team, request: PushImageWork): PushImageWork {
@@ -19,6 +18,7 @@ export function teamPush(team: Team, request: PushImageWork): PushImageWork {
       "denied",
       "only an admin may push an image to the nodes: use swarm stack deploy --build",
     );
+  // Knowing an id must not make an image the team's.
   return { ...request, name: teamTag(team.id, name), upload: { ...upload, id: UNKNOWN_ID } };
 }
 

@@ -37,6 +37,7 @@ import { operate } from "./operation.ts";
 import { neededVolumes, removeVolume, withRemovals } from "./remove-volume.ts";
 import { runSpec } from "./run-spec.ts";
 import { runOnce } from "./run.ts";
+import { sendImagesAhead } from "./send-ahead.ts";
 import { VolumeSizes } from "./volume-sizes.ts";
 import { listTeamImages, noteBuilt, teamPush } from "./team-images.ts";
 import { decidedBy } from "../store/asker.ts";
@@ -120,6 +121,10 @@ export class DataWork {
 
   keepImages(signal: AbortSignal): Promise<void> {
     return new ImageKeeper({ ...this.#modules, images: this.#images }).run(signal);
+  }
+
+  sendImagesAhead(signal: AbortSignal): Promise<void> {
+    return sendImagesAhead({ ...this.#modules, images: this.#images }, signal);
   }
 
   obtainImage(request: ObtainImageRequest, { caller, signal }: Call): Promise<string> {

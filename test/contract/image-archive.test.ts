@@ -3,6 +3,8 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import tar from "tar-stream";
 import { nameless, withoutLayers } from "../../contract/api/image-archive.ts";
+import { DOCUMENT_BYTES_MAX } from "../../contract/api/image-config.ts";
+import { invalid } from "../../lib/errors.ts";
 
 const digest = (digit: string): string => `sha256:${digit.repeat(64)}`;
 const blob = (digit: string): string => `blobs/sha256/${digit.repeat(64)}`;
@@ -30,8 +32,41 @@ async function filesOf(archive: Readable): Promise<Record<string, string>> {
 describe("the archive of an image", () => {
   it("omits the layers that the receiver has, unless they recur in a higher layer", async () => {
     const archive = archiveOf({ [blob("a")]: "a", [blob("b")]: "b", [blob("c")]: "c" });
-    const files = await filesOf(withoutLayers(archive, ["a", "b", "c", "a"].map(digest), 2));
-    assert.deepEqual(Object.values(files), ["a", "c"]);
+    const parts = withoutLayers(async () => archive, ["a", "b", "c", "a"].map(digest), 2);
+    assert.deepEqual(Object.values(await filesOf(Readable.from(parts))), ["a", "c"]);
+  });
+
+  describe("with compressed layers", () => {
+    const large = "x".repeat(DOCUMENT_BYTES_MAX + 1);
+    const files = {
+      [blob("1")]: large,
+      [blob("2")]: large,
+      [blob("3")]: "small",
+      "manifest.json": JSON.stringify([{ Layers: ["2", "1", "3"].map(blob) }]),
+    };
+    const layers = ["a", "b", "c"].map(digest);
+
+    for (const [known, names, exports] of [
+      [0, [blob("1"), blob("2"), blob("3"), "manifest.json"], 1],
+      [1, [blob("3"), "manifest.json", blob("1")], 2],
+      [2, [blob("3"), "manifest.json"], 1],
+    ] as const)
+      it(`has what a receiver with ${known} of them lacks, after ${exports} exports`, async () => {
+        let count = 0;
+        const save = async () => (count++, archiveOf(files));
+        const sent = await filesOf(nameless(Readable.from(withoutLayers(save, layers, known))));
+        assert.deepEqual([Object.keys(sent), count], [names, exports]);
+        for (const name of names) assert.ok(sent[name] === files[name], name);
+      });
+
+    it("fails with the error of the second export", async () => {
+      const broken: Readable = new Readable({
+        read: () => broken.destroy(invalid("it was removed")),
+      });
+      const archives = [archiveOf(files), broken];
+      const parts = withoutLayers(async () => archives.shift()!, layers, 1);
+      await assert.rejects(filesOf(Readable.from(parts)), /it was removed/);
+    });
   });
 
   it("cannot tag images on the receiver", async () => {

@@ -1,4 +1,4 @@
-import { PassThrough, type Readable, type Writable } from "node:stream";
+import { PassThrough, Readable, type Writable } from "node:stream";
 import { onAbort } from "../../lib/abort.ts";
 import type { BaseModules } from "../../lib/base-modules.ts";
 import { CHUNK_BYTES, chunksOf } from "../../lib/chunks.ts";
@@ -42,8 +42,9 @@ async function* saveImage(
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {
   const { withoutLayers } = await import("../../contract/api/image-archive.ts");
-  const archive = await store.save(image?.id ?? "", signal);
-  for await (const stdout of chunksOf(withoutLayers(archive, image?.layers ?? [], knownLayers)))
+  const save = (): Promise<Readable> => store.save(image?.id ?? "", signal);
+  const parts = withoutLayers(save, image?.layers ?? [], knownLayers);
+  for await (const stdout of chunksOf(Readable.from(parts, { objectMode: false })))
     yield { kind: "stdout", stdout };
 }
 
