@@ -2,6 +2,7 @@
 import { createHash, createPublicKey } from "node:crypto";
 import { CERTIFICATES_DIR } from "../../model/sites.ts";
 import type { Host, Route } from "../store/site-lookup.ts";
+import { holdFileOf } from "./held-requests.ts";
 
 export const CHALLENGE_PATH = "/.well-known/acme-challenge/";
 
@@ -10,6 +11,12 @@ const CERTIFICATES_ADDRESS = "127.0.0.1:2020";
 
 /** A matcher that no request meets, because the empty one matches all. */
 const NO_REQUEST = { not: [{}] } as const;
+
+/** How long a request waits for a replica that accepts its connection. */
+const WAIT = "10s";
+
+/** The same during the gap of an update, in which a program uses its grace period, and another starts. */
+const HOLD = "60s";
 
 /** What follows the token in the answer to an HTTP challenge: the thumbprint of the account's key (RFC 7638). */
 export function thumbprintOf(accountKey: string): string {
@@ -28,18 +35,20 @@ function redirect(host: string): readonly object[] {
 function handlersOf({ name, address, port }: Route): readonly object[] {
   if (port === 0) return redirect(name.slice("www.".length));
   if (address === "") return answer(503);
-  const proxy = {
+  const proxy = (duration: string): object => ({
     handler: "reverse_proxy",
     upstreams: [{ dial: `${address}:${port}` }],
     // The swarm balances connections. One that was reused would miss a canary, and break when its task stops.
     transport: { protocol: "http", keep_alive: { enabled: false } },
     // A refused connection is tried again, which bridges the gap between a stopped task and its successor.
     // By default Caddy also repeats a GET that was delivered, so one that crashes its server would stop every replica.
-    load_balancing: { try_duration: "10s", try_interval: "250ms", retry_match: [NO_REQUEST] },
+    load_balancing: { try_duration: duration, try_interval: "250ms", retry_match: [NO_REQUEST] },
     // Otherwise a new site would close the WebSockets of all others.
     stream_close_delay: "720h",
-  };
-  return [proxy];
+  });
+  const file = { root: CERTIFICATES_DIR, try_files: [`/${holdFileOf(address)}`] };
+  const routes = [{ match: [{ file }], handle: [proxy(HOLD)] }, { handle: [proxy(WAIT)] }];
+  return [{ handler: "subroute", routes }];
 }
 
 function routeOf(route: Route): object {

@@ -12,6 +12,7 @@ import { runController, type Controller, type WithStore } from "../store/control
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { runCommand, type CommandModules } from "../../proto/run-command.ts";
 import { caddyConfig, thumbprintOf } from "./caddy-config.ts";
+import { holdFilesOf } from "./held-requests.ts";
 import { hostsOf, proxyOf, type Host } from "../store/site-lookup.ts";
 
 const AT_ONCE_MAX = 8;
@@ -26,7 +27,7 @@ const QUIET_FAILURES = 5;
 const FILES_AT_ONCE = 25;
 
 /**
- * Reads a line with all names and a line for each new certificate. Then follows `more`, or an empty line and the configuration.
+ * Reads a line with all names and a line for each new file. Then follows `more`, or an empty line and the configuration.
  * Each file is replaced in one step. If the input breaks off, `read` fails, and nothing is removed.
  */
 export const SCRIPT = `set -e; umask 077; cd "$1"
@@ -36,13 +37,17 @@ while read -r name pem || exit; [ -n "$pem" ]; do printf %b "$pem" >.new; mv .ne
 for file in *; do case " $names " in *" $file "*) ;; *) rm -f "$file" ;; esac; done
 exec caddy reload --config -`;
 
+/** The content and the digest of a file that holds requests. */
+const HELD = "held";
+
 export type UpdateModules = CommandModules & WithStore<"clock">;
 
-/** The digests of hosts, by their names. */
+/** The digests of hosts and of the files that hold requests, by their names. */
 type Digests = Readonly<Record<string, string>>;
 
 interface Wanted {
   readonly hosts: readonly Host[];
+  readonly holds: readonly string[];
   readonly digests: Digests;
   readonly config: string;
 }
@@ -56,12 +61,13 @@ interface Sent {
 }
 
 /** The inputs of the commands that bring a proxy from `before` to `wanted`. Only the last has the configuration, which makes it ready. */
-export function inputsOf({ hosts, config }: Wanted, before: Digests): readonly string[] {
+export function inputsOf({ hosts, holds, config }: Wanted, before: Digests): readonly string[] {
   const keyed = hosts.filter(({ certificate }) => certificate);
-  const names = keyed.map(({ name }) => name).join(" ");
+  const names = [...keyed.map(({ name }) => name), ...holds].join(" ");
   const files = keyed
     .filter(({ name, digest }) => before[name] !== digest)
     .map(({ name, certificate }) => `${name} ${certificate?.pem.replaceAll(/\r?\n/g, "\\n")}`);
+  files.push(...holds.filter((name) => !before[name]).map((name) => `${name} ${HELD}`));
   const inputs: string[] = [];
   while (files.length > FILES_AT_ONCE)
     inputs.push([names, ...files.splice(0, FILES_AT_ONCE), "more\n"].join("\n"));
@@ -72,8 +78,12 @@ function wantedIn(view: StoreView): Wanted | undefined {
   const proxy = proxyOf(view);
   if (!proxy) return undefined;
   const hosts = hostsOf(view, proxy);
-  const digests = Object.fromEntries(hosts.map(({ name, digest }) => [name, digest]));
-  return { hosts, digests, config: caddyConfig(hosts, thumbprintOf(proxy.accountKey)) };
+  const holds = holdFilesOf(view, hosts);
+  const digests = Object.fromEntries([
+    ...hosts.map(({ name, digest }) => [name, digest] as const),
+    ...holds.map((name) => [name, HELD] as const),
+  ]);
+  return { hosts, holds, digests, config: caddyConfig(hosts, thumbprintOf(proxy.accountKey)) };
 }
 
 /** The tasks of the proxy that can be reached. One on a silent node keeps what it has, and is updated when it is back. */
@@ -106,9 +116,12 @@ class ProxyUpdates implements Controller {
   }
 
   mark(event: StoreEvent): void {
-    const proxy = proxyOf(this.#modules.store.view);
-    if (event.kind === "task") this.#isDue ||= event.object.serviceId === proxy?.serviceId;
-    else if (event.kind === "service")
+    const { view } = this.#modules.store;
+    if (event.kind === "task") {
+      const { serviceId } = event.object;
+      const hasSites = Boolean(view.service.get(serviceId)?.spec?.https);
+      this.#isDue ||= hasSites || serviceId === proxyOf(view)?.serviceId;
+    } else if (event.kind === "service")
       this.#isDue ||= Boolean(event.object.spec?.https ?? event.old?.spec?.https);
     else this.#isDue = true;
   }

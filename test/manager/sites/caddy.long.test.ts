@@ -5,6 +5,8 @@ import fs from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { holdFileOf } from "../../../manager/sites/held-requests.ts";
+import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { reservePort } from "../../fakes/reserve-port.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { until } from "../../system/until.ts";
@@ -13,17 +15,26 @@ import { configFor } from "./one-site.ts";
 const CADDY = process.env["SKEP_CADDY"] ?? "";
 const EXAMPLE = join(import.meta.dirname, "../../../contrib/stacks/Caddyfile");
 
-/** By the names of their files. Both are changed to serve plain HTTP on loopback, and to log each attempt. */
+const HOLD_FILE = holdFileOf("127.0.0.1");
+
+/**
+ * By the names of their files. All are changed to serve plain HTTP on loopback, and to log each attempt. With held.json, requests
+ * wait only because of the file that holds them.
+ */
 const CONFIGS = {
-  "swarm.json": (port: number, servicePort: number): string => {
+  "swarm.json": (port: number, servicePort: number, waitS = 10): string => {
     const { routes } = configFor("127.0.0.1", servicePort).apps.http.servers.https;
     const site = { listen: [`127.0.0.1:${port}`], routes, automatic_https: { disable: true } };
     return JSON.stringify({
       admin: { disabled: true },
       logging: { logs: { default: { level: "DEBUG" } } },
       apps: { http: { servers: { site } } },
-    });
+    })
+      .replace(CERTIFICATES_DIR, ".")
+      .replace('"10s"', `"${waitS}s"`);
   },
+  "held.json": (port: number, servicePort: number): string =>
+    CONFIGS["swarm.json"](port, servicePort, 0),
   Caddyfile: (port: number, servicePort: number): string =>
     fs
       .readFileSync(EXAMPLE, "utf8")
@@ -44,7 +55,7 @@ for (const [file, configOf] of Object.entries(CONFIGS))
     const service = createServer((request, response) => {
       received.push(`${request.method} ${request.url}`);
       if (request.url === "/drop") request.socket.destroy();
-      else response.end("ok");
+      else request.pipe(response);
     });
     const listen = () => once(service.listen(servicePort, "127.0.0.1"), "listening");
     const logged = (text: string) => until(text, async () => log.includes(text) || undefined);
@@ -58,6 +69,7 @@ for (const [file, configOf] of Object.entries(CONFIGS))
       [url, log, received] = [`http://127.0.0.1:${port}`, "", []];
       dir = fs.mkdtempSync(join(tmpdir(), "skep-caddy-"));
       fs.writeFileSync(join(dir, file), configOf(port, servicePort));
+      if (file === "held.json") fs.writeFileSync(join(dir, HOLD_FILE), "held");
       caddy = spawn(CADDY, ["run", "--config", file], { cwd: dir, env: { HOME: dir } });
       caddy.stderr?.on("data", (data) => (log += data));
       await logged("serving initial configuration");
@@ -75,12 +87,23 @@ for (const [file, configOf] of Object.entries(CONFIGS))
       assert.deepEqual(received, ["GET /drop", "HEAD /drop", "POST /drop"]);
     });
 
+    if (file === "held.json")
+      it("stops holding requests when the file is gone, without a reload", async () => {
+        const answer = fetch(`${url}/early`);
+        await logged("connection refused");
+        fs.rmSync(join(dir, HOLD_FILE));
+        assert.equal((await fetch(`${url}/late`)).status, 502);
+        await listen();
+        assert.equal((await answer).status, 200);
+        assert.deepEqual(received, ["GET /early"]);
+      });
+
     for (const method of ["GET", "POST"])
       it(`holds a ${method} until the service accepts connections`, async () => {
         const answer = fetch(url, { method, body: method === "POST" ? "row" : null });
         await logged("connection refused");
         await listen();
-        assert.equal(await (await answer).text(), "ok");
+        assert.equal(await (await answer).text(), method === "POST" ? "row" : "");
         assert.deepEqual(received, [`${method} /`]);
       });
   });

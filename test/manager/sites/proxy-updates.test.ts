@@ -18,8 +18,13 @@ describe("the command that updates a proxy", () => {
   });
   afterEach(() => fs.rmSync(directory, { recursive: true }));
 
-  function run(hosts: ReturnType<typeof host>[], before = {}, cutAt = Infinity) {
-    const wanted = { hosts, digests: {}, config: '{"apps":{}}' };
+  function run(
+    hosts: ReturnType<typeof host>[],
+    before = {},
+    cutAt = Infinity,
+    holds: string[] = [],
+  ) {
+    const wanted = { hosts, holds, digests: {}, config: '{"apps":{}}' };
     const env = { PATH: `${directory}:/usr/bin:/bin` };
     const results = inputsOf(wanted, before).map((text) =>
       spawnSync("sh", ["-c", SCRIPT, "sh", join(directory, "files")], {
@@ -46,6 +51,14 @@ describe("the command that updates a proxy", () => {
       '{"apps":{}}',
       files,
     ]);
+  });
+
+  it("keeps a file for each service whose requests are held, for as long as they are", () => {
+    const hosts = [host("a.test", "A\n")];
+    const files = { "a.test": "A\n", "hold@10.0.0.2": "held" };
+    for (const before of [{}, files])
+      assert.deepEqual(run(hosts, before, Infinity, ["hold@10.0.0.2"])[2], files);
+    assert.deepEqual(run(hosts, files)[2], { "a.test": "A\n" });
   });
 
   it("sends many certificates in parts, and the configuration last", () => {
