@@ -55,13 +55,15 @@ function withPatience(container: ServiceSpec): ServiceSpec {
   return withContainer(container, { Healthcheck: { ...check, StartPeriod } });
 }
 
-function withUpdateDefaults(spec: ServiceSpec): ServiceSpec {
+/** Whether a task has something of its node that a second one cannot have at the same time. */
+export function claimsNode(spec: ServiceSpec): boolean {
   const hasHostPort = spec.EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === "host");
+  return Boolean(hasHostPort || usesNodeNetwork(spec) || spec.Labels?.["skep.devices"]);
+}
+
+function withUpdateDefaults(spec: ServiceSpec): ServiceSpec {
   const isExclusive =
-    hasHostPort ||
-    usesNodeNetwork(spec) ||
-    spec.Labels?.["skep.devices"] ||
-    mountsIn(spec).some((mount) => writesData(mount, spec.Labels));
+    claimsNode(spec) || mountsIn(spec).some((mount) => writesData(mount, spec.Labels));
   const common = {
     Parallelism: 1,
     MaxFailureRatio: 0,

@@ -25,6 +25,8 @@ import { mergeSpec } from "./merge-spec.ts";
 import type { StackObjects } from "./stack-objects.ts";
 import { CREATE_PATHS_LABEL, FORMER_NAME_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { withKeptSettings } from "./planner/settings.ts";
+import { hasSiteAndData } from "./planner/update-order.ts";
+import { ORDER_FIELDS } from "../../contract/api/stack-record-types.ts";
 import { keepingStop, startedSpec } from "../views/stopped.ts";
 
 /** Where an edit began. */
@@ -258,10 +260,14 @@ export async function applyEdit(
     const spec = mergeSpec(old, wanted, now);
     // Sites and backups beside the files are no drift: every deployment keeps them.
     const source = { spec: now, written: Object.keys(old.Labels ?? {}) };
-    const drift = driftOf(
-      startedSpec(spec),
-      withKeptSettings(wanted, [source], false, around),
-    ).join(", ");
+    // Nor is the order of a site with data, which the planner chooses.
+    const isPlanned = (field: string): boolean =>
+      field === ORDER_FIELDS.update &&
+      hasSiteAndData(now) &&
+      Boolean(next.inferred?.get(Name)?.includes(field));
+    const drift = driftOf(startedSpec(spec), withKeptSettings(wanted, [source], false, around))
+      .filter((field) => !isPlanned(field))
+      .join(", ");
     if (drift) onWarning(`Service ${Name} keeps changes made outside the files: ${drift}.`);
     hasDrift ||= drift !== "";
     return [keepingStop(spec, now)];

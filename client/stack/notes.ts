@@ -8,6 +8,9 @@ const TOLD_MAX = 500;
 const digestOf = (note: string): string =>
   createHash("sha256").update(note).digest("base64url").slice(0, 12);
 
+export const isTold = (note: string, told: readonly string[]): boolean =>
+  told.includes(digestOf(note));
+
 /** Says those of `notes` whose digests are not among `told`. Returns the digests to record. */
 export function tellNew(
   { onWarning }: Pick<Work, "onWarning">,

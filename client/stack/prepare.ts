@@ -21,10 +21,11 @@ import { withCreatedPaths } from "./created-paths.ts";
 import { applyEdit, type StackEdit } from "./edit.ts";
 import { findVersions, withVersions, type FileVersions } from "./file-versions.ts";
 import { hostAccessChange } from "./host-access.ts";
+import { interruptionNote, readRunning, withoutEarlyOrder } from "./interruptions.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { readLagging } from "./lagging.ts";
 import { withFollowers } from "./followers.ts";
-import { tellNew } from "./notes.ts";
+import { isTold, tellNew } from "./notes.ts";
 import { inOrder } from "./order.ts";
 import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
 import { checkRefusedAddresses, withoutRefusedAddresses } from "./refused-addresses.ts";
@@ -248,7 +249,17 @@ async function makePlan(
   const { services, volumes: recordedVolumes } = recorded;
   const { networkNames } = present;
   const lagging = await readLagging(work.api, present, stack.services);
-  const state = { live, lagging, removed, services, recordedVolumes, networkNames, volumes };
+  const running = await readRunning(work.api, present, stack);
+  const state = {
+    live,
+    lagging,
+    running,
+    removed,
+    services,
+    recordedVolumes,
+    networkNames,
+    volumes,
+  };
   const plan = planDeployment({ loaded, names, stack, ...state, filled, engineVolumes }, options);
   if (!recorded.canStore && plan.volumes.some(({ Name, Volume }) => Name !== Volume))
     work.onWarning(
@@ -286,7 +297,8 @@ export async function prepare(
   for (const warning of plan.warnings) work.onWarning(warning);
   const { Told = [] } = recorded.record ?? {};
   const notes = await options.notesOn?.(plan);
-  const told = notes ? tellNew(work, notes, options.repeatsNotes ? [] : Told) : Told;
+  const known = options.repeatsNotes ? [] : Told;
+  const toldFirst = notes ? tellNew(work, notes, known) : Told;
   const isReplaced = ({ Spec }: Service): boolean => plan.replaced.has(nameOf(Spec));
   const continued = present.services.filter((service) => !isReplaced(service));
   const byName = new Map(continued.map((service) => [service.Spec.Name, service]));
@@ -305,9 +317,17 @@ export async function prepare(
     ordered.map((spec) => limit.run(() => compare(spec), work.signal)),
   );
   // An edit deploys only what was edited.
-  const services = untouched
+  const followed = untouched
     ? compared
     : await withRetries(work.api, withFollowers(compared, loaded, plan.fresh));
+  const services = followed.map((one) => withoutEarlyOrder(one, loaded));
+  // The first release that interrupts a service says so, and the deployments between releases remember that.
+  const interruptions = (notes && stack.compose ? services : []).flatMap((one) => {
+    const note = interruptionNote(one);
+    const hadTasks = one.service?.Spec.Mode?.Replicated?.Replicas !== 0;
+    return note && ((one.replacesTasks && hadTasks) || isTold(note, known)) ? note : [];
+  });
+  const told = [...toldFirst, ...tellNew(work, interruptions, known)];
   const wanted = new Set([
     ...services.map(({ name }) => name),
     ...(stack.unselected ?? []).map(nameOf),

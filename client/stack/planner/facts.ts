@@ -39,6 +39,8 @@ export interface Facts {
   readonly live: readonly ServiceSpec[];
   /** The specs that tasks have or may return to; empty unless storage may pass from one service to another. */
   readonly lagging: readonly ServiceSpec[];
+  /** The node of each running task, by its service's name; empty unless a service with a site and data stops first. */
+  readonly running: ReadonlyMap<string, readonly string[]>;
   /** From the stack's record. */
   readonly removed: readonly ServiceSpec[];
   readonly services: readonly RecordedService[];

@@ -17,6 +17,7 @@ import { checkNewVolumes, checkPassings, continuedLater } from "./selection.ts";
 import { isSetting } from "./settings.ts";
 import { byName, contentOf, nameOf, sourcesOf } from "./storage.ts";
 import { findTwins, type Twins } from "./twins.ts";
+import { withUpdateOrders } from "./update-order.ts";
 import { withVolumeNames } from "./volume-names.ts";
 
 export interface Plan {
@@ -141,12 +142,13 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
 
   // What goes on, and what does not?
   const renames = new Map([...unfinishedRenames(facts, cast), ...renamed]);
-  const wanted = inherit(
+  const inherited = inherit(
     facts,
     cast,
     { stack, renames, https },
     (spec) => !staying.includes(spec) && !unselected.includes(spec),
   );
+  const wanted = withUpdateOrders(facts, inherited);
   const inFiles = byName(loaded.services);
   const continued = new Set([...inFiles.keys(), ...[...renames.values()].map(nameOf)]);
   const later = continuedLater(facts);
