@@ -7,7 +7,7 @@ import fs from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
 import type Docker from "dockerode";
 import { FILES_OF_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
-import { syncPathSync, UNFINISHED_SUFFIX } from "../../../lib/durable-file.ts";
+import { replaceFileSync, syncPathSync, UNFINISHED_SUFFIX } from "../../../lib/durable-file.ts";
 import { tryOr } from "../../../lib/errno.ts";
 import {
   RestartPolicyCondition,
@@ -22,52 +22,12 @@ import { engineCall } from "./engine-client.ts";
 /** No secret is as large, so a larger copy has been changed. */
 const COMPARED_BYTES_MAX = 1 << 20;
 
-/** Beside each copy is a file with the owner and mode that were last asked for. Tasks may have changed the copy's own. */
-const ACCESS_SUFFIX = ".access";
-
-/** Another file lists the services that have had the copy, each with its target, so that it follows them when its name changes. */
-const USERS_SUFFIX = ".services";
+/** Follows a copy's name in that of its {@link Note}. */
+const NOTE_SUFFIX = ".json";
 const USERS_MAX = 200;
 
-/** A third marks a name that some services have left, and that still stands for the same file as their new one. */
-const LINKED_SUFFIX = ".linked";
-
-const NOTE_SUFFIXES: readonly string[] = [ACCESS_SUFFIX, USERS_SUFFIX, LINKED_SUFFIX];
-
-/** Follows a copy's name in those of the files with other changes, which a service had before it got that copy. */
+/** Follows a copy's name in those of the files that services had before they got that copy. */
 const ASIDE_INFIX = ".left-";
-
-const digestOf = (data: string | Uint8Array): string =>
-  createHash("sha256").update(data).digest("hex").slice(0, 24);
-
-/** The name of a copy ends with the digest of its first content. */
-function isChanged(path: string): boolean {
-  const stat = fs.statSync(path, { throwIfNoEntry: false });
-  if (!stat) return false;
-  return stat.size > COMPARED_BYTES_MAX || !path.endsWith(`.${digestOf(fs.readFileSync(path))}`);
-}
-
-/** A copy's name is `STEM.OWNER.CONTENT`. */
-const ownerOf = (copy: string): string | undefined => copy.split(".").at(-2);
-
-/** If the two are equal, the name makes it count as unchanged: it is reported only if a task that still has it writes again. */
-function asideName(former: string, copy: string): string {
-  const { ino, mtimeMs, size } = fs.statSync(former);
-  const name = `${copy}${ASIDE_INFIX}${ino}-${Math.floor(mtimeMs)}`;
-  if (size > COMPARED_BYTES_MAX || size !== fs.statSync(copy).size) return name;
-  const content = fs.readFileSync(former);
-  return content.equals(fs.readFileSync(copy)) ? `${name}.${digestOf(content)}` : name;
-}
-
-/** Gives `copy` the owner and mode of `model`, unless it got them for `access` before. */
-function setAccess(copy: string, model: string, access: string): void {
-  const note = copy + ACCESS_SUFFIX;
-  if (fs.existsSync(note) && fs.readFileSync(note, "utf8") === access) return;
-  const { uid, gid, mode } = fs.statSync(model);
-  fs.chownSync(copy, uid, gid);
-  fs.chmodSync(copy, mode);
-  fs.writeFileSync(note, access, { mode: 0o600 });
-}
 
 /** A service, and where it mounts a copy. Only the ID proves who it is: another team can reuse a name. */
 interface User {
@@ -76,24 +36,64 @@ interface User {
   readonly target: string;
 }
 
-function usersOf(copy: string): readonly User[] {
-  return tryOr(() => JSON.parse(fs.readFileSync(copy + USERS_SUFFIX, "utf8")) as User[], []);
+/** What is known about a copy, in a file beside it. */
+interface Note {
+  /** Those that have the copy, so that it follows them when its name changes. */
+  readonly users: readonly User[];
+  /** The owner and mode that were last asked for. Tasks may have changed the copy's own. */
+  readonly access?: string;
+  /** The digest of what it began with, if that came from another copy. */
+  readonly began?: string;
 }
+
+const digestOf = (data: string | Uint8Array): string =>
+  createHash("sha256").update(data).digest("hex").slice(0, 24);
+
+/** Undefined for a file that is too large to compare. */
+const digestOfFile = (path: string): string | undefined =>
+  fs.statSync(path).size > COMPARED_BYTES_MAX ? undefined : digestOf(fs.readFileSync(path));
+
+/** A copy's name is `STEM.OWNER.CONTENT`, where `CONTENT` is the digest of the secret. */
+const ownerOf = (copy: string): string | undefined => copy.split(".").at(-2);
+const contentOf = (copy: string): string => extname(copy).slice(1);
+
+const isChanged = (path: string): boolean =>
+  fs.existsSync(path) && digestOfFile(path) !== contentOf(path);
+
+const noteOf = (copy: string): Note =>
+  tryOr(() => JSON.parse(fs.readFileSync(copy + NOTE_SUFFIX, "utf8")) as Note, { users: [] });
+
+const amendNote = (copy: string, change: Partial<Note>): void =>
+  replaceFileSync(copy + NOTE_SUFFIX, JSON.stringify({ ...noteOf(copy), ...change }));
+
+const removeNote = (copy: string): void => fs.rmSync(copy + NOTE_SUFFIX, { force: true });
 
 const isUsedBy = (copy: string, { id, target }: User): boolean =>
-  usersOf(copy).some((one) => one.id === id && one.target === target);
+  noteOf(copy).users.some((one) => one.id === id && one.target === target);
+
+const hasNameOf = (one: User, { service, target }: User): boolean =>
+  one.service === service && one.target === target;
 
 /** Leaves out an earlier service with the user's name too, which was removed. */
-const othersOf = (copy: string, { service, target }: User): readonly User[] =>
-  usersOf(copy).filter((one) => one.service !== service || one.target !== target);
+const othersOf = (copy: string, user: User): readonly User[] =>
+  noteOf(copy).users.filter((one) => !hasNameOf(one, user));
 
-function setUsers(copy: string, users: readonly User[]): void {
-  const text = JSON.stringify(users.slice(-USERS_MAX));
-  fs.writeFileSync(copy + USERS_SUFFIX, text, { mode: 0o600, flush: true });
+/**
+ * The name under which `former` is set aside for `copy`. It ends with the digest of what `copy` began with, so the file counts
+ * as changed only if it has other writes, also if a container that still has it makes them later.
+ */
+function asideName(former: string, copy: string): string {
+  const { ino, mtimeMs } = fs.statSync(former);
+  return `${copy}${ASIDE_INFIX}${ino}-${Math.floor(mtimeMs)}.${noteOf(copy).began ?? contentOf(copy)}`;
 }
 
-function removeNotes(copy: string): void {
-  for (const suffix of NOTE_SUFFIXES) fs.rmSync(copy + suffix, { force: true });
+/** Gives `copy` the owner and mode of `model`, unless it got them for `access` before. */
+function setAccess(copy: string, model: string, access: string): void {
+  if (noteOf(copy).access === access) return;
+  const { uid, gid, mode } = fs.statSync(model);
+  fs.chownSync(copy, uid, gid);
+  fs.chmodSync(copy, mode);
+  amendNote(copy, { access });
 }
 
 export type WrittenFiles = Pick<ContainerStatus, "changedFiles" | "setAsideFiles">;
@@ -131,12 +131,11 @@ export class WritableFiles {
       const user = { service, id: task.serviceId, target: name };
       const joins = !isOneOff && !isUsedBy(copy, user);
       if (joins) this.#bringAlong(copy, user);
-      this.#part(copy);
       const isNew = !fs.existsSync(copy);
       if (isNew) this.#copy(path, copy);
       // A one-off command may come from another checkout, and must not lock the service out.
       if (isNew || !isOneOff) setAccess(copy, path, [uid, gid, mode].join());
-      if (joins) setUsers(copy, [...othersOf(copy, user), user]);
+      if (joins) amendNote(copy, { users: [...othersOf(copy, user), user].slice(-USERS_MAX) });
       return { file, path: copy, isWritable: true };
     });
     const paths = placed.map(({ path }) => path);
@@ -173,57 +172,46 @@ export class WritableFiles {
     ]);
     const used = new Set([...mounted, ...held.flatMap(({ paths }) => paths)]);
     for (const path of this.#paths()) {
-      if (NOTE_SUFFIXES.some((one) => path.endsWith(one))) continue;
+      if (path.endsWith(UNFINISHED_SUFFIX)) fs.rmSync(path);
+      // The engine lists a file under the name that it had, so it cannot tell who still has one that was set aside.
+      if (!fs.existsSync(path) || path.endsWith(NOTE_SUFFIX) || path.includes(ASIDE_INFIX))
+        continue;
       // Services that were removed would keep the others from taking the copy along.
-      const users = usersOf(path);
+      const { users } = noteOf(path);
       const present = users.filter(({ id }) => services.has(id));
-      if (present.length > 0 && present.length < users.length) setUsers(path, present);
-      if (used.has(path)) continue;
-      if (!path.endsWith(UNFINISHED_SUFFIX) && isChanged(path)) continue;
-      removeNotes(path);
+      if (present.length > 0 && present.length < users.length) amendNote(path, { users: present });
+      if (used.has(path) || isChanged(path)) continue;
+      removeNote(path);
       fs.rmSync(path, { force: true });
     }
   }
 
   /**
-   * Lets `copy` begin with what `user` has written to another one with the same first content. Names change when a file is moved
-   * in the project, or the service goes to another team. A copy that exists already is not touched: what the user had is
-   * set aside then, and reported until somebody deletes it.
+   * Lets `copy` begin with what `user` has written to another copy of the same secret. Names change when a file is moved in the
+   * project, or the service goes to another team. Two names never stand for one file, and an existing copy is never replaced:
+   * what the user had is set aside then, and reported if it has writes that `copy` lacks.
    */
   #bringAlong(copy: string, user: User): void {
     const alike = this.#paths().filter((path) => path !== copy && extname(path) === extname(copy));
     // After `down` a service has another ID. Within one team and stack, its name is proof enough.
     const hadName = (path: string): boolean =>
-      ownerOf(path) === ownerOf(copy) && othersOf(path, user).length < usersOf(path).length;
+      ownerOf(path) === ownerOf(copy) && noteOf(path).users.some((one) => hasNameOf(one, user));
     const former = alike.find((path) => isUsedBy(path, user)) ?? alike.find(hadName);
     if (!former) return;
     const others = othersOf(former, user);
-    const existing = fs.statSync(copy, { throwIfNoEntry: false });
-    const isLinked = existing?.ino === fs.statSync(former).ino;
-    // The other services usually follow within seconds, and write to the file until then. Two teams never share one.
-    if (isLinked || (!existing && others.length > 0 && ownerOf(former) === ownerOf(copy))) {
-      fs.writeFileSync(former + LINKED_SUFFIX, "", { mode: 0o600 });
-      if (!isLinked) fs.linkSync(former, copy);
-      fs.rmSync(copy + LINKED_SUFFIX, { force: true });
-      if (others.length === 0) fs.rmSync(former);
-    } else if (isChanged(former)) {
-      const to = existing ? asideName(former, copy) : copy;
+    if (isChanged(former)) {
+      const to = fs.existsSync(copy) ? asideName(former, copy) : copy;
       if (others.length > 0) this.#copy(former, to);
       // Nobody may find the former name again: its content would be stale, and may be another team's by now.
       else fs.renameSync(former, to);
+      const began = to === copy && digestOfFile(copy);
+      if (began) amendNote(copy, { began });
     }
-    if (fs.existsSync(former)) setUsers(former, others);
-    else removeNotes(former);
+    if (fs.existsSync(former)) amendNote(former, { users: others });
+    else removeNote(former);
     for (const path of others.length > 0 ? [] : this.#asideFor(former))
       fs.renameSync(path, copy + path.slice(former.length));
     syncPathSync(this.#dir);
-  }
-
-  /** A new task under a name that others have left shows that the project has two files now. */
-  #part(copy: string): void {
-    if (!fs.existsSync(copy + LINKED_SUFFIX)) return;
-    if (fs.existsSync(copy)) this.#copy(copy, copy);
-    fs.rmSync(copy + LINKED_SUFFIX);
   }
 
   #paths(): readonly string[] {

@@ -126,19 +126,31 @@ describe("a node's copy of a writable secret", () => {
       assert.deepEqual(aside(taskOf("t3")), []);
     });
 
-    it("keeps what the services write while they move one after the other", () => {
-      const former = place(taskOf("t2"));
+    it("is not reported if only the service that moved first has written since", () => {
+      place(taskOf("t2"));
       fs.appendFileSync(place(moved("t1")), " early");
-      fs.appendFileSync(former, " late");
-      assert.deepEqual([read(moved("t2")), aside(moved("t2"))], ["written early late", []]);
+      assert.deepEqual([read(moved("t2")), aside(moved("t2"))], ["written early", []]);
       assert.equal(read(taskOf("t3")), "first");
     });
 
-    it("becomes two files when a service gets a new task under the former name", () => {
+    it("is two files as soon as one service has moved, also for a container that runs on", () => {
+      const running = place(taskOf("t2"));
+      fs.appendFileSync(place(moved("t1")), " there");
+      const descriptor = fs.openSync(running, "a");
       place(taskOf("t2"));
-      place(moved("t1"));
-      fs.appendFileSync(place(taskOf("t2")), " here");
-      assert.deepEqual([moved("t1"), taskOf("t2")].map(read), ["written", "written here"]);
+      fs.writeSync(descriptor, " here");
+      fs.closeSync(descriptor);
+      assert.deepEqual([moved("t1"), taskOf("t2")].map(read), ["written there", "written here"]);
+    });
+
+    it("is reported with what a container writes after its file was set aside", async () => {
+      const descriptor = fs.openSync(place(taskOf("t2")), "a");
+      const [first, last] = [taskOf("t1", "blue"), taskOf("t2", "blue")];
+      assert.deepEqual([first, last].map(aside), [[], []]);
+      await files.release(first, engineWith(), signal);
+      fs.writeSync(descriptor, " late");
+      fs.closeSync(descriptor);
+      assert.deepEqual(aside(last), ["written late"]);
     });
 
     it("is reported with what a service wrote after another had gone to a team", () => {
