@@ -140,15 +140,17 @@ export function volumeNameOf(stack: string, path: string): string {
 const declaredIn = ({ Labels }: ServiceSpec): readonly string[] =>
   entriesOf(Labels?.[DATA_LABEL] ?? "");
 
-/** Whether the tasks of the service may be on several nodes, each with volumes of its own. */
-function hasSeveralNodes(spec: ServiceSpec): boolean {
-  const { Mode, TaskTemplate } = spec;
+/** Whether the service has several tasks, and no constraint keeps them on one node. */
+export function hasLooseReplicas({ Mode, TaskTemplate }: ServiceSpec): boolean {
   const count = Mode?.Replicated?.Replicas ?? Mode?.ReplicatedJob?.TotalCompletions ?? 1;
   const isPinned = TaskTemplate.Placement?.Constraints?.some((one) =>
     /^node\.(id|hostname) *==/.test(one),
   );
-  return !isPinned && isSpread(spec) && (count > 1 || Boolean(Mode?.Global || Mode?.GlobalJob));
+  return !isPinned && (count > 1 || Boolean(Mode?.Global || Mode?.GlobalJob));
 }
+
+/** Whether the tasks of the service may be on several nodes, each with volumes of its own. */
+const hasSeveralNodes = (spec: ServiceSpec): boolean => hasLooseReplicas(spec) && isSpread(spec);
 
 class Relocation {
   readonly files = new Map<string, StackFile>();

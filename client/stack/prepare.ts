@@ -24,6 +24,7 @@ import { hostAccessChange } from "./host-access.ts";
 import { interruptionNote, readRunning, withoutEarlyOrder } from "./interruptions.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { readLagging } from "./lagging.ts";
+import { checkLooseReplicas } from "./loose-replicas.ts";
 import { withFollowers } from "./followers.ts";
 import { isTold, tellNew } from "./notes.ts";
 import { inOrder } from "./order.ts";
@@ -261,6 +262,7 @@ async function makePlan(
     volumes,
   };
   const plan = planDeployment({ loaded, names, stack, ...state, filled, engineVolumes }, options);
+  if (!recorded.canStore) checkLooseReplicas(plan.stack);
   if (!recorded.canStore && plan.volumes.some(({ Name, Volume }) => Name !== Volume))
     work.onWarning(
       "A manager before 0.6.0 cannot record that data is kept under a new name, so the next deployment asks again.",

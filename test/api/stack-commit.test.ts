@@ -5,6 +5,7 @@ import { loadStack } from "../../client/compose/load.ts";
 import { deployStack, type PlannedOptions } from "../../client/stack/deploy.ts";
 import { readKeptFiles } from "../../client/stack/read-kept.ts";
 import { removeStack } from "../../client/stack/remove.ts";
+import { prepare } from "../../client/stack/prepare.ts";
 import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
@@ -323,6 +324,21 @@ describe("a deployment that is stored as a whole", function () {
     assert.deepEqual(await configNames(), []);
     await rollBackStack(workOf(swarm.admin), await prepareRollback(swarm.admin, "app", false));
     assert.deepEqual([await images(), await kept()], ["a:1", service("a", 1)]);
+  });
+
+  it("lets replicas share a directory of the project only under managers that keep them together", async () => {
+    const text = "services: { a: { image: a, volumes: [./data:/d], deploy: { replicas: 2 } } }";
+    const stack = loadStack([{ path: "c", bytes: Buffer.from(text) }], {
+      stack: "app",
+      variables: {},
+      directory: "/p",
+      profiles: [],
+      readFile: () => undefined,
+      project: { kindOf: () => "missing", filesIn: () => [] },
+    });
+    const plan = (api: Api) => prepare(workOf(api), stack, { resolveImage: "never" });
+    await assert.rejects(plan(olderManager()), /cannot share \.\/data while a manager runs/);
+    assert.equal((await plan(swarm.admin)).services[0]?.spec.Mode?.Replicated?.Replicas, 2);
   });
 
   it("shows its record to clients before 0.6.0 as configs, which they can replace and remove", async () => {

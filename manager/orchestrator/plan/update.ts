@@ -49,7 +49,7 @@ import { isOutOfDate, type UpdateFailure } from "./update-verdict.ts";
 /** Added to a delay that is longer than the monitor period, so that the last task is monitored too. */
 const MONITOR_MARGIN_MS = 1_000;
 
-/** How long the last task runs before a release has converged whose first one has passed. One that cannot start on its node ends sooner. */
+/** After the first task has passed its monitor period, the last one must still run this long. It catches a task that ends at once on its node. */
 const SETTLE_MS = 1_000;
 
 const CONVERGED = "all tasks are updated, and are watched until their checks can have failed";
