@@ -1,6 +1,7 @@
 import { ROLLBACK_NEWS_MS, waitsForUser } from "../../client/views/rollout.ts";
 import { dependencyText } from "../../client/views/stacks.ts";
 import {
+  hasFailed,
   isJob,
   isUnplaced,
   isWanted,
@@ -19,7 +20,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { dataNodeOf, localDirectories, localVolumes } from "../../client/views/volumes.ts";
-import { WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
+import { FILES_OF_LABEL, WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
 import { emptyStartAdvice, recoveryAdvice, type LostData } from "../../contract/lost-data.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
@@ -74,6 +75,20 @@ function failedRun({ service, name, word, slots, now }: Examined): Found | undef
       Code: "job-failed",
       Cause: `the last run of job ${name} failed`,
       Evidence: `${reasonOf(task) || "no reason was reported"} (${since(task, now)})`,
+      Next: causeCommand(task, word),
+      TaskID: task.ID,
+    }
+  );
+}
+
+/** The command of `compose run`, which is never repeated. A detached one stays for its logs. */
+function failedCommand({ name, word, slots, now }: Examined): Found | undefined {
+  const task = slots.flatMap(({ tasks }) => tasks).find(hasFailed);
+  return (
+    task && {
+      Code: "run-failed",
+      Cause: `the one-off run ${name} has failed`,
+      Evidence: `${reasonOf(task) || "no reason was reported"} (${since(task, now)}). It stays until you remove it with swarm service rm ${word}`,
       Next: causeCommand(task, word),
       TaskID: task.ID,
     }
@@ -305,7 +320,8 @@ function update({ service, name, word, now }: Examined): Found | undefined {
 
 function findingsOf(examined: Examined): readonly KnownFinding[] {
   const { service, slots, now } = examined;
-  const failure = failedRun(examined) ?? failing(examined);
+  const isOneOff = service.Spec.Labels?.[FILES_OF_LABEL] !== undefined;
+  const failure = isOneOff ? failedCommand(examined) : (failedRun(examined) ?? failing(examined));
   const waits =
     ruled(examined) ??
     awaiting(examined) ??
@@ -319,11 +335,11 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
       ? [{ ...failure, ...ofUpdate, Evidence: `its tasks keep failing: ${failure.Evidence}` }]
       : [failure, ofUpdate];
   const { RunningTasks = 0, NotReadyTasks = 0, DesiredTasks = 0 } = service.ServiceStatus ?? {};
-  const isDown = !isJob(service) && RunningTasks === NotReadyTasks && DesiredTasks > 0;
+  const isDown = !isOneOff && !isJob(service) && RunningTasks === NotReadyTasks && DesiredTasks > 0;
   const starts = slots.filter((slot) => isFirstStart(slot, now)).length;
   // Only some slots of a large service are listed.
   const isStarting = starts > 0 && starts >= Math.min(DesiredTasks - RunningTasks, SLOTS_SHOWN_MAX);
-  const missing = waits ?? (failure ? undefined : short(examined, isStarting));
+  const missing = waits ?? (failure || isOneOff ? undefined : short(examined, isStarting));
   return [
     ...explained,
     missing,

@@ -87,6 +87,7 @@ export type FindingCode =
   | "receiver-failing"
   | "notifications-lost"
   | "job-failed"
+  | "run-failed"
   | "task-not-ready"
   | "sidecar-failing"
   | "task-paused"
