@@ -56,7 +56,7 @@ export interface LoadStackOptions {
 }
 
 interface Stepped {
-  /** Called before each object is created, updated or removed. */
+  /** Called before each object is created, updated or removed; for the services of a deployment or rollback, once all are stored. */
   readonly onStep?: (step: StackStep) => void;
 }
 

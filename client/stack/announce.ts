@@ -4,7 +4,7 @@ import { serviceName } from "../views/swarm.ts";
 import { inOrder } from "./order.ts";
 import type { StackWork } from "./steps.ts";
 
-/** Reports the services that a deployment or rollback is about to remove, each before those that it depends on. */
+/** Reports the services that a deployment or rollback has removed, each before those that it depends on. */
 export function announceRemovals({ onStep }: StackWork, services: readonly Service[]): void {
   for (const service of inOrder(services, ({ Spec }) => Spec).toReversed())
     onStep({ Action: "remove", Kind: "service", Name: serviceName(service), ID: service.ID });

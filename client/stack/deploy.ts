@@ -86,8 +86,6 @@ export async function deployStack(
   // The kept files of an edit differ in form from those that they were read from, even if nothing was edited.
   const before = edit?.base ? keptText(edit.base, edit.baseVersions ?? {}) : recorded.files;
   const isRelease = hasChanges || Files !== before;
-  announceRemovals(work, removed);
-  for (const one of services) announce(work, one);
   const ids = await commitStack(work, {
     stack: stack.name,
     present,
@@ -106,6 +104,8 @@ export async function deployStack(
     isRelease,
     conflict,
   });
+  announceRemovals(work, removed);
+  for (const one of services) announce(work, one);
   for (const one of services)
     if (one.service && one.retry && !isChanged(one))
       await mustHaveRetriedStep(work.api, one.service);

@@ -5,7 +5,7 @@ import type { ServicePlan } from "../../contract/api/skep-types.ts";
 import type { Deployed, ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
 import type { RecordedService } from "../../contract/api/stack-record-types.ts";
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
-import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
 import { differs, isSameRelease } from "../calls/rollback-target.ts";
@@ -324,14 +324,6 @@ export async function rollBackStack(
         "\n  ",
       ),
     );
-  announceRemovals(work, removed);
-  for (const { name: Name, service } of returns)
-    work.onStep({
-      Action: service ? "update" : "create",
-      Kind: "service",
-      Name,
-      ID: service?.ID ?? "",
-    });
   const Files = Buffer.from(previous.Files?.Data ?? "", "base64").toString();
   const { Notices = [], Folders, Told } = recorded.record ?? {};
   const ids = await commitStack(work, {
@@ -351,7 +343,23 @@ export async function rollBackStack(
     },
     isRelease: returns.length + removed.length > 0 || Files !== recorded.files,
     conflict: deploymentConflict(stack),
+  }).catch((error: unknown) => {
+    // After other errors, such as a lost connection, it may have been stored.
+    if (!isSwarmError(error, "invalid", "exists", "failed-precondition", "denied")) throw error;
+    const { code, message, details } = error;
+    throw new SwarmError(code, `stack ${stack} was not rolled back: ${message}`, {
+      details,
+      cause: error,
+    });
   });
+  announceRemovals(work, removed);
+  for (const { name: Name, service } of returns)
+    work.onStep({
+      Action: service ? "update" : "create",
+      Kind: "service",
+      Name,
+      ID: service?.ID ?? "",
+    });
   const gone = new Set(removed.map(({ ID }) => ID));
   const kept = present.services.filter(({ ID, Spec }) => !gone.has(ID) && !ids.has(nameOf(Spec)));
   return [

@@ -93,15 +93,15 @@ async function writeOne({ api, onWarning }: Work, write: Write): Promise<string>
   return ID;
 }
 
-/** Writes services in parallel, each after those that it depends on or takes a port or site from. Stops at the first failure. */
+/** Writes services in parallel, each after those that it depends on or takes a port or site from. Adds their IDs to `ids`, and stops at the first failure. */
 async function writeAll(
   work: Work,
   writes: readonly Write[],
   present: StackObjects,
-): Promise<ReadonlyMap<string, string>> {
+  ids: Map<string, string>,
+): Promise<void> {
   const limit = new Limit(REQUESTS_MAX);
   const failures: unknown[] = [];
-  const ids = new Map<string, string>();
   const pending = new Map<string, Promise<void>>();
   const before = ({ spec }: Write): readonly string[] => [
     ...holdersOf(spec, present).map(serviceName),
@@ -118,7 +118,6 @@ async function writeAll(
     pending.set(nameOf(one.spec), after(one));
   await Promise.all(pending.values());
   if (failures.length > 0) throw failures[0];
-  return ids;
 }
 
 /**
@@ -131,17 +130,27 @@ export async function writeInSteps(
   removed: readonly Service[],
   present: StackObjects,
 ): Promise<ReadonlyMap<string, string>> {
+  const ids = new Map<string, string>();
+  const gone: string[] = [];
   const remove = async (services: readonly Service[]): Promise<void> => {
-    for (const { ID: id } of inOrder(services, ({ Spec }) => Spec).toReversed())
-      await send(work.api, "DELETE /services/:id", { id });
+    for (const service of inOrder(services, ({ Spec }) => Spec).toReversed()) {
+      await send(work.api, "DELETE /services/:id", { id: service.ID });
+      gone.push(serviceName(service));
+    }
   };
   const first = inTheWayOf(
     writes.map(({ spec }) => spec),
     removed,
     present,
   );
-  await remove(first);
-  const ids = await writeAll(work, writes, present);
-  await remove(removed.filter((service) => !first.includes(service)));
+  try {
+    await remove(first);
+    await writeAll(work, writes, present, ids);
+    await remove(removed.filter((service) => !first.includes(service)));
+  } catch (error) {
+    if (gone.length > 0) work.onWarning(`Removed before the failure: ${gone.join(", ")}.`);
+    if (ids.size > 0) work.onWarning(`Written before the failure: ${[...ids.keys()].join(", ")}.`);
+    throw error;
+  }
   return ids;
 }

@@ -157,7 +157,7 @@ export interface StackPlan {
   readonly Effects?: readonly PlanEffect[];
 }
 
-/** A request that is about to be sent for a stack. */
+/** A change to an object of a stack. */
 export interface StackStep {
   /** With `keep`, nothing about the object changes. */
   readonly Action: "create" | "update" | "keep" | "remove";

@@ -85,7 +85,7 @@ export function edits(story: Story): void {
       await story.assertAllIsWell(story.scheduled);
     });
 
-    it("kills swarm up as it begins to write, and runs it again", async () => {
+    it("kills swarm up as soon as it has written, and runs it again", async () => {
       const watch = "{ grep -m 1 'Updating service' && kill -KILL $(cat /tmp/pid); }";
       const killed = `sh -c 'echo $$ >/tmp/pid; RELEASE=2 exec ${story.up}' 2>&1 | ${watch}`;
       await story.type(killed, 137);
