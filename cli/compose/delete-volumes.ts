@@ -7,7 +7,7 @@ import { readDeployed } from "../../client/stack/record.ts";
 import { writableIn } from "../../client/stack/replaced-files.ts";
 import { WRITABLE_FILES_DIR } from "../../client/views/changed-files.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
-import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { cancelled } from "../../lib/abort.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { confirm } from "../confirm.ts";
@@ -25,6 +25,7 @@ const isGone = ({ DeletedAt, Trouble }: NodeVolume): boolean =>
 /**
  * Finds the volumes of `going`, and names those that stay.
  * @param scope `whole` if `down` names no services; `unnamed` for only the volumes without a name, and those of images
+ * @param runs the detached runs that stay, and keep their volumes
  * @throws SwarmError `failed-precondition` if a node with one of them does not answer
  */
 export async function planVolumes(
@@ -32,6 +33,7 @@ export async function planVolumes(
   going: readonly ProjectService[],
   scope: "whole" | "services" | "unnamed",
   context: Context,
+  runs: readonly Service[] = [],
 ): Promise<VolumePlan> {
   const { present, recorded } = await readDeployed(api, name);
   const live = present.services.map(({ Spec }) => Spec);
@@ -48,7 +50,9 @@ export async function planVolumes(
     stack: name,
     described: (written?.services ?? earlier).filter(isGoing),
     deployed: earlier.filter(isGoing),
-    staying: [...live, ...(written?.services ?? [])].filter((spec) => !isGoing(spec)),
+    staying: [...live, ...(written?.services ?? [])]
+      .filter((spec) => !isGoing(spec))
+      .concat(runs.map(({ Spec }) => Spec)),
     recorded: recorded.volumes,
     onlyUnnamed: scope === "unnamed",
     volumes: (await listVolumes(api, {})).Volumes,

@@ -317,23 +317,37 @@ describe("swarm compose run", function () {
       await eventually("two are removed", () => runs().length <= 1);
       assert.deepEqual(names(), [failed]);
       const { Findings } = await send(rig.admin, "GET /skep/v1/health");
-      assert.ok(
-        Findings.some(({ Subject }) => Subject.Name === failed),
-        JSON.stringify(Findings),
+      const own = Findings.filter(({ Subject }) => Subject.Name === failed);
+      assert.deepEqual(
+        own.map(({ Level, Code }) => `${Level} ${Code}`),
+        ["warning run-failed"],
       );
+      assert.ok(own[0]!.Evidence.endsWith(`swarm service rm ${failed}`));
     });
 
-    it("cannot be repeated by an update, stays with its team, and goes with rm --stop", async () => {
+    it("cannot be repeated by an update, stays with its team, and outlasts rm", async () => {
       await rig.deploy();
       const name = await detach("web import");
       assert.match(await rig.swarm(`service restart ${name}`, 1), /cannot be updated/);
       await rig.swarm("team create other");
       for (const what of ["stack shop", "service shop_web"])
         assert.match(await rig.swarm(`team assign ${what} other`, 1), /has one-off runs/);
-      await rig.compose("stop web");
-      assert.match(await rig.compose("rm -f web", 1), /is a detached run/);
-      await rig.compose("rm -fs web");
-      assert.deepEqual(names(), []);
+      assert.match(await rig.compose("rm -fs web"), /detached run shop_web-run-\w+ stays/);
+      assert.deepEqual([names(), await rig.names()], [[name], "db"]);
+      assert.ok(runningOf(name));
+    });
+
+    it("keeps the volume that it uses from rm --volumes", async () => {
+      rig.project('  web: { image: web, volumes: ["/cache"] }');
+      await rig.deploy();
+      await eventually("web runs", () => runningOf("shop_web") !== undefined);
+      await rig.swarm(
+        `node update --availability pause ${nodeBesides(runningOf("shop_web")!.nodeId)}`,
+      );
+      const name = await detach("web import");
+      const volume = make("VolumeName", { runtime: "docker", name: container().mounts[0]!.source });
+      rig.cluster.volumes = [make("NodeVolume", { volume })];
+      assert.ok((await rig.compose("rm -fsv web")).includes(`stays: ${name} uses it`));
     });
 
     it("keeps a database from being scaled up beside its server, but not after that has failed", async () => {
@@ -350,6 +364,25 @@ volumes: { rows: {} }`);
       await end(name, TaskState.FAILED);
       await end(await detach("db"), TaskState.FAILED);
       await rig.swarm("service scale -d shop_db=1");
+    });
+
+    it("makes the leader refuse a rollback or a deployment, which then report no step", async () => {
+      const file = (name: string) =>
+        rig.project(`  ${name}: { image: postgres, volumes: ["rows:/var/lib/postgresql/data"] }
+volumes: { rows: {} }`);
+      file("db");
+      await rig.deploy();
+      file("pg");
+      await rig.deploy("--prune");
+      await eventually("pg runs", () => runningOf("shop_pg") !== undefined);
+      await rig.swarm(
+        `node update --availability pause ${nodeBesides(runningOf("shop_pg")!.nodeId)}`,
+      );
+      await rig.compose("stop pg");
+      await detach("pg");
+      const back = await rig.swarm("stack rollback -d --force --yes shop", 1);
+      assert.match(back, /shop was not rolled back: shop_db was not started/);
+      assert.doesNotMatch(back + (await rig.deploy("", 1)), /(Removing|Creating|Updating) service/);
     });
 
     it("leaves nothing if the command does not start, and takes no input", async () => {

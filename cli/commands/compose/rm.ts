@@ -1,7 +1,6 @@
-import { detachedRunsOf, removeRuns, removeServices } from "../../../client/stack/remove.ts";
+import { detachedRunsOf, removeServices } from "../../../client/stack/remove.ts";
 import { serviceName } from "../../../client/views/swarm.ts";
 import { cancelled } from "../../../lib/abort.ts";
-import { failedPrecondition } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { readContainers } from "../../compose/containers.ts";
 import { announceDeletion, deleteVolumes, planVolumes } from "../../compose/delete-volumes.ts";
@@ -24,7 +23,7 @@ interface Flags {
   readonly volumes?: boolean;
 }
 
-/** `swarm compose rm`: removes the services that are stopped or have ended. */
+/** `swarm compose rm`: removes the services that are stopped or have ended. As in Compose, their one-off runs stay. */
 export function addComposeRm(command: SwarmCommand, context: Context): void {
   command
     .argument("[SERVICE...]")
@@ -51,25 +50,21 @@ export function addComposeRm(command: SwarmCommand, context: Context): void {
     );
     if (removed.length === 0) return context.err.write("No stopped services\n");
     const going = project.services.filter(({ deployed }) => deployed && removed.includes(deployed));
-    const plan = flags.volumes && (await planVolumes(project, going, "unnamed", context));
+    const runs = await detachedRunsOf(project.api, project.name);
+    const plan = flags.volumes && (await planVolumes(project, going, "unnamed", context, runs));
     if (plan) announceDeletion(plan, context);
-    const runs = (await detachedRunsOf(project.api, project.name)).filter(({ Spec }) =>
-      removed.some((one) => serviceName(one) === Spec.Labels?.[DETACHED_LABEL]),
-    );
-    const [run] = runs;
-    if (run && !flags.stop)
-      throw failedPrecondition(
-        `${serviceName(run)} is a detached run of a service that would be removed. Add --stop to remove it too`,
-      );
-    const question = `Remove ${[...removed, ...runs].map(serviceName).join(", ")}?`;
+    const question = `Remove ${removed.map(serviceName).join(", ")}?`;
     if (!flags.force && !(await confirm(question, "--force", context)))
       throw cancelled("nothing was removed");
     await quietly(flags, context, async (inner) => {
-      const work = stackWorkOf(project.api, inner);
-      await removeRuns(work, project.name, runs);
-      await removeServices(work, project.name, removed, "all");
+      await removeServices(stackWorkOf(project.api, inner), project.name, removed, "all");
       if (plan) await deleteVolumes(project, plan, inner);
     });
+    for (const run of runs)
+      if (removed.some((one) => serviceName(one) === run.Spec.Labels?.[DETACHED_LABEL]))
+        context.err.write(
+          `The detached run ${serviceName(run)} stays. "swarm service rm" removes it\n`,
+        );
     noteRemoval(project.name, removed, { hasVolumes: true }, context);
   });
 }
