@@ -119,7 +119,12 @@ export class Attachment {
   async showLogs(follow: boolean): Promise<void> {
     const { err, signal } = this.#context;
     if (follow) err.write("Following the logs. Ctrl-C leaves the services running.\n");
-    await printProjectLogs(this.#project, this.#shown, { ...this.#logs, follow }, this.#context);
+    await printProjectLogs(
+      this.#project,
+      this.#shown,
+      { ...this.#logs, follow, earlier: this.#earlier },
+      this.#context,
+    );
     if (signal.aborted) err.write('\nThe services keep running. "swarm stop" stops them.\n');
   }
 
@@ -130,7 +135,12 @@ export class Attachment {
     const all = await listServices(api, stackFilters(this.#project.name), false);
     const live = all.filter(({ Spec }) => names.has(Spec.Name ?? ""));
     let isStopped = false;
-    const logs = { ...this.#logs, follow: true, expectsTasks: () => !isStopped };
+    const logs = {
+      ...this.#logs,
+      follow: true,
+      expectsTasks: () => !isStopped,
+      earlier: this.#earlier,
+    };
     const scope = new Scope(this.#context.signal);
     scope.run((signal) =>
       printProjectLogs(this.#project, this.#shown, logs, this.#context, signal).catch(

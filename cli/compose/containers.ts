@@ -120,6 +120,13 @@ function factsOf(container: string, deployed: Service, history: readonly Task[])
 const wasCalledOff = ({ Status }: Task): boolean =>
   Status.State === "shutdown" && !Status.ContainerStatus;
 
+/** The status with which a container of `task` has exited; undefined if it has not, or its node never told. */
+export function exitCodeIn(task: Task, container: string, deployed: Service): number | undefined {
+  if (wasCalledOff(task) || task.Status.State === "orphaned") return undefined;
+  const { state, exitCode } = factsOf(container, deployed, [task]);
+  return state === "exited" ? exitCode : undefined;
+}
+
 /** The tasks of each replica, the oldest first. Replicas that were scaled away are left out once they have ended. */
 function replicasOf(deployed: Service, all: readonly Task[]): ReadonlyMap<number, readonly Task[]> {
   const own = all.filter(({ ServiceID }) => ServiceID === deployed.ID);

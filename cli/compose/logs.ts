@@ -10,7 +10,13 @@ import { QuietExit } from "../exit.ts";
 import { sinceSeconds } from "../flags/since.ts";
 import { ReadPosition } from "../logs/read-position.ts";
 import { serviceLines, type LineQuery, type ServiceLine } from "../logs/service-lines.ts";
-import { replicaOf, rereadContainers, tasksOfAll, type ProjectContainer } from "./containers.ts";
+import {
+  exitCodeIn,
+  replicaOf,
+  rereadContainers,
+  tasksOfAll,
+  type ProjectContainer,
+} from "./containers.ts";
 import type { Project, ProjectService } from "./project.ts";
 
 /** The flags of `docker compose logs`, as commander names them. */
@@ -19,6 +25,8 @@ export interface ProjectLogOptions {
   readonly follow?: boolean | undefined;
   /** With `follow`: while this holds, it goes on even if nothing runs, as before the tasks of a deployment. @default never */
   readonly expectsTasks?: () => boolean;
+  /** With `follow`: the IDs of the tasks whose exits are not printed. @default those that have ended when it begins */
+  readonly earlier?: ReadonlySet<string>;
   readonly since?: string | undefined;
   readonly until?: string | undefined;
   /** Lines of each container, or `all`. */
@@ -58,6 +66,8 @@ class ProjectLog {
   /** By the IDs of tasks. Undefined for one that no longer exists. */
   readonly #replicas = new Map<string, number | undefined>();
   readonly #colours = new Map<string, number>();
+  /** The containers, as `TASK.KEY`, whose exits are known. */
+  readonly #exited = new Set<string>();
   readonly #warnings = new Set<string>();
   #width = 0;
 
@@ -78,14 +88,36 @@ class ProjectLog {
   }
 
   async run(): Promise<void> {
-    const { follow, expectsTasks } = this.#options;
+    const { follow, expectsTasks, earlier } = this.#options;
+    // Tasks may come and go while the past is read.
+    const isExpecting = expectsTasks?.();
     const recentMs = Math.max(this.#sinceMs, this.#context.clock.now() - SKEW_MS);
     const containers = await this.#containers();
     const services = deployedOf(containers);
-    const ended = (await this.#readTasks(services)).filter(hasEnded).map(({ ID }) => ID);
+    const tasks = await this.#readTasks(services);
+    const ended = new Set(tasks.filter(hasEnded).map(({ ID }) => ID));
+    this.#newExits(containers, earlier ? tasks.filter(({ ID }) => earlier.has(ID)) : tasks);
     await this.#printPast(services);
-    if (follow && (expectsTasks?.() || containers.some(({ isActive }) => isActive)))
-      await this.#follow(containers, new Set(ended), recentMs);
+    if (!follow) return;
+    this.#context.out.write(this.#newExits(containers, tasks));
+    if (isExpecting || containers.some(({ isActive }) => isActive))
+      await this.#follow(containers, ended, recentMs);
+  }
+
+  /** A line for each exit that no earlier call has seen. Tasks tell them, since a replica may run again by the next look. */
+  #newExits(containers: readonly ProjectContainer[], tasks: readonly Task[]): string {
+    let lines = "";
+    for (const one of containers) {
+      const { deployed, container, key } = one.service;
+      for (const task of tasks) {
+        if (task.ServiceID !== deployed?.ID || this.#replicas.get(task.ID) !== one.index) continue;
+        const code = deployed && exitCodeIn(task, container, deployed);
+        if (code === undefined || this.#exited.has(`${task.ID}.${key}`)) continue;
+        this.#exited.add(`${task.ID}.${key}`);
+        lines += `${shortName(one)} exited with code ${code}\n`;
+      }
+    }
+    return lines;
   }
 
   async #containers(): Promise<readonly ProjectContainer[]> {
@@ -155,10 +187,7 @@ class ProjectLog {
     const followed = new Set<string>();
     const scope = new Scope(signal);
     let containers = first;
-    let exits: readonly ProjectContainer[] = [];
-    const printExits = (): void => {
-      for (const one of exits) out.write(`${shortName(one)} exited with code ${one.exitCode}\n`);
-    };
+    let exits = "";
     try {
       for (let idle = 0; idle < IDLE_POLLS && clock.now() < this.#untilMs;) {
         for (const service of deployedOf(containers).filter(({ ID }) => !followed.has(ID))) {
@@ -170,10 +199,9 @@ class ProjectLog {
         }
         await sleep(clock, POLL_MS, scope.signal);
         // One round late, so that they come after the last lines.
-        printExits();
-        const active = new Set(containers.flatMap(({ isActive, name }) => (isActive ? name : [])));
+        out.write(exits);
         containers = await this.#containers();
-        exits = containers.filter(({ state, name }) => state === "exited" && active.has(name));
+        exits = this.#newExits(containers, await this.#readTasks(deployedOf(containers)));
         idle =
           this.#options.expectsTasks?.() || containers.some(({ isActive }) => isActive)
             ? 0
@@ -184,7 +212,7 @@ class ProjectLog {
     }
     // A followed log has no end, so only another reading shows that no line was still on its way.
     for (const service of deployedOf(containers)) await printNew(service, undefined, signal);
-    printExits();
+    out.write(exits);
   }
 
   async *#lines(service: Service, query: LineQuery, signal: AbortSignal): AsyncIterable<Shown> {

@@ -225,6 +225,16 @@ describe("the flags of swarm compose up", function () {
       assert.equal(followers, 1);
     });
 
+    it("prints each exit once, also one before it follows the log, but none of an earlier run", async () => {
+      rig.project(service("tests"));
+      const ends = { state: TaskState.COMPLETE, afterMs: 0 };
+      rig.cluster.fate = () => ({ ends });
+      for (const flags of ["--exit-code-from tests", "--abort-on-container-exit"])
+        assert.deepEqual((await up(flags)).match(/^.* exited with .*/gm), [
+          "tests-1 exited with code 0",
+        ]);
+    });
+
     it("stops the project when its tests end, each time, and exits as they did", async () => {
       rig.project(SHOP + service("tests", "depends_on: [web]"));
       const endIn = (state: TaskState) =>
