@@ -39,6 +39,25 @@ describe("the rollback of a project", function () {
   const worker = (name: string, more = "") =>
     `  ${name}: { image: "app:1", volumes: ["./data:/files"], ${more} }\n`;
 
+  const NIGHTLY = 'deploy: { labels: { skep.backup.schedule: "0 3 * * *" } }';
+
+  it("ends the warning about backups that it has brought back under the earlier name", async () => {
+    await rig.up(pg("db", NIGHTLY));
+    await rig.up(pg("pg"), "--prune");
+    assert.deepEqual(await rig.findings(), ["warning stack-ended-backups"]);
+    await rollBack("--yes", 0);
+    assert.deepEqual(await rig.findings(), []);
+  });
+
+  it("leaves no warning about a removed service whose volume has backups again", async () => {
+    await rig.up(pg("db", NIGHTLY) + worker("w1"));
+    await rig.up(worker("w1"), "--prune");
+    assert.deepEqual(await rig.findings(), ["warning stack-ended-backups"]);
+    await rig.swarm("service rm shop_w1");
+    await rig.up(pg("db", NIGHTLY));
+    assert.deepEqual(await rig.findings(), []);
+  });
+
   it("needs a yes for the exact copy of a writer", async () => {
     await rig.up(worker("w1") + worker("w2"));
     await rig.up(worker("w1"), "--prune --yes");

@@ -4,6 +4,7 @@ import { isImageVolume, ownerInName } from "../../../contract/image-volume.ts";
 import { imageOwnerOf } from "../../../model/image-volumes.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { sitesOf } from "../../../model/sites.ts";
+import { volumeSources } from "../../../model/volume-mounts.ts";
 import { allOf } from "../../../model/workload.ts";
 import type { Stack, StackNotice } from "../../../proto/generated.ts";
 import { hasData } from "../../store/stack-data.ts";
@@ -23,10 +24,22 @@ export function withoutOutdated(view: StoreView, stack: Stack, nowMs: number): S
     ),
   );
   const byName = new Map(services.map((service) => [nameOf(service), service]));
+  const saving = services.filter((one) => one.spec?.volumeBackup);
+  const saved = new Set(saving.flatMap((one) => volumeSources(one.spec?.task ?? null)));
+  /** Whether the service has backups. If it is gone, those count that its volumes have now. */
+  const isSaved = (name: string): boolean => {
+    if (byName.has(name)) return Boolean(byName.get(name)?.spec?.volumeBackup);
+    const last = stack.removed.find((one) => nameOf({ spec: one }) === name);
+    const own = last ? volumeSources(last.task) : [];
+    if (last) return own.length > 0 && own.every((one) => saved.has(one));
+    return spec.services.some(
+      (heir) => heir.formerNames.includes(name) && byName.get(heir.name)?.spec?.volumeBackup,
+    );
+  };
   const holds = ({ kind, subject, service, timeMs }: StackNotice): boolean => {
     const isRecent = nowMs - timeMs < NOTICE_MS;
     if (kind === "service") return byName.has(service);
-    if (kind === "backups") return isRecent && !byName.get(service)?.spec?.volumeBackup;
+    if (kind === "backups") return isRecent && !isSaved(service);
     // If a service has the volumes of that image again, it is for the check of volumes to say that it runs without one.
     if (kind === "data" && isImageVolume(subject))
       return hasData(view, subject) && !services.map(imageOwnerOf).includes(ownerInName(subject));
