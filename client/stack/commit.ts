@@ -13,6 +13,7 @@ import type { Work } from "../work.ts";
 import { withConfigs } from "./older-configs.ts";
 import { nameOf } from "./planner/storage.ts";
 import type { Recorded } from "./record.ts";
+import { mustKeepSeparateCopies } from "./separate-copies.ts";
 import { stackFilters, type StackObjects } from "./stack-objects.ts";
 import { writeInSteps, type Write } from "./write-in-steps.ts";
 
@@ -134,6 +135,7 @@ async function commitAtOnce(work: Work, commit: Commit, Version: number): Promis
 /** The record goes first, so that a deployment that ends halfway can be rolled back, and that of two at once, one is refused. */
 async function commitInParts(work: Work, commit: Commit, version: number): Promise<Written> {
   const { stack, writes, removed, present } = commit;
+  await mustKeepSeparateCopies(work.api, commit);
   work.onWarning(
     `Stack ${stack} is too large to be stored at once, so its services are written one by one. If that is interrupted, run it again.`,
   );
@@ -156,6 +158,7 @@ export async function commitStack(work: Work, given: Commit): Promise<Written> {
       if (!isSwarmError(error) || error.details.reason !== "too-large") throw error;
       return commitInParts(work, commit, version);
     });
+  await mustKeepSeparateCopies(work.api, commit);
   const { Files: files = "", Previous: previous = "" } = record;
   const specs =
     writes.length > 0 ? writes.map(({ spec }) => spec) : present.services.map(({ Spec }) => Spec);

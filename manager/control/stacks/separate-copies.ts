@@ -1,4 +1,5 @@
 /** Only a service's name tells which of its replicas has which copy, so under another name they would all get the same one. */
+import { separateCopiesText } from "../../../contract/spread.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { intendedDataOf, separateCopiesOf } from "../../../model/shared-data.ts";
@@ -27,12 +28,10 @@ export function checkSeparateCopies(
     for (const former of [...gone, ...earlier].filter((one) => !names.has(nameOf(one)))) {
       const source = intendedDataOf(former, lookup).find((one) => sources.includes(one));
       const copies = source ? separateCopiesOf(former, lookup) : [];
-      if (copies.length === 0) continue;
+      if (!source || copies.length === 0) continue;
       const nodes = new Set(copies.map(({ nodeId }) => hostnameOf(nodeId, lookup.node)));
-      throw failedPrecondition(
-        `the replicas of ${nameOf(former)} have separate copies of ${source} on ${[...nodes].join(", ")}, and ${nameOf(heir)} would get only one of them, ` +
-          `so nothing was deployed: deploy it as ${nameOf(former)}, and join the copies as "swarm doctor" then advises`,
-      );
+      const takeover = { former: nameOf(former), heir: nameOf(heir), source };
+      throw failedPrecondition(separateCopiesText(takeover, nodes));
     }
   }
 }
