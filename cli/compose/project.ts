@@ -1,9 +1,11 @@
 /** Finds the project that a command of `swarm compose` means, and its services by the names in its files. */
+import { resolve } from "node:path";
 import type { Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { serviceNameOf } from "../../client/compose/objects.ts";
 import type { OutlinedService } from "../../client/compose/outline.ts";
 import { neededBy } from "../../client/stack/order.ts";
+import { folderAt, mustHaveNoFormerName } from "../../client/stack/same-folder.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { containersIn, MAIN_CONTAINER, stepName } from "../../contract/api/extra-containers.ts";
 import type { Service } from "../../contract/api/service-types.ts";
@@ -12,6 +14,7 @@ import { depthFirst } from "../../lib/depth-first.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
+import { identityOf } from "../stack/folder-identity.ts";
 import { readOutline } from "../stack/read-stack.ts";
 import { projectSourceOf, type ProjectSource } from "./project-flags.ts";
 
@@ -106,6 +109,12 @@ export async function openProject(
       isOrphan: false,
     };
   });
+  // The commands that require the files deploy them, and have their own check.
+  if (outline && live.length === 0 && source.name === "" && files === "optional") {
+    const folder = folderAt(resolve(outline.directory), name, identityOf);
+    const services = [...new Set(written.map((one) => one.name))].map((Name) => ({ Name }));
+    if (folder) await mustHaveNoFormerName(api, { name, services }, folder, identityOf);
+  }
   const known = new Set(written.map((one) => one.name));
   const unwritten = live.filter(({ Spec }) => !known.has(Spec.Name ?? ""));
   const others = deployedServices(name, unwritten, Boolean(outline));

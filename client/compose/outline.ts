@@ -33,6 +33,8 @@ export interface OutlinedService {
 
 export interface Outline {
   readonly name: string;
+  /** What paths in the files are relative to. */
+  readonly directory: string;
   readonly services: readonly OutlinedService[];
 }
 
@@ -95,5 +97,5 @@ export function loadOutline(files: readonly ComposeFile[], options: OutlineOptio
       ]),
     };
   });
-  return { name: sources.stack, services };
+  return { name: sources.stack, directory: options.directory, services };
 }

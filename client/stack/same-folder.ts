@@ -18,20 +18,33 @@ import { stackFilters } from "./stack-objects.ts";
 /** What identifies the folder or file at a path, also after it is renamed. Empty if there is none, or that cannot be told. */
 type IdentityOf = (path: string) => string;
 
+/** What tells a project from others. */
+interface Described extends Pick<Stack, "name" | "compose"> {
+  readonly services: readonly { readonly Name?: string }[];
+}
+
 /** The folder that has given a project its name; undefined if it has another. */
 export function folderOf(
   { name, compose, inputs }: Stack,
   identityOf: IdentityOf,
 ): StackFolder | undefined {
-  const Path = inputs?.Directory;
-  if (!compose || !Path || projectName(basename(Path)) !== name) return undefined;
+  return compose && inputs?.Directory ? folderAt(inputs.Directory, name, identityOf) : undefined;
+}
+
+/** Like {@link folderOf}, for the project `name` whose files are in `Path`. */
+export function folderAt(
+  Path: string,
+  name: string,
+  identityOf: IdentityOf,
+): StackFolder | undefined {
+  if (projectName(basename(Path)) !== name) return undefined;
   const Identity = identityOf(Path);
   return Identity === "" ? undefined : { Path, Identity };
 }
 
 /** Why `stack` seems to be the project that `other` was deployed from; empty if it does not. */
 function evidenceFor(
-  stack: Stack,
+  stack: Described,
   folder: StackFolder,
   other: StackRecord,
   identityOf: IdentityOf,
@@ -74,6 +87,44 @@ async function hasData(
   return specs.some((spec) => imageUsesOf(spec, volumes).length > 0);
 }
 
+/** The stacks that seem to be this project under another name, each with the evidence; none once it was deployed under its own. */
+async function formerStacks(
+  api: Api,
+  stack: Described,
+  folder: StackFolder,
+  identityOf: IdentityOf,
+): Promise<ReadonlyMap<StackRecord, string>> {
+  const found = new Map<StackRecord, string>();
+  const records = await send(api, "GET /skep/v1/stacks").catch(onCode([], "not-found"));
+  if (records.some(({ Name }) => Name === stack.name)) return found;
+  for (const other of records) {
+    const evidence = evidenceFor(stack, folder, other, identityOf);
+    if (evidence === "") continue;
+    found.set(other, evidence);
+  }
+  return found;
+}
+
+/**
+ * Before a command for a project that is named after `folder`, and has no services. It would succeed without doing anything.
+ * @throws SwarmError `failed-precondition` if its services or its data are in a stack of another name
+ */
+export async function mustHaveNoFormerName(
+  api: Api,
+  stack: Described,
+  folder: StackFolder,
+  identityOf: IdentityOf,
+): Promise<void> {
+  for (const [other, evidence] of await formerStacks(api, stack, folder, identityOf)) {
+    const live = await listServices(api, stackFilters(other.Name), false);
+    if (live.length === 0 && !(await hasData(api, other))) continue;
+    throw failedPrecondition(
+      `project ${stack.name} is not deployed, but ${evidence}. Nothing was done, and that stack still has its ${live.length > 0 ? "services" : "data"}. ` +
+        `To reach it, write "name: ${other.Name}" into the Compose file, or add -p ${shellWord(other.Name)}`,
+    );
+  }
+}
+
 /**
  * Before the first deployment of a stack that is named after `folder`.
  * @throws SwarmError `failed-precondition` if its data is in a stack of another name
@@ -84,11 +135,7 @@ export async function mustBeNewProject(
   folder: StackFolder,
   identityOf: IdentityOf,
 ): Promise<void> {
-  const records = await send(api, "GET /skep/v1/stacks").catch(onCode([], "not-found"));
-  if (records.some(({ Name }) => Name === stack.name)) return;
-  for (const other of records) {
-    const evidence = evidenceFor(stack, folder, other, identityOf);
-    if (evidence === "") continue;
+  for (const [other, evidence] of await formerStacks(api, stack, folder, identityOf)) {
     if (!(await hasData(api, other))) continue;
     throw failedPrecondition(
       `${evidence}. The new stack ${stack.name} would start without that stack's data, so nothing was deployed. ` +

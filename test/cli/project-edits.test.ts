@@ -486,6 +486,10 @@ describe("an edit of a project", function () {
       fs.renameSync(join(rig.root, "shop"), join(rig.root, "store"));
       rig.file = "store/compose.yaml";
       assert.match(await rig.up(db(), "--yes", 1), /was deployed as stack shop.*name: shop/);
+      const compose = `compose -f ${join(rig.root, rig.file)}`;
+      for (const line of ["stop", "down", "down -v --yes", "rm -fs", "ps"])
+        assert.match(await rig.swarm(`${compose} ${line}`, 1), /still has its services.*-p shop/);
+      await rig.swarm(`${compose} -p store down`);
       await rig.up(db(), "-p staging");
       rig.file = "clone/shop/compose.yaml";
       assert.match(await rig.up(db()), /shop_db has not changed/);
