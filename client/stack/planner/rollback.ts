@@ -18,7 +18,7 @@ export interface RollbackFacts {
   readonly live: readonly ServiceSpec[];
   /** The specs that tasks have or may return to. */
   readonly lagging: readonly ServiceSpec[];
-  /** The storage that tasks have had which have started. */
+  /** The volumes and directories that a started task has mounted, and so may have written to. */
   readonly used: ReadonlySet<string>;
   /** The earlier specs that are written. */
   readonly returning: readonly ServiceSpec[];
