@@ -147,8 +147,6 @@ export class Story {
 
   /** Reads the repository with restic itself. */
   async assertSetsAreOffSite(): Promise<void> {
-    // A story without the chapter on backups has no repository.
-    if (this.scheduled.length === 0) return;
     const list = `restic -r ${OFF_SITE.directory} -p ${OFF_SITE.passwordFile} snapshots --no-lock --json`;
     const areCopied = async (): Promise<boolean> => {
       const snapshots = JSON.parse(await this.team.laptop.run(list)) as { paths: string[] }[];

@@ -10,6 +10,8 @@ const RELEASES = Number(process.env["SKEP_RELEASES"] ?? 20);
 /** Each step numbers its uploads from the next multiple of this, far above those of the customer. */
 const UPLOADS_MAX = 1_000_000;
 const CRASH = 'CMD ["sh", "-c", "httpd -f -p 8000 -h /www & sleep 5; exit 1"]';
+/** Longer than the proxy waits for a service outside an update. */
+const SLOW_START = 'CMD ["sh", "-c", "sleep 15; exec httpd -f -p 8000 -h /www"]';
 
 /** What visitors.mjs prints. */
 interface Visits {
@@ -18,7 +20,7 @@ interface Visits {
   readonly failures: readonly string[];
 }
 
-/** Releases of new code, while visitors read and upload. It needs only the first day, and may follow any other chapter. */
+/** Releases of new code, while visitors read and upload. Its group "releases" needs only the first day, and may follow any other chapter. */
 export function releases(story: Story): void {
   /** The service with the site, which an earlier chapter may have renamed. */
   let web = "";
@@ -126,7 +128,23 @@ export function releases(story: Story): void {
     it("releases the repair", async () => {
       await story.type("sed -i '$d' Dockerfile");
       await release("repaired");
-      await (story.scheduled.length > 0 ? story.assertAllIsWell() : story.assertDataIsWhole());
+      await story.assertDataIsWhole();
     });
+
+    it("holds the requests for one replica that stops first, and starts slowly", async () => {
+      const order = "deploy: { update_config: { order: stop-first } }";
+      await story.type(`sed -i 's/scale: 2/${order}/' $(find . -name compose.yaml)`);
+      await story.type(`echo slow >version.txt && echo '${SLOW_START}' >>Dockerfile`);
+      const { failures } = await visited(async () => {
+        assert.match(await story.type(`${story.up} --build`), /stops first.* its site wait/);
+        assert.equal(await page("version.txt"), "slow\n");
+      });
+      assert.deepEqual(failures, []);
+      await story.assertDataIsWhole();
+    });
+  });
+
+  describe("after the releases", () => {
+    it("still makes backups", () => story.assertAllIsWell());
   });
 }
