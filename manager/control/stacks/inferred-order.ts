@@ -2,31 +2,57 @@
 import { COMPOSE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
+import { servesDatabase } from "../../../model/shared-data.ts";
 import { storageOf } from "../../../model/task-storage.ts";
-import { UpdateConfigOrder as Order, type ServiceSpec } from "../../../proto/generated.ts";
+import { taskMounts } from "../../../model/workload.ts";
+import {
+  UpdateConfigOrder as Order,
+  type Service,
+  type ServiceSpec,
+} from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "../service-writes.ts";
 
 const repositoryOf = ({ task }: ServiceSpec): string =>
   task?.runtime === "container" ? task.container.image.replace(/(:[^/@]*)?(@.*)?$/, "") : "";
 
-/** Whether the update lets a program write to storage that it has not written to before. */
-function writesAnew(before: ServiceSpec, spec: ServiceSpec): boolean {
-  const had = repositoryOf(before) === repositoryOf(spec) ? storageOf(before.task).written : [];
-  return storageOf(spec.task).written.some((source) => !had.includes(source));
+/** The parts of volumes that the service writes to, and its other storage. */
+function placesOf({ task }: ServiceSpec): readonly string[] {
+  const parts = taskMounts(task).flatMap(({ source, readOnly, volume }) =>
+    volume && !readOnly ? `${source}/${volume.subpath}` : [],
+  );
+  return [...storageOf(task).written, ...parts];
 }
 
-/** The draft with `stop-first` in place of an inferred `start-first`, if the update gives the service other data, or its data another program. */
+const hasReplicas = (spec: ServiceSpec): boolean =>
+  spec.mode === "replicated" && spec.replicated.replicas > 1;
+
+/** Whether the update takes away a reason for which a deployment may have chosen `start-first`. */
+function endsReason(before: ServiceSpec, spec: ServiceSpec, service: Service): boolean {
+  if (!storageOf(spec.task).isWritable) return false;
+  if (!storageOf(before.task).isWritable) return true;
+  // With data, only a user gives that order to a service without a site.
+  if (!before.https) return false;
+  return (
+    !spec.https ||
+    servesDatabase(service) ||
+    repositoryOf(before) !== repositoryOf(spec) ||
+    (hasReplicas(before) && !hasReplicas(spec)) ||
+    placesOf(spec).some((place) => !placesOf(before).includes(place))
+  );
+}
+
+/** The draft with `stop-first` in place of an inferred `start-first` that the update leaves without its reason. */
 export function withSafeOrder(view: StoreView, draft: Draft): Draft {
   const { service, stored, isRollback } = draft;
   const { spec } = service;
   const before = stored?.spec;
   if (!spec || !before || isRollback || labelOf(before, COMPOSE_LABEL) !== "true") return draft;
-  if (!writesAnew(before, spec)) return draft;
+  if (!endsReason(before, spec, service)) return draft;
   const name = nameOf(service);
   const { services = [] } = view.stack.get(labelOf(before, STACK_LABEL))?.spec ?? {};
-  // Of a stack without a record, nobody knows who chose the order. Two writers are the greater harm, but earlier versions
-  // never chose it for a service with data.
+  // Of a stack without a record, nobody knows who chose the order. Two writers are the greater harm, but without a record
+  // no deployment chooses it for a service with data.
   const inferred = services.find((one) => one.name === name)?.inferred;
   const isInferred = (key: keyof typeof ORDER_FIELDS): boolean =>
     before[key]?.order === Order.START_FIRST &&
@@ -39,7 +65,7 @@ export function withSafeOrder(view: StoreView, draft: Draft): Draft {
     spec,
   );
   const warning =
-    `service ${name} writes to storage now, so its old task stops before the new one starts. ` +
+    `service ${name} may not be able to share its storage now, so its old task stops before the new one starts. ` +
     `If both may write at once: swarm service update --update-order start-first ${name}`;
   return { ...draft, service: { ...service, spec: safe }, warnings: [warning] };
 }
