@@ -1,9 +1,11 @@
 /**
- * Nodes keep the volumes that only an image declares. This says what such a volume still lacks: backups, and any protection at
+ * Nodes keep the volumes that only an image declares. This says what such a volume still lacks: backups, releases without a gap, and any protection at
  * all if a node or a manager is older than 0.6.0.
  */
 import { send, type Api } from "../../client/api.ts";
 import { listTasks } from "../../client/calls/tasks.ts";
+import { interruptionNote } from "../../client/stack/interruptions.ts";
+import { startsFirst } from "../../client/stack/planner/update-order.ts";
 import type { Prepared } from "../../client/stack/prepared.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { cancelled } from "../../lib/abort.ts";
@@ -49,16 +51,23 @@ function unknownToManagers(
     }));
 }
 
-function unsavedNotes(service: Service, volumes: readonly NodeVolume[]): readonly string[] {
-  const { Name, Labels } = service.Spec;
-  const paths = new Set(
-    keptBy(service, volumes).flatMap((one) => one.Labels[IMAGE_PATH_LABEL] ?? []),
-  );
-  if (paths.size === 0 || Labels?.["skep.backup.none"] === "true") return [];
-  return [
-    `${Name} keeps ${[...paths].join(", ")} in a volume of its image, which has no scheduled backups and is left behind with a lost node. ` +
-      'If those files matter, name the path under volumes. If not, add skep.backup.none: "true" to its deploy.labels.',
+function notesOn(
+  service: Service,
+  volumes: readonly NodeVolume[],
+  runningCount: number,
+): readonly string[] {
+  const { Spec } = service;
+  const paths = [
+    ...new Set(keptBy(service, volumes).flatMap((one) => one.Labels[IMAGE_PATH_LABEL] ?? [])),
   ];
+  if (paths.length === 0) return [];
+  const unsaved =
+    Spec.Labels?.["skep.backup.none"] !== "true" &&
+    `${Spec.Name} keeps ${paths.join(", ")} in a volume of its image, which has no scheduled backups and is left behind with a lost node. ` +
+      'If those files matter, name the path under volumes. If not, add skep.backup.none: "true" to its deploy.labels.';
+  // Such a task stops first whatever its spec says. If the spec says so too, the deployment has the note.
+  const interrupted = startsFirst(Spec) && interruptionNote(Spec, runningCount, paths);
+  return [unsaved, interrupted].flatMap((note) => note || []);
 }
 
 interface Found {
@@ -93,7 +102,9 @@ async function imageVolumes(api: Api, stack: string): Promise<Found> {
   });
   return {
     risky: [...anonymous, ...services.flatMap((one) => unknownToManagers(one, Volumes))],
-    notes: services.flatMap((one) => unsavedNotes(one, Volumes)),
+    notes: services.flatMap((one) =>
+      notesOn(one, Volumes, tasks.filter(({ ServiceID }) => ServiceID === one.ID).length),
+    ),
   };
 }
 

@@ -23,7 +23,7 @@ function namesOf(build: Build): readonly string[] {
 }
 
 /** Equal for builds that make the same image. The order of options matters only among those for one flag. */
-function identityOf({ context, options, variables, secrets, platform }: Build): string {
+export function identityOf({ context, options, variables, secrets, platform }: Build): string {
   const flagOf = (option: string): string => /^--build-arg=[^=]*|^[^=]*/.exec(option)?.[0] ?? "";
   const own = options
     .filter((one) => !isTag(one) && one !== `--file=${context}/Dockerfile`)

@@ -1,62 +1,108 @@
 /** What a deployment in Compose mode does about the gap between a task that stops first and its successor. */
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { ORDER_FIELDS } from "../../contract/api/stack-record-types.ts";
+import { ORDER_FIELDS, type RecordedService } from "../../contract/api/stack-record-types.ts";
 import { databasesIn } from "../../contract/database.ts";
 import type { Api } from "../api.ts";
 import { listTasks } from "../calls/tasks.ts";
 import { claimsNode } from "../compose/compose-mode.ts";
 import type { Stack } from "../compose/load.ts";
-import type { Facts } from "./planner/facts.ts";
+import { wantsNoTasks } from "../views/stopped.ts";
+import { isTold } from "./notes.ts";
+import type { RunningTask } from "./planner/facts.ts";
 import { sitesIn } from "./planner/settings.ts";
-import { nameOf, writesOf } from "./planner/storage.ts";
+import { writesOf } from "./planner/storage.ts";
 import { hasSiteAndData, startsFirst, withOrder } from "./planner/update-order.ts";
 import type { PreparedService } from "./prepared.ts";
 import type { StackObjects } from "./stack-objects.ts";
 
-/** Reads {@link Facts.running}. */
+/** The stack's running tasks; none unless an order or a note may depend on them. */
 export async function readRunning(
   api: Api,
   { services }: StackObjects,
   { compose }: Stack,
-): Promise<Facts["running"]> {
-  if (!compose || !services.some(({ Spec }) => hasSiteAndData(Spec) && !startsFirst(Spec)))
-    return new Map();
-  const filters = { service: services.map(({ ID }) => ID), "desired-state": ["running"] };
-  const tasks = (await listTasks(api, filters)).filter(({ Status }) => Status.State === "running");
-  return new Map(
-    services.map(({ ID, Spec }) => [
-      nameOf(Spec),
-      tasks.flatMap(({ ServiceID, NodeID = "" }) => (ServiceID === ID ? NodeID : [])),
-    ]),
-  );
+): Promise<readonly RunningTask[]> {
+  if (!compose || !services.some(({ Spec }) => hasSiteAndData(Spec) || Spec.Mode?.Global))
+    return [];
+  const specs = new Map(services.map(({ ID, Spec }) => [ID, Spec]));
+  const tasks = await listTasks(api, { service: [...specs.keys()], "desired-state": ["running"] });
+  return tasks.flatMap(({ ServiceID = "", NodeID: nodeId = "", Spec: TaskTemplate, Status }) => {
+    const spec = specs.get(ServiceID);
+    return spec && Status.State === "running" ? { nodeId, spec: { ...spec, TaskTemplate } } : [];
+  });
 }
 
-/** An inferred `start-first` is no reason to write a service with data. It comes with the first release that needs it. */
-export function withoutEarlyOrder(one: PreparedService, { inferred }: Stack): PreparedService {
-  const { name, spec, changes } = one;
+/**
+ * The inferred order of a site with data follows its running tasks, so it is no reason to write the service: a deployment of
+ * unchanged files would change something whenever a task is down. It comes with the next change.
+ */
+export function withoutEarlyOrder(
+  one: PreparedService,
+  { inferred }: Stack,
+  recorded: readonly RecordedService[],
+): PreparedService {
+  const { name, spec, service, changes } = one;
   const isOnlyChange = changes.length === 1 && changes[0]?.Field === ORDER_FIELDS.update;
-  const isInferred = inferred?.get(name)?.includes(ORDER_FIELDS.update);
-  return isOnlyChange && isInferred && startsFirst(spec) && writesOf(spec).length > 0
-    ? { ...one, spec: withOrder(spec, "stop-first"), changes: [] }
+  const wasInferred = recorded
+    .find(({ Name }) => Name === name)
+    ?.Inferred?.includes(ORDER_FIELDS.update);
+  // An order that was removed from the files ends at once.
+  const isEarly =
+    inferred?.get(name)?.includes(ORDER_FIELDS.update) && (wasInferred || startsFirst(spec));
+  return isOnlyChange && isEarly && hasSiteAndData(spec)
+    ? {
+        ...one,
+        spec: withOrder(spec, service?.Spec.UpdateConfig?.Order ?? "stop-first"),
+        changes: [],
+      }
     : one;
 }
 
-function remedyFor(spec: ServiceSpec): string {
+function remedyFor(spec: ServiceSpec, imagePaths: readonly string[]): string {
   if (databasesIn(spec).length > 0) return "A database needs that.";
   if (claimsNode(spec)) return "Two containers cannot share its host ports, devices or network.";
-  const setting = "order: start-first under its deploy.update_config";
+  const setting = "set order: start-first under its deploy.update_config";
+  const may = "at once, as with uploads but never with a database's files";
+  if (imagePaths.length > 0)
+    return `Its image declares a volume at ${imagePaths.join(", ")}. If two of its containers may write there ${may}, name the path under volumes and ${setting}.`;
   return writesOf(spec).length > 0
-    ? `If two of its containers may write to its data at once, as with uploads but never with a database's files, set ${setting}.`
-    : `If two of its containers may run at once, set ${setting}.`;
+    ? `If two of its containers may write to its data ${may}, ${setting}.`
+    : `If two of its containers may run at once, ${setting}.`;
 }
 
-/** What to say if an update leaves the clients of a site or a published port without a replica; undefined if it does not. */
-export function interruptionNote({ name, spec }: PreparedService): string | undefined {
-  const { Mode, UpdateConfig, EndpointSpec } = spec;
-  const hasPorts = Boolean(EndpointSpec?.Ports?.length);
-  if (startsFirst(spec) || (!hasPorts && sitesIn(spec).length === 0)) return undefined;
+/**
+ * What to say about a service that stops first; undefined unless that leaves the clients of a site or a published port without a task.
+ * @param runningCount its tasks, which the spec of a global service does not tell
+ * @param imagePaths the volumes of its image, if they are the reason
+ */
+export function interruptionNote(
+  spec: ServiceSpec,
+  runningCount: number,
+  imagePaths: readonly string[] = [],
+): string | undefined {
+  const { Name, Mode, UpdateConfig, EndpointSpec } = spec;
+  const ports = EndpointSpec?.Ports ?? [];
+  if (ports.length === 0 && sitesIn(spec).length === 0) return undefined;
   const replicas = Mode?.Replicated ? (Mode.Replicated.Replicas ?? 1) : 0;
-  if (replicas === 0 || replicas > (UpdateConfig?.Parallelism || Infinity)) return undefined;
-  const effect = hasPorts ? "its ports refuse connections" : "requests to its site wait";
-  return `Service ${name} stops first in a release, so ${effect} until the new container is ready. ${remedyFor(spec)}`;
+  const count = Mode?.Global ? runningCount : replicas;
+  // No other task answers at a port in host mode.
+  const isCovered =
+    count > (UpdateConfig?.Parallelism || Infinity) &&
+    ports.every(({ PublishMode }) => PublishMode !== "host");
+  if (count === 0 || isCovered) return undefined;
+  const effect = ports.length > 0 ? "its ports refuse connections" : "requests to its site wait";
+  return `Service ${Name} stops first in a release, so ${effect} until the new container is ready. ${remedyFor(spec, imagePaths)}`;
+}
+
+/** The notes of the services that this deployment interrupts. Those that were `told` stay while they are true, so that each is said once. */
+export function interruptionNotes(
+  services: readonly PreparedService[],
+  running: readonly RunningTask[],
+  told: readonly string[],
+): readonly string[] {
+  return services.flatMap(({ name, spec, service, replacesTasks }) => {
+    const count = running.filter((task) => task.spec.Name === name).length;
+    const note = startsFirst(spec) ? undefined : interruptionNote(spec, count);
+    const isInterrupted = replacesTasks && service && !wantsNoTasks(service.Spec);
+    return note && (isInterrupted || isTold(note, told)) ? note : [];
+  });
 }

@@ -21,19 +21,19 @@ import { withCreatedPaths } from "./created-paths.ts";
 import { applyEdit, type StackEdit } from "./edit.ts";
 import { findVersions, withVersions, type FileVersions } from "./file-versions.ts";
 import { hostAccessChange } from "./host-access.ts";
-import { interruptionNote, readRunning, withoutEarlyOrder } from "./interruptions.ts";
+import { interruptionNotes, readRunning, withoutEarlyOrder } from "./interruptions.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { readLagging } from "./lagging.ts";
 import { checkLooseReplicas } from "./loose-replicas.ts";
 import { withFollowers } from "./followers.ts";
-import { isTold, tellNew } from "./notes.ts";
+import { tellNew } from "./notes.ts";
 import { inOrder } from "./order.ts";
 import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
 import { checkRefusedAddresses, withoutRefusedAddresses } from "./refused-addresses.ts";
 import { checkFilled, findPlainCopies, withPlainCopies } from "./plain-copies.ts";
 import { warnOfReplacedFiles } from "./replaced-files.ts";
 import { withRetries } from "./retries.ts";
-import { needsVolumes, type Wishes } from "./planner/facts.ts";
+import { needsVolumes, type RunningTask, type Wishes } from "./planner/facts.ts";
 import { planDeployment, type Plan } from "./planner/planner.ts";
 import { nameOf, sourcesOf, uploadableIn } from "./planner/storage.ts";
 import { withVolumeNames, volumeNamesOf } from "./planner/volume-names.ts";
@@ -205,6 +205,7 @@ interface Planned {
   readonly versions: FileVersions;
   /** In an edit: the services that stay as they are. */
   readonly untouched: ReadonlySet<string> | undefined;
+  readonly running: readonly RunningTask[];
 }
 
 /** Gathers the facts for the planner, and asks it. */
@@ -254,7 +255,8 @@ async function makePlan(
   const state = {
     live,
     lagging,
-    running,
+    // An edit must keep a stop-first that a user has set outside the files.
+    running: facts.isEdit ? [] : running,
     removed,
     services,
     recordedVolumes,
@@ -275,6 +277,7 @@ async function makePlan(
   return {
     plan,
     versions,
+    running,
     untouched: untouched && new Set(plan.stack.services.filter(isAsEdited).map(nameOf)),
   };
 }
@@ -289,7 +292,7 @@ export async function prepare(
   options: DeployOptions,
 ): Promise<Prepared> {
   const { present, recorded } = await readDeployed(work.api, loaded.name);
-  const { plan, versions, untouched } = await makePlan(
+  const { plan, versions, untouched, running } = await makePlan(
     work,
     loaded,
     { present, recorded },
@@ -322,13 +325,8 @@ export async function prepare(
   const followed = untouched
     ? compared
     : await withRetries(work.api, withFollowers(compared, loaded, plan.fresh));
-  const services = followed.map((one) => withoutEarlyOrder(one, loaded));
-  // The first release that interrupts a service says so, and the deployments between releases remember that.
-  const interruptions = (notes && stack.compose ? services : []).flatMap((one) => {
-    const note = interruptionNote(one);
-    const hadTasks = one.service?.Spec.Mode?.Replicated?.Replicas !== 0;
-    return note && ((one.replacesTasks && hadTasks) || isTold(note, known)) ? note : [];
-  });
+  const services = followed.map((one) => withoutEarlyOrder(one, loaded, recorded.services));
+  const interruptions = notes && stack.compose ? interruptionNotes(services, running, known) : [];
   const told = [...toldFirst, ...tellNew(work, interruptions, known)];
   const wanted = new Set([
     ...services.map(({ name }) => name),

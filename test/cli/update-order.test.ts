@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
-import { listTasks } from "../../client/calls/tasks.ts";
+import { IMAGE_PATH_LABEL } from "../../contract/image-volume.ts";
+import { isWanted, stateOf } from "../../model/task-state.ts";
+import { make } from "../../proto/codec.ts";
+import { TaskState, type Task } from "../../proto/generated.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openProjectRig, type ProjectRig } from "./project-rig.ts";
 
@@ -20,49 +23,68 @@ describe("the order of a release in Compose mode", function () {
       .flatMap(({ Name = "", UpdateConfig }) => (UpdateConfig?.Order === "start-first" ? Name : []))
       .toSorted()
       .join(" ");
-  const run = (count: number) =>
-    eventually("the tasks run", async () => {
-      const filters = { label: ["com.docker.stack.namespace"], "desired-state": ["running"] };
-      const tasks = await listTasks(rig.admin, filters);
-      return tasks.filter(({ Status }) => Status.State === "running").length === count;
-    });
-
-  /** Puts the project's tasks on the rig's nodes, whose IDs repeat one letter. */
-  const place = (letterOf: (at: number) => string) =>
+  const tasks = (): readonly Task[] =>
+    [...rig.cluster.store.view.task.all()].filter(
+      (task) => task.serviceAnnotations?.name.startsWith("shop_") && isWanted(task),
+    );
+  const change = (changed: (task: Task, at: number) => Task) =>
     rig.cluster.store.update((tx) => {
-      const own = [...tx.view.task.all()].filter(({ serviceAnnotations }) =>
-        serviceAnnotations?.name.startsWith("shop_"),
-      );
-      for (const [at, task] of own.entries())
-        tx.update("task", { ...task, nodeId: letterOf(at).repeat(25) });
+      for (const [at, task] of tasks().entries()) tx.update("task", changed(task, at));
     });
+  /** Waits until the project's tasks run, and puts them on the rig's nodes, whose IDs repeat one letter. */
+  async function run(count: number, letterOf: (at: number) => string = () => "m"): Promise<void> {
+    const runs = (task: Task): boolean => stateOf(task) === TaskState.RUNNING;
+    await eventually("the tasks run", () => tasks().filter(runs).length === count);
+    await change((task, at) => ({ ...task, nodeId: letterOf(at).repeat(25) }));
+  }
+  const complete = (name: string) =>
+    change((task) =>
+      task.serviceAnnotations?.name === name
+        ? { ...task, status: make("TaskStatus", { state: TaskState.COMPLETE }) }
+        : task,
+    );
 
   it("is start-first only for a site whose image has several writers on each volume", async () => {
     const own = (name: string, more = ""): string => `volumes: ["./${name}:/data"], ${more}x-a: 1`;
     const always = (name: string): string => own(name, "restart: always, ");
     const two = (name: string, deploy = "", more = ""): string =>
       site(name, `replicas: 2, ${deploy}`, own(name, more));
-    const services = [
+    const part = (subpath: string): string =>
+      `volumes: [{ type: volume, source: parts, target: /d, volume: { subpath: ${subpath} } }]`;
+    const services = (isFirst: boolean): readonly string[] => [
       two("replicas"),
       site("worked", "", own("worked")) + service("worker", always("worked")),
       site("alone", "", own("alone")),
       service("nosite", `${own("nosite")}, deploy: { replicas: 2 }`),
       site("foreign", "", own("foreign")) + service("saver", always("foreign"), "restic:1"),
-      site("migrated", "", own("migrated")) + service("migrate", own("migrated")),
+      site("migrated", "", own("migrated")) +
+        service("migrate", `volumes: ["./migrated:/data", "./untold:/u"]`),
       site("read", "", own("read")) +
         service("reader", 'volumes: ["./read:/data:ro"], restart: always'),
       site("partly", "", 'volumes: ["./worked:/data", "./index:/index"]'),
       site("unnamed", "replicas: 2", 'volumes: ["/data"]'),
       site("bound", "replicas: 2", 'volumes: ["/srv/data:/data"]'),
       site("spread", "replicas: 2, placement: { max_replicas_per_node: 1 }", "volumes: [own:/d]"),
+      site("parted", "", part("a")) + service("other", part("b")),
+      site("remote", "replicas: 2", 'volumes: ["./remote:/data", "nfs:/nfs"]'),
+      site("swapped", "", own("swapped")) +
+        service("swapper", own("swapped"), isFirst ? "restic:1" : "app:1"),
+      site("untold", isFirst ? "update_config: { order: start-first }" : "", own("untold")),
+      site("grown", `replicas: ${isFirst ? 1 : 2}`, own("grown")),
       two("told", "update_config: { order: stop-first }"),
       two("hosted", "", "ports: [{ target: 80, mode: host }], "),
       two("device", "", "devices: [/dev/fuse], "),
       site("redis-server", "", own("redis"), "redis:7") +
         service("cli", always("redis"), "redis:7"),
     ];
-    await rig.up(`${services.join("")}volumes: { own: }`);
-    // The reader writes no data.
+    const file = (isFirst: boolean): string =>
+      `${services(isFirst).join("")}volumes: { own:, parts:, nfs: { driver_opts: { type: nfs } } }`;
+    await rig.up(file(true));
+    // The reader writes no data. The others have not shown yet what they can share.
+    assert.equal(await startingFirst(), "shop_reader shop_untold");
+    await run(36);
+    await complete("shop_migrate");
+    await rig.up(file(false), "--force-recreate");
     assert.equal(await startingFirst(), "shop_reader shop_replicas shop_worked");
   });
 
@@ -71,36 +93,91 @@ describe("the order of a release in Compose mode", function () {
     const both = (n: number): string => web(n) + service("worker", UPLOADS, `app:${n}`);
     await rig.up(both(1));
     await run(2);
-    await place(() => "m");
     assert.match(await rig.up(both(1), "--plan"), /Nothing would change/);
     // On two nodes, each would have a copy of its own.
-    await place((at) => (at === 0 ? "m" : "w"));
+    await run(2, (at) => (at === 0 ? "m" : "w"));
     assert.match(await rig.up(both(2), "--plan"), /shop_web stops first/);
-    await place(() => "m");
-    assert.doesNotMatch(await rig.up(both(2)), /stops first/);
+    await run(2);
+    // A release of only one of them gives it another image.
+    assert.doesNotMatch(await rig.up(both(2), "web"), /stops first/);
     assert.equal(await startingFirst(), "shop_web");
-    assert.match(await rig.up(both(2), "--plan"), /Nothing would change/);
-    await rig.up(both(3), "web");
-    assert.equal(await startingFirst(), "shop_web");
-    assert.match(await rig.up(web(4), "--prune --yes"), /shop_web stops first.*site wait/);
+    await complete("shop_worker");
+    assert.match(await rig.up(both(2), "--plan web"), /Nothing would change/);
+    assert.match(await rig.up(web(3), "--prune --yes"), /shop_web stops first.*site wait/);
     assert.equal(await startingFirst(), "");
   });
 
-  it("is stop-first for the release that brings the second writer", async () => {
-    await rig.up(site("web"));
+  it("counts builds as one image, whatever their services depend on", async () => {
+    const file = (imageOf: (key: string) => string): string =>
+      `  web: { ${imageOf("web")}, ${UPLOADS}, deploy: { labels: { skep.https: "a.test:80" } } }\n` +
+      `  worker: { ${imageOf("worker")}, ${UPLOADS}, depends_on: [web] }`;
+    await rig.up(file((key) => `image: shop-${key}`));
+    await run(2);
+    assert.match(
+      await rig.up(
+        file(() => "build: ., init: true"),
+        "--plan",
+      ),
+      /Order stop-first → start-first/,
+    );
+  });
+
+  it("is stop-first after a service update that ends its reason", async () => {
+    const updates = {
+      tag: "--image app:3",
+      volume: "--mount-add source=rows,target=/r",
+      part: "--mount-add source=shop_dir.up,target=/r,volume-subpath=rows",
+      image: "--image other:1",
+      alone: "--replicas 1",
+    };
+    const file = Object.keys(updates)
+      .map((key) => site(key, "replicas: 2"))
+      .join("");
+    await rig.up(file);
+    await run(10);
+    await rig.up(file, "--force-recreate");
+    assert.equal(await startingFirst(), "shop_alone shop_image shop_part shop_tag shop_volume");
+    for (const [key, flags] of Object.entries(updates))
+      await rig.swarm(`service update -d --no-resolve-image ${flags} shop_${key}`);
+    assert.equal(await startingFirst(), "shop_tag");
+  });
+
+  it("stays as a user has set it for a service without a site", async () => {
+    await rig.up(service("web", UPLOADS));
+    await rig.swarm("service update -d --no-resolve-image --update-order start-first shop_web");
+    await rig.swarm("service update -d --no-resolve-image --image other:1 shop_web");
+    assert.equal(await startingFirst(), "shop_web");
+  });
+
+  it("is named for a global service with one task, and for ports in host mode", async () => {
+    const everywhere = (name: string, port: string, more = ""): string =>
+      service(
+        name,
+        `ports: [${port}], deploy: { mode: global, update_config: { order: stop-first }, ${more} }`,
+      );
+    const file =
+      everywhere("one", '"81:80"', "placement: { constraints: [node.role == manager] }") +
+      everywhere("all", '"82:80"') +
+      everywhere("hosted", "{ target: 80, published: 83, mode: host }");
+    await rig.up(file);
+    await run(5);
+    const named = (await rig.up(file, "--force-recreate")).match(/\w+(?= stops first)/g);
+    assert.deepEqual(named?.toSorted(), ["shop_hosted", "shop_one"]);
+  });
+
+  it("is named for a service whose image declares a volume", async () => {
+    const file = service("web", 'ports: ["81:80"]');
+    await rig.up(file);
     await run(1);
-    await rig.up(site("web", "replicas: 2", UPLOADS, "app:2"));
-    assert.equal(await startingFirst(), "");
+    assert.doesNotMatch(await rig.up(file, "--plan"), /stops first/);
+    const volume = { runtime: "docker", name: "shop_web.1.up-0.skep-image" };
+    const labels = { [IMAGE_PATH_LABEL]: "/up" };
+    rig.cluster.volumes = [make("NodeVolume", { volume, labels, isMounted: true })];
+    assert.match(
+      await rig.up(file, "--plan"),
+      /shop_web stops first.* volume at \/up\..* name the path/,
+    );
   });
-
-  for (const change of ["--mount-add source=rows,target=/r", "--image other:1"])
-    it(`is stop-first after service update ${change}`, async () => {
-      await rig.up(site("web", "replicas: 2"));
-      await rig.swarm("service update -d --no-resolve-image --image app:2 shop_web");
-      assert.equal(await startingFirst(), "shop_web");
-      await rig.swarm(`service update -d --no-resolve-image ${change} shop_web`);
-      assert.equal(await startingFirst(), "");
-    });
 
   it("is named once by a release that interrupts clients, and not advised for a database", async () => {
     const file = (n: number): string =>

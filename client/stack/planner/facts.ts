@@ -29,6 +29,12 @@ export interface Wishes {
   readonly https?: readonly string[] | undefined;
 }
 
+export interface RunningTask {
+  readonly nodeId: string;
+  /** That of its service, with the task's own template. */
+  readonly spec: ServiceSpec;
+}
+
 export interface Facts {
   /** The stack as its files describe it. */
   readonly loaded: Stack;
@@ -39,8 +45,8 @@ export interface Facts {
   readonly live: readonly ServiceSpec[];
   /** The specs that tasks have or may return to; empty unless storage may pass from one service to another. */
   readonly lagging: readonly ServiceSpec[];
-  /** The node of each running task, by its service's name; empty unless a service with a site and data stops first. */
-  readonly running: ReadonlyMap<string, readonly string[]>;
+  /** Empty in an edit, and may be unless a service has a site and data. */
+  readonly running: readonly RunningTask[];
   /** From the stack's record. */
   readonly removed: readonly ServiceSpec[];
   readonly services: readonly RecordedService[];

@@ -1,6 +1,6 @@
 /**
- * In Compose mode, a service with data stops first. One with a site starts first all the same, if its program has shown that it can
- * share that data: several tasks of its image write to each of its volumes at once. In any doubt it stops first.
+ * In Compose mode, a service with data stops first. One with a site starts first all the same, if its program shows that it can
+ * share that data: several running tasks of its image write to each of its volumes. In any doubt it stops first.
  */
 import { isDeepStrictEqual } from "node:util";
 import { MAIN_CONTAINER } from "../../../contract/api/extra-containers.ts";
@@ -9,6 +9,7 @@ import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import { areKeptApart, databasesIn } from "../../../contract/database.ts";
 import { isSpread } from "../../../contract/spread.ts";
 import { imageOf } from "../../calls/pin-image.ts";
+import { identityOf } from "../../compose/build-plan.ts";
 import { claimsNode } from "../../compose/compose-mode.ts";
 import type { Stack } from "../../compose/load.ts";
 import { serviceNameOf } from "../../compose/objects.ts";
@@ -33,68 +34,61 @@ function haveOneImage(a: ServiceSpec, b: ServiceSpec, { name, builds = [] }: Sta
   const [first, second] = [a, b].map((spec) => imageOf(spec).replace(/.*@/, ""));
   const [one, other] = [a, b].map((spec) => {
     const build = builds.find(({ key }) => serviceNameOf(name, key) === spec.Name);
-    return build && { ...build, key: "", image: "", isNamed: false };
+    return build && identityOf(build);
   });
-  return first === second || (one !== undefined && isDeepStrictEqual(one, other));
+  return first === second || (one !== undefined && one === other);
 }
 
-/** How many tasks of the service are meant to run on the node with its volumes. Spread replicas each have a copy of their own. */
-function tasksTogether(spec: ServiceSpec): number {
+/** The spec once for each of its first two tasks that are meant to run on the node with its volumes. Spread replicas each have a copy of their own. */
+function tasksTogether(spec: ServiceSpec): readonly ServiceSpec[] {
   const { Mode, Labels } = spec;
-  const isWithData = Labels?.["skep.volume"] === "sticky" && !isSpread(spec);
-  return Mode?.Replicated && isWithData ? (Mode.Replicated.Replicas ?? 1) : 0;
+  if (!Mode?.Replicated || Labels?.["skep.volume"] !== "sticky" || isSpread(spec)) return [];
+  return [spec, spec].slice(0, Mode.Replicated.Replicas ?? 1);
 }
 
-/** Whether at least two tasks, as `countOf` counts those of each service in `alike`, write to each of the `uses` of `spec`. */
-function areShared(
-  uses: readonly Use[],
-  spec: ServiceSpec,
-  alike: readonly ServiceSpec[],
-  countOf: (one: ServiceSpec) => number,
-): boolean {
+/** Whether two of the `tasks` write to each volume of `spec`, and one of them is its own. */
+function areShared(spec: ServiceSpec, tasks: readonly ServiceSpec[]): boolean {
+  const isOwn = (task: ServiceSpec): boolean => task.Name === spec.Name;
   // The images of sidecars and init steps are not compared.
   const isOfImage = ({ place, target }: Use): boolean => place === `${MAIN_CONTAINER} ${target}`;
-  return uses.every((use) => {
-    // A template gives each replica its own volume, and a node's path may be anything.
-    if (use.isBind || use.source.includes("{{")) return false;
-    const isSame = (one: Use): boolean => one.source === use.source && one.subpath === use.subpath;
-    if (!writesOf(spec).some((one) => isSame(one) && one.place === use.place)) return false;
-    const others = alike.filter(
-      (other) =>
-        isOfImage(use) &&
-        !areKeptApart(spec, other) &&
-        writesOf(other).some((one) => isSame(one) && isOfImage(one)),
+  return writesOf(spec).every((use) => {
+    // A template gives each replica its own volume. A node's path may be anything, and a file server's locks may not reach other nodes.
+    if (use.kind !== "local" || use.source.includes("{{")) return false;
+    const writers = tasks.filter((task) =>
+      writesOf(task)
+        .filter(({ source, subpath }) => source === use.source && subpath === use.subpath)
+        .some((one) => (isOwn(task) ? one.place === use.place : isOfImage(one) && isOfImage(use))),
     );
-    return countOf(spec) > 0 && others.reduce((sum, one) => sum + countOf(one), countOf(spec)) >= 2;
+    return writers.length >= 2 && writers.some(isOwn);
   });
 }
 
+/** Whether the old and the new task of `spec` may run at once. `all` are the services after the deployment. */
 function mayOverlap(spec: ServiceSpec, all: readonly ServiceSpec[], facts: Facts): boolean {
-  if (!hasSiteAndData(spec) || claimsNode(spec) || databasesIn(spec).length > 0) return false;
-  const { loaded, running } = facts;
+  const { loaded, running, services } = facts;
   const live = byName(facts.live);
   const before = live.get(nameOf(spec));
-  const uses = writesOf(spec);
+  if (!before || !hasSiteAndData(spec) || claimsNode(spec) || databasesIn(spec).length > 0)
+    return false;
+  // The service itself is among them, unless it gets another program.
   const alike = all.filter((other) => {
     const was = live.get(nameOf(other));
+    if (!was || repositoryOf(was) !== repositoryOf(other) || areKeptApart(spec, other))
+      return false;
     // A release of only some services gives them another image for a while.
-    const wereAlike = before && was && haveOneImage(before, was, loaded);
-    return other !== spec && (haveOneImage(spec, other, loaded) || wereAlike);
+    return haveOneImage(spec, other, loaded) || haveOneImage(before, was, loaded);
   });
-  if (!areShared(uses, spec, alike, tasksTogether)) return false;
-  if (!before) {
-    // Without `restart`, the other service may be a command that ends, such as a migration.
-    const lasting = alike.filter((one) => one.TaskTemplate.RestartPolicy?.Condition === "any");
-    return areShared(uses, spec, lasting, tasksTogether);
-  }
-  // The old task is one of the two writers, so what is deployed has to bear that too.
-  if (repositoryOf(before) !== repositoryOf(spec)) return false;
-  const deployed = alike.flatMap((one) => live.get(nameOf(one)) ?? []);
-  if (startsFirst(before)) return areShared(uses, before, deployed, tasksTogether);
-  const nodesOf = (one: ServiceSpec): readonly string[] => running.get(nameOf(one)) ?? [];
-  const isSharedOn = (node: string): boolean =>
-    areShared(uses, before, deployed, (one) => nodesOf(one).filter((id) => id === node).length);
-  return nodesOf(before).length > 0 && nodesOf(before).every(isSharedOn);
+  if (!areShared(spec, alike.flatMap(tasksTogether))) return false;
+  // The files do not show whether the writers run at the same time and on one copy. A migration, for example, has long ended.
+  const tasks = running.filter((task) => alike.some(({ Name }) => Name === task.spec.Name));
+  const own = tasks.filter((task) => task.spec.Name === spec.Name);
+  const tasksOn = (id: string): readonly ServiceSpec[] =>
+    tasks.flatMap((task) => (task.nodeId === id ? task.spec : []));
+  if (own.length > 0) return own.every(({ nodeId }) => areShared(spec, tasksOn(nodeId)));
+  // Without tasks to judge by, what an earlier deployment has found stands.
+  const { Inferred = [] } = services.find(({ Name }) => Name === spec.Name) ?? {};
+  const wasFound = startsFirst(before) && Inferred.includes(ORDER_FIELDS.update);
+  return wasFound && isDeepStrictEqual(writesOf(before), writesOf(spec));
 }
 
 /**
