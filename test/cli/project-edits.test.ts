@@ -714,6 +714,14 @@ describe("an edit of a project", function () {
       assert.equal(await rig.labels(SCHEDULE), "shop_postgres=0 3 * * *");
     });
 
+    it("hands over its backups although one like it was removed earlier", async () => {
+      await rig.up(db() + db("second", "./data", "deploy: { replicas: 0 }"));
+      await rig.up(db(), "--prune --yes");
+      await backUp();
+      await rig.up(db("postgres"), "--prune --yes");
+      assert.equal(await rig.labels(SCHEDULE), "shop_postgres=0 3 * * *");
+    });
+
     it("asks before a mount hides the volume of its image", async () => {
       await withImageVolume();
       const named = `${pg("db", 'volumes: ["rows:/rows/"]')}volumes: { rows: }`;

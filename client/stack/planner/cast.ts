@@ -6,6 +6,7 @@ import {
   findSuccession,
   programOf,
   repositoryOf,
+  sameProgramAndData,
   sameServerAndData,
   type Succession,
 } from "./renames.ts";
@@ -78,7 +79,15 @@ export function castOf({ loaded, stack, live, removed, volumes }: Facts): Cast {
         (newPlaces.has(placeIn(spec, use)) && mayHaveData(contentOf(use.source, volumes), false)),
     );
   const gone = unnamed.filter((spec) => !isInactive(spec) && mayGoOn(spec));
-  const succession = findSuccession(stack.services, earlier, gone);
+  // Of two that are alike down to their data, the one that is still deployed has the present settings.
+  const isDeployed = (spec: ServiceSpec): boolean => deployed.has(nameOf(spec));
+  const present = new Set(gone.filter(isDeployed).flatMap(sameProgramAndData));
+  const isOutdated = (spec: ServiceSpec): boolean => {
+    const keys = sameProgramAndData(spec);
+    return !isDeployed(spec) && keys.length > 0 && keys.every((key) => present.has(key));
+  };
+  const candidates = gone.filter((spec) => !isOutdated(spec));
+  const succession = findSuccession(stack.services, earlier, candidates);
   const continued = new Set(succession.renames.values());
   const converted = live.filter((spec) => {
     const next = wanted.get(nameOf(spec));

@@ -22,7 +22,7 @@ export function programOf(spec: ServiceSpec): string {
 /** A sign that two specs are of one service. They show it if they share one of its keys. */
 type Sign = (spec: ServiceSpec) => readonly string[];
 
-const sameProgramAndData: Sign = (spec) =>
+export const sameProgramAndData: Sign = (spec) =>
   writesOf(spec).map(({ place, source }) => `${programOf(spec)} ${place} ${source}`);
 
 /** Built images have no name to compare, so the names of their variables have to agree too. */
