@@ -74,14 +74,20 @@ function entrypointOf({ command, args }: ContainerSpec): string[] {
   return command.length === 1 && command[0] === "" && args.length === 0 ? [] : [...command];
 }
 
+/** From version 25 on, an engine checks only this often during the start period, unless it is told otherwise. */
+const ENGINE_START_INTERVAL_NS = 5e9;
+
 function toHealthcheck(health: HealthConfig): EngineHealth {
+  // Compose mode gives every check a start period, which must not make a task slower to count as healthy.
+  const isQuicker = health.startPeriodNs > 0 && health.intervalNs < ENGINE_START_INTERVAL_NS;
+  const StartInterval = health.startIntervalNs || (isQuicker ? health.intervalNs : 0);
   return {
     Test: [...health.test],
     Interval: health.intervalNs,
     Timeout: health.timeoutNs,
     Retries: health.retries,
     StartPeriod: health.startPeriodNs,
-    ...(health.startIntervalNs > 0 && { StartInterval: health.startIntervalNs }),
+    ...(StartInterval > 0 && { StartInterval }),
   };
 }
 

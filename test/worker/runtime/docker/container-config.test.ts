@@ -27,6 +27,19 @@ function created(spec: Fields<ContainerSpec>, fields: Fields<Task> = {}) {
 const host = (spec: Fields<ContainerSpec>, fields: Fields<Task> = {}) =>
   created(spec, fields).HostConfig ?? {};
 
+describe("the health check of a container", () => {
+  it("runs at its own interval in the start period, if that is shorter than the engine's", () => {
+    const during = (intervalNs: number, startIntervalNs = 0) =>
+      created({
+        healthcheck: make("HealthConfig", { intervalNs, startIntervalNs, startPeriodNs: 60e9 }),
+      }).Healthcheck?.StartInterval;
+    assert.deepEqual(
+      [during(1e9), during(30e9), during(0), during(1e9, 2e9)],
+      [1e9, undefined, undefined, 2e9],
+    );
+  });
+});
+
 describe("Compose's labels on a container", () => {
   const PREFIX = "com.docker.compose.";
   const stack = { "com.docker.stack.namespace": "shop" };
