@@ -6,9 +6,14 @@ import { withoutLayers } from "../../contract/api/image-archive.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { startProgram, tryProgram } from "../../lib/run-program.ts";
 import type { Context, Output } from "../context.ts";
+import { newLayers } from "./new-layers.ts";
+
+/** A smaller image is saved sooner than it is pushed. */
+const SAVED_BYTES_MAX = 32 << 20;
 
 interface Inspected {
   readonly Id: string;
+  readonly Size?: number;
   readonly Os: string;
   readonly Architecture: string;
   readonly RootFS: { readonly Layers?: readonly string[] };
@@ -22,14 +27,21 @@ export async function ownArchitecture({ env, signal }: Context): Promise<string 
   return [...ran.out.matchAll(/OS\/Arch:\s*\w+\/(\w+)/g)].at(-1)?.[1] ?? "";
 }
 
-/** The image `name` in the user's engine; undefined without that image, an engine or the command. */
-export async function ownImage(name: string, context: Context): Promise<ImagePush["upload"]> {
+/**
+ * The image `name` in the user's engine; undefined without that image, an engine or the command.
+ * @param isBuilt whether this command has built it. Only then may the engine push it, which can make it look like a pulled one.
+ */
+export async function ownImage(
+  name: string,
+  context: Context,
+  isBuilt = false,
+): Promise<ImagePush["upload"]> {
   const { env } = context;
   const command = ["docker", "image", "inspect", "--", name];
   const ran = await tryProgram(command, { env, signal: context.signal }).catch(() => undefined);
   const [found] = ran?.code === 0 ? (JSON.parse(ran.out) as readonly Inspected[]) : [];
   if (!found) return undefined;
-  const { Id: ID, Os: OS, Architecture, RootFS } = found;
+  const { Id: ID, Os: OS, Architecture, RootFS, Size: sizeBytes = 0 } = found;
   const Layers = RootFS.Layers ?? [];
   async function* saved(signal: AbortSignal): AsyncIterable<Uint8Array> {
     const save = startProgram(["docker", "image", "save", ID], { env, signal });
@@ -37,8 +49,13 @@ export async function ownImage(name: string, context: Context): Promise<ImagePus
     if ((await save.exit) === 0) return;
     throw failedPrecondition(`docker could not save ${name}: ${save.messages()}`);
   }
-  const archive = (known: number, signal: AbortSignal): AsyncIterable<Uint8Array> =>
-    withoutLayers(async () => Readable.from(saved(signal), { objectMode: false }), Layers, known);
+  function archive(known: number, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    const filtered = (): AsyncIterable<Uint8Array> =>
+      withoutLayers(async () => Readable.from(saved(signal), { objectMode: false }), Layers, known);
+    if (!isBuilt || known === 0 || sizeBytes <= SAVED_BYTES_MAX) return filtered();
+    const wish = { id: ID, sizeBytes, layerCount: Layers.length, known };
+    return newLayers(wish, { env, clock: context.clock, signal }, filtered);
+  }
   return { image: { ID, OS, Architecture, Layers }, archive };
 }
 

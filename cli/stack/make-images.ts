@@ -47,7 +47,7 @@ async function distribute({ api, names }: Order, context: Context): Promise<Pins
   using work = dataWorkOf(api, context, {});
   const silent = { ...work, onProgress: (): void => {} };
   for (const [name, second] of names) {
-    const upload = await ownImage(name, context);
+    const upload = await ownImage(name, context, true);
     if (!upload)
       throw failedPrecondition(
         `the builder has not loaded ${name} into your engine. Next: docker buildx use default`,

@@ -85,14 +85,25 @@ function stableHeader(header: Buffer, path: Buffer | undefined): Buffer {
   return withChecksum(stable);
 }
 
-/** A ustar member with a short ASCII name. `type` is its type flag, such as `0` for a file. */
-export function tarMember(name: string, type: string, content: Buffer): Buffer {
+function ustarHeader(name: string, type: string): Buffer {
   const header = Buffer.alloc(BLOCK_BYTES);
   header.write(name);
   header.write(["0000644", "0000000", "0000000", "00000000000", "00000000000"].join("\0"), 100);
   header.write(type, TYPE_AT);
   header.write("ustar\u000000", 257);
-  return withContent(header, content);
+  return header;
+}
+
+/** A ustar member with a short ASCII name. `type` is its type flag, such as `0` for a file. */
+export function tarMember(name: string, type: string, content: Buffer): Buffer {
+  return withContent(ustarHeader(name, type), content);
+}
+
+/** The header of a file with a short ASCII name. Twelve digits reach 64 GiB. */
+export function fileHeader(name: string, size: number): Buffer {
+  const header = ustarHeader(name, "0");
+  header.write(size.toString(8).padStart(12, "0"), SIZE[0]);
+  return withChecksum(header);
 }
 
 function encodeRecords(records: PaxRecords): Buffer {

@@ -1,0 +1,152 @@
+/**
+ * Gets the upper layers of an image out of the user's engine. `docker save` always reads the whole image, so the engine pushes it
+ * to this process instead (docs/decisions/0028-image-identity.md).
+ */
+import { once } from "node:events";
+import { createReadStream } from "node:fs";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { DOCUMENT_BYTES_MAX } from "../../contract/api/image-config.ts";
+import {
+  BLOCK_BYTES,
+  END,
+  fileHeader,
+  tarMember,
+} from "../../contract/volume-archive/tar-blocks.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { BRIEF, runProgram, startProgram, tryProgram } from "../../lib/run-program.ts";
+import { digestOf, PushReceiver, type Blob } from "./push-receiver.ts";
+
+/** The classic store remembers the layers that it has pushed by the registry's address, so that must not change. */
+const PORT = 23_779;
+/** An engine in a virtual machine or on another host has a loopback interface of its own. It is usually refused at once. */
+const CONTACT_MAX_MS = 3_000;
+/** An engine may count an image's compressed size, and its files have headers. */
+const BYTES_PER_IMAGE_BYTE_MAX = 3;
+
+export interface Wish {
+  /** As the engine has it. The image must have a tag, because the last one takes the image along when it is removed. */
+  readonly id: string;
+  readonly sizeBytes: number;
+  readonly layerCount: number;
+  /** How many of the lowest layers the receiver has. */
+  readonly known: number;
+}
+
+export interface Surroundings {
+  readonly env: NodeJS.ProcessEnv;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** @default 23779 */
+  readonly port?: number;
+}
+
+/** The digests of a manifest. */
+interface Parts {
+  readonly config: string;
+  readonly layers: readonly string[];
+}
+
+const fileOf = (digest: string): string => `blobs/${digest.replace(":", "/")}`;
+
+interface Manifest {
+  readonly config?: { readonly digest: string };
+  readonly layers?: readonly { readonly digest: string }[];
+}
+
+/** The image's ID is the digest of its configuration or of its manifest. Undefined if it is that of an index. */
+function partsOf(manifests: readonly Buffer[], { id, layerCount }: Wish): Parts | undefined {
+  const all = manifests.flatMap((content): readonly Parts[] => {
+    const manifest = JSON.parse(content.toString()) as Manifest;
+    const config = manifest.config?.digest ?? "";
+    const layers = (manifest.layers ?? []).map(({ digest }) => digest);
+    const isValid = [config, ...layers].every((one) => /^sha256:[0-9a-f]{64}$/.test(one));
+    const isOurs = config === id || digestOf(content) === id;
+    return isValid && isOurs && layers.length === layerCount ? [{ config, layers }] : [];
+  });
+  return all.at(-1);
+}
+
+/** Pushes until `receiver` has the configuration and the new layers. Undefined if that fails. */
+async function collect(
+  receiver: PushReceiver,
+  wish: Wish,
+  push: () => Promise<boolean>,
+): Promise<Parts | undefined> {
+  receiver.wanted.add(wish.id);
+  // Only the manifest, which comes last, tells which blobs are needed.
+  const parts = (await push()) ? partsOf(receiver.manifests, wish) : undefined;
+  if (!parts) return undefined;
+  const needed = [parts.config, ...parts.layers.slice(wish.known)];
+  const isComplete = (): boolean => needed.every((digest) => receiver.blobs.has(digest));
+  for (const digest of needed) receiver.wanted.add(digest);
+  if (!isComplete()) await push();
+  const config = receiver.blobs.get(parts.config);
+  if (!isComplete() || !config || config.size > DOCUMENT_BYTES_MAX) return undefined;
+  // The node's engine checks the layers against the configuration.
+  return digestOf(await readFile(config.path)) === parts.config ? parts : undefined;
+}
+
+/** Runs {@link collect} with a server for `receiver`, and a tag that leads there. */
+async function receive(
+  receiver: PushReceiver,
+  wish: Wish,
+  { env: given, clock, signal, port = PORT }: Surroundings,
+): Promise<Parts | undefined> {
+  const server = createServer({ requestTimeout: 0 }, receiver.handle);
+  const tag = `127.0.0.1:${port}/skep-upload:latest`;
+  const env = { ...given, DOCKER_CONTENT_TRUST: "0" };
+  let isReached = false;
+  server.once("connection", () => (isReached = true));
+  const push = async (): Promise<boolean> => {
+    const { exit, stop } = startProgram(["docker", "push", tag], { env, signal }, () => {});
+    const cancel = clock.after(CONTACT_MAX_MS, () => isReached || stop(new Error("no contact")));
+    return (await exit.finally(cancel)) === 0;
+  };
+  // Whoever has the port has the tag too.
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  try {
+    await runProgram(["docker", "image", "tag", wish.id, tag], { env, signal });
+    return await collect(receiver, wish, push);
+  } finally {
+    const untag = ["docker", "image", "rm", "--no-prune", tag];
+    await tryProgram(untag, { env, ...BRIEF }).finally(() => server.close().closeAllConnections());
+  }
+}
+
+async function* archiveOf(
+  { config, layers }: Parts,
+  known: number,
+  blobs: ReadonlyMap<string, Blob>,
+): AsyncIterable<Uint8Array> {
+  const needed = new Set([config, ...layers.slice(known)]);
+  for (const [digest, { path, size }] of blobs) {
+    if (!needed.has(digest)) continue;
+    yield fileHeader(fileOf(digest), size);
+    yield* createReadStream(path);
+    yield Buffer.alloc(-size & (BLOCK_BYTES - 1));
+  }
+  const list = [{ Config: fileOf(config), Layers: layers.map(fileOf) }];
+  yield tarMember("manifest.json", "0", Buffer.from(JSON.stringify(list)));
+  yield END;
+}
+
+/** An archive of the image without the known layers. It is that of `otherwise` if the engine cannot give it in this way. */
+export async function* newLayers(
+  wish: Wish,
+  surroundings: Surroundings,
+  otherwise: () => AsyncIterable<Uint8Array>,
+): AsyncIterable<Uint8Array> {
+  const dir = await mkdtemp(join(tmpdir(), "skep-layers-"));
+  try {
+    const receiver = new PushReceiver(dir, BYTES_PER_IMAGE_BYTE_MAX * wish.sizeBytes);
+    const parts = await receive(receiver, wish, surroundings).catch(() => undefined);
+    surroundings.signal.throwIfAborted();
+    if (parts) return yield* archiveOf(parts, wish.known, receiver.blobs);
+  } finally {
+    await rm(dir, { recursive: true, force: true });
+  }
+  yield* otherwise();
+}
