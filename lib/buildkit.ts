@@ -7,11 +7,13 @@ const FIRST_WITHOUT_BUILDKIT = 23;
 export const BUILDX_ADVICE =
   "install the package docker-buildx, or docker-buildx-plugin for Docker's own packages";
 
-/** Whether `docker build` works with `DOCKER_BUILDKIT=1`. */
-export async function hasBuildKit(options: ProgramOptions): Promise<boolean> {
+/** What `docker build` uses with `DOCKER_BUILDKIT=1`. With `legacy`, it fails instead. */
+export async function builderOf(
+  options: ProgramOptions,
+): Promise<"built-in" | "buildx" | "legacy"> {
   const ask = (...words: readonly string[]): Promise<{ code: number | null; out: string }> =>
     tryProgram(["docker", ...words], options).catch(() => ({ code: null, out: "" }));
-  if ((await ask("buildx", "version")).code === 0) return true;
-  const [, major] = /version (\d+)\./.exec((await ask("--version")).out) ?? [];
-  return Number(major) < FIRST_WITHOUT_BUILDKIT;
+  const [version, buildx] = await Promise.all([ask("--version"), ask("buildx", "version")]);
+  if (Number(/version (\d+)\./.exec(version.out)?.[1]) < FIRST_WITHOUT_BUILDKIT) return "built-in";
+  return buildx.code === 0 ? "buildx" : "legacy";
 }

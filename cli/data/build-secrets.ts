@@ -1,6 +1,6 @@
 /** Hands the secrets of a build to `docker build`, without putting their values into arguments. */
 import { isUtf8 } from "node:buffer";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import type { Build, BuildSecret } from "../../client/compose/build.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 
@@ -13,8 +13,9 @@ function field(text: string): string {
 }
 
 function fitsVariable(file: string): boolean {
+  if (statSync(file).size > VARIABLE_BYTES_MAX) return false;
   const bytes = readFileSync(file);
-  return bytes.length <= VARIABLE_BYTES_MAX && isUtf8(bytes) && !bytes.includes(0);
+  return isUtf8(bytes) && !bytes.includes(0);
 }
 
 /** The file of a secret that cannot be sent to a node, which gets secrets as variables. */
@@ -25,7 +26,7 @@ export function unsendableSecret({ secrets = [] }: Build): string | undefined {
 /** @throws SwarmError if a secret has no value. Only a command that builds needs them. */
 export function checkSecrets({ image, secrets = [] }: Build): void {
   const isMissing = ({ file, value }: BuildSecret): boolean =>
-    file === undefined ? value === undefined : !existsSync(file);
+    file === undefined ? value === undefined : !existsSync(file) || statSync(file).isDirectory();
   const { id, file, variable } = secrets.find(isMissing) ?? {};
   if (id === undefined) return;
   const next = file === undefined ? `set the variable ${variable}` : `create the file ${file}`;

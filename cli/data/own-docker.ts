@@ -27,6 +27,12 @@ export async function ownArchitecture({ env, signal }: Context): Promise<string 
   return [...ran.out.matchAll(/OS\/Arch:\s*\w+\/(\w+)/g)].at(-1)?.[1] ?? "";
 }
 
+/** Whether a builder of buildx runs outside the engine, where it does not see the engine's images. */
+export async function isSeparateBuilder(name: string, { env, signal }: Context): Promise<boolean> {
+  const { out } = await tryProgram(["docker", "buildx", "inspect", "--", name], { env, signal });
+  return /^Driver:\s*(?!docker$)\S/m.test(out);
+}
+
 /**
  * The image `name` in the user's engine; undefined without that image, an engine or the command.
  * @param isBuilt whether this command has built it. Only then may the engine push it, which can make it look like a pulled one.

@@ -40,6 +40,19 @@ function announced(what: string, { pin, taggedAtMs }: Built, { err }: Context): 
   return pin;
 }
 
+/** Tells a user who deploys that these did not get the code of the folder. */
+function tellUnbuilt(
+  what: string,
+  names: readonly string[],
+  building: Building,
+  context: Context,
+): void {
+  if (names.length === 0 || context.isQuiet) return;
+  if (building !== "missing" && building !== "existing") return;
+  const next = building === "missing" ? "add --build" : "replace --no-build with --build";
+  context.err.write(`${what} ${names.toSorted().join(", ")}. To release new code, ${next}.\n`);
+}
+
 async function findPrebuilt(
   api: Api,
   { name, builds = [], compose }: Stack,
@@ -87,14 +100,20 @@ async function obtain(
   building: Building,
 ): Promise<ReadonlyMap<string, Pin>> {
   const pins = new Map<string, Pin>();
+  const pulled = new Set<string>();
   const due = building === "all" ? [...builds] : [];
   for (const build of building === "all" ? [] : builds) {
     const { image } = build;
-    if (pins.has(image) || (await isInRegistry(api, build))) continue;
+    if (pins.has(image) || pulled.has(image)) continue;
+    if (await isInRegistry(api, build)) {
+      pulled.add(image);
+      continue;
+    }
     const { built } = await findTagged(api, image, image);
     if (built) pins.set(image, announced(image, built, context));
     else due.push(build);
   }
+  tellUnbuilt("Using the registry's image", [...pulled], building, context);
   if (building === "existing" && due[0])
     throw failedPrecondition(
       `the image ${due[0].image} has not been built yet. Next: swarm compose build`,
@@ -133,16 +152,11 @@ export async function buildStack(
   }
   const wanted = builds.filter(({ image }) => isAll || lacking.has(image));
   const pins = await obtain(facts, stack, wanted, building);
-  const kept = live.flatMap(({ Spec }) => {
-    const running = [...containersIn(Spec).values()].map(imageOf);
-    const [, own] = [...known].find(([{ Name }]) => Name === Spec.Name) ?? [];
-    const isKept = [...(own?.values() ?? [])].some((pin) => pin && running.includes(pin.image));
-    return isKept ? (Spec.Name ?? []) : [];
-  });
-  if (building === "missing" && kept.length > 0 && !context.isQuiet)
-    context.err.write(
-      `Keeping the image of ${kept.toSorted().join(", ")}. To release new code, add --build.\n`,
-    );
+  const announcedPins = new Set([...facts.prebuilt.values()].map(({ pin }) => pin));
+  const kept = [...known].flatMap(([{ Name = "" }, own]) =>
+    [...own.values()].some((pin) => pin && !announcedPins.has(pin)) ? Name : [],
+  );
+  tellUnbuilt("Keeping the image of", kept, building, context);
   const services = stack.services.map((spec) =>
     withImageLabels(
       withImages(spec, (image, name) => known.get(spec)?.get(name) ?? pins.get(image)),

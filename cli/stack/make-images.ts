@@ -1,19 +1,19 @@
 /** Builds images with the user's engine or on a node, and gives them to the swarm. */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import type { Api } from "../../client/api.ts";
 import { pushImage } from "../../client/calls/images.ts";
 import type { Pin } from "../../client/calls/pin-image.ts";
 import { planBuilds, type BuildJob } from "../../client/compose/build-plan.ts";
 import { optionValues, type Build } from "../../client/compose/build.ts";
-import { BUILDX_ADVICE, hasBuildKit } from "../../lib/buildkit.ts";
+import { builderOf, BUILDX_ADVICE } from "../../lib/buildkit.ts";
 import { tryOr } from "../../lib/errno.ts";
-import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 import { checkSecrets, withSecrets } from "../data/build-secrets.ts";
 import { dataWorkOf } from "../data/data-work.ts";
 import { buildOnNode, dockerfileOf, localNeed } from "../data/node-build.ts";
-import { buildImage, ownArchitecture, ownImage } from "../data/own-docker.ts";
+import { buildImage, isSeparateBuilder, ownArchitecture, ownImage } from "../data/own-docker.ts";
 import { nodesPlatform } from "./build-platform.ts";
 import { runBuilds } from "./run-builds.ts";
 
@@ -26,6 +26,10 @@ interface Order {
   readonly names: ReadonlyMap<string, string | undefined>;
   /** For builds that name none. */
   readonly platform: string | undefined;
+}
+
+function refusal({ image }: Build, why: string): SwarmError {
+  return failedPrecondition(`${image} was not built, so nothing was deployed: ${why}`);
 }
 
 function readDockerfile(build: Build): string | undefined {
@@ -61,19 +65,37 @@ async function distribute({ api, names }: Order, context: Context): Promise<Pins
   return pins;
 }
 
+/** The legacy builder would copy what this file leaves out. For a node, the client applies it. */
+function ownIgnoreFile(build: Build): string | undefined {
+  const name = `${dockerfileOf(build)}.dockerignore`;
+  return isAbsolute(build.context) && existsSync(join(build.context, name)) ? name : undefined;
+}
+
 async function makeHere(order: Order, context: Context): Promise<Pins> {
   const { env, signal } = context;
   const isOff = /^(?:0|f|false)$/i.test(env["DOCKER_BUILDKIT"] ?? "");
-  const isBuildKit = !isOff && (await hasBuildKit({ env, signal }));
-  const unfit = isBuildKit ? undefined : order.jobs.find(({ needsBuildKit }) => needsBuildKit);
-  if (unfit)
-    throw failedPrecondition(
-      `${unfit.build.image} was not built, so nothing was deployed: it needs BuildKit for ${unfit.needsBuildKit}, and your docker uses the legacy builder. Next: ${isOff ? "unset DOCKER_BUILDKIT" : BUILDX_ADVICE}`,
-    );
-  const own = isBuildKit ? { ...context, env: { ...env, DOCKER_BUILDKIT: "1" } } : context;
+  const builder = isOff ? "legacy" : await builderOf({ env, signal });
+  for (const { build, bases, needsBuildKit = ownIgnoreFile(build) } of order.jobs) {
+    if (builder === "legacy" && needsBuildKit)
+      throw refusal(
+        build,
+        `it needs BuildKit for ${needsBuildKit}, and your docker uses the legacy builder. Next: ${isOff ? "unset DOCKER_BUILDKIT" : BUILDX_ADVICE}`,
+      );
+    const name = optionValues(build, "builder").at(-1) ?? env["BUILDX_BUILDER"];
+    if (builder === "buildx" && name && bases[0] && (await isSeparateBuilder(name, context)))
+      throw refusal(
+        build,
+        `the builder ${name} would take ${bases[0]} from a registry, and not from this build. Omit --builder, and unset BUILDX_BUILDER`,
+      );
+  }
+  const own =
+    builder === "legacy" ? context : { ...context, env: { ...env, DOCKER_BUILDKIT: "1" } };
+  // Without this, a separate builder keeps its result, and the engine's older image would be released.
+  const load = builder === "buildx" ? ["--load"] : [];
   await runBuilds(order.jobs, own, ({ build, images }, inner, log) => {
     inner.err.write(`Building ${images.join(", ")}\n`);
-    return buildImage(withSecrets(withPlatform(build, order.platform), "here"), inner, log);
+    const whole = withSecrets(withPlatform(build, order.platform), "here");
+    return buildImage({ ...whole, options: [...whole.options, ...load] }, inner, log);
   });
   // Only now, so that a failed build leaves the swarm with no half of a release.
   return distribute(order, context);
@@ -106,21 +128,24 @@ export async function makeImages(
   if (builds.length === 0) return new Map();
   const jobs = planBuilds(builds, readDockerfile);
   for (const { build } of jobs) checkSecrets(build);
+  for (const text of jobs.flatMap(({ warnings }) => warnings)) context.err.write(`${text}\n`);
   const own = await ownArchitecture(context);
-  const chosen = context.env["DOCKER_DEFAULT_PLATFORM"];
-  const nodes = chosen ? undefined : await nodesPlatform(api, own);
+  const nodes = jobs.every(({ build }) => build.platform)
+    ? undefined
+    : await nodesPlatform(api, own);
   const names = new Map(builds.map(({ image }) => [image, secondNames.get(image)]));
-  const order = { api, jobs, names, platform: chosen || nodes?.platform };
+  const order = { api, jobs, names, platform: nodes?.platform };
+  if (own !== undefined && (!nodes?.isForeign || isNeededHere)) return makeHere(order, context);
   const local = jobs.find(({ build }) => localNeed(build))?.build;
-  if (own === undefined && local)
-    throw failedPrecondition(
-      `${local.image} was not built, so nothing was deployed: a node cannot reach ${localNeed(local)}. Start a Docker Engine on this machine`,
+  if (local && own !== undefined) return makeHere(order, context);
+  if (local)
+    throw refusal(
+      local,
+      `a node cannot reach ${localNeed(local)}. Start a Docker Engine on this machine`,
     );
   if (own === undefined) return makeOnNode(order, context);
-  const isForeign = nodes?.isForeign && jobs.some(({ build }) => !build.platform);
-  if (!isForeign || local || isNeededHere) return makeHere(order, context);
   context.err.write(
-    `The nodes have another CPU, so one of them builds. To build here, set platform: ${nodes.platform}\n`,
+    `The nodes have another CPU, so one of them builds. To build here, set platform: ${order.platform}\n`,
   );
   return makeOnNode(order, context).catch((error: unknown) => {
     if (!(error instanceof Error && isSwarmError(error.cause, "denied"))) throw error;

@@ -10,15 +10,17 @@ import type { Context, Output } from "../context.ts";
 const PARALLEL_BUILDS_MAX = 3;
 
 /**
- * The first failure cancels the other jobs. A job's `log` is shown if it fails. It is shown at once if `--progress` asks
- * for it, or on a terminal if there is only one job. Then the jobs take turns.
+ * The first failure cancels the other jobs. A job's `log` is shown if it fails. It is shown at once if `--progress` or
+ * `BUILDKIT_PROGRESS` asks for it, or on a terminal if there is only one job. Then the jobs take turns.
  */
 export async function runBuilds(
   jobs: readonly BuildJob[],
   context: Context,
   run: (job: BuildJob, context: Context, log: Output) => Promise<void>,
 ): Promise<void> {
-  const styles = jobs.flatMap(({ build }) => optionValues(build, "progress"));
+  const styles = jobs.map(
+    ({ build }) => optionValues(build, "progress").at(-1) ?? context.env["BUILDKIT_PROGRESS"],
+  );
   const isShown =
     styles.includes("plain") || styles.includes("tty") || (context.err.isTTY && jobs.length === 1);
   const limit = new Limit(isShown ? 1 : PARALLEL_BUILDS_MAX);

@@ -9,14 +9,29 @@ export interface BuildJob {
   readonly build: Build;
   /** The names that services have for the image, beginning with that of `build`. */
   readonly images: readonly string[];
+  /** The names under which it uses the images of other jobs. */
+  readonly bases: readonly string[];
   /** Earlier jobs of the plan that must have ended. */
   readonly after: readonly BuildJob[];
   /** What it uses that the legacy builder lacks. */
   readonly needsBuildKit: string | undefined;
+  /** Sentences about what the user would not expect. */
+  readonly warnings: readonly string[];
+}
+
+/** Builds that make the same image. */
+interface Group {
+  readonly first: Build;
+  readonly builds: readonly Build[];
+  readonly names: readonly string[];
+  readonly dockerfile: string | undefined;
+  /** The images that it is made from. One whose name is not known contains `$`. */
+  readonly sources: readonly string[];
 }
 
 const BUILDKIT_OPTION = /^--(?:ssh|build-context|cache-to|no-cache-filter)(?==)/;
 const isTag = (option: string): boolean => option.startsWith("--tag=");
+const isUnknown = (image: string): boolean => image.includes("$");
 
 function namesOf(build: Build): readonly string[] {
   return [build.image, ...optionValues(build, "tag")].map(listedName);
@@ -42,22 +57,80 @@ function withBaseImages(build: Build): Build {
   return { ...build, options };
 }
 
-/** Whether `build` may use the image of `other`. `depends_on` counts only where the Dockerfile does not tell. */
-function usesImageOf(build: Build, dockerfile: string | undefined, other: Build): boolean {
-  const contexts = optionValues(build, "build-context").flatMap(
-    (value) => /=docker-image:\/\/(.*)/.exec(value)?.[1] ?? [],
-  );
+function sourcesOf(build: Build, dockerfile: string | undefined): readonly string[] {
+  const pairsOf = (flag: string): Readonly<Record<string, string>> =>
+    Object.fromEntries(
+      optionValues(build, flag)
+        .filter((one) => one.includes("="))
+        .map((one) => one.split(/=(.*)/s)),
+    );
+  const contexts = pairsOf("build-context");
+  const given = { ...pairsOf("build-arg"), ...build.variables };
   const target = optionValues(build, "target").at(-1);
-  const sources =
-    dockerfile === undefined ? ["$"] : baseImages(dockerfile, target, build.variables);
-  const names = namesOf(other);
-  return [...contexts, ...sources].some((image) =>
-    image.includes("$") ? build.dependsOn?.includes(other.key) : names.includes(listedName(image)),
-  );
+  const named = dockerfile === undefined ? ["$"] : baseImages(dockerfile, target, given);
+  return [
+    ...Object.values(contexts).flatMap((value) => /^docker-image:\/\/(.*)/.exec(value)?.[1] ?? []),
+    ...named.filter((image) => image !== "scratch" && !Object.hasOwn(contexts, image)),
+  ];
+}
+
+/** The items in their order, except that each comes after those that it needs. A circle is cut anywhere. */
+function inOrder<T>(items: readonly T[], needs: (item: T, other: T) => boolean): readonly T[] {
+  const begun = new Set<T>();
+  const visit = (item: T): readonly T[] => {
+    if (begun.has(item)) return [];
+    begun.add(item);
+    return [...items.filter((other) => needs(item, other)).flatMap(visit), item];
+  };
+  return items.flatMap(visit);
+}
+
+function basesIn({ sources }: Group, { names }: Group): readonly string[] {
+  return sources.filter((image) => names.includes(listedName(image)));
+}
+
+function mayNeed({ sources, builds }: Group, other: Group): boolean {
+  const keys = sources.some(isUnknown) ? builds.flatMap(({ dependsOn = [] }) => dependsOn) : [];
+  return other.builds.some(({ key }) => keys.includes(key));
+}
+
+function jobOf(group: Group, earlier: ReadonlyMap<Group, BuildJob>): BuildJob {
+  const { first, builds, names, sources, dockerfile } = group;
+  const bases = [...earlier.keys()].flatMap((other) => basesIn(group, other));
+  const after = [...earlier].flatMap(([other, job]) => {
+    const isBase = sources.some(isUnknown) || basesIn(group, other).length > 0;
+    // Of two builds for one name, the later one must win.
+    return isBase || other.names.some((name) => names.includes(name)) ? job : [];
+  });
+  const images = [...new Set(builds.map(({ image }) => image))];
+  const tags = [
+    ...images.slice(1).map((image) => `--tag=${image}`),
+    ...builds.flatMap(({ options }) => options.filter(isTag)),
+  ];
+  // A pull would take the base from a registry, which has an older one or none.
+  const skipsPull = bases.length > 0 && first.options.includes("--pull");
+  const own = first.options.filter((one) => !isTag(one) && !(skipsPull && one === "--pull"));
+  const unpulled = skipsPull ? sources.filter((image) => !bases.includes(image)) : [];
+  const replaced = images.filter((image) => after.some((job) => job.images.includes(image)));
+  const warnings = [
+    ...unpulled.map(
+      (image) =>
+        `${image} is not pulled for ${first.key}, because that would replace ${bases[0]} too.`,
+    ),
+    ...replaced.map(
+      (image) =>
+        `Different builds have the name ${image}. All its services get that of ${first.key}.`,
+    ),
+  ];
+  const [flag] = own.flatMap((one) => BUILDKIT_OPTION.exec(one) ?? []);
+  const needsBuildKit = first.secrets ? "a secret" : (flag ?? buildKitFeature(dockerfile ?? ""));
+  const build = { ...first, options: [...own, ...new Set(tags)] };
+  return { build, images, bases, after, needsBuildKit, warnings };
 }
 
 /**
  * The jobs for `wanted` and for the services that are their contexts, each after those that it waits for.
+ * One whose bases are not known follows `depends_on`, and waits for all earlier jobs.
  * @param dockerfileOf undefined if this machine does not have it
  */
 export function planBuilds(
@@ -68,37 +141,20 @@ export function planBuilds(
   for (const { bases = [], platform } of byKey.values())
     for (const base of bases)
       if (!byKey.has(base.key)) byKey.set(base.key, { ...(platform && { platform }), ...base });
-  const groups = new Map<string, readonly Build[]>();
+  const equal = new Map<string, readonly [Build, ...Build[]]>();
   for (const build of [...byKey.values()].map(withBaseImages)) {
-    const identity = identityOf(build);
-    groups.set(identity, [...(groups.get(identity) ?? []), build]);
+    const others = equal.get(identityOf(build));
+    equal.set(identityOf(build), others ? [...others, build] : [build]);
   }
-  const jobs = new Map<readonly Build[], BuildJob>();
-  const begun = new Set<readonly Build[]>();
-  const add = (group: readonly Build[]): void => {
-    const [first] = group;
-    if (!first || begun.has(group)) return;
-    begun.add(group);
+  const groups = [...equal.values()].map((builds): Group => {
+    const [first] = builds;
     const dockerfile = dockerfileOf(first);
-    const bases = [...groups.values()].filter((others) =>
-      others.some((other) => group.some((build) => usesImageOf(build, dockerfile, other))),
-    );
-    for (const base of bases) add(base);
-    // Of two builds for one name, the later one must win.
-    const names = new Set(group.flatMap(namesOf));
-    const after = [...jobs].flatMap(([others, job]) =>
-      bases.includes(others) || others.flatMap(namesOf).some((name) => names.has(name)) ? job : [],
-    );
-    const images = [...new Set(group.map(({ image }) => image))];
-    const tags = [
-      ...images.slice(1).map((image) => `--tag=${image}`),
-      ...group.flatMap(({ options }) => options.filter(isTag)),
-    ];
-    const options = [...first.options.filter((one) => !isTag(one)), ...new Set(tags)];
-    const [flag] = options.flatMap((one) => BUILDKIT_OPTION.exec(one) ?? []);
-    const needsBuildKit = first.secrets ? "a secret" : (flag ?? buildKitFeature(dockerfile ?? ""));
-    jobs.set(group, { build: { ...first, options }, images, after, needsBuildKit });
-  };
-  for (const group of groups.values()) add(group);
+    const sources = sourcesOf(first, dockerfile);
+    return { first, builds, names: builds.flatMap(namesOf), dockerfile, sources };
+  });
+  // What the Dockerfiles say is applied last, so that it wins over a guess.
+  const ordered = inOrder(inOrder(groups, mayNeed), (a, b) => basesIn(a, b).length > 0);
+  const jobs = new Map<Group, BuildJob>();
+  for (const group of ordered) jobs.set(group, jobOf(group, jobs));
   return [...jobs.values()];
 }

@@ -23,7 +23,7 @@ export interface Build {
   readonly options: readonly string[];
   /** The values of the build arguments, kept off the command line, where other users could read them. */
   readonly variables: Readonly<Record<string, string>>;
-  /** From `build.platforms` or `platform`. @default that of the nodes */
+  /** From `build.platforms`, `platform` or `DOCKER_DEFAULT_PLATFORM`. @default that of the nodes */
   readonly platform?: string;
   readonly secrets?: readonly BuildSecret[];
   /** The builds of the services that `additional_contexts` names. */
@@ -147,7 +147,10 @@ function readBuild(
     REMOTE.test(path) ? path : context.pathOf(path, at);
   const build = value.kind === "scalar" ? undefined : service.section("build");
   const platforms = build?.texts("platforms") ?? [];
-  const platform = platforms[0] ?? service.text("platform");
+  const platform =
+    platforms[0] ||
+    service.text("platform") ||
+    context.variable("DOCKER_DEFAULT_PLATFORM", value.at);
   const dependsOn = service.names("depends_on");
   const common = {
     key,

@@ -18,6 +18,8 @@ const QUOTED = /(?<!<<-?)(?<=\s|=)(?:"(?:[^"\\]|\\.)*"|'[^']*')/g;
 const VARIABLE = /\$(?:(\w+)|\{(\w+)(?::?-([^}]*))?\})/g;
 /** The legacy builder leaves these arguments empty. */
 const PLATFORM_ARGUMENT = /(?<=^|\s|\$\{?)(?:TARGET|BUILD)(?:PLATFORM|OS|ARCH|VARIANT)(?=$|[\s}/])/;
+/** Many files name it without using anything that it adds. */
+const USUAL_SYNTAX = /(?:^|\/)docker\/dockerfile(?:[:@]|$)/;
 const LEGACY_FLAG = /^--(?:from|chown)=/;
 
 /** The words that end the here-documents of an instruction. */
@@ -49,7 +51,8 @@ function instructionsOf(text: string): readonly Instruction[] {
 
 /** The first thing in a Dockerfile that the legacy builder would refuse or get wrong. */
 export function buildKitFeature(text: string): string | undefined {
-  if (/^\uFEFF?(?:#.*=.*\r?\n)*#\s*syntax\s*=/i.test(text)) return "# syntax";
+  const [, syntax] = /^\uFEFF?(?:#.*=.*\r?\n)*#\s*syntax\s*=\s*(\S+)/i.exec(text) ?? [];
+  if (syntax && !USUAL_SYNTAX.test(syntax)) return `the syntax ${syntax}`;
   for (const instruction of instructionsOf(text)) {
     const { name, flags, rest } = instruction;
     if (heredocsOf(instruction).length > 0) return `${name} with a here-document`;
@@ -72,19 +75,23 @@ export function baseImages(
 ): readonly string[] {
   const values = new Map<string, string>();
   const expand = (word: string): string =>
-    word.replaceAll(
-      VARIABLE,
-      (all, plain?: string, braced?: string, fallback?: string) =>
-        values.get(plain ?? braced ?? "") || (fallback ?? all),
-    );
+    word
+      .replaceAll(/["']/g, "")
+      .replaceAll(
+        VARIABLE,
+        (all, plain?: string, braced?: string, fallback?: string) =>
+          values.get(plain ?? braced ?? "") ||
+          (fallback ?? values.get(plain ?? braced ?? "") ?? all),
+      );
   const stages: Stage[] = [];
   for (const { name, flags, rest } of instructionsOf(text)) {
     const words = rest.split(" ");
     if (name === "FROM")
       stages.push({ name: words[2]?.toLowerCase(), sources: [expand(words[0] ?? "")] });
     for (const word of name === "ARG" && stages.length === 0 ? words : []) {
-      const [key = "", value = ""] = word.replaceAll(/["']/g, "").split(/=(.*)/);
-      values.set(key, given[key] ?? expand(value));
+      const [key = "", value] = word.split(/=(.*)/);
+      const preset = PLATFORM_ARGUMENT.test(key) ? `$${key}` : "";
+      values.set(key, given[key] ?? (value === undefined ? preset : expand(value)));
     }
     const sources = flags.flatMap((flag) => /(?:^--|[=,])from=([^,]+)/.exec(flag)?.[1] ?? []);
     stages.at(-1)?.sources.push(...sources.map(expand));
@@ -94,11 +101,14 @@ export function baseImages(
   const images = new Set<string>();
   for (const stage of needed)
     for (const source of stage.sources) {
-      const other = stages.find(
-        (one, at) => one !== stage && (one.name === source.toLowerCase() || `${at}` === source),
+      // A name that is not known may be that of any stage, and that of a later stage may be an image's.
+      const meant = stages.filter(
+        ({ name }, at) =>
+          source.includes("$") || name === source.toLowerCase() || `${at}` === source,
       );
-      if (other) needed.add(other);
-      else images.add(source);
+      for (const other of meant) needed.add(other);
+      const isEarlier = meant.some((other) => stages.indexOf(other) < stages.indexOf(stage));
+      if (source.includes("$") || !isEarlier) images.add(source);
     }
   return [...images];
 }

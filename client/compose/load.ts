@@ -147,7 +147,15 @@ function readStack(
   const context = { stack, variable, pathOf, readFile, isCompose };
   const volumes = readVolumes(root, context);
   const networks = readNetworks(root, context);
-  const secrets = readFiles(root, "secrets", context);
+  const others = new Map(
+    [...inactive].flatMap(([key, value]) =>
+      value.kind === "mapping"
+        ? [[key, new Section(value, `services.${key}`, problems)] as const]
+        : [],
+    ),
+  );
+  const unchecked = [...others.values()].map((other) => other.tolerant());
+  const secrets = readFiles(root, "secrets", context, unchecked);
   const configs = readFiles(root, "configs", context);
   const sections = root.sections("services");
   const given = root.value("services");
@@ -206,11 +214,7 @@ function readStack(
   const builds: Build[] = [];
   const buildOf = buildReader(around, {
     secrets: options.build ? root.sections("secrets") : new Map(),
-    service: (key) => {
-      const other = inactive.get(key);
-      if (other?.kind !== "mapping") return sections.get(key);
-      return new Section(other, `services.${key}`, problems);
-    },
+    service: (key) => sections.get(key) ?? others.get(key),
   });
   const read = [...sections].map(([key, section]): ReadService => {
     const build = options.build ? buildOf(key) : undefined;

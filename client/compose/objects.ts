@@ -184,23 +184,29 @@ function readNetwork(section: Section, key: string, context: ObjectContext): Sta
   return { ...base, create };
 }
 
-function buildSecretKeys(root: Section): readonly string[] {
-  return [...root.sections("services").values()]
+function buildSecretKeys(services: readonly Section[]): readonly string[] {
+  return services
     .filter((service) => service.value("build")?.kind === "mapping")
     .flatMap((service) => service.section("build")?.list("secrets") ?? [])
     .map((use) => fieldOf(use, "source") ?? textOf(use));
 }
 
-/** The secrets or configs of a file, by their keys, with their content. */
+/**
+ * The secrets or configs of a file, by their keys, with their content.
+ * @param inactive the services of other profiles
+ */
 export function readFiles(
   root: Section,
   kind: "secrets" | "configs",
   context: ObjectContext,
+  inactive: readonly Section[] = [],
 ): ReadonlyMap<string, StackFile> {
   const files = new Map<string, StackFile>();
-  const uses = [...root.sections("services").values()].flatMap((service) => service.list(kind));
+  const services = [...root.sections("services").values()];
+  const uses = services.flatMap((service) => service.list(kind));
   const used = new Set(uses.map((use) => fieldOf(use, "source") ?? textOf(use)));
-  const ofBuilds = kind === "secrets" && context.isCompose ? buildSecretKeys(root) : [];
+  const ofBuilds =
+    kind === "secrets" && context.isCompose ? buildSecretKeys([...services, ...inactive]) : [];
   for (const [key, section] of root.sections(kind)) {
     // The swarm does not store what only builds use.
     if (ofBuilds.includes(key) && !used.has(key)) continue;

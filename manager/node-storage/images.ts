@@ -219,7 +219,7 @@ export class ImageCopies {
     if (all.length > 0 && !unfit) return toOneNode ? all.slice(0, 1) : all;
     const which = unfit ? `node ${hostnameOf(unfit)} is not` : "no node is";
     throw failedPrecondition(
-      `${name} is an image for ${image.os}/${image.architecture}, and ${which} ready to run it: build it with another --platform`,
+      `${name} is an image for ${image.os}/${image.architecture}, and ${which} ready to run it: build it for the nodes' CPU, with platform in a Compose file or with docker build --platform`,
     );
   }
 

@@ -21,7 +21,7 @@ const DOCKER = `#!/bin/sh
 case $1 in
   push) echo "$* " >>"$DIR/calls" ;;
   build) echo "$* $TOKEN$SKEP_BUILD_SECRET_0" >>"$DIR/calls"; echo "BuildKit=$DOCKER_BUILDKIT" >&2; [ ! -e "$DIR/broken" ] ;;
-  buildx) [ ! -e "$DIR/legacy" ] ;;
+  buildx) echo "Driver: docker-container"; [ ! -e "$DIR/legacy" ] ;;
   image) read id <"$DIR/source"; echo '[{"Id":"'$id'","Os":"linux","Architecture":"amd64","RootFS":{}}]' ;;
   version) [ ! -e "$DIR/arm" ] || echo " OS/Arch: linux/arm64"; [ ! -e "$DIR/no-engine" ] ;;
 esac`;
@@ -167,7 +167,7 @@ describe("the images of a project", function () {
     assert.equal(
       calls().replace(rig.root, ""),
       "build --tag=app --build-arg=TOKEN --builder=b --memory=1g --progress=plain --ssh=default --no-cache --pull --quiet " +
-        "--build-arg=TOKEN --build-arg=FROM_SHELL --platform=linux/amd64 -- /shop a=b\npush -- app \n",
+        "--build-arg=TOKEN --build-arg=FROM_SHELL --platform=linux/amd64 --load -- /shop a=b\npush -- app \n",
     );
     const built = async (line: string): Promise<string> => {
       await compose(line);
@@ -193,6 +193,7 @@ describe("the images of a project", function () {
     assert.match(calls(), /^build --tag=shop-web --tag=shop-worker .*\n$/);
     assert.equal(await deployed(), "shop_web=one shop_worker=one");
     assert.match(await compose("up"), /Keeping the image of shop_web, shop_worker\. .* --build/);
+    assert.match(await compose("up --no-build"), /Keeping the image of shop_web/);
     assert.match(await compose("build --progress plain"), /BuildKit=1/);
     rig.write("broken", "");
     assert.match(await compose("up --build", 1), /BuildKit=1\n.*shop-web was not built/);
@@ -204,8 +205,26 @@ describe("the images of a project", function () {
     rig.write("shop/Dockerfile", "FROM a\nRUN <<EOF\nEOF");
     assert.match(await compose("up", 1), /BuildKit for RUN with a here-document.*docker-buildx/);
     assert.equal(calls(), "");
-    rig.write("shop/Dockerfile", "FROM a");
+    rig.write("shop/Dockerfile", "# syntax=docker/dockerfile:1\nFROM a");
     await compose("up");
+    assert.doesNotMatch(calls(), /--load/);
+    rig.write("shop/Dockerfile.dockerignore", ".env");
+    assert.match(await compose("build", 1), /BuildKit for Dockerfile\.dockerignore/);
+  });
+
+  it("are refused a builder that would not see their base", async () => {
+    rig.project("  web: { build: . }\n  base: { build: { dockerfile: base } }");
+    rig.write("shop/Dockerfile", "FROM shop-base");
+    rig.write("shop/base", "FROM a");
+    assert.match(await compose("build --builder b", 1), /would take shop-base from a registry/);
+    assert.equal(calls(), "");
+  });
+
+  it("come from the registry that has them, which is said", async () => {
+    rig.project("  web: { build: ., image: app }");
+    registry.set("app", idOf("one"));
+    assert.match(await compose("up"), /Using the registry's image app\. .* add --build/);
+    assert.equal(calls(), "");
   });
 
   it("are built for the nodes' CPU: on a node, unless the file or the role forbids it", async () => {
@@ -245,7 +264,10 @@ secrets: { a: { environment: FROM_SHELL }, b: { file: token } }`);
     assert.match(await compose("build", 1), /needs the secret c: create the file .*token/);
     rig.write("shop/token", "hush\n");
     await compose("build");
-    assert.match(calls(), /=id=a,env=SKEP_BUILD_SECRET_0 --secret=id=c,src=\S*\/token -- \S* x\n/);
+    assert.match(
+      calls(),
+      /=id=a,env=SKEP_BUILD_SECRET_0 --secret=id=c,src=\S*\/token --load -- \S* x\n/,
+    );
     rig.write("no-engine", "");
     await compose("build");
     assert.equal(nodeBuilds[0]!.Variables!["SKEP_BUILD_SECRET_1"], "hush\n");

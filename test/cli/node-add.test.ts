@@ -103,7 +103,7 @@ describe("swarm node add, on hosts that lack packages", () => {
   ])
     it(`runs ${command}`, async () => {
       const { installs } = await add("--yes", { a: { before: `bare=yes\nmanager=${manager}` } });
-      const buildx = `${manager} install docker-buildx -y || true`;
+      const buildx = `${command!.replace(/moby-engine|docker/, "docker-buildx")} || true`;
       assert.equal(installs["a"], `${command}\n${buildx}\nsystemctl enable --now docker`);
     });
 

@@ -6,7 +6,7 @@ import { contextOf } from "./harness.ts";
 
 function job(key: string, ...after: BuildJob[]): BuildJob {
   const build = { key, image: key, context: "/", options: [], variables: {} };
-  return { build, images: [key], after, needsBuildKit: undefined };
+  return { build, images: [key], bases: [], after, needsBuildKit: undefined, warnings: [] };
 }
 
 /** Jobs that end when the test says so. */

@@ -27,7 +27,7 @@ describe("the plan of builds", () => {
       "build: { args: [X=1, Y=2], context: sub }",
       "build: { args: [X=1, Y=2] }, platform: linux/arm64",
     ])
-      assert.equal(plan(`${first}, b: { ${other} }`), "a b", other);
+      assert.equal(plan(`${first}, b: { ${other} }`, { project: "", sub: "" }), "a b", other);
   });
 
   it("puts an image before those that are made from it", () => {
@@ -38,9 +38,16 @@ describe("the plan of builds", () => {
       "FROM x\nRUN --mount=type=bind,from=app-b,target=/b true",
       'ARG BASE="app-b"\nFROM ${BASE}',
       "ARG GIVEN=x\nFROM app-$GIVEN",
+      "ARG DOCKER_BASE=x\nFROM $DOCKER_BASE",
+      "ARG PREFIX\nFROM ${PREFIX}app-b",
+      'FROM "app-b"',
+      "FROM app-b AS one\nFROM one AS app-b",
+      "ARG TARGETARCH\nFROM app-b AS for-amd64\nFROM for-$TARGETARCH",
     ])
       assert.equal(
-        plan("a: { build: { context: a, args: [GIVEN=b] } }, b: { build: b }", { a }),
+        plan("a: { build: { context: a, args: [GIVEN=b, DOCKER_BASE=app-b] } }, b: { build: b }", {
+          a,
+        }),
         "b a<b",
         a,
       );
@@ -48,9 +55,28 @@ describe("the plan of builds", () => {
 
   it("follows depends_on only where the Dockerfile does not tell", () => {
     const services = "a: { build: a, depends_on: [b] }, b: { build: b }";
-    assert.equal(plan(services, { a: "FROM x AS app-b\nFROM app-b" }), "a b");
+    assert.equal(plan(services, { a: "FROM x AS app-b\nFROM app-b", b: "" }), "a b");
     assert.equal(plan(services, { a: "FROM ${UNKNOWN%x}" }), "b a<b");
     assert.equal(plan(services), "b a<b");
+  });
+
+  it("keeps the order of the file for a base that is not known, but lets no guess win over a Dockerfile", () => {
+    assert.equal(plan("a: { build: a }, b: { build: b }"), "a b<a");
+    const services = "a: { build: a, depends_on: [b] }, b: { build: b }";
+    assert.equal(plan(services, { b: "FROM app-a" }), "a b<a");
+  });
+
+  it("does not pull over a base that it has just built, and names what else is not pulled", () => {
+    const services =
+      "a: { build: { context: a, pull: true } }, b: { build: { context: b, pull: true } }";
+    const jobs = jobsOf(services, { a: "FROM app-b\nCOPY --from=tool / /", b: "FROM x" });
+    assert.deepEqual(
+      jobs.map(({ build, warnings }) => [build.options, warnings]),
+      [
+        [["--pull"], []],
+        [[], ["tool is not pulled for a, because that would replace app-b too."]],
+      ],
+    );
   });
 
   it("counts only the stages that a target needs", () => {
@@ -69,7 +95,12 @@ describe("the plan of builds", () => {
   });
 
   it("lets different builds of one name take turns, and survives a circle", () => {
-    assert.equal(plan("a: { build: a, image: i }, b: { build: b, image: i }"), "i i<i");
+    const [services, files] = [
+      "a: { build: a, image: i }, b: { build: b, image: i }",
+      { a: "", b: "" },
+    ];
+    assert.equal(plan(services, files), "i i<i");
+    assert.match(jobsOf(services, files)[1]!.warnings.join(), /name i\. .* get that of b/);
     const circle = { a: "FROM app-b", b: "FROM app-a" };
     assert.equal(plan("a: { build: a }, b: { build: b }", circle), "b a<b");
   });
@@ -78,7 +109,7 @@ describe("the plan of builds", () => {
 describe("what a Dockerfile needs BuildKit for", () => {
   it("is found", () => {
     for (const [text, feature] of Object.entries({
-      "# syntax=docker/dockerfile:1\nFROM a": "# syntax",
+      "# syntax=example/other:1\nFROM a": "the syntax example/other:1",
       "FROM a\nRUN cat <<-'END' >x\nEND": "RUN with a here-document",
       "FROM a\r\nrun \\\r\n# why\r\n --mount=type=cache,target=/c x": "RUN --mount",
       "FROM a\nCOPY --chown=1 --link a b": "COPY --link",
@@ -90,7 +121,8 @@ describe("what a Dockerfile needs BuildKit for", () => {
   });
 
   it("is not seen in what the legacy builder gets right", () => {
-    const text = `FROM --platform=linux/amd64 a
+    const text = `# syntax=docker/dockerfile:1
+FROM --platform=linux/amd64 a
 # syntax=late, RUN --mount
 ARG TARGETARCH=amd64
 COPY --from=b --chown=1 a b

@@ -46,11 +46,18 @@ describe("build in a Compose file", () => {
   });
 
   it("neither stores nor demands a secret that only a build uses", () => {
-    const text = `services: { web: { build: { secrets: [a, b] } } }
-secrets: { a: { environment: A }, b: { environment: UNSET } }`;
+    const text = `services: { web: { build: { secrets: [a, b] } }, tool: { build: { secrets: [c] }, profiles: [p] } }
+secrets: { a: { environment: A }, c: { environment: A }, b: { environment: UNSET } }`;
     const stack = loadText(text, { build: true, isCompose: true, variables: { A: "hush" } });
     assert.deepEqual([stack.secrets, stack.warnings], [[], []]);
     assert.doesNotMatch(JSON.stringify({ ...stack, builds: [] }), /hush/);
+  });
+
+  it("takes the platform from .env, unless the service names one", () => {
+    const text = "services: { a: { build: . }, b: { build: ., platform: linux/amd64 } }";
+    const files = { "/project/.env": "DOCKER_DEFAULT_PLATFORM=linux/arm64" };
+    const platforms = loadText(text, { build: true, files }).builds!.map((one) => one.platform);
+    assert.deepEqual(platforms, ["linux/arm64", "linux/amd64"]);
   });
 
   it("refuses services that are each other's contexts", () => {

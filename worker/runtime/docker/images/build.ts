@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, type Readable, type Writable } from "node:stream";
 import { linked } from "../../../../lib/abort.ts";
-import { BUILDX_ADVICE, hasBuildKit } from "../../../../lib/buildkit.ts";
+import { builderOf, BUILDX_ADVICE } from "../../../../lib/buildkit.ts";
 import { chunksOf } from "../../../../lib/chunks.ts";
 import { onErrno } from "../../../../lib/errno.ts";
 import { failedPrecondition } from "../../../../lib/errors.ts";
@@ -13,6 +13,7 @@ import type { BuildImageWork } from "../../../../proto/generated.ts";
 
 /** BuildKit's cache is cut to this size after each build. Many engines set no limit of their own. */
 const CACHE_MAX = "10GB";
+const PRUNE = ["docker", "builder", "prune", "--all", "--force", `--keep-storage=${CACHE_MAX}`];
 
 /** Yields all that docker prints, and throws unless it has built the image. */
 export async function* buildImage(
@@ -26,7 +27,7 @@ export async function* buildImage(
   using link = linked(signal);
   try {
     const own = { PATH: process.env["PATH"], DOCKER_CONFIG: config, DOCKER_HOST: dockerHost };
-    const isBuildKit = await hasBuildKit({ env: own, signal });
+    const isBuildKit = (await builderOf({ env: own, signal })) !== "legacy";
     if (!isBuildKit && variables["DOCKER_BUILDKIT"] === "1")
       throw failedPrecondition(
         `the build needs BuildKit, and the node has only the legacy builder. Next, on that node: ${BUILDX_ADVICE}`,
@@ -50,15 +51,7 @@ export async function* buildImage(
     yield* chunksOf(output);
     const code = await exit.catch(onErrno(undefined, "ENOENT"));
     if (isBuildKit) {
-      const prune = [
-        "docker",
-        "builder",
-        "prune",
-        "--all",
-        "--force",
-        `--keep-storage=${CACHE_MAX}`,
-      ];
-      const pruned = await tryProgram(prune, { env: builder, signal });
+      const pruned = await tryProgram(PRUNE, { env: builder, signal });
       if (pruned.code !== 0) yield Buffer.from(`The cache was not pruned: ${pruned.messages}\n`);
     }
     if (code === 0) return;
