@@ -54,7 +54,9 @@ export class Uploads {
     };
     const loaded = await load({ ...image, id: this.#ids.get(keyOf(image)) ?? image.id }, recording);
     if (image.id !== UNKNOWN_ID) this.#ids.set(keyOf(image), loaded.id);
-    if (recorded) this.#archives.set(loaded.id, recorded);
+    // A team uploads again for each name of an image, and then sends no layer.
+    const before = this.#archives.get(loaded.id)?.knownLayers ?? Infinity;
+    if (recorded && recorded.knownLayers < before) this.#archives.set(loaded.id, recorded);
     return loaded;
   }
 

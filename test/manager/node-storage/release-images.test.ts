@@ -111,6 +111,14 @@ describe("a new build", () => {
     assert.deepEqual([loaded, exporters], [{ a: "upload", b: "upload", c: "upload" }, ["client"]]);
   });
 
+  it("is passed on as it was first uploaded, although a team uploads it again without layers", async () => {
+    await upload(UNKNOWN_ID);
+    known["a"] = 2;
+    await upload(UNKNOWN_ID, Buffer.from("again"));
+    await release();
+    assert.deepEqual([loaded["b"], exporters], ["upload", ["client", "client"]]);
+  });
+
   it("is exported by a node for one that lacks a layer which was not uploaded", async () => {
     known["b"] = 0;
     await upload();
