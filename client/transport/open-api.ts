@@ -1,9 +1,11 @@
 import type { Readable } from "node:stream";
+import { systemClock } from "../../lib/clock.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { pinOf } from "../../contract/token-text.ts";
 import { readCertificates } from "./certificates.ts";
 import type { Endpoint, SshEndpoint } from "./endpoint.ts";
 import { unreachable } from "./errors.ts";
+import { takingTurns } from "./turns.ts";
 import type { Call, Api } from "../api.ts";
 import { streamsOf, textOf, type Target } from "./exchange.ts";
 
@@ -33,7 +35,10 @@ export async function openApi(
     import("./ssh.ts"),
   ]);
   const open = (at: SshEndpoint): Api =>
-    apiOver({ ...target, endpoint: at, ...dialing(() => dialCommand(at)) }, signal);
+    takingTurns(
+      apiOver({ ...target, endpoint: at, ...dialing(() => dialCommand(at)) }, signal),
+      systemClock,
+    );
   if (!endpoint.swarm) return open(endpoint);
   const { sshManagers } = await import("./ssh-managers.ts");
   return failingOver(endpoint, sshManagers(endpoint, endpoint.swarm, open, onFallback));
