@@ -62,13 +62,14 @@ const MANAGERS = [
   {
     name: "apt",
     tools: ["dpkg-scanpackages"],
+    // Like Debian 12, it has no docker-buildx.
     packages: ["conntrack", "docker-cli", "docker.io", "iproute2", "nftables", "rsync"],
     setUp: aptRepository,
   },
   {
     name: "dnf",
     tools: ["rpmbuild", "createrepo_c"],
-    packages: ["conntrack-tools", "iproute", "moby-engine", "nftables", "rsync"],
+    packages: ["conntrack-tools", "docker-buildx", "iproute", "moby-engine", "nftables", "rsync"],
     setUp: (names: readonly string[]): void => {
       rpmRepository(names, "repos/local.repo");
       wrap("dnf", `--installroot=${dir}/root --releasever=1 --setopt=reposdir=${dir}/repos`);
@@ -77,7 +78,7 @@ const MANAGERS = [
   {
     name: "zypper",
     tools: ["rpmbuild", "createrepo_c"],
-    packages: ["conntrack-tools", "docker", "iproute2", "nftables", "rsync"],
+    packages: ["conntrack-tools", "docker", "docker-buildx", "iproute2", "nftables", "rsync"],
     setUp: (names: readonly string[]): void => {
       rpmRepository(names, "root/etc/zypp/repos.d/local.repo");
       wrap("zypper", `--root ${dir}/root`);
