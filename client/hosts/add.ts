@@ -1,7 +1,7 @@
-import type { Api } from "../api.ts";
+import { send, type Api } from "../api.ts";
 import { DEFAULTS, MANAGER_PORT } from "../../contract/defaults.ts";
 import type { Labels } from "../../contract/api/types.ts";
-import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, onCode, SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { Limit } from "../../lib/limit.ts";
 import { closedPorts, type Peer } from "./closed-ports.ts";
@@ -52,11 +52,24 @@ interface Examined {
   readonly facts: RemoteHostFacts;
 }
 
-async function pathObstacles(host: Host, address: string): Promise<readonly Obstacle[]> {
-  const manager = splitHostPort(address);
-  if ((await connectFailure(host, manager)) === "") return [];
-  const Remedy = `open port ${manager.port}/tcp in the manager's firewall`;
-  return [{ Subject: host.destination, Cause: `it cannot connect to ${address}`, Remedy }];
+/** Tries the ports of the leader that a new node needs. Only a manager needs the one for Raft. */
+async function pathObstacles(
+  host: Host,
+  manager: Api,
+  { role }: AddOptions,
+): Promise<readonly Obstacle[]> {
+  const control = joinAddress(await listNodes(manager));
+  const managers = role === "manager" ? await send(manager, "GET /skep/v1/managers") : [];
+  const raft = managers.find(({ Addr }) => Addr === control)?.RaftAddr;
+  const obstacles: Obstacle[] = [];
+  for (const address of raft ? [control, raft] : [control]) {
+    const target = splitHostPort(address);
+    if ((await connectFailure(host, target)) === "") continue;
+    const Cause = `it cannot connect to ${address}`;
+    const Remedy = `open port ${target.port}/tcp in the manager's firewall`;
+    obstacles.push({ Subject: host.destination, Cause, Remedy });
+  }
+  return obstacles;
 }
 
 async function obstaclesOf(
@@ -82,7 +95,7 @@ async function obstaclesOf(
       tcpPorts: options.role === "manager" || !manager ? [MANAGER_PORT] : [],
       udpPorts: [cluster?.DataPathPort ?? DEFAULTS.dataPathPort],
     }),
-    ...(manager ? await pathObstacles(host, joinAddress(await listNodes(manager))) : []),
+    ...(manager ? await pathObstacles(host, manager, options) : []),
   ];
 }
 
@@ -92,21 +105,14 @@ async function firewallObstacles(
   manager: Api | undefined,
   { role, advertiseAddr, managerHost }: AddOptions,
 ): Promise<readonly Obstacle[]> {
-  if (examined.every(({ facts }) => facts.isMember)) return [];
   const peers = examined.map(({ host, facts }, index): Peer => {
     const isManager = role === "manager" || (!manager && index === 0);
     return { host, isManager, isMember: facts.isMember };
   });
+  // A swarm whose manager does not run yet cannot tell its addresses and ports.
+  if (peers.every(({ isMember }) => isMember) || (!manager && peers[0]?.isMember)) return [];
   // The hosts can join without a login on that manager.
-  const isListed = peers.some(({ host }) => host.destination === managerHost?.destination);
-  if (
-    managerHost &&
-    !isListed &&
-    (await managerHost.run("true").then(
-      () => true,
-      () => false,
-    ))
-  )
+  if (managerHost && (await managerHost.run("printf yes").catch(onCode(""))))
     peers.push({ host: managerHost, isManager: true, isMember: true });
   const leader = manager ? splitHostPort(joinAddress(await listNodes(manager))).host : "";
   const cluster = manager && (await swarmInfo(manager)).Cluster;
@@ -114,14 +120,21 @@ async function firewallObstacles(
   return closedPorts(peers, { advertiseAddr, leader, dataPathPort }, work.signal);
 }
 
+/** The `swarmd` of a host, if that runs and is a manager. */
+async function managerOn({ swarmd }: Host): Promise<Api | undefined> {
+  const info = await swarmInfo(swarmd).catch(onCode(undefined, "unavailable"));
+  return info?.ControlAvailable ? swarmd : undefined;
+}
+
 /** One host after the other, because ssh may ask the user about each. Throws if one cannot join, and says what was `changed`. */
 async function examine(
   work: HostWork,
   hosts: readonly Host[],
-  manager: Api | undefined,
+  given: Api | undefined,
   options: AddOptions,
   changed?: string,
 ): Promise<readonly Examined[]> {
+  let manager = given;
   const examined: Examined[] = [];
   const obstacles: Obstacle[] = [];
   for (const host of hosts) {
@@ -130,6 +143,8 @@ async function examine(
     if (typeof facts === "string") obstacles.push(unreachableHost(host.destination, facts));
     else {
       examined.push({ host, facts });
+      // The first host may have created the swarm before, with other addresses and ports than it would choose now.
+      if (host === hosts[0] && facts.isMember) manager ??= await managerOn(host);
       // What no package can fix is refused before any is installed.
       const expected = options.mayInstall && !changed ? onceInstalled(facts) : facts;
       obstacles.push(...(await obstaclesOf({ host, facts: expected }, manager, options)));

@@ -46,7 +46,7 @@ function closed(from: Peer, to: Peer, address: string, port: string): Obstacle {
   return {
     Subject: to.host.destination,
     Cause: `${from.host.destination} cannot reach its port ${port} at ${address}`,
-    Remedy: `open it for the other nodes, also at your provider. For example: ufw allow ${port}; with firewalld: firewall-cmd --add-port=${port}, and again with --permanent`,
+    Remedy: `open it for the other nodes, also at your provider. For example: ufw allow ${port}; with firewalld: firewall-cmd --add-port=${port}, and again with --permanent. If the other nodes do not reach that address at all, as behind NAT, give --advertise-addr or set up a tunnel`,
   };
 }
 
@@ -57,11 +57,11 @@ export async function closedPorts(
   signal: AbortSignal,
 ): Promise<readonly Obstacle[]> {
   const [first] = peers;
-  if (!first || peers.length === 1 || peers.every(({ isMember }) => isMember)) return [];
+  if (!first || peers.length === 1) return [];
   const joined = leader || (await addressOf(first.host, advertiseAddr, ""));
   const examine = async (to: Peer): Promise<readonly Obstacle[]> => {
+    if (to.isMember) return [];
     const isFounder = leader === "" && to === first;
-    if (to.isMember && !isFounder) return [];
     const host = isFounder ? joined : await addressOf(to.host, advertiseAddr, joined);
     if (host === "") return [];
     const at = peers.indexOf(to);
@@ -69,13 +69,13 @@ export async function closedPorts(
     const next = others.slice(0, 1);
     const nextManager = others.filter(({ isManager }) => isManager).slice(0, 1);
     const paths = [
-      [to.isManager, isFounder ? others : next, MANAGER_PORT, "tcp"],
-      [to.isManager && !to.isMember, nextManager, MANAGER_PORT + 1, "tcp"],
-      [!to.isMember, next, dataPathPort, "udp"],
+      [MANAGER_PORT, "tcp", isFounder ? others : to.isManager ? next : []],
+      [MANAGER_PORT + 1, "tcp", to.isManager ? nextManager : []],
+      [dataPathPort, "udp", next],
     ] as const;
     const found: Obstacle[] = [];
-    for (const [isTried, sources, port, protocol] of paths)
-      for (const from of isTried ? sources : []) {
+    for (const [port, protocol, sources] of paths)
+      for (const from of sources) {
         const isClosed = protocol === "tcp" ? isBlocked : dropsDatagrams;
         if (!(await isClosed(from.host, to.host, { host, port }))) continue;
         found.push(closed(from, to, host, `${port}/${protocol}`));

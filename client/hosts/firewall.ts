@@ -13,12 +13,13 @@ const FILTERED = /^exit 124$|no route to host|permission denied/im;
 /** Datagrams that are sent, 0.2 s apart. One that arrives is enough. */
 const DATAGRAMS = 5;
 
-/** Lets a host listen. The result ends the listener, and returns whether it was still there. A datagram ends it too. */
-async function listen(
+/** Lets a host listen during `attempt`. `hasLasted` is whether the listener was still there afterwards: a datagram ends it. */
+async function whileListening(
   host: Pick<Host, "run">,
   address: HostPort,
   protocol: "tcp" | "udp",
-): Promise<() => Promise<boolean>> {
+  attempt: () => Promise<string>,
+): Promise<{ readonly result: string; readonly hasLasted: boolean }> {
   const at = shellWord(hostPortText(address));
   const listens = `ss -Hln --${protocol} src ${at} 2>/dev/null | grep -q .`;
   const mode = protocol === "tcp" ? "--accept" : "--datagram";
@@ -28,7 +29,12 @@ async function listen(
     for _ in $(seq 20); do if ${listens} || ! kill -0 $! 2>/dev/null; then break; fi; sleep 0.1; done
     if ${listens}; then printf $!; else kill $! 2>/dev/null || true; fi`);
   const end = `if ${listens} && kill ${shellWord(pid)} 2>/dev/null; then printf yes; fi`;
-  return async () => (await host.run(end)) === "yes";
+  const result = await attempt().catch(async (error: unknown) => {
+    // A repeated command would find the port in use.
+    await host.run(end).catch(() => {});
+    throw error;
+  });
+  return { result, hasLasted: (await host.run(end)) === "yes" };
 }
 
 /** Whether the datagrams of `from` do not arrive at `address` on `to`. False if that cannot be tried. */
@@ -37,12 +43,10 @@ export async function dropsDatagrams(
   to: Pick<Host, "run">,
   address: HostPort,
 ): Promise<boolean> {
-  const end = await listen(to, address, "udp");
   const send = `bash --norc -c 'echo >"/dev/udp/$0/${address.port}"' ${shellWord(address.host)}`;
-  const sent = await from.run(
-    `for _ in $(seq ${DATAGRAMS}); do ${send} 2>/dev/null || exit 0; sleep 0.2; done; printf yes`,
-  );
-  return (await end()) && sent === "yes";
+  const script = `for _ in $(seq ${DATAGRAMS}); do ${send} 2>/dev/null || exit 0; sleep 0.2; done; printf sent`;
+  const { result, hasLasted } = await whileListening(to, address, "udp", () => from.run(script));
+  return hasLasted && result === "sent";
 }
 
 /**
@@ -54,7 +58,7 @@ export async function isBlocked(
   to: Pick<Host, "run">,
   address: HostPort,
 ): Promise<boolean> {
-  const end = await listen(to, address, "tcp");
-  const failure = await connectFailure(from, address);
-  return (await end()) ? failure !== "" : FILTERED.test(failure);
+  const connect = (): Promise<string> => connectFailure(from, address);
+  const { result: failure, hasLasted } = await whileListening(to, address, "tcp", connect);
+  return hasLasted ? failure !== "" : FILTERED.test(failure);
 }

@@ -7,12 +7,12 @@ import type { Context } from "../../cli/context.ts";
 import { contextNames, currentContext, readContext } from "../../cli/contexts/saved-context.ts";
 import { useContext, writeContext } from "../../cli/contexts/write-context.ts";
 import { runProgram } from "../../cli/program.ts";
-import type { Api } from "../../client/api.ts";
+import type { Api, Call } from "../../client/api.ts";
 import type { Host } from "../../client/hosts/host.ts";
 import { dialing } from "../../client/transport/dial.ts";
 import { apiOver } from "../../client/transport/open-api.ts";
 import { SYSTEM_SOCKET } from "../../contract/default-paths.ts";
-import { failedPrecondition } from "../../lib/errors.ts";
+import { failedPrecondition, unavailable } from "../../lib/errors.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
 import { contextOf, words, type World } from "./harness.ts";
 
@@ -28,6 +28,8 @@ interface FakeHost {
   readonly failure?: string;
   /** The ports that its firewall closes, such as `2377/tcp`. */
   readonly closed?: readonly string[];
+  /** What its swarmd answers, by the path. */
+  readonly answers?: Readonly<Record<string, unknown>>;
 }
 
 /** Runs `swarm node add --init` on the hosts. `installs` has the scripts that have installed packages. */
@@ -35,7 +37,12 @@ async function add(flags: string, hosts: Readonly<Record<string, FakeHost>>, ans
   const clock = new SimClock();
   const installs: Record<string, string> = {};
   const openHost = (destination: string): Host => {
-    const { before, after = FIT, failure } = hosts[destination] ?? assert.fail(destination);
+    const {
+      before,
+      after = FIT,
+      failure,
+      answers,
+    } = hosts[destination] ?? assert.fail(destination);
     const run = async (script: string): Promise<string> => {
       if (script.includes("swarm install")) throw failedPrecondition(PASSED);
       if (script.includes("date +%s"))
@@ -45,13 +52,17 @@ async function add(flags: string, hosts: Readonly<Record<string, FakeHost>>, ans
         /"\/dev\/(tcp|udp)\/\$0\/(\d+)"' '?10\.0\.0\.(\d)/.exec(script) ?? [];
       const isClosed = Object.values(hosts)[Number(index)]?.closed?.includes(`${port}/${protocol}`);
       if (protocol === "tcp") return isClosed ? "exit 124" : "";
-      if (protocol === "udp") return isClosed ? "yes" : "";
+      if (protocol === "udp") return isClosed ? "sent" : "";
       if (script.includes("ss -Hln")) return "yes";
       if (failure) throw failedPrecondition(failure);
       installs[destination] = script;
       return "";
     };
-    return { destination, run, swarmd: {} } as Host;
+    const request = async (call: Call): Promise<unknown> => {
+      if (answers) return answers[call.path];
+      throw unavailable("swarmd does not run");
+    };
+    return { destination, run, swarmd: { request } } as Host;
   };
   let text = "";
   const world = answer === undefined ? {} : { answer, terminal: { isInputTTY: true } };
@@ -100,10 +111,10 @@ describe("swarm node add, on hosts that lack packages", () => {
   for (const [manager, command] of [
     ["dnf", "dnf install moby-engine -y"],
     ["zypper", "zypper --non-interactive install docker"],
-  ])
+  ] as const)
     it(`runs ${command}`, async () => {
       const { installs } = await add("--yes", { a: { before: `bare=yes\nmanager=${manager}` } });
-      const buildx = `${command!.replace(/moby-engine|docker/, "docker-buildx")} || true`;
+      const buildx = `${command.replace(/moby-engine|docker/, "docker-buildx")} || true`;
       assert.equal(installs["a"], `${command}\n${buildx}\nsystemctl enable --now docker`);
     });
 
@@ -153,6 +164,32 @@ describe("swarm node add, behind firewalls", () => {
       "b: a cannot reach its port 4789/udp",
     ]);
     assert.ok((await add("", { a: { before: FIT, closed } })).hasPassed);
+  });
+
+  const MEMBER = `member=yes\n${FIT}`;
+  const Addr = "10.0.0.0:2377";
+  const answers = {
+    "/info": { Swarm: { ControlAvailable: true, Cluster: { DataPathPort: 7000 } } },
+    "/nodes": [{ ManagerStatus: { Leader: true, Addr } }],
+    "/skep/v1/managers": [{ Addr, RaftAddr: "10.0.0.0:2380" }],
+  };
+
+  it("tries the ports of the swarm that the first host has already", async () => {
+    const a = { before: MEMBER, answers };
+    assert.ok((await add("", { a, b: { before: FIT, closed } })).hasPassed);
+    const { text } = await add("", { a, b: { before: FIT, closed: ["7000/udp"] } });
+    assert.deepEqual(found(text), ["b: a cannot reach its port 7000/udp"]);
+  });
+
+  it("guesses no ports for a swarm whose manager does not run", async () => {
+    assert.ok((await add("", { a: { before: MEMBER }, b: { before: FIT, closed } })).hasPassed);
+  });
+
+  it("tries the leader's port for Raft, but only from a new manager", async () => {
+    const hosts = { a: { before: MEMBER, answers, closed: ["2380/tcp"] }, b: { before: FIT } };
+    const { text } = await add("--role manager", hosts);
+    assert.match(text, /nothing was changed.*\n {2}b: it cannot connect to 10\.0\.0\.0:2380\n/);
+    assert.ok((await add("", hosts)).hasPassed);
   });
 });
 
