@@ -272,8 +272,14 @@ export function connectionFlags(command: Command): ConnectionFlags {
 /** The commands whose output is the swarm's state. */
 const READING_VERBS: ReadonlySet<string> = new Set(["ls", "ps", "inspect", "services", "why"]);
 
-/** The commands that change the node that they reach. */
 const NODE_VERBS: ReadonlySet<string> = new Set(["leave", "rejoin", "unlock"]);
+
+/** Whether a command changes the node that it reaches, as `node drain self` does too. */
+function changesOwnNode(command: Command): boolean {
+  if (NODE_VERBS.has(command.name())) return true;
+  const namesSelf = command.parent?.name() === "node" && command.args.includes("self");
+  return namesSelf && !READING_VERBS.has(command.name());
+}
 
 const LEADERLESS_WARNING =
   'WARNING: this manager has no leader, so what it shows may be outdated. "swarm doctor" tells more\n';
@@ -285,7 +291,7 @@ export async function apiOf(command: Command, context: Context): Promise<Api> {
     if (isDue) context.err.write(LEADERLESS_WARNING);
     isDue = false;
   };
-  const find = NODE_VERBS.has(command.name()) ? nodeEndpointOf : endpointOf;
+  const find = changesOwnNode(command) ? nodeEndpointOf : endpointOf;
   const onFallback = (reason: string, url: string): void =>
     context.err.write(`WARNING: using the manager ${url}: ${printable(reason)}\n`);
   return context.connect(find(connectionFlags(command), context), context.signal, warn, onFallback);

@@ -99,7 +99,8 @@ function defaultEndpoint(flags: ConnectionFlags, context: Context): Endpoint {
 /** The same for a command that changes the node that it reaches: no other manager may answer in its place. */
 export function nodeEndpointOf(flags: ConnectionFlags, context: Context): Endpoint {
   const endpoint = endpointOf(flags, context);
-  if (endpoint.kind === "ssh" && endpoint.swarm) return { ...endpoint, swarm: undefined };
+  if (endpoint.kind === "ssh" && endpoint.swarm)
+    return { ...endpoint, swarm: { ...endpoint.swarm, destinations: [] } };
   return endpoint.kind === "tcp" && endpoint.fallbacks ? { ...endpoint, fallbacks: [] } : endpoint;
 }
 

@@ -12,6 +12,7 @@ import { TeamOption } from "./flags/team-option.ts";
 import { tlsOptions } from "./flags/tls-options.ts";
 import { usageLine, fullName } from "./help.ts";
 import { notingMissing, suggestServices, type MissingServices } from "./missing-services.ts";
+import { sharingClients } from "./shared-clients.ts";
 
 /**
  * Builds the command tree of `swarm`. Most commands have only a name and a description; the rest is loaded when
@@ -204,10 +205,11 @@ function addVerbs(root: SwarmCommand, context: Context): void {
 /** Runs one command line and returns its exit status. Errors are printed to `err`. */
 export async function runProgram(argv: readonly string[], context: Context): Promise<number> {
   const missing: MissingServices = new Map();
-  const program = buildProgram(notingMissing(context, missing));
+  const sharing = sharingClients(context);
+  const program = buildProgram(notingMissing(sharing, missing));
   program.hook("preAction", async (_, command) => {
     if (command.args.length === 0) return;
-    await (await import("./short-names.ts")).expandShortNames(command as SwarmCommand, context);
+    await (await import("./short-names.ts")).expandShortNames(command as SwarmCommand, sharing);
   });
   try {
     if (argv.length === 0) {

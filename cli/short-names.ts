@@ -4,9 +4,8 @@ import { send, type Api } from "../client/api.ts";
 import { FILE_NAMES } from "../client/compose/file-names.ts";
 import type { Outline, OutlinedService } from "../client/compose/outline.ts";
 import { isSwarmError, onCode, SwarmError } from "../lib/errors.ts";
-import { connectionFlags, type SwarmCommand } from "./command.ts";
+import { apiOf, type SwarmCommand } from "./command.ts";
 import { isOfCompose } from "./commands/compose/index.ts";
-import { endpointOf } from "./connection.ts";
 import type { Context } from "./context.ts";
 import { foldersUpFrom } from "./stack/folders-up.ts";
 
@@ -87,7 +86,7 @@ export async function expandShortNames(command: SwarmCommand, context: Context):
 
   async function expanded(word: string, mayBeTask: boolean): Promise<string> {
     const [name = ""] = word.split("=");
-    connecting ??= context.connect(endpointOf(connectionFlags(command), context), context.signal);
+    connecting ??= apiOf(command, context);
     const meaning = await meaningOf(await connecting, name, mayBeTask);
     if (meaning === "named") return word;
     const { name: project, services } = await (reading ??= outlineHere(context));

@@ -142,7 +142,9 @@ function endpointFor(command: SwarmCommand, flags: DaemonFlags, context: Context
   const connection = connectionFlags(command);
   if (!isNamed(connection, context) && flags.stateDir !== undefined)
     return parseEndpoint(`unix://${join(resolve(flags.stateDir), "swarm.sock")}`);
-  return nodeEndpointOf(connection, context);
+  const endpoint = nodeEndpointOf(connection, context);
+  // These commands put the machine into a swarm, which need not be the one of the context.
+  return endpoint.kind === "ssh" ? { ...endpoint, swarm: undefined } : endpoint;
 }
 
 function daemonArguments({ runtime, hostname }: DaemonFlags): readonly string[] {

@@ -47,22 +47,17 @@ export async function openApi(
 /** Calls `find` for the first request, and after one that found its manager unavailable. No request is repeated. */
 function failingOver(endpoint: Endpoint, find: () => Promise<Api>): Api {
   let found: Promise<Api> | undefined;
-  let current = endpoint;
   async function via<T>(use: (api: Api) => Promise<T>): Promise<T> {
     const used = (found ??= find());
     try {
-      const api = await used;
-      if (endpoint.kind === "ssh") current = api.endpoint;
-      return await use(api);
+      return await use(await used);
     } catch (error) {
       if (found === used && isSwarmError(error, "unavailable")) found = undefined;
       throw error;
     }
   }
   return {
-    get endpoint(): Endpoint {
-      return current;
-    },
+    endpoint,
     ping: () => via((api) => api.ping()),
     request: (call) => via((api) => api.request(call)),
     stream: (call) => via((api) => api.stream(call)),

@@ -4,7 +4,7 @@ import { send, type Api } from "../api.ts";
 import { parseSshHost, type KnownSwarm, type SshEndpoint } from "./endpoint.ts";
 
 interface Verdict {
-  /** A machine that is `idle` manages no swarm now: it is a worker, is locked, or has left. */
+  /** A machine that is `idle` manages no swarm now: it is a worker, is locked, has left, or cannot tell its swarm. */
   readonly kind: "manager" | "idle" | "foreign" | "silent";
   readonly reason: string;
 }
@@ -12,11 +12,11 @@ interface Verdict {
 async function examine(api: Api, { id, nodeIds }: KnownSwarm): Promise<Verdict> {
   try {
     const { Swarm } = await send(api, "GET /info");
-    if (!Swarm.ControlAvailable)
-      return { kind: "idle", reason: `${api.endpoint.url} is not an active manager` };
     // A manager that cannot read its state still knows its own id.
-    const isOurs = Swarm.Cluster ? Swarm.Cluster.ID === id : nodeIds.includes(Swarm.NodeID);
-    if (isOurs) return { kind: "manager", reason: "" };
+    const swarmId = Swarm.Cluster?.ID ?? (nodeIds.includes(Swarm.NodeID) ? id : undefined);
+    if (!Swarm.ControlAvailable || swarmId === undefined)
+      return { kind: "idle", reason: `${api.endpoint.url} is not an active manager` };
+    if (swarmId === id) return { kind: "manager", reason: "" };
     return { kind: "foreign", reason: `${api.endpoint.url} is a manager of another swarm` };
   } catch (error) {
     if (!isSwarmError(error, "unavailable")) throw error;

@@ -2,12 +2,14 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
-import { endpointOf, nodeEndpointOf } from "../../cli/connection.ts";
+import { endpointOf } from "../../cli/connection.ts";
 import { followSwarm } from "../../cli/contexts/follow-swarm.ts";
 import { knownNodesFile } from "../../cli/contexts/known-nodes.ts";
 import { readContext } from "../../cli/contexts/saved-context.ts";
 import { storeFile, useContext, writeContext } from "../../cli/contexts/write-context.ts";
 import { runProgram } from "../../cli/program.ts";
+import { sharingClients } from "../../cli/shared-clients.ts";
+import { parseEndpoint } from "../../client/transport/endpoint.ts";
 import { openApi } from "../../client/transport/open-api.ts";
 import { withEnv } from "../with-env.ts";
 import { contextOf, words } from "./harness.ts";
@@ -22,8 +24,10 @@ echo "$2 $method $target" >>"$HOME/requests"
 printf 'HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n'
 if [ "$target" = /info ]; then cat "$HOME/$2"; else echo '[]'; fi`;
 
+const LIST = { method: "GET", path: "/secrets" } as const;
 const OURS = { ControlAvailable: true, Cluster: { ID: "ours" } };
 const FOREIGN = { ControlAvailable: true, Cluster: { ID: "theirs" } };
+const UNSURE = { ControlAvailable: true, NodeID: "rejoined" };
 const WORKER = { ControlAvailable: false };
 
 describe("a context that knows its swarm", () => {
@@ -77,6 +81,8 @@ describe("a context that knows its swarm", () => {
       "a",
       /^$/,
     ],
+    ["another if its own cannot tell its swarm", { a: UNSURE, b: OURS }, "b", /a is not an active/],
+    ["its own manager that cannot tell its swarm, if there is no other", { a: UNSURE }, "a", /^$/],
   ] as const)
     it(`uses ${what}`, async () => {
       const { code, err } = await run("secret ls", machines);
@@ -100,18 +106,31 @@ describe("a context that knows its swarm", () => {
       assert.deepEqual(sent(), ["a POST /x", "b GET /y"]);
     }));
 
-  it("lets no other manager leave in the place of its own", async () => {
-    assert.deepEqual([(await run("leave --force", { b: OURS })).code, sent()], [1, []]);
-  });
+  for (const line of ["leave --force", "node demote self", "node drain self"]) {
+    it(`sends ${line} to no other manager`, async () => {
+      assert.deepEqual([(await run(line, { b: OURS })).code, sent()], [1, []]);
+    });
+
+    it(`does not send ${line} to its machine if that manages another swarm`, async () => {
+      const { code, err } = await run(line, { a: FOREIGN });
+      assert.match(err, /another swarm/);
+      assert.deepEqual([code, sent()], [1, []]);
+    });
+  }
+
+  it("looks for a manager once, however many parts of a command connect", () =>
+    among({ b: OURS }, async () => {
+      const context = sharingClients(contextOf(undefined, { configDir: dir }));
+      for (const _ of [1, 2])
+        await (await context.connect(endpointOf({}, context), context.signal)).request(LIST);
+      const requests = fs.readFileSync(path.join(dir, "requests"), "utf8");
+      assert.equal(requests, "b GET /info\nb GET /secrets\nb GET /secrets\n");
+    }));
 
   it("stands for a new swarm that the user has made through it", () =>
     among({ a: FOREIGN }, async () => {
       const context = contextOf(undefined, { configDir: dir });
-      await followSwarm(
-        await openApi(nodeEndpointOf({}, context), context.signal),
-        "prod",
-        context,
-      );
+      await followSwarm(await openApi(parseEndpoint("ssh://a"), context.signal), "prod", context);
       assert.equal(readContext(dir, "prod").swarmId, "theirs");
     }));
 
