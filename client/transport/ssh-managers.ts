@@ -1,4 +1,4 @@
-/** Chooses a manager of a known swarm among machines that SSH reaches. Nothing but `GET /info` is sent meanwhile. */
+/** Chooses a manager of a known swarm among machines that SSH reaches. Meanwhile it only reads. */
 import { failedPrecondition, isSwarmError, unavailable } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { parseSshHost, type KnownSwarm, type SshEndpoint } from "./endpoint.ts";
@@ -9,14 +9,27 @@ interface Verdict {
   readonly reason: string;
 }
 
-async function examine(api: Api, { id, nodeIds }: KnownSwarm): Promise<Verdict> {
+/** The id of the swarm that a machine manages now. Throws `unavailable` if it does not answer. */
+async function managedSwarm(api: Api, { id, nodeIds }: KnownSwarm): Promise<string | undefined> {
   try {
-    const { Swarm } = await send(api, "GET /info");
-    // A manager that cannot read its state still knows its own id.
-    const swarmId = Swarm.Cluster?.ID ?? (nodeIds.includes(Swarm.NodeID) ? id : undefined);
-    if (!Swarm.ControlAvailable || swarmId === undefined)
+    // Every command pays for this, and `GET /info` would wait for the machine's engine.
+    return (await send(api, "GET /swarm")).ID;
+  } catch (error) {
+    const isRefusal = isSwarmError(error) && error.details["endpoint"] === undefined;
+    if (!isRefusal) throw error;
+  }
+  const { ControlAvailable, Cluster, NodeID } = (await send(api, "GET /info")).Swarm;
+  if (!ControlAvailable) return undefined;
+  // A manager that cannot read its state still knows its own id.
+  return Cluster?.ID ?? (nodeIds.includes(NodeID) ? id : undefined);
+}
+
+async function examine(api: Api, swarm: KnownSwarm): Promise<Verdict> {
+  try {
+    const swarmId = await managedSwarm(api, swarm);
+    if (swarmId === undefined)
       return { kind: "idle", reason: `${api.endpoint.url} is not an active manager` };
-    if (swarmId === id) return { kind: "manager", reason: "" };
+    if (swarmId === swarm.id) return { kind: "manager", reason: "" };
     return { kind: "foreign", reason: `${api.endpoint.url} is a manager of another swarm` };
   } catch (error) {
     if (!isSwarmError(error, "unavailable")) throw error;

@@ -21,8 +21,13 @@ while [ "$1" != -- ]; do shift; done
 read -r method target _
 echo "$2 $method $target" >>"$HOME/requests"
 [ "$method" = GET ] || { echo "Broken pipe" >&2; exit 255; }
-printf 'HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n'
-if [ "$target" = /info ]; then cat "$HOME/$2"; else echo '[]'; fi`;
+status=200
+case $target in
+  /info) body=$(cat "$HOME/$2") ;;
+  /swarm) body=$(grep -o '{"ID":"[a-z]*"}' "$HOME/$2") || status=503 ;;
+  *) body='[]' ;;
+esac
+printf 'HTTP/1.1 %s X\r\nConnection: close\r\n\r\n%s' $status "$body"`;
 
 const LIST = { method: "GET", path: "/secrets" } as const;
 const OURS = { ControlAvailable: true, Cluster: { ID: "ours" } };
@@ -58,7 +63,7 @@ describe("a context that knows its swarm", () => {
     fs
       .readFileSync(path.join(dir, "requests"), "utf8")
       .split("\n")
-      .filter((line) => line !== "" && !line.endsWith("/info"));
+      .filter((line) => line !== "" && !/GET \/(info|swarm)$/.test(line));
 
   async function run(line: string, machines: Machines = {}) {
     let err = "";
@@ -124,7 +129,7 @@ describe("a context that knows its swarm", () => {
       for (const _ of [1, 2])
         await (await context.connect(endpointOf({}, context), context.signal)).request(LIST);
       const requests = fs.readFileSync(path.join(dir, "requests"), "utf8");
-      assert.equal(requests, "b GET /info\nb GET /secrets\nb GET /secrets\n");
+      assert.equal(requests, "b GET /swarm\nb GET /secrets\nb GET /secrets\n");
     }));
 
   it("stands for a new swarm that the user has made through it", () =>
