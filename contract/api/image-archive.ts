@@ -4,7 +4,7 @@ import type { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import type { Headers } from "tar-stream";
 import { invalid, type SwarmError } from "../../lib/errors.ts";
-import { checked, repack, type Fate } from "../volume-archive/repack.ts";
+import { checked, repack, type Fate, type Tap } from "../volume-archive/repack.ts";
 import { END } from "../volume-archive/tar-blocks.ts";
 import { DOCUMENT_BYTES_MAX, Documents } from "./image-config.ts";
 
@@ -19,11 +19,11 @@ function damaged(cause: unknown): SwarmError {
   return invalid("the archive of the image is damaged", { cause });
 }
 
-function repacked(archive: Readable, fateOf: (header: Headers) => Fate): Readable {
+function repacked(archive: Readable, fateOf: (header: Headers) => Fate, tap?: Tap): Readable {
   const headerOf = ({ name, type, linkname, mode, size }: Headers): Headers => {
     return { name: posix.normalize(name), type, linkname, mode, size };
   };
-  return repack(archive, { headerOf, fateOf, damaged });
+  return repack(archive, { headerOf, fateOf, damaged, tap });
 }
 
 /** The files of the layers in a `manifest.json`, the lowest first. */
@@ -94,15 +94,16 @@ function keptIn(documents: Documents, { type, size = 0 }: Headers): Fate {
  * Reduces an archive to the one image in its `manifest.json`, which both image stores read, and removes its names: the
  * sender must not move the receiver's tags. The manifests that pass by are added to `documents`.
  */
-export function nameless(archive: Readable, documents = new Documents()): Readable {
-  return repacked(archive, (header) => {
+export function nameless(archive: Readable, documents = new Documents(), tap?: Tap): Readable {
+  const fateOf = (header: Headers): Fate => {
     const { name, type, size = 0 } = header;
     if (name === "manifest.json")
       return type === "file" && size <= LIST_BYTES_MAX ? withoutNames : "drop";
     // Engines before 25 link to a layer that occurs twice.
     const isFile = type === "file" || (type === "symlink" && name.endsWith("/layer.tar"));
     return isFile && CONTENT.test(name) ? keptIn(documents, header) : "drop";
-  });
+  };
+  return repacked(archive, fateOf, tap);
 }
 
 /** Reads an archive to its end for its manifests and configurations. */

@@ -15,22 +15,28 @@ export interface ImageConfig {
   readonly architecture: string;
   /** Digests of the uncompressed layers, joined by commas. */
   readonly layers: string;
+  /** The digest of the first manifest with this configuration, and those of its layers as they are stored. */
+  readonly manifest?: { readonly digest: string; readonly blobs: readonly string[] } | undefined;
 }
 
 interface Document {
   readonly manifests?: unknown;
   readonly config?: { readonly digest?: unknown } | null;
+  readonly layers?: unknown;
   readonly os?: unknown;
   readonly architecture?: unknown;
   readonly rootfs?: { readonly diff_ids?: unknown } | null;
 }
 
-function digestOf(content: Buffer): string {
+export function digestOf(content: Buffer): string {
   return `sha256:${createHash("sha256").update(content).digest("hex")}`;
 }
 
+const isDigest = (value: unknown): value is string =>
+  typeof value === "string" && /^sha256:[0-9a-f]{64}$/.test(value);
+
 async function documentOf(digest: unknown, read: ReadBlob): Promise<Document | undefined> {
-  if (typeof digest !== "string" || !/^sha256:[0-9a-f]{64}$/.test(digest)) return undefined;
+  if (!isDigest(digest)) return undefined;
   const content = await read(digest);
   if (!content || digestOf(content) !== digest) return undefined;
   try {
@@ -47,15 +53,21 @@ const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? v
 export async function configsOf(root: string, read: ReadBlob): Promise<readonly ImageConfig[]> {
   const configs: ImageConfig[] = [];
   const digests = new Set<unknown>([root]);
+  const manifestOf = new Map<unknown, ImageConfig["manifest"]>();
   const follow = (descriptor: unknown): void => {
     if (digests.size < DOCUMENTS_MAX) digests.add((descriptor as Document["config"])?.digest);
   };
   for (const digest of digests) {
-    const { manifests, config, os, architecture, rootfs } = (await documentOf(digest, read)) ?? {};
+    const document = (await documentOf(digest, read)) ?? {};
+    const { manifests, config, os, architecture, rootfs } = document;
+    const blobs = listOf(document.layers).map((one) => (one as Document["config"])?.digest);
+    if (config?.digest && !manifestOf.has(config.digest) && blobs.every(isDigest))
+      manifestOf.set(config.digest, { digest: String(digest), blobs });
     if (!rootfs) [config, ...listOf(manifests)].forEach(follow);
     else if (os !== "unknown" && typeof architecture === "string") {
       const layers = listOf(rootfs.diff_ids).filter((layer) => typeof layer === "string");
-      configs.push({ digest: String(digest), architecture, layers: layers.join() });
+      const manifest = manifestOf.get(digest);
+      configs.push({ digest: String(digest), architecture, layers: layers.join(), manifest });
     }
   }
   return configs;

@@ -1,5 +1,5 @@
 /** Writes a tar archive anew, entry by entry, as it streams by. */
-import { pipeline, Readable } from "node:stream";
+import { pipeline, Readable, Transform } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import tar, { type Headers } from "tar-stream";
 import { isSwarmError, type SwarmError } from "../../lib/errors.ts";
@@ -10,11 +10,24 @@ const BUFFER_BYTES = 1 << 20;
 /** What becomes of an entry: it stays, is left out, or gets another content. */
 export type Fate = "keep" | "drop" | ((content: Buffer) => string | Buffer);
 
+/** Is told of each entry that is written, and returns the function that sees its content. */
+export type Tap = (header: Headers) => (chunk: Buffer) => void;
+
 export interface Repacking {
   /** The header that is written for an entry. It may refuse the archive with a {@link SwarmError}. */
   readonly headerOf: (header: Headers) => Headers;
   readonly fateOf: (header: Headers) => Fate;
   readonly damaged: (cause: unknown) => SwarmError;
+  readonly tap?: Tap | undefined;
+}
+
+function tapped(body: Readable, see: ReturnType<Tap> | undefined): Readable {
+  if (!see) return body;
+  const transform: Transform["_transform"] = (chunk: Buffer, _, next) => {
+    see(chunk);
+    next(null, chunk);
+  };
+  return body.pipe(new Transform({ transform }));
 }
 
 async function pass(given: Headers, body: Readable, how: Repacking, pack: tar.Pack): Promise<void> {
@@ -24,10 +37,13 @@ async function pass(given: Headers, body: Readable, how: Repacking, pack: tar.Pa
   const fate = how.fateOf(header);
   if (fate === "drop") return new Promise((resolve) => body.on("end", resolve).resume());
   const changed = fate === "keep" ? undefined : Buffer.from(fate(await buffer(body)));
+  const see = how.tap?.(header);
+  if (changed) see?.(changed);
   await new Promise<void>((resolve, reject) => {
     const done = (error?: Error | null): void => (error ? reject(error) : resolve());
     if (changed) pack.entry(header, changed, done);
-    else if (header.type === "file" && header.size) body.pipe(pack.entry(header, done));
+    else if (header.type === "file" && header.size)
+      tapped(body, see).pipe(pack.entry(header, done));
     // Only with a buffer does tar-stream wait for its reader.
     else pack.entry(header, Buffer.alloc(0), done);
   });

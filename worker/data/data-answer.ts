@@ -57,8 +57,11 @@ async function* loadImage(
   const { id = "", layers = [] } = work.image ?? {};
   if (id === "") throw invalid("an image needs an id");
   const isThere = (await store.list(pinnedTo(work.name, id), signal)).length > 0;
-  if (!isThere) yield { kind: "knownLayers", knownLayers: await store.countKnown(layers, signal) };
-  yield inventory({ images: [await store.load(work, isThere ? null : input, signal)] });
+  const knownLayers = isThere ? 0 : await store.countKnown(layers, signal);
+  if (!isThere) yield { kind: "knownLayers", knownLayers };
+  yield inventory({
+    images: [await store.load(work, isThere ? null : input, signal, knownLayers)],
+  });
 }
 
 async function* outputsOf(

@@ -27,8 +27,16 @@ export interface ImageStore {
   save(id: string, signal: AbortSignal): Promise<Readable>;
   /** How many of an image's lowest layers can be omitted from the archive for {@link load}. */
   countKnown(layers: readonly string[], signal: AbortSignal): Promise<number>;
-  /** Loads the archive, verifies that it is the expected image, and tags it. Without an archive, only tags it. */
-  load(work: LoadImageWork, archive: Readable | null, signal: AbortSignal): Promise<NodeImage>;
+  /**
+   * Loads the archive, verifies that it is the expected image, and tags it. Without an archive, only tags it.
+   * @param known what {@link countKnown} told the sender
+   */
+  load(
+    work: LoadImageWork,
+    archive: Readable | null,
+    signal: AbortSignal,
+    known?: number,
+  ): Promise<NodeImage>;
   /** Builds an image from the archive of its context, and yields the builder's output. */
   build(work: BuildImageWork, context: Readable, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Sets how missing images are obtained and unneeded ones are found, until the returned function is called. */

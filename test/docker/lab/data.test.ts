@@ -9,7 +9,6 @@ import {
   POSTGRES_IMAGE,
   swarm,
 } from "../../lab/data-lab.ts";
-import { imageStoreOf } from "../../lab/image.ts";
 import { useLab } from "../../lab/lab.ts";
 import { until } from "../../system/until.ts";
 
@@ -43,10 +42,7 @@ describe("images and data on machines without a registry", function () {
   const m1 = () => lab.member("m1").host;
 
   describe("an image that is built on one machine", () => {
-    const workers = () =>
-      ["w1", "w2"]
-        .map((name) => lab.member(name).host)
-        .filter(({ index }) => imageStoreOf(index) === "classic");
+    const workers = () => ["w1", "w2"].map((name) => lab.member(name).host);
     const received = (): Promise<number[]> =>
       Promise.all(
         workers().map(async (host) => {
@@ -79,7 +75,7 @@ describe("images and data on machines without a registry", function () {
       assert.match(listed, /^shop-web:skep-\w{12} .* w1, w2$/m);
     });
 
-    it("transfers less than 10 MB to a node with the classic store after a 1 MB change", async () => {
+    it("transfers less than 10 MB to each node after a 1 MB change", async () => {
       const before = await received();
       await deploy("2");
       assert.deepEqual(await versions("shop_web"), ["2", "2", "2"]);

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { text } from "node:stream/consumers";
+import { buffer, text } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import tar from "tar-stream";
+import { withoutLayers } from "../../../contract/api/image-archive.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { make } from "../../../proto/codec.ts";
@@ -15,6 +16,8 @@ import { collectImages } from "../../../worker/runtime/docker/images/image-colle
 import { ImageRecords } from "../../../worker/runtime/docker/images/image-records.ts";
 import { EngineImageStore } from "../../../worker/runtime/docker/images/image-store.ts";
 import { Images } from "../../../worker/runtime/docker/images/images.ts";
+import { archiveOf, imageFiles, layerWith } from "../../fakes/image-files.ts";
+import { eventually } from "../../fakes/eventually.ts";
 import { useEngine, type TestEngine } from "../engine.ts";
 import { TestRegistry } from "../registry.ts";
 
@@ -143,6 +146,137 @@ describe("images on both stores of Docker Engine", function () {
     ] as const)
       assert.equal((await nodeOn(engine()).find(`shop:1@${indexId}`))?.id, id);
     assert.equal(await nodeOn(classic()).images.ensure(`shop:1@${indexId}`, "", signal), configId);
+  });
+
+  describe("known layers in containerd's store", () => {
+    const fileOf = (blob: Buffer) =>
+      join(
+        containerd().dir,
+        "data/containerd/daemon/io.containerd.content.v1.content/blobs",
+        ...sha(blob).split(":"),
+      );
+
+    /** An older image in containerd's store, and the layers of a newer one. `name` makes their lowest layer unique. */
+    async function older(name: string) {
+      const lowest = [layerWith("base", name), layer()];
+      const blobs = lowest.map((one) => gzipSync(one, { level: 1 }));
+      const node = nodeOn(containerd());
+      const top = layerWith("release", `before ${name}`);
+      const old = imageFiles([...lowest, top], blobs);
+      const { id } = await receive(node, old.id, archiveOf(old.files));
+      const layers = [...lowest, layerWith("release", name)];
+      const remove = async () => {
+        await node.docker.getImage(id).remove({ force: true });
+        await eventually("the older image's blobs are collected", () => {
+          return !existsSync(fileOf(top));
+        });
+      };
+      return { node, blobs, layers, digests: layers.map(sha), oldId: id, remove };
+    }
+
+    function load(to: Node, id: string, layers: string[], archive: Readable, known: number) {
+      const image = make("NodeImage", { id, layers, nodeId: "sender" });
+      return to.store.load(
+        make("LoadImageWork", { image, name: "shop:1" }),
+        archive,
+        signal,
+        known,
+      );
+    }
+
+    async function releaseIn({ docker }: Node, id: string): Promise<string> {
+      const container = await docker.createContainer({
+        Image: id,
+        Cmd: ["/bin/cat", "/release"],
+        Tty: true,
+        HostConfig: { NetworkMode: "none" },
+      });
+      await container.start();
+      await container.wait();
+      const output = await container.logs({ stdout: true });
+      await container.remove();
+      return String(output);
+    }
+
+    /** A zstd frame with one raw block (RFC 8878), as Node 20 has no compressor. */
+    function zstd(data: Buffer): Buffer {
+      const header = Buffer.from("28b52ffd0058000000", "hex");
+      header.writeUIntLE((data.length << 3) | 1, 6, 3);
+      return Buffer.concat([header, data]);
+    }
+
+    for (const [name, compress] of Object.entries({
+      plain: (data: Buffer) => data,
+      gzip: (data: Buffer) => gzipSync(data),
+      zstd,
+    }))
+      it(`are not sent with a ${name} layer, and the image runs and travels on without the older one`, async () => {
+        const { node, layers, digests, remove } = await older(name);
+        assert.equal(await node.store.countKnown(digests, signal), 2);
+        const { id, files } = imageFiles(layers, [null, null, compress(layers[2]!)]);
+        const loaded = await load(node, id, digests, archiveOf(files), 2);
+        const { configId, tags } = (await node.find(loaded.id))!;
+        assert.deepEqual([configId, tags], [id, [`shop:skep-${id.slice(7, 19)}`]]);
+        await remove();
+        assert.equal(await releaseIn(node, loaded.id), name);
+        assert.equal(await nodeOn(containerd()).store.countKnown(digests, signal), 3);
+        const further = nodeOn(classic());
+        assert.equal((await send(node, further, id)).id, id);
+        assert.equal(await releaseIn(further, id), name);
+      });
+
+    for (const omitted of [2, 0])
+      it(`are used when a classic store omits ${omitted} of them`, async () => {
+        const { node, layers, digests, remove } = await older(`omits ${omitted}`);
+        const sender = nodeOn(classic());
+        const { id, files } = imageFiles(layers);
+        await receive(sender, id, archiveOf(files));
+        const parts = withoutLayers(() => sender.store.save(id, signal), digests, omitted);
+        const loaded = await load(node, id, digests, Readable.from(parts), 2);
+        await remove();
+        assert.equal(await releaseIn(node, loaded.id), `omits ${omitted}`);
+      });
+
+    it("count only up to the first whose file cannot be read", async () => {
+      const { node, blobs, digests, remove } = await older("unreadable");
+      const blind = nodeOn(containerd(), { contentDirs: () => [] });
+      assert.equal(await blind.store.countKnown(digests, signal), 0);
+      rmSync(fileOf(blobs[0]!));
+      assert.equal(await node.store.countKnown(digests, signal), 0);
+      await remove();
+    });
+
+    for (const moment of ["before", "during", "at the end of"])
+      it(`leave no image if the older one is removed ${moment} the transfer`, async () => {
+        const { node, layers, digests, blobs, oldId, remove } = await older(moment);
+        const { id, files } = imageFiles(layers, [null, null]);
+        // A container keeps the layers unpacked, so the engine does not miss their blobs.
+        await node.docker.createContainer({ Image: oldId, Cmd: ["/bin/true"] });
+        const loadImage = async (body: Readable, options: object) => {
+          if (moment === "during") await remove();
+          const whole = await buffer(body);
+          if (moment === "at the end of") await remove();
+          return node.docker.loadImage(Readable.from([whole]), options);
+        };
+        const docker = Object.assign(Object.create(node.docker), { loadImage });
+        if (moment === "before") await remove();
+        await assert.rejects(
+          load(nodeOn({ ...containerd(), docker }), id, digests, archiveOf(files), 2),
+          /an older image .* was removed/,
+        );
+        assert.equal(await node.find(`shop:1@${id}`), undefined);
+        assert.equal(await node.store.countKnown(digests, signal), 0);
+        await load(node, id, digests, archiveOf(imageFiles(layers, blobs).files), 0);
+        assert.equal((await send(node, nodeOn(classic()), id)).id, id);
+      });
+
+    it("do not excuse a new layer that differs from the configuration", async () => {
+      const { node, layers, digests, remove } = await older("wrong");
+      const { id, files } = imageFiles(layers, [null, null, layerWith("release", "other")]);
+      await assert.rejects(load(node, id, digests, archiveOf(files), 2), /the engine refused/);
+      assert.equal(await node.find(`shop:1@${id}`), undefined);
+      await remove();
+    });
   });
 
   for (const [name, engine] of Object.entries({ classic, containerd }))

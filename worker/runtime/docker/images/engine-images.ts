@@ -3,18 +3,12 @@
  * configuration. containerd's store names it by that of its manifest or index, which differs between engines and between
  * equal builds, and its API does not show the configuration's (docs/decisions/0028-image-identity.md).
  */
-import { readFile, stat } from "node:fs/promises";
-import { join } from "node:path";
 import type { Readable } from "node:stream";
 import type Docker from "dockerode";
 import type { ImageInspectInfo } from "dockerode";
 import { abortable, onAbort } from "../../../../lib/abort.ts";
 import { BoundedMap } from "../../../../lib/bounded-map.ts";
-import {
-  configsOf,
-  DOCUMENT_BYTES_MAX,
-  type ReadBlob,
-} from "../../../../contract/api/image-config.ts";
+import { configsOf, type ReadBlob } from "../../../../contract/api/image-config.ts";
 import {
   aliasTag,
   copyTag,
@@ -23,12 +17,12 @@ import {
   pinnedId,
   splitTag,
 } from "../../../../contract/api/image.ts";
-import { isErrnoException } from "../../../../lib/errno.ts";
 import { Limit } from "../../../../lib/limit.ts";
 import { make } from "../../../../proto/codec.ts";
 import type { NodeImage } from "../../../../proto/generated.ts";
 import { engineCall, engineCallIfFound } from "../engine-client.ts";
 import { contentDirs, usesContainerd, type StorageInfo } from "../storage-paths.ts";
+import { filesIn } from "./content-files.ts";
 import type { ImageRecords } from "./image-records.ts";
 
 const IDS_MAX = 5_000;
@@ -51,19 +45,6 @@ export interface EngineImagesModules {
   readonly records: ImageRecords;
   /** @default containerd's usual directories */
   readonly contentDirs?: typeof contentDirs;
-}
-
-/** Reads containerd's content from its files. A wrong directory does no harm, because digests are verified. */
-function filesIn(dirs: readonly string[]): ReadBlob {
-  return async (digest) => {
-    for (const file of dirs.map((dir) => join(dir, ...digest.split(":"))))
-      try {
-        if ((await stat(file)).size <= DOCUMENT_BYTES_MAX) return await readFile(file);
-      } catch (error) {
-        if (!isErrnoException(error)) throw error;
-      }
-    return undefined;
-  };
 }
 
 const timeOf = (text = ""): number => Math.max(0, Date.parse(text) || 0);
@@ -94,7 +75,7 @@ export class EngineImages {
   async list(signal: AbortSignal): Promise<readonly NodeImage[]> {
     const all = await engineCall(() => this.#modules.docker.listImages(), signal);
     const info = await this.info(signal);
-    const read = filesIn(this.#contentDirs(info));
+    const read = filesIn(this.contentDirs(info));
     const images: NodeImage[] = [];
     for (const one of all) {
       const configId = usesContainerd(info) ? await this.#configId(one.Id, read, signal) : one.Id;
@@ -144,7 +125,8 @@ export class EngineImages {
     }, signal);
   }
 
-  #contentDirs(info: StorageInfo): readonly string[] {
+  /** Where containerd may keep the blobs; nowhere for the classic store. */
+  contentDirs(info: StorageInfo): readonly string[] {
     return usesContainerd(info) ? (this.#modules.contentDirs ?? contentDirs)(info) : [];
   }
 
@@ -171,7 +153,7 @@ export class EngineImages {
   async #identify(id: string, signal: AbortSignal): Promise<string> {
     const info = await this.info(signal);
     if (!usesContainerd(info)) return this.#remember(id, id);
-    const configId = await this.#configId(id, filesIn(this.#contentDirs(info)), signal);
+    const configId = await this.#configId(id, filesIn(this.contentDirs(info)), signal);
     return configId || abortable(this.#scan(id), signal);
   }
 

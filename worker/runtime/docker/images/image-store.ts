@@ -1,19 +1,30 @@
-import type { Readable } from "node:stream";
+import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
+import { abortable } from "../../../../lib/abort.ts";
 import { BoundedMap } from "../../../../lib/bounded-map.ts";
 import { configsOf, Documents } from "../../../../contract/api/image-config.ts";
+import { layoutOf } from "../../../../contract/api/image-layout.ts";
 import { aliasTag, copyTag, isCopyTag, pinnedTo } from "../../../../contract/api/image.ts";
-import { failedPrecondition, isSwarmError, SwarmError } from "../../../../lib/errors.ts";
+import {
+  failedPrecondition,
+  isSwarmError,
+  SwarmError,
+  unavailable,
+} from "../../../../lib/errors.ts";
 import { make } from "../../../../proto/codec.ts";
 import type { BuildImageWork, LoadImageWork, NodeImage } from "../../../../proto/generated.ts";
 import type { FindUnneeded, ImageStore, ObtainImage } from "../../node-data.ts";
-import { engineCall } from "../engine-client.ts";
+import { engineCall, engineCallIfFound } from "../engine-client.ts";
 import { usesContainerd } from "../storage-paths.ts";
+import { BaseImages, COMPARED_MAX, countCommon } from "./base-images.ts";
 import { buildImage } from "./build.ts";
 import type { Images, ImagesModules } from "./images.ts";
 
-/** Maximum number of images, newest first, whose layers are compared with those of a new image. */
-const COMPARED_MAX = 500;
+function baseRemoved(): SwarmError {
+  return unavailable(
+    "an older image with layers of the new one was removed from the node during the transfer: try again",
+  );
+}
 
 /** Reads the engine's load report. containerd's store keeps an image that it failed to unpack, and only warns. */
 function readLoadReport(report: string): Record<"id" | "error", string> {
@@ -30,12 +41,14 @@ export class EngineImageStore implements ImageStore {
   readonly #images: Images;
   readonly #modules: ImagesModules;
   readonly #dockerHost: string;
+  readonly #bases: BaseImages;
   readonly #layers = new BoundedMap<string, readonly string[]>(COMPARED_MAX);
 
   constructor(images: Images, modules: ImagesModules, dockerHost: string) {
     this.#dockerHost = dockerHost;
     this.#images = images;
     this.#modules = modules;
+    this.#bases = new BaseImages(modules);
   }
 
   async list(reference: string, signal: AbortSignal): Promise<readonly NodeImage[]> {
@@ -70,14 +83,13 @@ export class EngineImageStore implements ImageStore {
 
   async countKnown(layers: readonly string[], signal: AbortSignal): Promise<number> {
     const { engine } = this.#modules;
-    // With containerd's image store, an archive must be complete.
-    if (usesContainerd(await engine.info(signal))) return 0;
+    if (usesContainerd(await engine.info(signal)))
+      return (await this.#bases.find(layers, signal))?.known.length ?? 0;
     let most = 0;
     for (const { id } of (await engine.list(signal)).slice(0, COMPARED_MAX)) {
       const own = this.#layers.get(id) ?? (await engine.find(id, signal))?.layers ?? [];
       this.#layers.set(id, own);
-      const differs = layers.findIndex((layer, at) => layer !== own[at]);
-      most = Math.max(most, differs < 0 ? layers.length : differs);
+      most = Math.max(most, countCommon(layers, own));
     }
     return most;
   }
@@ -86,10 +98,11 @@ export class EngineImageStore implements ImageStore {
     work: LoadImageWork,
     archive: Readable | null,
     signal: AbortSignal,
+    known = 0,
   ): Promise<NodeImage> {
     const { image, name, isPushed, isBuilt } = work;
     const found = archive
-      ? await this.#receive(work, archive, signal)
+      ? await this.#receive(work, archive, known, signal)
       : await this.#modules.engine.find(pinnedTo(name, image?.id ?? ""), signal);
     if (!found) throw new SwarmError("not-found", `image ${image?.id} was removed meanwhile`);
     if (name !== "" && (archive || isPushed || isBuilt)) await this.#name(found, work, signal);
@@ -108,10 +121,15 @@ export class EngineImageStore implements ImageStore {
   async #receive(
     { image, isPushed }: LoadImageWork,
     archive: Readable,
+    known: number,
     signal: AbortSignal,
   ): Promise<NodeImage> {
     const documents = new Documents();
-    const id = await this.#loadArchive(archive, documents, signal);
+    const { nameless } = await import("../../../../contract/api/image-archive.ts");
+    const id =
+      known > 0 && usesContainerd(await this.#modules.engine.info(signal))
+        ? await this.#loadOnto(image?.layers.slice(0, known) ?? [], archive, documents, signal)
+        : await this.#loadArchive(nameless(archive, documents), signal);
     const found = id === "" ? undefined : await this.#modules.engine.find(id, signal);
     const expected = image?.id ?? "";
     const configs = await configsOf(expected, documents.read);
@@ -141,14 +159,46 @@ export class EngineImageStore implements ImageStore {
       else records.pulled(id, copy, clock.now());
   }
 
-  async #loadArchive(
+  /**
+   * Loads an archive that may lack the `lowest` layers into containerd's store. Only an older image keeps their blobs
+   * until the new one exists, and the engine reports success without them if a container still has them unpacked.
+   */
+  async #loadOnto(
+    lowest: readonly string[],
     archive: Readable,
     documents: Documents,
     signal: AbortSignal,
   ): Promise<string> {
+    const { withLayout } = await import("../../../../contract/api/partial-archive.ts");
+    const base = await this.#bases.find(lowest, signal);
+    if (base?.known.length !== lowest.length) throw baseRemoved();
+    let id = "";
+    const parts = withLayout(archive, documents, async (image) => {
+      if (!(await this.#bases.isIntact(base, signal))) throw baseRemoved();
+      const layout = layoutOf(image, base.known);
+      id = layout.id;
+      return layout;
+    });
+    // It outlives an aborted caller, because the engine may have the image by then.
+    const check = async ({ signal: lasting } = new AbortController()): Promise<void> => {
+      if (id === "" || (await this.#bases.isIntact(base, lasting))) return;
+      if (await this.#bases.isComplete({ id, manifest: id }, lasting)) return;
+      const image = this.#modules.docker.getImage(id);
+      await engineCallIfFound(() => image.remove({ force: true }), lasting);
+      throw baseRemoved();
+    };
+    const load = async (): Promise<string> => {
+      try {
+        return await this.#loadArchive(Readable.from(parts, { objectMode: false }), signal);
+      } finally {
+        await check();
+      }
+    };
+    return abortable(load(), signal);
+  }
+
+  async #loadArchive(body: Readable, signal: AbortSignal): Promise<string> {
     const { docker } = this.#modules;
-    const { nameless } = await import("../../../../contract/api/image-archive.ts");
-    const body = nameless(archive, documents);
     const broken = new Promise<never>((_, reject) => body.once("error", reject));
     const options = { quiet: true, abortSignal: signal };
     const report = async (): Promise<string> => text(await docker.loadImage(body, options));
