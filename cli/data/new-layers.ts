@@ -8,7 +8,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DOCUMENT_BYTES_MAX } from "../../contract/api/image-config.ts";
+import { digestOf, DOCUMENT_BYTES_MAX, isDigest } from "../../contract/api/image-config.ts";
 import {
   BLOCK_BYTES,
   END,
@@ -17,7 +17,7 @@ import {
 } from "../../contract/volume-archive/tar-blocks.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { BRIEF, runProgram, startProgram, tryProgram } from "../../lib/run-program.ts";
-import { digestOf, PushReceiver, type Blob } from "./push-receiver.ts";
+import { PushReceiver, type Blob } from "./push-receiver.ts";
 
 /** The classic store remembers the layers that it has pushed by the registry's address, so that must not change. */
 const PORT = 23_779;
@@ -62,7 +62,7 @@ function partsOf(manifests: readonly Buffer[], { id, layerCount }: Wish): Parts 
     const manifest = JSON.parse(content.toString()) as Manifest;
     const config = manifest.config?.digest ?? "";
     const layers = (manifest.layers ?? []).map(({ digest }) => digest);
-    const isValid = [config, ...layers].every((one) => /^sha256:[0-9a-f]{64}$/.test(one));
+    const isValid = [config, ...layers].every(isDigest);
     const isOurs = config === id || digestOf(content) === id;
     return isValid && isOurs && layers.length === layerCount ? [{ config, layers }] : [];
   });

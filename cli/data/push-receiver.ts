@@ -2,12 +2,11 @@
  * As much of a registry (OCI distribution specification) as `docker push` needs. It claims to have every blob that it does not
  * want, so the engine does not read those. It serves no content, and its caller trusts only what matches a digest.
  */
-import { createHash } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { DOCUMENT_BYTES_MAX } from "../../contract/api/image-config.ts";
+import { digestOf, DOCUMENT_BYTES_MAX } from "../../contract/api/image-config.ts";
 
 /** An image has at most 128 layers, and the engine may try each a few times. */
 const UPLOADS_MAX = 1_000;
@@ -19,9 +18,6 @@ export interface Blob {
 }
 
 type Answer = readonly [status: number, headers?: OutgoingHttpHeaders];
-
-export const digestOf = (content: Buffer): string =>
-  `sha256:${createHash("sha256").update(content).digest("hex")}`;
 
 export class PushReceiver {
   /** The digests that it asks for. The classic store also sends each layer that it has never pushed or pulled. */

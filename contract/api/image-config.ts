@@ -32,7 +32,7 @@ export function digestOf(content: Buffer): string {
   return `sha256:${createHash("sha256").update(content).digest("hex")}`;
 }
 
-const isDigest = (value: unknown): value is string =>
+export const isDigest = (value: unknown): value is string =>
   typeof value === "string" && /^sha256:[0-9a-f]{64}$/.test(value);
 
 async function documentOf(digest: unknown, read: ReadBlob): Promise<Document | undefined> {

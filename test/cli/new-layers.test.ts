@@ -8,7 +8,7 @@ import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import tar from "tar-stream";
 import { newLayers } from "../../cli/data/new-layers.ts";
-import { digestOf } from "../../cli/data/push-receiver.ts";
+import { digestOf } from "../../contract/api/image-config.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { reservePort } from "../fakes/reserve-port.ts";
 
