@@ -281,7 +281,12 @@ describe("the source tree", () => {
       /\.request(?:<|\((?!\)))|\.(?:stream|upgrade)\(\s*\{(?!\s*\.\.\.call\b)|\bmethod: "\w+",\s*path\b/;
     assert.deepEqual(
       clients.filter((file) => raw.test(read(file))),
-      ["client/api.ts", "client/transport/exchange.ts", "client/transport/open-api.ts"],
+      [
+        "client/api.ts",
+        "client/transport/exchange.ts",
+        "client/transport/open-api.ts",
+        "client/transport/turns.ts",
+      ],
     );
     const loading = clients.filter((file) =>
       loadedBy(file).some((name) => /^contract\/routes\/(?!route\.ts)/.test(name)),
