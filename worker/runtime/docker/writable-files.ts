@@ -40,6 +40,8 @@ interface User {
 interface Note {
   /** Those that have the copy, so that it follows them when its name changes. */
   readonly users: readonly User[];
+  /** Those that have no container on this node any more. They keep nobody from taking the copy along. */
+  readonly absent?: readonly User[];
   /** The owner and mode that were last asked for. Tasks may have changed the copy's own. */
   readonly access?: string;
   /** The digest of what it began with, if that came from another copy. */
@@ -75,8 +77,19 @@ const hasNameOf = (one: User, { service, target }: User): boolean =>
   one.service === service && one.target === target;
 
 /** Leaves out an earlier service with the user's name too, which was removed. */
-const othersOf = (copy: string, user: User): readonly User[] =>
-  noteOf(copy).users.filter((one) => !hasNameOf(one, user));
+const without = (users: readonly User[] = [], user: User): readonly User[] =>
+  users.filter((one) => !hasNameOf(one, user));
+
+function removeUser(copy: string, user: User): void {
+  const { users, absent } = noteOf(copy);
+  amendNote(copy, { users: without(users, user), absent: without(absent, user) });
+}
+
+function addUser(copy: string, user: User): void {
+  const { users, absent } = noteOf(copy);
+  const all = [...without(users, user), user].slice(-USERS_MAX);
+  amendNote(copy, { users: all, absent: without(absent, user) });
+}
 
 /**
  * The name under which `former` is set aside for `copy`. It ends with the digest of what `copy` began with, so the file counts
@@ -84,7 +97,8 @@ const othersOf = (copy: string, user: User): readonly User[] =>
  */
 function asideName(former: string, copy: string): string {
   const { ino, mtimeMs } = fs.statSync(former);
-  return `${copy}${ASIDE_INFIX}${ino}-${Math.floor(mtimeMs)}.${noteOf(copy).began ?? contentOf(copy)}`;
+  const digest = (isChanged(former) && noteOf(copy).began) || contentOf(copy);
+  return `${copy}${ASIDE_INFIX}${ino}-${Math.floor(mtimeMs)}.${digest}`;
 }
 
 /** Gives `copy` the owner and mode of `model`, unless it got them for `access` before. */
@@ -135,7 +149,7 @@ export class WritableFiles {
       if (isNew) this.#copy(path, copy);
       // A one-off command may come from another checkout, and must not lock the service out.
       if (isNew || !isOneOff) setAccess(copy, path, [uid, gid, mode].join());
-      if (joins) amendNote(copy, { users: [...othersOf(copy, user), user].slice(-USERS_MAX) });
+      if (joins) addUser(copy, user);
       return { file, path: copy, isWritable: true };
     });
     const paths = placed.map(({ path }) => path);
@@ -164,23 +178,32 @@ export class WritableFiles {
     if (!fs.existsSync(this.#dir)) return;
     // A container that is created or removed meanwhile is listed, is held, or needs its copies no more.
     const all = await engineCall(() => docker.listContainers({ all: true }), signal);
-    const mounted = all.flatMap(({ Mounts }) => (Mounts ?? []).map(({ Source }) => Source));
-    const held = [...this.#held.values()];
-    const services = new Set([
-      ...all.map(({ Labels }) => Labels?.["com.docker.swarm.service.id"]),
-      ...held.map(({ serviceId }) => serviceId),
-    ]);
-    const used = new Set([...mounted, ...held.flatMap(({ paths }) => paths)]);
+    const holders = [
+      ...all.map(({ Labels, Mounts }) => ({
+        serviceId: Labels?.["com.docker.swarm.service.id"],
+        paths: (Mounts ?? []).map(({ Source }) => Source),
+      })),
+      ...this.#held.values(),
+    ];
+    const services = new Set(holders.map(({ serviceId }) => serviceId));
+    const used = new Set(holders.flatMap(({ paths }) => paths));
+    // The engine lists a file under the name that it had when the container was created.
+    const isRenamed = (path = ""): boolean => dirname(path) === this.#dir && !fs.existsSync(path);
+    const withRenamed = new Set(
+      holders.flatMap(({ serviceId, paths }) => (paths.some(isRenamed) ? [serviceId] : [])),
+    );
     for (const path of this.#paths()) {
       if (path.endsWith(UNFINISHED_SUFFIX)) fs.rmSync(path);
-      // The engine lists a file under the name that it had, so it cannot tell who still has one that was set aside.
+      // A file that was set aside has no note, which would tell whose container may still write to it.
       if (!fs.existsSync(path) || path.endsWith(NOTE_SUFFIX) || path.includes(ASIDE_INFIX))
         continue;
-      // Services that were removed would keep the others from taking the copy along.
-      const { users } = noteOf(path);
+      const { users, absent = [] } = noteOf(path);
       const present = users.filter(({ id }) => services.has(id));
-      if (present.length > 0 && present.length < users.length) amendNote(path, { users: present });
-      if (used.has(path) || isChanged(path)) continue;
+      const gone = users.filter(({ id }) => !services.has(id));
+      if (present.length > 0 && gone.length > 0)
+        amendNote(path, { users: present, absent: [...absent, ...gone].slice(-USERS_MAX) });
+      if (used.has(path) || users.some(({ id }) => withRenamed.has(id)) || isChanged(path))
+        continue;
       removeNote(path);
       fs.rmSync(path, { force: true });
     }
@@ -194,12 +217,16 @@ export class WritableFiles {
   #bringAlong(copy: string, user: User): void {
     const alike = this.#paths().filter((path) => path !== copy && extname(path) === extname(copy));
     // After `down` a service has another ID. Within one team and stack, its name is proof enough.
-    const hadName = (path: string): boolean =>
-      ownerOf(path) === ownerOf(copy) && noteOf(path).users.some((one) => hasNameOf(one, user));
+    const hadName = (path: string): boolean => {
+      const { users, absent = [] } = noteOf(path);
+      const isListed = [...users, ...absent].some((one) => hasNameOf(one, user));
+      return isListed && ownerOf(path) === ownerOf(copy);
+    };
     const former = alike.find((path) => isUsedBy(path, user)) ?? alike.find(hadName);
     if (!former) return;
-    const others = othersOf(former, user);
-    if (isChanged(former)) {
+    const others = without(noteOf(former).users, user);
+    // A container of the user may make the first change while it stops.
+    if (others.length === 0 || isChanged(former)) {
       const to = fs.existsSync(copy) ? asideName(former, copy) : copy;
       if (others.length > 0) this.#copy(former, to);
       // Nobody may find the former name again: its content would be stale, and may be another team's by now.
@@ -207,7 +234,7 @@ export class WritableFiles {
       const began = to === copy && digestOfFile(copy);
       if (began) amendNote(copy, { began });
     }
-    if (fs.existsSync(former)) amendNote(former, { users: others });
+    if (fs.existsSync(former)) removeUser(former, user);
     else removeNote(former);
     for (const path of others.length > 0 ? [] : this.#asideFor(former))
       fs.renameSync(path, copy + path.slice(former.length));

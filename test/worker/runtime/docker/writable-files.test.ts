@@ -94,6 +94,27 @@ describe("a node's copy of a writable secret", () => {
       assert.equal(read(taskOf("t3")), "first");
     });
 
+    it("follows the service that was removed first, if that is the first to return", async () => {
+      place(taskOf("t2"));
+      const Labels = { "com.docker.swarm.service.id": "of-t2" };
+      const engine = { listContainers: () => Promise.resolve([{ Labels }]) } as unknown as Docker;
+      await restart().release(taskOf("t1"), engine, signal);
+      const again = ["t1", "t2"].map((id) => ({ ...moved(id), serviceId: `again-${id}` }));
+      assert.deepEqual([again.map(read), again.flatMap(aside)], [["written", "written"], []]);
+    });
+
+    it("has the first write that the old container makes, also after a new task has failed", async () => {
+      const Source = place(taskOf("t2"), "unwritten");
+      const descriptor = fs.openSync(Source, "a");
+      place(moved("t2"), "unwritten");
+      const old = { Labels: { "com.docker.swarm.service.id": "of-t2" }, Mounts: [{ Source }] };
+      const engine = { listContainers: () => Promise.resolve([old]) } as unknown as Docker;
+      await files.release(moved("t2"), engine, signal);
+      fs.writeSync(descriptor, " no more");
+      fs.closeSync(descriptor);
+      assert.equal(fs.readFileSync(place(moved("t2"), "unwritten"), "utf8"), "unwritten no more");
+    });
+
     it("follows a service whose container was still being created when another went", async () => {
       place(taskOf("t2"));
       const Labels = { "com.docker.swarm.service.id": "of-t2" };
