@@ -20,7 +20,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { dataNodeOf, localDirectories, localVolumes } from "../../client/views/volumes.ts";
-import { FILES_OF_LABEL, WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
+import { DETACHED_LABEL, FILES_OF_LABEL, WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
 import { emptyStartAdvice, recoveryAdvice, type LostData } from "../../contract/lost-data.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
@@ -93,6 +93,22 @@ function failedCommand({ name, word, slots, now }: Examined): Found | undefined 
       TaskID: task.ID,
     }
   );
+}
+
+/** A detached run whose task was stopped, as by a drain, or lost with its node. That task may have left the history. */
+function cutOffCommand({ service, name, word, slots, now }: Examined): Found | undefined {
+  if (!service.Spec.Labels?.[DETACHED_LABEL] || service.ServiceStatus?.RunningTasks)
+    return undefined;
+  const isWell = (slot: Slot): boolean =>
+    isFirstStart(slot, now) ||
+    slot.tasks.some(({ Status }) => Status.State === "running" || Status.State === "complete");
+  if (slots.some(isWell)) return undefined;
+  return {
+    Code: "run-failed",
+    Cause: `the one-off run ${name} was stopped before it ended`,
+    Evidence: `its work may be half done, and it is not repeated. It stays until you remove it with swarm service rm ${word}`,
+    Next: `swarm service ps ${word}`,
+  };
 }
 
 /** A rejected task has never run, so it has no log. */
@@ -208,6 +224,12 @@ function stranded(examined: Examined): Found | undefined {
     Code: "task-on-down-node",
     Cause: `${name}.${placeOf(task)} is on node ${node}, which is down`,
   } as const;
+  if (service.Spec.Labels?.[FILES_OF_LABEL] !== undefined)
+    return {
+      ...found,
+      Evidence: "a one-off run is not repeated elsewhere",
+      Next: "start that node",
+    };
   const data = dataOn(service, node);
   if (!data) {
     const Evidence = "it is replaced when its grace period is over";
@@ -321,7 +343,9 @@ function update({ service, name, word, now }: Examined): Found | undefined {
 function findingsOf(examined: Examined): readonly KnownFinding[] {
   const { service, slots, now } = examined;
   const isOneOff = service.Spec.Labels?.[FILES_OF_LABEL] !== undefined;
-  const failure = isOneOff ? failedCommand(examined) : (failedRun(examined) ?? failing(examined));
+  const failure = isOneOff
+    ? (failedCommand(examined) ?? cutOffCommand(examined))
+    : (failedRun(examined) ?? failing(examined));
   const waits =
     ruled(examined) ??
     awaiting(examined) ??

@@ -10,7 +10,7 @@ import {
   volumesLeftOn,
   waitsForVolumes,
 } from "../../client/views/volumes.ts";
-import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { FILES_OF_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
@@ -125,9 +125,10 @@ export const volumes: Check = (facts) => {
     : services.flatMap((service) => leftVolumes(service, byService.get(service.ID) ?? []) ?? []);
   const named = new Set(found.map(({ Subject }) => Subject.ID));
   const mayLeave = nodes.length > 1 && !waitsForVolumes(swarm.Cluster?.Spec.Labels);
+  // A one-off run never starts elsewhere.
   const notes = mayLeave
     ? services
-        .filter(({ ID }) => !named.has(ID))
+        .filter(({ ID, Spec }) => !named.has(ID) && Spec.Labels?.[FILES_OF_LABEL] === undefined)
         .flatMap((one) => unguarded(one) ?? unpinned(one) ?? [])
     : [];
   const directories = services.flatMap(

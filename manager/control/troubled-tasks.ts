@@ -1,7 +1,9 @@
 import type { Clock } from "../../lib/clock.ts";
 import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
+import { DETACHED_LABEL } from "../../contract/api/labels.ts";
 import { inSlices } from "../../lib/in-slices.ts";
 import { addTo } from "../../lib/multimap.ts";
+import { labelOf } from "../../model/owner.ts";
 import { type SlotId, slotIdOf } from "../../model/stop-rule.ts";
 import { leftDirectoriesOf, leftVolumesOf } from "../../model/task-storage.ts";
 import {
@@ -18,6 +20,7 @@ import type { StoreView } from "../store/tables.ts";
 import { mayComplete } from "../../model/completion.ts";
 
 type Cause =
+  | "detached"
   | "failed"
   | "exited"
   | "waits"
@@ -37,6 +40,9 @@ function hasExited(task: Task, view: StoreView): boolean {
 
 /** Why the slot with these tasks needs attention; undefined if it does not. */
 function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
+  // Nobody watches such a run, and only its tasks tell whether its command goes on, has ended or was cut off.
+  const spec = view.service.get(tasks[0]?.serviceId ?? "")?.spec ?? null;
+  if (labelOf(spec, DETACHED_LABEL) !== "") return "detached";
   const open = tasks.filter(isLive);
   const runs = open.length > 0 && open.every((task) => stateOf(task) === TaskState.RUNNING);
   if (!runs && tasks.some(hasFailed)) return "failed";

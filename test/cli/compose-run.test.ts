@@ -325,6 +325,20 @@ describe("swarm compose run", function () {
       assert.ok(own[0]!.Evidence.endsWith(`swarm service rm ${failed}`));
     });
 
+    for (const state of ["SHUTDOWN", "ORPHANED"] as const)
+      it(`is reported by the doctor once it is cut off as ${state}, and not before`, async () => {
+        const about = async (name: string) =>
+          (await send(rig.admin, "GET /skep/v1/health")).Findings.filter(
+            ({ Subject }) => Subject.Name === name,
+          ).map(({ Level, Cause }) => `${Level}: ${Cause}`);
+        const name = await detach("--no-deps web import");
+        assert.deepEqual(await about(name), []);
+        await end(name, TaskState[state]);
+        assert.deepEqual(await about(name), [
+          `warning: the one-off run ${name} was stopped before it ended`,
+        ]);
+      });
+
     it("cannot be repeated by an update, stays with its team, and outlasts rm", async () => {
       await rig.deploy();
       const name = await detach("web import");
