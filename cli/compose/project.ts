@@ -16,6 +16,7 @@ import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { identityOf } from "../stack/folder-identity.ts";
 import { readOutline } from "../stack/read-stack.ts";
+import { workOf } from "../work.ts";
 import { projectSourceOf, type ProjectSource } from "./project-flags.ts";
 
 export interface ProjectService extends OutlinedService {
@@ -113,7 +114,8 @@ export async function openProject(
   if (outline && live.length === 0 && source.name === "" && files === "optional") {
     const folder = folderAt(resolve(outline.directory), name, identityOf);
     const services = [...new Set(written.map((one) => one.name))].map((Name) => ({ Name }));
-    if (folder) await mustHaveNoFormerName(api, { name, services }, folder, identityOf);
+    if (folder)
+      await mustHaveNoFormerName(workOf(api, context), { name, services }, folder, identityOf);
   }
   const known = new Set(written.map((one) => one.name));
   const unwritten = live.filter(({ Spec }) => !known.has(Spec.Name ?? ""));

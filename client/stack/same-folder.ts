@@ -12,6 +12,7 @@ import { projectName } from "../compose/source-files.ts";
 import type { StackFolder, StackRecord } from "../../contract/api/stack-record-types.ts";
 import { failedPrecondition, onCode } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
+import type { Work } from "../work.ts";
 import { imageUsesOf, writesOf } from "./planner/storage.ts";
 import { stackFilters } from "./stack-objects.ts";
 
@@ -42,6 +43,10 @@ export function folderAt(
   return Identity === "" ? undefined : { Path, Identity };
 }
 
+function hasComposeFile({ Path }: StackFolder, identityOf: IdentityOf): boolean {
+  return FILE_NAMES.some((name) => identityOf(join(Path, name)) !== "");
+}
+
 /** Why `stack` seems to be the project that `other` was deployed from; empty if it does not. */
 function evidenceFor(
   stack: Described,
@@ -61,16 +66,13 @@ function evidenceFor(
   const isNested = [relative(here.Path, folder.Path), relative(folder.Path, here.Path)].some(
     (path) => !path.startsWith(".."),
   );
-  if (!isNested) return "";
+  // A project inside another one may have the same services, but then both have a file.
+  if (!isNested || hasComposeFile(here, identityOf)) return "";
   const keysOf = (name: string, services: readonly { readonly Name?: string }[]): string[] =>
-    services.map(({ Name = "" }) => Name.slice(name.length)).toSorted();
+    services.map(({ Name = "" }) => Name.slice(name.length));
   const [own, others] = [keysOf(stack.name, stack.services), keysOf(other.Name, Services)];
-  const deployed = `stack ${other.Name} was deployed from ${here.Path}`;
-  if (own.join() === others.join()) return `${deployed}, with the same services`;
-  // A project inside another one may have some of its services too, but then both have a file.
-  const isLeft = FILE_NAMES.every((name) => identityOf(join(here.Path, name)) === "");
-  return isLeft && own.some((key) => others.includes(key))
-    ? `${deployed}, which has no Compose file now, with some of these services`
+  return own.some((key) => others.includes(key))
+    ? `stack ${other.Name} was deployed from ${here.Path}, which has no Compose file now, with some of these services`
     : "";
 }
 
@@ -107,10 +109,12 @@ async function formerStacks(
 
 /**
  * Before a command for a project that is named after `folder`, and has no services. It would succeed without doing anything.
+ * The command may delete volumes, so the user is sent only to a stack that came from this very folder, and has no other by now.
+ * Any other likeness is a warning.
  * @throws SwarmError `failed-precondition` if its services or its data are in a stack of another name
  */
 export async function mustHaveNoFormerName(
-  api: Api,
+  { api, onWarning }: Pick<Work, "api" | "onWarning">,
   stack: Described,
   folder: StackFolder,
   identityOf: IdentityOf,
@@ -118,6 +122,16 @@ export async function mustHaveNoFormerName(
   for (const [other, evidence] of await formerStacks(api, stack, folder, identityOf)) {
     const live = await listServices(api, stackFilters(other.Name), false);
     if (live.length === 0 && !(await hasData(api, other))) continue;
+    const { Folders = [] } = other;
+    const isOwn =
+      Folders.some(({ Identity }) => Identity === folder.Identity) &&
+      !Folders.some((one) => hasComposeFile(one, identityOf));
+    if (!isOwn) {
+      onWarning(
+        `Project ${stack.name} is not deployed, but ${evidence}. This command does not apply to that stack.`,
+      );
+      continue;
+    }
     throw failedPrecondition(
       `project ${stack.name} is not deployed, but ${evidence}. Nothing was done, and that stack still has its ${live.length > 0 ? "services" : "data"}. ` +
         `To reach it, write "name: ${other.Name}" into the Compose file, or add -p ${shellWord(other.Name)}`,

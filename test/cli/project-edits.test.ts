@@ -482,6 +482,29 @@ describe("an edit of a project", function () {
       assert.match(await rig.up(edited, "", 1), /no Compose file now.*-p shop/);
     });
 
+    it("takes a project inside another for undeployed, although it has the same services", async () => {
+      const same = `${db("db", "rows")}volumes: { rows: }`;
+      rig.file = "shop/tests/compose.yaml";
+      await rig.up(same, "--plan");
+      const down = () => rig.swarm(`compose -f ${join(rig.root, rig.file)} down -v --yes`);
+      assert.doesNotMatch(await down(), /shop/);
+      // The outer project may be deployed from a file of any name.
+      fs.renameSync(join(rig.root, "shop/compose.yaml"), join(rig.root, "shop/live.yaml"));
+      const said = await down();
+      assert.match(said, /no Compose file now.*does not apply to that stack/);
+      assert.doesNotMatch(said, /-p shop|name: shop/);
+      assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
+    });
+
+    it("does not send a folder that was set aside to the stack of its successor", async () => {
+      fs.renameSync(join(rig.root, "shop"), join(rig.root, "old"));
+      await rig.up(db());
+      rig.write("old/compose.yaml", `services:\n${db()}`);
+      const said = await rig.swarm(`compose -f ${rig.root}/old/compose.yaml down -v --yes`);
+      assert.doesNotMatch(said, /-p shop|name: shop/);
+      assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
+    });
+
     it("starts no second stack from a renamed folder, but deploys a fresh clone and staging", async () => {
       fs.renameSync(join(rig.root, "shop"), join(rig.root, "store"));
       rig.file = "store/compose.yaml";
