@@ -15,7 +15,7 @@ import { nameOf } from "./planner/storage.ts";
 import type { Recorded } from "./record.ts";
 import { mustKeepSeparateCopies } from "./separate-copies.ts";
 import { stackFilters, type StackObjects } from "./stack-objects.ts";
-import { writeInSteps, type Write } from "./write-in-steps.ts";
+import { writeInSteps, type StepsDone, type Write } from "./write-in-steps.ts";
 
 const ATTEMPTS_MAX = 8;
 /** The services, and the volumes, that a record describes. */
@@ -133,7 +133,12 @@ async function commitAtOnce(work: Work, commit: Commit, Version: number): Promis
 }
 
 /** The record goes first, so that a deployment that ends halfway can be rolled back, and that of two at once, one is refused. */
-async function commitInParts(work: Work, commit: Commit, version: number): Promise<Written> {
+async function commitInParts(
+  work: Work,
+  commit: Commit,
+  version: number,
+  done: StepsDone,
+): Promise<Written> {
   const { stack, writes, removed, present } = commit;
   await mustKeepSeparateCopies(work.api, commit);
   work.onWarning(
@@ -142,32 +147,58 @@ async function commitInParts(work: Work, commit: Commit, version: number): Promi
   const recordOnly = { ...commit, writes: [], removed: [] };
   const isNew = present.services.length === 0;
   if (!isNew) await commitAtOnce(work, recordOnly, version);
-  const written = await writeInSteps(work, writes, removed, present);
+  const written = await writeInSteps(work, writes, removed, present, done);
+  const conflict = new SwarmError(
+    "out-of-sequence",
+    `stack ${stack} was changed by something else while its services were written: run the command again`,
+  );
   // The leader derives the record's owner, mode and images from the services.
-  await commitAtOnce(work, { ...recordOnly, isRelease: true }, await readVersion(work, stack));
+  await commitAtOnce(
+    work,
+    { ...recordOnly, isRelease: true, conflict },
+    await readVersion(work, stack),
+  );
   return written;
 }
 
-/** @throws the commit's `conflict` if the stack has changed since it was planned */
-export async function commitStack(work: Work, given: Commit): Promise<Written> {
-  const commit = { ...given, record: bounded(work, given.record) };
+async function store(work: Work, commit: Commit, done: StepsDone): Promise<Written> {
   const { stack, present, recorded, writes, removed, record, isRelease } = commit;
   const version = recorded.record?.Version ?? 0;
   if (recorded.canStore)
     return commitAtOnce(work, commit, version).catch((error: unknown) => {
       if (!isSwarmError(error) || error.details.reason !== "too-large") throw error;
-      return commitInParts(work, commit, version);
+      return commitInParts(work, commit, version, done);
     });
   await mustKeepSeparateCopies(work.api, commit);
   const { Files: files = "", Previous: previous = "" } = record;
   const specs =
     writes.length > 0 ? writes.map(({ spec }) => spec) : present.services.map(({ Spec }) => Spec);
   const texts = { stack, configs: present.configs, specs, files, previous, isRelease };
-  return withConfigs(work, texts, () => writeInSteps(work, writes, removed, present)).catch(
+  return withConfigs(work, texts, () => writeInSteps(work, writes, removed, present, done)).catch(
     (error: unknown) => {
       throw isSwarmError(error, "exists") && error.details["kind"] === "config"
         ? commit.conflict
         : error;
     },
   );
+}
+
+/** Whether {@link commitStack} had written or removed a service before it failed with this error. */
+export function isPartial({ details }: SwarmError): boolean {
+  return details["partial"] === "true";
+}
+
+/** @throws the commit's `conflict` if the stack has changed since it was planned */
+export async function commitStack(work: Work, commit: Commit): Promise<Written> {
+  const done: StepsDone = { ids: new Map(), gone: [] };
+  try {
+    return await store(work, { ...commit, record: bounded(work, commit.record) }, done);
+  } catch (error) {
+    const { ids, gone } = done;
+    if (gone.length > 0) work.onWarning(`Removed before the failure: ${gone.join(", ")}.`);
+    if (ids.size > 0) work.onWarning(`Written before the failure: ${[...ids.keys()].join(", ")}.`);
+    if (!isSwarmError(error) || gone.length + ids.size === 0) throw error;
+    const details = { ...error.details, partial: "true" };
+    throw new SwarmError(error.code, error.message, { details, cause: error });
+  }
 }

@@ -15,7 +15,7 @@ import { jobTotal } from "../progress/tally.ts";
 import { extrasIn } from "../views/containers.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import { announceRemovals } from "./announce.ts";
-import { commitStack, deploymentConflict } from "./commit.ts";
+import { commitStack, deploymentConflict, isPartial } from "./commit.ts";
 import { hostAccessChange } from "./host-access.ts";
 import { readLagging } from "./lagging.ts";
 import { inOrder, neededBy } from "./order.ts";
@@ -344,10 +344,13 @@ export async function rollBackStack(
     isRelease: returns.length + removed.length > 0 || Files !== recorded.files,
     conflict: deploymentConflict(stack),
   }).catch((error: unknown) => {
-    // After other errors, such as a lost connection, it may have been stored.
-    if (!isSwarmError(error, "invalid", "exists", "failed-precondition", "denied")) throw error;
+    if (!isSwarmError(error)) throw error;
     const { code, message, details } = error;
-    throw new SwarmError(code, `stack ${stack} was not rolled back: ${message}`, {
+    const isRefused = ["invalid", "exists", "failed-precondition", "denied"].includes(code);
+    // After other errors, such as a lost connection, it may have been stored.
+    if (!isRefused && !isPartial(error)) throw error;
+    const extent = isPartial(error) ? "only partly" : "not";
+    throw new SwarmError(code, `stack ${stack} was ${extent} rolled back: ${message}`, {
       details,
       cause: error,
     });

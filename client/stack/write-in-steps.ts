@@ -31,6 +31,14 @@ export interface Write {
   readonly retry?: boolean;
 }
 
+/** How far the writing has got. */
+export interface StepsDone {
+  /** The IDs of the written services by their names. */
+  readonly ids: Map<string, string>;
+  /** The names of the removed ones. */
+  readonly gone: string[];
+}
+
 /**
  * Those of the services to be `removed` that have to go before `specs` are written. They have the name, a port or a site of one, or write
  * to its storage, in which case the managers hold its task until theirs have stopped.
@@ -129,9 +137,8 @@ export async function writeInSteps(
   writes: readonly Write[],
   removed: readonly Service[],
   present: StackObjects,
+  { ids, gone }: StepsDone,
 ): Promise<ReadonlyMap<string, string>> {
-  const ids = new Map<string, string>();
-  const gone: string[] = [];
   const remove = async (services: readonly Service[]): Promise<void> => {
     for (const service of inOrder(services, ({ Spec }) => Spec).toReversed()) {
       await send(work.api, "DELETE /services/:id", { id: service.ID });
@@ -143,14 +150,8 @@ export async function writeInSteps(
     removed,
     present,
   );
-  try {
-    await remove(first);
-    await writeAll(work, writes, present, ids);
-    await remove(removed.filter((service) => !first.includes(service)));
-  } catch (error) {
-    if (gone.length > 0) work.onWarning(`Removed before the failure: ${gone.join(", ")}.`);
-    if (ids.size > 0) work.onWarning(`Written before the failure: ${[...ids.keys()].join(", ")}.`);
-    throw error;
-  }
+  await remove(first);
+  await writeAll(work, writes, present, ids);
+  await remove(removed.filter((service) => !first.includes(service)));
   return ids;
 }

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { planRollback } from "../../client/stack/planner/rollback.ts";
+import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL, imageVolumeName } from "../../contract/image-volume.ts";
+import { systemClock } from "../../lib/clock.ts";
 import { answering, openProjectRig, type ProjectRig } from "./project-rig.ts";
 
 const DATA = "/var/lib/postgresql/data";
@@ -113,6 +115,30 @@ describe("the rollback of a project", function () {
     await rollBack("", 0);
   });
 
+  it("says how far it got if a write is refused after others", async () => {
+    const web = (port: number) =>
+      `  web: { image: web, ports: ["${port}:80"], depends_on: [app] }\n`;
+    const app = (tag: number) => `  app: { image: "app:${tag}" }\n`;
+    await rig.up(app(1) + web(8080));
+    await rig.up(`${app(2) + web(8081)}  new: { image: new, ports: ["8080:80"] }`);
+    const warnings: string[] = [];
+    const work = {
+      api: rig.admin,
+      clock: systemClock,
+      signal: new AbortController().signal,
+      onWarning: (text: string) => void warnings.push(text),
+      onStep() {},
+    };
+    const planned = await prepareRollback(rig.admin, "shop", true);
+    const oneByOne = { ...planned, recorded: { ...planned.recorded, canStore: false } };
+    await rig.swarm("service update -d --no-resolve-image --env-add A=1 shop_web");
+    await assert.rejects(rollBackStack(work, oneByOne, true), /shop was only partly rolled back: /);
+    assert.deepEqual(warnings.slice(-2), [
+      "Removed before the failure: shop_new.",
+      "Written before the failure: shop_app.",
+    ]);
+  });
+
   it("names the data of a service that it removes", async () => {
     await rig.up(WEB);
     await rig.up(pg() + WEB);
@@ -167,6 +193,17 @@ describe("the plan of a rollback", () => {
     assert.deepEqual(planRollback({ ...change, used: new Set(["new"]) }).questions, [
       "Service db would get the volume old at /data, instead of its data in the volume new.",
     ]);
+  });
+
+  it("asks about a volume that is still listed, but as deleted", () => {
+    const returning = [{ ...spec("db", "rows"), Labels: { [COMPOSE_LABEL]: "true" } }];
+    const asked = (...volumes: Partial<NodeVolume>[]) =>
+      planRollback({ ...facts, live: [], returning, volumes: volumes as NodeVolume[] }).questions;
+    const deleted = { Name: "rows", DeletedAt: "2026-01-01T00:00:00Z" };
+    assert.deepEqual(asked(deleted), [
+      "Service db would start empty, because no node has the volume rows any more.",
+    ]);
+    assert.deepEqual(asked(deleted, { Name: "rows" }), []);
   });
 
   it("takes away a new mount without a question if no task has had it", () => {

@@ -120,10 +120,12 @@ function switchedMounts(
 /** The volumes that the stack gets back, and that somebody has deleted since. */
 function deletedVolumes({ live, returning, volumes }: RollbackFacts): readonly string[] {
   const mounted = sourcesOf(live);
+  // A deleted volume stays listed for as long as a service may return to it.
+  const present = volumes?.filter(({ DeletedAt }) => !DeletedAt);
   return returning.filter(isInComposeMode).flatMap((spec) =>
     writesOf(spec)
       .filter(({ source, kind }) => kind === "local" && !mounted.has(source))
-      .filter(({ source }) => contentOf(source, volumes) === "missing")
+      .filter(({ source }) => contentOf(source, present) === "missing")
       .map(
         ({ source }) =>
           `Service ${nameOf(spec)} would start empty, because no node has the volume ${source} any more.`,
