@@ -1,5 +1,5 @@
 /** Only a service's name tells which of its replicas has which copy, so under another name they would all get the same one. */
-import { separateCopiesText } from "../../../contract/spread.ts";
+import { separateCopiesText } from "../../../contract/separate-copies.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { intendedDataOf, separateCopiesOf } from "../../../model/shared-data.ts";
