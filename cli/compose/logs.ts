@@ -96,6 +96,7 @@ class ProjectLog {
     const services = deployedOf(containers);
     const tasks = await this.#readTasks(services);
     const ended = new Set(tasks.filter(hasEnded).map(({ ID }) => ID));
+    // This marks the exits from before the command as seen, without printing them.
     this.#newExits(containers, earlier ? tasks.filter(({ ID }) => earlier.has(ID)) : tasks);
     await this.#printPast(services);
     if (!follow) return;

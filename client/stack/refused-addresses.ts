@@ -22,7 +22,7 @@ const goesOn = (name: string): string => `Service ${name} goes on without its fi
  * @throws SwarmError `invalid` with those of services that are new, or would lose an address
  */
 export function checkRefusedAddresses(
-  { onWarning }: Work,
+  { onWarning }: Pick<Work, "onWarning">,
   { services, refusedAddresses = [] }: Stack,
   live: readonly ServiceSpec[],
 ): void {

@@ -7,7 +7,6 @@ import type { Context } from "../../../../cli/context.ts";
 import { readStack } from "../../../../cli/stack/read-stack.ts";
 import type { Stack } from "../../../../client/compose/load.ts";
 import { checkRefusedAddresses } from "../../../../client/stack/refused-addresses.ts";
-import type { Work } from "../../../../client/work.ts";
 import { isSwarmError, SwarmError } from "../../../../lib/errors.ts";
 import { composeMeaning } from "./compose-meaning.ts";
 import { isAnnounced, isKnownRefusal } from "./limits.ts";
@@ -75,7 +74,7 @@ async function runSkep(directory: string, call: Call): Promise<Stack | string> {
   try {
     const stack = await readStack(call.name ?? "", source, context);
     // Only a service that is deployed already goes on without an address that it cannot have.
-    checkRefusedAddresses({} as Work, stack, []);
+    checkRefusedAddresses({ onWarning() {} }, stack, []);
     return stack;
   } catch (error) {
     if (isSwarmError(error)) return error.message;
