@@ -68,6 +68,8 @@ class Watched {
   #hasSeenUpdate = false;
   /** The deployment has not changed it, and no update was seen. */
   #isUntouched: boolean;
+  /** The managers still watched its update when it was last judged. */
+  #isWatched = false;
 
   constructor({ Name, Changed }: Deployed, isRollbackWanted: boolean) {
     this.#state = { ...PROGRESS_START, isRollbackWanted };
@@ -78,7 +80,9 @@ class Watched {
   see(snapshot: Snapshot | undefined, around: Around, now: number): void {
     const { name } = this.progress;
     this.isStarting = this.isWarmingUp = false;
-    if (this.progress.state !== "converging") return;
+    if (this.progress.state === "running" && this.#isWatched && hasFailedUpdate(snapshot))
+      this.#isUntouched = false;
+    else if (this.progress.state !== "converging") return;
     if (!snapshot) {
       this.progress = { name, state: "failed", reason: "it was removed", done: 0, total: 0 };
       return;
@@ -89,6 +93,7 @@ class Watched {
     const { done, total, isConverged } = tally(snapshot, failures);
     const { State, HasConverged } = service.UpdateStatus ?? {};
     this.#isUntouched &&= !isUpdating(service) || HasConverged === true;
+    this.#isWatched = State === "updating";
     this.#hasSeenUpdate ||= State === "updating" && !HasConverged;
     const seen = this.#judged(snapshot, isConverged, failures.size > 0);
     const { state, outcome, trouble } = stepProgress(this.#state, seen, now);
@@ -191,6 +196,13 @@ class Watched {
   }
 }
 
+function hasFailedUpdate(snapshot: Snapshot | undefined): boolean {
+  if (!snapshot) return false;
+  const { service } = snapshot;
+  const isRolledBack = service.UpdateStatus?.State?.startsWith("rollback_") ?? false;
+  return isRolledBack || (isPaused(service) && !waitsForUser(service));
+}
+
 /** How many replicas of a service in Compose mode have exited with 0, and have no successor. */
 function completedIn({ service: { Spec }, tasks, newest }: Snapshot): number {
   if (isJobSpec(Spec) || !isInComposeMode(Spec)) return 0;
@@ -206,7 +218,7 @@ function isUnderWay(task: Task): boolean {
   return desired === "complete" || (desired === "running" && Status.State !== "running");
 }
 
-/** The progress of all services of a deployment. A verdict is final. */
+/** The progress of all services of a deployment. A verdict is final, unless the update that it has accepted fails while others are awaited. */
 export class Verdicts {
   readonly #watched: ReadonlyMap<string, Watched>;
 

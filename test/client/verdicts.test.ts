@@ -80,6 +80,18 @@ describe("the verdicts of a deployment", () => {
     assert.equal(watch({ web: passes(0) }, false), "running at 0");
   });
 
+  it("fail a service whose accepted update fails while another is awaited", () => {
+    for (const spec of [{ Labels: { "skep.compose": "true" } }, {}]) {
+      const ends =
+        (update: string): Life =>
+        (at) => ({ ...runs(at), spec, update: at < 7 ? "updating" : update, HasConverged: at > 1 });
+      const slow: Life = (at) => ({ tasks: [aTask(at < 9 ? "starting" : "running")] });
+      for (const update of ["rollback_completed", "rollback_paused", "paused"])
+        assert.equal(watch({ web: ends(update), slow }), "failed,running at 14");
+      assert.equal(watch({ web: ends("completed"), slow }), "running,running at 14");
+    }
+  });
+
   it("accept a service in Compose mode that has exited with 0, unless it has a port or a site", () => {
     const Labels = { "skep.compose": "true" };
     const ended = (spec: object): Record<string, Life> => ({
