@@ -1,6 +1,6 @@
 /** What a deployment in Compose mode does about the gap between a task that stops first and its successor. */
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { ORDER_FIELDS, type RecordedService } from "../../contract/api/stack-record-types.ts";
+import { ORDER_FIELDS } from "../../contract/api/stack-record-types.ts";
 import { databasesIn } from "../../contract/database.ts";
 import type { Api } from "../api.ts";
 import { listTasks } from "../calls/tasks.ts";
@@ -8,10 +8,10 @@ import { claimsNode } from "../compose/compose-mode.ts";
 import type { Stack } from "../compose/load.ts";
 import { wantsNoTasks } from "../views/stopped.ts";
 import { isTold } from "./notes.ts";
-import type { RunningTask } from "./planner/facts.ts";
+import type { Facts, RunningTask } from "./planner/facts.ts";
 import { sitesIn } from "./planner/settings.ts";
 import { writesOf } from "./planner/storage.ts";
-import { hasSiteAndData, startsFirst, withOrder } from "./planner/update-order.ts";
+import { hasSecondWriter, hasSiteAndData, startsFirst, withOrder } from "./planner/update-order.ts";
 import type { PreparedService } from "./prepared.ts";
 import type { StackObjects } from "./stack-objects.ts";
 
@@ -33,28 +33,24 @@ export async function readRunning(
 
 /**
  * The inferred order of a site with data follows its running tasks, so it is no reason to write the service: a deployment of
- * unchanged files would change something whenever a task is down. It comes with the next change.
+ * unchanged files would change something whenever a task is down. It comes with the next change. But `start-first` ends at once
+ * if the files no longer have its reason.
  */
-export function withoutEarlyOrder(
+export function withDeployedOrder(
   one: PreparedService,
-  { inferred }: Stack,
-  recorded: readonly RecordedService[],
+  wanted: readonly ServiceSpec[],
+  facts: Pick<Facts, "loaded" | "live" | "services">,
 ): PreparedService {
   const { name, spec, service, changes } = one;
   const isOnlyChange = changes.length === 1 && changes[0]?.Field === ORDER_FIELDS.update;
-  const wasInferred = recorded
-    .find(({ Name }) => Name === name)
-    ?.Inferred?.includes(ORDER_FIELDS.update);
-  // An order that was removed from the files ends at once.
-  const isEarly =
-    inferred?.get(name)?.includes(ORDER_FIELDS.update) && (wasInferred || startsFirst(spec));
-  return isOnlyChange && isEarly && hasSiteAndData(spec)
-    ? {
-        ...one,
-        spec: withOrder(spec, service?.Spec.UpdateConfig?.Order ?? "stop-first"),
-        changes: [],
-      }
-    : one;
+  const isInferred = facts.loaded.inferred?.get(name)?.includes(ORDER_FIELDS.update);
+  if (!isOnlyChange || !isInferred || !hasSiteAndData(spec)) return one;
+  const { Inferred = [] } = facts.services.find(({ Name }) => Name === name) ?? {};
+  const keepsReason =
+    Inferred.includes(ORDER_FIELDS.update) && hasSecondWriter(spec, wanted, facts);
+  if (!startsFirst(spec) && !keepsReason) return one;
+  const order = service?.Spec.UpdateConfig?.Order ?? "stop-first";
+  return { ...one, spec: withOrder(spec, order), changes: [] };
 }
 
 function remedyFor(spec: ServiceSpec, imagePaths: readonly string[]): string {

@@ -21,7 +21,7 @@ import { withCreatedPaths } from "./created-paths.ts";
 import { applyEdit, type StackEdit } from "./edit.ts";
 import { findVersions, withVersions, type FileVersions } from "./file-versions.ts";
 import { hostAccessChange } from "./host-access.ts";
-import { interruptionNotes, readRunning, withoutEarlyOrder } from "./interruptions.ts";
+import { interruptionNotes, readRunning, withDeployedOrder } from "./interruptions.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { readLagging } from "./lagging.ts";
 import { checkLooseReplicas } from "./loose-replicas.ts";
@@ -255,8 +255,8 @@ async function makePlan(
   const state = {
     live,
     lagging,
-    // An edit must keep a stop-first that a user has set outside the files.
-    running: facts.isEdit ? [] : running,
+    // An edit must keep a stop-first that a user has set outside the files. Without a record, the managers could not end a start-first.
+    running: facts.isEdit || !recorded.canStore ? [] : running,
     removed,
     services,
     recordedVolumes,
@@ -325,7 +325,10 @@ export async function prepare(
   const followed = untouched
     ? compared
     : await withRetries(work.api, withFollowers(compared, loaded, plan.fresh));
-  const services = followed.map((one) => withoutEarlyOrder(one, loaded, recorded.services));
+  const deployed = present.services.map(({ Spec }) => Spec);
+  const services = followed.map((one) =>
+    withDeployedOrder(one, stack.services, { loaded, live: deployed, services: recorded.services }),
+  );
   const interruptions = notes && stack.compose ? interruptionNotes(services, running, known) : [];
   const told = [...toldFirst, ...tellNew(work, interruptions, known)];
   const wanted = new Set([

@@ -38,6 +38,11 @@ export function splitTag(name: string): readonly [string, string] {
   return [tagged.slice(0, at), tagged.slice(at + 1)];
 }
 
+/** A reference without its tag and digest. */
+export function repositoryIn(reference: string): string {
+  return reference.replace(/@.*/, "").replace(/:[^/]*$/, "");
+}
+
 /** The name that an image keeps on the nodes that it was sent to, wherever its own tag moves later. */
 export function copyTag(name: string, id: string): string {
   return `${splitTag(name)[0]}:skep-${id.replace("sha256:", "").slice(0, 12)}`;

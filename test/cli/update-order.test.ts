@@ -107,6 +107,16 @@ describe("the order of a release in Compose mode", function () {
     assert.equal(await startingFirst(), "");
   });
 
+  it("is stop-first as soon as the files have no second writer", async () => {
+    const both = site("web") + service("worker", UPLOADS);
+    await rig.up(both);
+    await run(2);
+    await rig.up(both, "--force-recreate");
+    assert.equal(await startingFirst(), "shop_web");
+    await rig.up(site("web"), "--prune --yes");
+    assert.equal(await startingFirst(), "");
+  });
+
   it("counts builds as one image, whatever their services depend on", async () => {
     const file = (imageOf: (key: string) => string): string =>
       `  web: { ${imageOf("web")}, ${UPLOADS}, deploy: { labels: { skep.https: "a.test:80" } } }\n` +

@@ -45,7 +45,7 @@ export interface Facts {
   readonly live: readonly ServiceSpec[];
   /** The specs that tasks have or may return to; empty unless storage may pass from one service to another. */
   readonly lagging: readonly ServiceSpec[];
-  /** Empty in an edit, and may be unless a service has a site and data. */
+  /** Empty in an edit and if no record can be stored, and may be unless a service has a site and data. */
   readonly running: readonly RunningTask[];
   /** From the stack's record. */
   readonly removed: readonly ServiceSpec[];

@@ -1,4 +1,5 @@
 /** Finds the earlier service that a new one continues. */
+import { repositoryIn } from "../../../contract/api/image.ts";
 import { IMAGE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { groupBy } from "../../../lib/group-by.ts";
@@ -8,7 +9,7 @@ import { nameOf, writesOf } from "./storage.ts";
 export function repositoryOf(spec: ServiceSpec): string {
   const { Labels, TaskTemplate } = spec;
   const image = Labels?.[IMAGE_LABEL] ?? TaskTemplate.ContainerSpec?.Image ?? "";
-  const repository = image.replace(/@.*/, "").replace(/:[^/]*$/, "");
+  const repository = repositoryIn(image);
   const stack = Labels?.[STACK_LABEL] ?? "";
   const built = `${stack}-${nameOf(spec).slice(stack.length + 1)}`.toLowerCase();
   return repository === built ? "" : repository;

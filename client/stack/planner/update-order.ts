@@ -1,6 +1,7 @@
 /**
  * In Compose mode, a service with data stops first. One with a site starts first all the same, if its program shows that it can
  * share that data: several running tasks of its image write to each of its volumes. In any doubt it stops first.
+ * `withDeployedOrder` decides when the order is written, and the managers' `withSafeOrder` ends it in an update of the service alone.
  */
 import { isDeepStrictEqual } from "node:util";
 import { MAIN_CONTAINER } from "../../../contract/api/extra-containers.ts";
@@ -63,6 +64,30 @@ function areShared(spec: ServiceSpec, tasks: readonly ServiceSpec[]): boolean {
   });
 }
 
+/** The services after a deployment of `wanted`. */
+function servicesAfter(
+  wanted: readonly ServiceSpec[],
+  { loaded, live }: Pick<Facts, "loaded" | "live">,
+): readonly ServiceSpec[] {
+  const deployed = byName(live);
+  return [
+    ...wanted,
+    ...(loaded.unselected ?? []).flatMap((one) => deployed.get(nameOf(one)) ?? []),
+  ];
+}
+
+/** Whether two tasks of its program are meant to write to each volume of `spec`, whether or not they run now. */
+export function hasSecondWriter(
+  spec: ServiceSpec,
+  wanted: readonly ServiceSpec[],
+  facts: Pick<Facts, "loaded" | "live">,
+): boolean {
+  const alike = servicesAfter(wanted, facts).filter(
+    (other) => repositoryOf(other) === repositoryOf(spec) && !areKeptApart(spec, other),
+  );
+  return areShared(spec, alike.flatMap(tasksTogether));
+}
+
 /** Whether the old and the new task of `spec` may run at once. `all` are the services after the deployment. */
 function mayOverlap(spec: ServiceSpec, all: readonly ServiceSpec[], facts: Facts): boolean {
   const { loaded, running, services } = facts;
@@ -99,9 +124,9 @@ export function withUpdateOrders(
   facts: Facts,
   wanted: readonly ServiceSpec[],
 ): readonly ServiceSpec[] {
-  const { inferred, unselected = [] } = facts.loaded;
+  const { inferred } = facts.loaded;
   const live = byName(facts.live);
-  const all = [...wanted, ...unselected.flatMap((spec) => live.get(nameOf(spec)) ?? [])];
+  const all = servicesAfter(wanted, facts);
   return wanted.map((spec) => {
     const fields = inferred?.get(nameOf(spec)) ?? [];
     if (!fields.includes(ORDER_FIELDS.update)) return spec;

@@ -1,4 +1,5 @@
 /** Compose mode chooses `start-first` for a service without data, or with data that its tasks share. That choice must not outlast its reason. */
+import { repositoryIn } from "../../../contract/api/image.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
@@ -13,8 +14,8 @@ import {
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "../service-writes.ts";
 
-const repositoryOf = ({ task }: ServiceSpec): string =>
-  task?.runtime === "container" ? task.container.image.replace(/(:[^/@]*)?(@.*)?$/, "") : "";
+const imageOf = ({ task }: ServiceSpec): string =>
+  task?.runtime === "container" ? task.container.image : "";
 
 /** The parts of volumes that the service writes to, and its other storage. */
 function placesOf({ task }: ServiceSpec): readonly string[] {
@@ -36,7 +37,7 @@ function endsReason(before: ServiceSpec, spec: ServiceSpec, service: Service): b
   return (
     !spec.https ||
     servesDatabase(service) ||
-    repositoryOf(before) !== repositoryOf(spec) ||
+    repositoryIn(imageOf(before)) !== repositoryIn(imageOf(spec)) ||
     (hasReplicas(before) && !hasReplicas(spec)) ||
     placesOf(spec).some((place) => !placesOf(before).includes(place))
   );
