@@ -8,6 +8,7 @@ import { claimsNode } from "../compose/compose-mode.ts";
 import type { Stack } from "../compose/load.ts";
 import { wantsNoTasks } from "../views/stopped.ts";
 import { isTold } from "./notes.ts";
+import { neededBy } from "./order.ts";
 import type { Facts, RunningTask } from "./planner/facts.ts";
 import { sitesIn } from "./planner/settings.ts";
 import { writesOf } from "./planner/storage.ts";
@@ -65,19 +66,24 @@ function remedyFor(spec: ServiceSpec, imagePaths: readonly string[]): string {
     : `If two of its containers may run at once, ${setting}.`;
 }
 
+const hasClients = (spec: ServiceSpec): boolean =>
+  (spec.EndpointSpec?.Ports ?? []).length > 0 || sitesIn(spec).length > 0;
+
 /**
  * What to say about a service that stops first; undefined unless that leaves the clients of a site or a published port without a task.
  * @param runningCount its tasks, which the spec of a global service does not tell
  * @param imagePaths the volumes of its image, if they are the reason
+ * @param isNeeded whether a service with such clients depends on it
  */
 export function interruptionNote(
   spec: ServiceSpec,
   runningCount: number,
   imagePaths: readonly string[] = [],
+  isNeeded = false,
 ): string | undefined {
   const { Name, Mode, UpdateConfig, EndpointSpec } = spec;
   const ports = EndpointSpec?.Ports ?? [];
-  if (ports.length === 0 && sitesIn(spec).length === 0) return undefined;
+  if (!hasClients(spec) && !isNeeded) return undefined;
   const replicas = Mode?.Replicated ? (Mode.Replicated.Replicas ?? 1) : 0;
   const count = Mode?.Global ? runningCount : replicas;
   // No other task answers at a port in host mode.
@@ -85,19 +91,25 @@ export function interruptionNote(
     count > (UpdateConfig?.Parallelism || Infinity) &&
     ports.every(({ PublishMode }) => PublishMode !== "host");
   if (count === 0 || isCovered) return undefined;
-  const effect = ports.length > 0 ? "its ports refuse connections" : "requests to its site wait";
+  const direct = ports.length > 0 ? "its ports refuse connections" : "requests to its site wait";
+  const effect = hasClients(spec) ? direct : "the services that depend on it cannot reach it";
   return `Service ${Name} stops first in a release, so ${effect} until the new container is ready. ${remedyFor(spec, imagePaths)}`;
 }
 
 /** The notes of the services that this deployment interrupts. Those that were `told` stay while they are true, so that each is said once. */
 export function interruptionNotes(
   services: readonly PreparedService[],
+  live: readonly ServiceSpec[],
   running: readonly RunningTask[],
   told: readonly string[],
 ): readonly string[] {
+  const all = [...live, ...services.map(({ spec }) => spec)];
+  const needed = new Set(all.filter(hasClients).flatMap(neededBy));
   return services.flatMap(({ name, spec, service, replacesTasks }) => {
     const count = running.filter((task) => task.spec.Name === name).length;
-    const note = startsFirst(spec) ? undefined : interruptionNote(spec, count);
+    const note = startsFirst(spec)
+      ? undefined
+      : interruptionNote(spec, count, [], needed.has(name));
     const isInterrupted = replacesTasks && service && !wantsNoTasks(service.Spec);
     return note && (isInterrupted || isTold(note, told)) ? note : [];
   });

@@ -11,6 +11,11 @@ const digestOf = (note: string): string =>
 export const isTold = (note: string, told: readonly string[]): boolean =>
   told.includes(digestOf(note));
 
+export const withEarlier = (
+  told: readonly string[],
+  earlier: readonly string[],
+): readonly string[] => [...new Set([...earlier, ...told])].slice(0, TOLD_MAX);
+
 /** Says those of `notes` whose digests are not among `told`. Returns the digests to record. */
 export function tellNew(
   { onWarning }: Pick<Work, "onWarning">,

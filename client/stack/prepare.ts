@@ -26,7 +26,7 @@ import { withOfferedGpus } from "./keys.ts";
 import { readLagging } from "./lagging.ts";
 import { checkLooseReplicas } from "./loose-replicas.ts";
 import { withFollowers } from "./followers.ts";
-import { tellNew } from "./notes.ts";
+import { tellNew, withEarlier } from "./notes.ts";
 import { inOrder } from "./order.ts";
 import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
 import { checkRefusedAddresses, withoutRefusedAddresses } from "./refused-addresses.ts";
@@ -329,8 +329,11 @@ export async function prepare(
   const services = followed.map((one) =>
     withDeployedOrder(one, stack.services, { loaded, live: deployed, services: recorded.services }),
   );
-  const interruptions = notes && stack.compose ? interruptionNotes(services, running, known) : [];
-  const told = [...toldFirst, ...tellNew(work, interruptions, known)];
+  const interruptions =
+    notes && stack.compose ? interruptionNotes(services, deployed, running, known) : [];
+  const toldNow = [...toldFirst, ...tellNew(work, interruptions, known)];
+  // The notes of the other services were not looked at, and may still be true.
+  const told = stack.unselected?.length ? withEarlier(toldNow, Told) : toldNow;
   const wanted = new Set([
     ...services.map(({ name }) => name),
     ...(stack.unselected ?? []).map(nameOf),

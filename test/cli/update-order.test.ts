@@ -189,6 +189,19 @@ describe("the order of a release in Compose mode", function () {
     );
   });
 
+  it("is named once for what a site depends on, also around a release of other services", async () => {
+    const file = (n: number): string =>
+      site("front", "", "depends_on: [app, postgres]") +
+      service("app", UPLOADS, `app:${n}`) +
+      service("postgres", 'volumes: ["./db:/db"]', "postgres:17") +
+      service("other", "init: true", `other:${n}`);
+    const notes = async (n: number, flags = ""): Promise<string> =>
+      ((await rig.up(file(n), flags)).match(/shop_\w+ stops first.*/g) ?? []).join("\n");
+    assert.equal(await notes(1), "");
+    assert.match(await notes(2), /^shop_app .* depend on it cannot reach it .*start-first.*$/);
+    assert.deepEqual([await notes(3, "other"), await notes(4)], ["", ""]);
+  });
+
   it("is named once by a release that interrupts clients, and not advised for a database", async () => {
     const file = (n: number): string =>
       service("web", `${UPLOADS}, ports: ["82:80"]`, `app:${n}`) +
