@@ -4,8 +4,8 @@
  */
 import { hasImageVolumes } from "../../model/image-volumes.ts";
 import { serves } from "../../model/task-state.ts";
-import { isUpdating, updateOptions } from "../../model/update-options.ts";
-import type { Service } from "../../proto/generated.ts";
+import { isUpdating } from "../../model/update-options.ts";
+import { UpdateConfigOrder, type Service } from "../../proto/generated.ts";
 import type { Host } from "../store/site-lookup.ts";
 import type { StoreView } from "../store/tables.ts";
 
@@ -18,7 +18,12 @@ export const holdFileOf = (address: string): string => `hold@${address}`;
  */
 function mayBeInGap(view: StoreView, service: Service): boolean {
   const tasks = [...view.task.by("service", service.id)];
-  if (updateOptions(service).startFirst && !tasks.some(hasImageVolumes)) return false;
+  const { spec, previousSpec } = service;
+  // A rollback follows the spec that it returns to.
+  const startsFirst = [spec?.update, spec?.rollback, (previousSpec ?? spec)?.rollback].every(
+    (config) => config?.order === UpdateConfigOrder.START_FIRST,
+  );
+  if (startsFirst && !tasks.some(hasImageVolumes)) return false;
   return isUpdating(service) || tasks.some((task) => serves(task, (id) => view.node.get(id)));
 }
 

@@ -16,9 +16,13 @@ function filesFor(
   states: readonly TaskState[],
   update?: UpdateStatusState,
   order: UpdateConfigOrder = UpdateConfigOrder.STOP_FIRST,
+  rollbackOrder: UpdateConfigOrder = order,
 ): readonly string[] {
   const service = make("Service", {
-    spec: make("ServiceSpec", { update: make("UpdateConfig", { order }) }),
+    spec: make("ServiceSpec", {
+      update: make("UpdateConfig", { order }),
+      rollback: make("UpdateConfig", { order: rollbackOrder }),
+    }),
     updateStatus: update === undefined ? null : make("UpdateStatus", { state: update }),
   });
   const tasks = states.map((state) =>
@@ -36,6 +40,11 @@ describe("the requests for a service", () => {
     assert.deepEqual(filesFor([RUNNING]), ["hold@10.0.0.2"]);
     for (const state of [UpdateStatusState.UPDATING, UpdateStatusState.ROLLBACK_STARTED])
       assert.deepEqual(filesFor([STARTING], state), ["hold@10.0.0.2"]);
+  });
+
+  it("are held before a rollback that stops first, although updates start first", () => {
+    const { START_FIRST, STOP_FIRST } = UpdateConfigOrder;
+    assert.deepEqual(filesFor([RUNNING], undefined, START_FIRST, STOP_FIRST), ["hold@10.0.0.2"]);
   });
 
   it("are not held if it is stopped or broken", () => {
