@@ -20,6 +20,8 @@ export interface Call {
 /** The server's HTTP API. Its errors are {@link SwarmError}s whose messages can be shown to users. */
 export interface Api {
   readonly endpoint: Endpoint;
+  /** The address that the last request went to, if other managers may answer in place of `endpoint`. */
+  readonly usedUrl?: () => string;
   /** Returns the JSON of the response; undefined when it has no body. */
   request<T>(call: Call): Promise<T>;
   ping(): Promise<void>;

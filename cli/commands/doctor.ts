@@ -1,5 +1,6 @@
 import { send } from "../../client/api.ts";
 import { readHealth } from "../../client/calls/health.ts";
+import { searchLimitMs } from "../../client/transport/ssh.ts";
 import { abortable } from "../../lib/abort.ts";
 import { deadline } from "../../lib/deadline.ts";
 import type { KnownFinding, Health } from "../../contract/api/skep-types.ts";
@@ -57,8 +58,10 @@ async function roleNote(command: SwarmCommand, context: Context): Promise<string
 
 async function examine(command: SwarmCommand, context: Context): Promise<Health> {
   try {
-    using limit = deadline(context.clock, ANSWER_LIMIT_MS, context.signal);
-    return await abortable(readHealth(await apiOf(command, context), true), limit.signal);
+    const api = await apiOf(command, context);
+    const limitMs = searchLimitMs(api.endpoint) + ANSWER_LIMIT_MS;
+    using limit = deadline(context.clock, limitMs, context.signal);
+    return await abortable(readHealth(api, true), limit.signal);
   } catch (error) {
     if (!isSwarmError(error, "unavailable") && !isSwarmError(error, "deadline")) throw error;
     const advice = await systemSwarmdAdvice(error, context);

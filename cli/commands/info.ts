@@ -10,7 +10,7 @@ export function addInfo(command: SwarmCommand, context: Context): void {
   addAnswerFlags(command, "f").action(async (flags: AnswerFlags) => {
     const api = await apiOf(command, context);
     const info = await send(api, "GET /info");
-    printAnswer(info, flags, () => infoText(info, api.endpoint.url), context);
+    printAnswer(info, flags, () => infoText(info, api.usedUrl?.() ?? api.endpoint.url), context);
     for (const warning of info.Swarm.Warnings ?? []) context.err.write(`${warning}\n`);
   });
 }

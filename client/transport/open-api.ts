@@ -47,10 +47,13 @@ export async function openApi(
 /** Calls `find` for the first request, and after one that found its manager unavailable. No request is repeated. */
 function failingOver(endpoint: Endpoint, find: () => Promise<Api>): Api {
   let found: Promise<Api> | undefined;
+  let usedUrl = endpoint.url;
   async function via<T>(use: (api: Api) => Promise<T>): Promise<T> {
     const used = (found ??= find());
     try {
-      return await use(await used);
+      const api = await used;
+      usedUrl = api.endpoint.url;
+      return await use(api);
     } catch (error) {
       if (found === used && isSwarmError(error, "unavailable")) found = undefined;
       throw error;
@@ -58,6 +61,7 @@ function failingOver(endpoint: Endpoint, find: () => Promise<Api>): Api {
   }
   return {
     endpoint,
+    usedUrl: () => usedUrl,
     ping: () => via((api) => api.ping()),
     request: (call) => via((api) => api.request(call)),
     stream: (call) => via((api) => api.stream(call)),

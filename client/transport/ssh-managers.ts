@@ -24,6 +24,12 @@ async function managedSwarm(api: Api, { id, nodeIds }: KnownSwarm): Promise<stri
   return Cluster?.ID ?? (nodeIds.includes(NodeID) ? id : undefined);
 }
 
+/** An error in one line, without its advice. ssh gives its reason last, after any banner and warnings. */
+function reasonIn(message: string, url: string): string {
+  const [first = "", ...rest] = message.replace(/\nTo try it by hand.*/s, "").split("\n");
+  return rest.length === 0 ? first : `cannot reach ${url}: ${rest.at(-1)}`;
+}
+
 async function examine(api: Api, swarm: KnownSwarm): Promise<Verdict> {
   try {
     const swarmId = await managedSwarm(api, swarm);
@@ -33,7 +39,7 @@ async function examine(api: Api, swarm: KnownSwarm): Promise<Verdict> {
     return { kind: "foreign", reason: `${api.endpoint.url} is a manager of another swarm` };
   } catch (error) {
     if (!isSwarmError(error, "unavailable")) throw error;
-    return { kind: "silent", reason: error.message.split("\n")[0] ?? "" };
+    return { kind: "silent", reason: reasonIn(error.message, api.endpoint.url) };
   }
 }
 
@@ -66,12 +72,16 @@ export function sshManagers(
     if (kind === "idle") return own;
     const reasons = [...verdicts.values()].map(({ reason }) => `  ${reason}\n`).join("");
     const text = `cannot reach a manager of this context's swarm:\n${reasons}`;
+    // By these, callers tell a missing response from a manager's refusal.
+    const details = { errno: "", endpoint: first.url };
     if (kind === "foreign")
       throw failedPrecondition(
         `${text}To use the other swarm: swarm context create NAME -H ${first.url}`,
+        { details },
       );
     throw unavailable(
       `${text}To try it by hand: ssh ${first.url} swarm version\nIf the swarm has another manager, name it with -H`,
+      { details },
     );
   };
 }

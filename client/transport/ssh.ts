@@ -4,10 +4,19 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { isErrnoException } from "../../lib/errno.ts";
 import { SYSTEM_SOCKET } from "../../contract/default-paths.ts";
-import type { SshEndpoint, SshHost } from "./endpoint.ts";
+import type { Endpoint, SshEndpoint, SshHost } from "./endpoint.ts";
 
 /** Seconds until a host that does not answer is given up, and between two signs of life. */
 const ANSWER_SECONDS = 15;
+
+/** ssh ends an open login after this many signs of life that got no answer. */
+const MISSED_SIGNS = 3;
+
+/** How long the machines that are down can delay the first request, if the last one of the context is a manager. */
+export function searchLimitMs(endpoint: Endpoint): number {
+  const others = endpoint.kind === "ssh" ? (endpoint.swarm?.destinations.length ?? 0) : 0;
+  return others === 0 ? 0 : (others + MISSED_SIGNS) * ANSWER_SECONDS * 1_000;
+}
 
 /** Seconds for which an unused login is kept for the next command. */
 const LOGIN_KEPT_SECONDS = 60;

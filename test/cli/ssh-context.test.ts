@@ -17,7 +17,7 @@ import { contextOf, words } from "./harness.ts";
 /** Answers one request with the file that is named like the host, and notes it. A write is lost with its connection. */
 const SSH = String.raw`#!/bin/sh
 while [ "$1" != -- ]; do shift; done
-[ -e "$HOME/$2" ] || { echo "No route to host" >&2; exit 255; }
+[ -e "$HOME/$2" ] || { printf "A banner\nNo route to host\n" >&2; exit 255; }
 read -r method target _
 echo "$2 $method $target" >>"$HOME/requests"
 [ "$method" = GET ] || { echo "Broken pipe" >&2; exit 255; }
@@ -66,11 +66,12 @@ describe("a context that knows its swarm", () => {
       .filter((line) => line !== "" && !/GET \/(info|swarm)$/.test(line));
 
   async function run(line: string, machines: Machines = {}) {
-    let err = "";
+    let [out, err] = ["", ""];
     const context = contextOf(undefined, { configDir: dir }, (stream, text) => {
       if (stream === "err") err += text;
+      else out += text;
     });
-    return { code: await among(machines, () => runProgram(words(line), context)), err };
+    return { code: await among(machines, () => runProgram(words(line), context)), out, err };
   }
 
   for (const [what, machines, used, warning] of [
@@ -100,6 +101,20 @@ describe("a context that knows its swarm", () => {
     assert.match(err, /a is a manager of another swarm\n.*b is not an active.*\n.*c: No route/);
     assert.deepEqual([code, sent()], [1, []]);
   });
+
+  it("names the manager that answers in its information", async () => {
+    assert.match(
+      (await run("info", { b: { ...OURS, Cluster: undefined, NodeID: "b" } })).out,
+      /^Host: ssh:\/\/b\n/,
+    );
+  });
+
+  it("does not pass the lack of a manager off as a refusal", () =>
+    among({}, async () => {
+      const context = contextOf(undefined, { configDir: dir });
+      const api = await openApi(endpointOf({}, context), context.signal);
+      await assert.rejects(api.request(LIST), { details: { errno: "", endpoint: "ssh://a" } });
+    }));
 
   it("does not repeat a write that got no answer, and sends the next request elsewhere", () =>
     among({ a: OURS, b: OURS }, async () => {
