@@ -176,13 +176,15 @@ async function watch(
   await watchStack(api, deployed, context, {
     isBrief: Boolean(compose),
     beforeResult: hasNotes ? () => noteImageVolumes(api, name, knownNotes, context) : undefined,
-    startedAtMs,
     stack: name,
     isInProject,
     limitSeconds: waitTimeout,
     wayBack: () => wayBack(api, name),
   });
   await watchSites(api, name, context);
+  if (startedAtMs === undefined || context.signal.aborted) return;
+  const seconds = (context.clock.monotonic() - startedAtMs) / 1_000;
+  context.out.write(`Done in ${seconds.toFixed(1)} s.\n`);
 }
 
 /** Advises a rollback only if it is possible and changes a service. The swarm may have rolled back all of them by itself. */

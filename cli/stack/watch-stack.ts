@@ -34,8 +34,6 @@ interface StackWatch {
   readonly limitSeconds?: number | undefined;
   /** Without a terminal, prints only what happens to the services, and no totals. @default false */
   readonly isBrief?: boolean;
-  /** When the command began, by the monotonic clock. @default its time is not printed */
-  readonly startedAtMs?: number | undefined;
   /** Called if all services run, before the lines that say so. */
   readonly beforeResult?: (() => Promise<void>) | undefined;
   /** Gives a line that is printed unless all services run. */
@@ -52,7 +50,7 @@ export async function watchStack(
   context: Context,
   options: StackWatch = {},
 ): Promise<void> {
-  const { isRollback = false, stack, isInProject, limitSeconds, wayBack, startedAtMs } = options;
+  const { isRollback = false, stack, isInProject, limitSeconds, wayBack } = options;
   const isBrief = options.isBrief && !context.out.isTTY;
   const told = new Set<string>();
   const changed = new Set(deployed.flatMap(({ Name, Changed }) => (Changed ? Name : [])));
@@ -89,10 +87,6 @@ export async function watchStack(
     if (hint) display.print([hint]);
     if (!hasFailed) await options.beforeResult?.();
     end(services, context);
-    if (startedAtMs !== undefined)
-      context.out.write(
-        `Done in ${((context.clock.monotonic() - startedAtMs) / 1_000).toFixed(1)} s.\n`,
-      );
   } catch (error) {
     if (!context.signal.aborted) throw error;
     context.err.write('\nThe deployment continues. "swarm stack ps" shows its state.\n');
