@@ -11,8 +11,9 @@ import { runProgram } from "../../cli/program.ts";
 import { sharingClients } from "../../cli/shared-clients.ts";
 import { parseEndpoint } from "../../client/transport/endpoint.ts";
 import { openApi } from "../../client/transport/open-api.ts";
+import { SimClock } from "../fakes/sim-clock.ts";
 import { withEnv } from "../with-env.ts";
-import { contextOf, words } from "./harness.ts";
+import { contextOf, runSwarm, words, type World } from "./harness.ts";
 
 /** Answers one request with the file that is named like the host, and notes it. A write is lost with its connection. */
 const SSH = String.raw`#!/bin/sh
@@ -115,6 +116,22 @@ describe("a context that knows its swarm", () => {
       const api = await openApi(endpointOf({}, context), context.signal);
       await assert.rejects(api.request(LIST), { details: { errno: "", endpoint: "ssh://a" } });
     }));
+
+  it("gives the doctor the time to pass two machines that are off, but not for ever", async () => {
+    async function doctor(delayMs: number): Promise<number> {
+      const clock = new SimClock();
+      const connect: World["connect"] = async (endpoint, signal) => ({
+        ...(await openApi(endpoint, signal)),
+        request: async <T>() => {
+          await clock.advance(delayMs);
+          return { Findings: [], Passed: [] } as T;
+        },
+      });
+      return (await runSwarm(["doctor"], undefined, { configDir: dir, clock, connect })).status;
+    }
+    assert.equal(await doctor(38_000), 0);
+    assert.notEqual(await doctor(300_000), 0);
+  });
 
   it("does not repeat a write that got no answer, and sends the next request elsewhere", () =>
     among({ a: OURS, b: OURS }, async () => {
