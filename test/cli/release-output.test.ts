@@ -2,7 +2,10 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { progressLines } from "../../cli/progress/render.ts";
 import { STEPS_TOTAL } from "../../client/progress/snapshot.ts";
+import type { Call } from "../../client/api.ts";
+import { openApi } from "../../client/transport/open-api.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
+import type { World } from "./harness.ts";
 
 describe("the output of a release", function () {
   this.timeout(30_000);
@@ -25,6 +28,25 @@ describe("the output of a release", function () {
     const said = await up(shop(2));
     assert.match(said, /^shop_web: 2\/2\nAll 2 services run\.\nDone in \d+\.\d s\.\n/m);
     assert.doesNotMatch(said, / of 2 services|: 0\/|^shop_db:/m);
+  });
+
+  it("does not say that it is done if a site fails", async () => {
+    const connect: World["connect"] = async (endpoint, signal) => {
+      const api = await openApi(endpoint, signal);
+      const request = async <T>(call: Call): Promise<T> => {
+        if (call.path !== "/skep/v1/sites") return api.request<T>(call);
+        const sites = await api.request<readonly object[]>(call);
+        return sites.map((site) => ({ ...site, State: "failing", WaitsFor: undefined })) as T;
+      };
+      return { ...api, request };
+    };
+    rig.project(
+      `  web: { image: "web:1", deploy: { labels: { skep.https: "a.test:80" }, ${QUICK} } }`,
+    );
+    const line = `up --resolve-image never -f ${join(rig.root, rig.file)}`;
+    const said = await rig.swarm(line, 1, { connect });
+    assert.match(said, /a\.test failing/);
+    assert.doesNotMatch(said, /Done in/);
   });
 
   it("has a note only when that becomes true, or in a plan", async () => {
