@@ -2,7 +2,7 @@
 import { tryProgram, type ProgramOptions } from "./run-program.ts";
 
 /** From this version on, the `docker` command needs the plugin buildx for BuildKit. */
-const FIRST_WITHOUT_BUILDKIT = 23;
+export const FIRST_WITHOUT_BUILDKIT = 23;
 
 export const BUILDX_ADVICE =
   "install the package docker-buildx, or docker-buildx-plugin for Docker's own packages";

@@ -6,7 +6,7 @@ import { splitHostPort } from "../../lib/host-port.ts";
 import { Limit } from "../../lib/limit.ts";
 import { closedPorts, type Peer } from "./closed-ports.ts";
 import { connectFailure } from "./connect-failure.ts";
-import { installCommand, installScript, onceInstalled } from "./distribution.ts";
+import { buildxCommand, installCommand, installScript, onceInstalled } from "./distribution.ts";
 import { forEach } from "./each.ts";
 import { readFacts } from "./facts.ts";
 import type { Host } from "./host.ts";
@@ -22,6 +22,7 @@ import { checkOverlays } from "./overlay-check.ts";
 import { packageFor, type Package } from "./package-choice.ts";
 import { setUp, whenDpkgIsFree } from "./package.ts";
 import {
+  buildNotes,
   hostNotes,
   hostObstacles,
   mountObstacles,
@@ -161,11 +162,13 @@ async function installMissing(
   examined: readonly Examined[],
   { mayInstall }: AddOptions,
 ): Promise<boolean> {
-  const lacking = examined.filter(({ facts }) => installCommand(facts) !== "");
-  if (!mayInstall || lacking.length === 0) return false;
+  // buildx alone gets a warning, so that hosts without a package mirror do not wait for one.
+  if (!mayInstall || !examined.some(({ facts }) => installCommand(facts))) return false;
+  const lacking = examined.filter(({ facts }) => installCommand(facts) || buildxCommand(facts));
   const plan = lacking.map(({ host, facts }) => {
     const start = facts.lacksEngine ? ", and start Docker" : "";
-    return `  ${host.destination}: ${installCommand(facts)}${start}`;
+    const commands = [installCommand(facts), facts.lacksBuildx && buildxCommand(facts)];
+    return `  ${host.destination}: ${commands.filter(Boolean).join(", ")}${start}`;
   });
   const isNeeded = lacking.some(({ facts }) => facts.lacksEngine || facts.missingTools.length > 0);
   if (!(await mayInstall(plan.join("\n"), isNeeded))) {
@@ -221,7 +224,9 @@ export async function addNodes(
   if (await installMissing(work, examined, options))
     examined = await examine(work, hosts, given, options, "only packages were installed");
   for (const { host, facts } of examined)
-    for (const { Subject, Cause, Remedy } of hostNotes(host.destination, facts))
+    for (const { Subject, Cause, Remedy } of [hostNotes, buildNotes].flatMap((notesOf) =>
+      notesOf(host.destination, facts),
+    ))
       work.onWarning(`${Subject}: ${Cause}. Next: ${Remedy}`);
   await forEach(examined, work.signal, async (one) => {
     const { destination } = one.host;

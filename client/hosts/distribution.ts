@@ -22,22 +22,30 @@ export function installCommand(facts: RemoteHostFacts): string {
   return missing.length === 0 ? "" : installAdvice(facts.packageManager, missing);
 }
 
+/** The command that installs buildx, which may fail without harm. Empty if there is none to run. */
+export function buildxCommand({ packageManager, buildxPackage }: RemoteHostFacts): string {
+  const isPossible = buildxPackage && ENGINES[packageManager];
+  return isPossible ? installAdvice(packageManager, [buildxPackage]) : "";
+}
+
 /** A package manager's `command`, so that it asks nothing. zypper takes an option after the packages for another package. */
 function unattended(manager: string, command: string): string {
   if (manager === "zypper") return command.replace("zypper", "zypper --non-interactive");
   return `${command} ${manager === "apt" ? APT_FLAGS : "-y"}`;
 }
 
-/** A script that runs {@link installCommand} without questions, and starts an engine that it has installed. */
+/** A script that runs {@link installCommand} and {@link buildxCommand} without questions, and starts an engine that it has installed. */
 export function installScript(facts: RemoteHostFacts): string {
   const { packageManager: manager } = facts;
-  const command = unattended(manager, installCommand(facts));
-  const apt = `export DEBIAN_FRONTEND=noninteractive; apt-get update; ${command}`;
-  const install = manager === "apt" ? apt : command;
-  if (!facts.lacksEngine) return install;
-  // Distributions with an engine before version 23 have no such package, and need none for BuildKit.
-  const buildx = unattended(manager, installAdvice(manager, ["docker-buildx"]));
-  return `${install}\n${buildx} || true\nsystemctl enable --now docker`;
+  const [needed, buildx] = [installCommand(facts), buildxCommand(facts)];
+  const update = `export DEBIAN_FRONTEND=noninteractive; apt-get update${needed ? "" : " || true"}; `;
+  const lines = [
+    needed && unattended(manager, needed),
+    // Distributions with an engine before version 23 have no such package, and need none. Other hosts get a warning.
+    buildx && `${unattended(manager, buildx)} || true`,
+    facts.lacksEngine && "systemctl enable --now docker",
+  ];
+  return (manager === "apt" ? update : "") + lines.filter(Boolean).join("\n");
 }
 
 /** The facts that a host is expected to have after {@link installScript}. */

@@ -1,4 +1,5 @@
 import { PRIVATE_MOUNTS_SCRIPT } from "../../contract/engine-mounts.ts";
+import { FIRST_WITHOUT_BUILDKIT } from "../../lib/buildkit.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { PACKAGE_MANAGERS } from "../../contract/host-advice.ts";
 import type { Host } from "./host.ts";
@@ -15,6 +16,10 @@ const SCRIPT = `
   if [ -e /proc/net/ip_vs ] || modprobe -n ip_vs 2>/dev/null; then echo ipvs=yes; fi
   echo "engine=$(timeout 20 docker info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null)"
   has docker || has dockerd || echo bare=yes
+  if [ "$(docker --version 2>/dev/null | sed -nE 's/^Docker version ([0-9]+).*/\\1/p')" -ge ${FIRST_WITHOUT_BUILDKIT} ] 2>/dev/null &&
+    ! docker buildx version >/dev/null 2>&1; then
+    echo "buildxless=$( (dpkg -S /usr/bin/docker || rpm -qf /usr/bin/docker) 2>/dev/null | grep -oE '^(docker-ce|docker|moby)' || echo other)"
+  fi
   mounts=$( ${PRIVATE_MOUNTS_SCRIPT} ); echo "mounts=$mounts"
   echo "machine=$(uname -m)"
   for tool in ${PACKAGE_MANAGERS.join(" ")}; do [ ! -e /usr/bin/$tool ] || echo "manager=$tool"; done
@@ -27,6 +32,13 @@ const SCRIPT = `
   [ ! -e /etc/systemd/system/skep-docker.socket ] || echo socket=yes
   echo "tcp=$(ports -t)"
   echo "udp=$(ports -u)"`;
+
+/** The package of buildx, by the start of the name of the package that has `docker`. Another one could bring a second engine. */
+const BUILDX_PACKAGES: Readonly<Record<string, string>> = {
+  "docker-ce": "docker-buildx-plugin",
+  docker: "docker-buildx",
+  moby: "docker-buildx",
+};
 
 /** Reads what decides whether Skep can run on a host. Returns the reason if the host cannot be used as root. */
 export async function readFacts(
@@ -57,6 +69,8 @@ export async function readFacts(
     hasIpvs: fact("ipvs") !== "",
     dockerSwarm: fact("engine"),
     lacksEngine: fact("bare") !== "",
+    lacksBuildx: fact("buildxless") !== "",
+    buildxPackage: fact("bare") ? "docker-buildx" : (BUILDX_PACKAGES[fact("buildxless")] ?? ""),
     hasPrivateMounts: fact("mounts") !== "",
     installation: (fact("installation") || "none") as Installation,
     isMember: fact("member") !== "",

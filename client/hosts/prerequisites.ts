@@ -5,6 +5,7 @@ import {
   PRIVATE_MOUNTS_EFFECT,
   PRIVATE_MOUNTS_REMEDY,
 } from "../../contract/engine-mounts.ts";
+import { BUILDX_ADVICE } from "../../lib/buildkit.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { installAdvice } from "../../contract/host-advice.ts";
 
@@ -27,6 +28,10 @@ export interface RemoteHostFacts {
   readonly dockerSwarm: string;
   /** Whether no part of Docker is installed. The distribution's package could replace an engine that only does not answer. */
   readonly lacksEngine: boolean;
+  /** Whether its `docker` needs the plugin buildx for BuildKit, and lacks it. */
+  readonly lacksBuildx: boolean;
+  /** The package to install for that, or with a new engine. Empty if none is needed or known. */
+  readonly buildxPackage: string;
   /** Whether the engine's mounts are hidden from the rest of the host. */
   readonly hasPrivateMounts: boolean;
   readonly installation: Installation;
@@ -107,6 +112,15 @@ export function hostNotes(
   if (missingDataTools.length === 0) return [];
   const Cause = `its volumes cannot be ${dataToolsText(missingDataTools)}`;
   return [{ Subject, Cause, Remedy: installAdvice(packageManager, missingDataTools) }];
+}
+
+/** What limits the builds on a host. */
+export function buildNotes(Subject: string, facts: RemoteHostFacts): readonly Obstacle[] {
+  const { lacksBuildx, buildxPackage, packageManager } = facts;
+  if (!lacksBuildx) return [];
+  const Cause = "its docker lacks buildx, so builds that need BuildKit cannot run there";
+  const Remedy = buildxPackage ? installAdvice(packageManager, [buildxPackage]) : BUILDX_ADVICE;
+  return [{ Subject, Cause, Remedy }];
 }
 
 /** The obstacles for ports that a node needs, and that another program is using. */

@@ -87,6 +87,27 @@ describe("swarm node add, on hosts that lack packages", () => {
     assert.doesNotMatch(text, /WARNING/);
   });
 
+  it("installs buildx along with other packages, and warns where it is still missing", async () => {
+    const [own, foreign] = [`buildxless=docker-ce\n${FIT}`, `buildxless=other\n${FIT}`];
+    const hosts = { a: { before: BARE, after: own }, b: { before: own }, c: { before: foreign } };
+    const { text, installs, hasPassed } = await add("", hosts, "y");
+    assert.match(text, /^ {2}b: apt install docker-buildx-plugin$/m);
+    assert.match(installs["b"] ?? "", /apt install docker-buildx-plugin .*\|\| true$/);
+    assert.deepEqual([Object.keys(installs), hasPassed], [["a", "b"], true]);
+    assert.deepEqual(text.match(/WARNING: \w(?=: its docker lacks buildx)/g), [
+      "WARNING: a",
+      "WARNING: c",
+    ]);
+  });
+
+  it("only names the command if buildx alone is missing", async () => {
+    const { text, installs, hasPassed } = await add("", {
+      a: { before: `buildxless=docker\n${FIT}` },
+    });
+    assert.match(text, /WARNING: a: .*Next: apt install docker-buildx\n/);
+    assert.deepEqual([installs, hasPassed], [{}, true]);
+  });
+
   it("changes nothing after a no", async () => {
     const { text, installs, hasPassed } = await add("", { a: { before: BARE } }, "");
     assert.match(text, /nothing was changed/);

@@ -101,7 +101,11 @@ for (const { name, tools, packages, setUp } of MANAGERS)
 
     function install(missingTools: readonly string[]) {
       const lacks = { lacksEngine: true, missingTools, missingDataTools: ["rsync"] };
-      const facts = { ...lacks, packageManager: name } as unknown as RemoteHostFacts;
+      const facts = {
+        ...lacks,
+        buildxPackage: "docker-buildx",
+        packageManager: name,
+      } as unknown as RemoteHostFacts;
       const PATH = `${dir}/bin:/usr/sbin:/usr/bin:/sbin:/bin`;
       const env = { PATH, HOME: dir, LC_ALL: "C", APT_CONFIG: `${dir}/apt.conf` };
       return spawnSync("sh", ["-ec", installScript(facts)], { env, input: "", encoding: "utf8" });

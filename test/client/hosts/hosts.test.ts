@@ -25,6 +25,8 @@ const FIT: RemoteHostFacts = {
   hasIpvs: true,
   dockerSwarm: "inactive",
   lacksEngine: false,
+  lacksBuildx: false,
+  buildxPackage: "",
   hasPrivateMounts: false,
   installation: "none",
   isMember: false,
