@@ -4,9 +4,15 @@ import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { hasFeature } from "../../model/node-features.ts";
 import { architectureOf } from "../../lib/architecture.ts";
 import { isSchedulable } from "../../model/task-state.ts";
-import { NodeState, type BuildImageWork, type Node } from "../../proto/generated.ts";
+import {
+  NodeState,
+  type BuildImageWork,
+  type Node,
+  type NodeImage,
+} from "../../proto/generated.ts";
+import { withCommonId } from "./image-sources.ts";
 import type { ImageCopies } from "./images.ts";
-import { engineNodes, listImages } from "./inventory.ts";
+import { engineNodes, hasOlderEngineNodes, listImages } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { hostnameOf } from "./node-calls.ts";
 
@@ -51,9 +57,14 @@ export async function buildImage(
   const node = builderAmong(engineNodes(modules.store.view), buildImage.options);
   client.report({ step: "build", subject: name, node: hostnameOf(node) });
   const end = { nodeId: node.id, work: { kind: "buildImage", buildImage } } as const;
+  let reported: NodeImage | undefined;
   for await (const output of modules.nodes.outputs(end, signal, inputs))
     if (output.kind === "stdout") await client.send(output);
-  const [image] = (await listImages(modules, name, [node], signal)).images;
+    else if (output.kind === "inventory") [reported] = output.inventory.images;
+  // Another command may have moved the name by now, but a node before 0.6.0 reports no image.
+  const [image] = reported
+    ? [withCommonId({ ...reported, nodeId: node.id }, "", hasOlderEngineNodes(modules.store.view))]
+    : (await listImages(modules, name, [node], signal)).images;
   if (!image)
     throw new SwarmError("not-found", `${hostnameOf(node)} does not have ${name} after the build`);
   await modules.images.tagOwn(name, image, signal);

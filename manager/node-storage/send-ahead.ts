@@ -2,8 +2,9 @@
  * Sends a service's new images to the nodes of its present tasks, while the update still waits for a migration or for
  * other replicas. Nothing depends on it: a task whose image is missing asks for it.
  */
+import { linked } from "../../lib/abort.ts";
 import { deadline } from "../../lib/deadline.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
 import { imagesOf } from "../../model/containers.ts";
 import { hasFeature } from "../../model/node-features.ts";
@@ -36,15 +37,20 @@ function copiesFor(view: StoreView, serviceId: string): readonly Copy[] {
   });
 }
 
+function isWanted(view: StoreView, { serviceId, reference }: Copy): boolean {
+  return imagesOf(view.service.get(serviceId)?.spec?.task).includes(reference);
+}
+
 async function send(copy: Copy, modules: Modules, signal: AbortSignal): Promise<void> {
   const { store, clock, log, images } = modules;
-  const { serviceId, reference, nodeId } = copy;
+  const { reference, nodeId } = copy;
   const node = store.view.node.get(nodeId);
-  const isWanted = imagesOf(store.view.service.get(serviceId)?.spec?.task).includes(reference);
-  if (!node || !isWanted || !isSchedulable(node) || !hasFeature(node, "data")) return;
+  if (!node || !isWanted(store.view, copy) || !isSchedulable(node) || !hasFeature(node, "data"))
+    return;
   using limit = deadline(clock, COPY_LIMIT_MS, signal);
   await images.offer(reference, node, limit.signal).catch((error: unknown) => {
-    if (signal.aborted || !isSwarmError(error)) throw error;
+    if (signal.aborted) return;
+    if (!isSwarmError(error)) throw error;
     log.debug({ err: error, nodeId, image: reference }, "an image could not be sent ahead");
   });
 }
@@ -54,9 +60,16 @@ export function sendImagesAhead(modules: Modules, signal: AbortSignal): Promise<
   const scope = new Scope(signal);
   const changed = new Set<string>();
   const waiting: Copy[] = [];
+  const cancels = new Map<Copy, (reason: Error) => void>();
   let senders = 0;
   const sendWaiting = async (inner: AbortSignal): Promise<void> => {
-    for (let copy; (copy = waiting.shift());) await send(copy, modules, inner);
+    for (let copy; (copy = waiting.shift());) {
+      inner.throwIfAborted();
+      using link = linked(inner);
+      cancels.set(copy, (reason) => link.abort(reason));
+      await send(copy, modules, link.signal);
+      cancels.delete(copy);
+    }
     senders--;
   };
   const controller: Controller = {
@@ -68,6 +81,10 @@ export function sendImagesAhead(modules: Modules, signal: AbortSignal): Promise<
         changed.add(event.object.id);
     },
     act: () => {
+      // A node receives one image at a time, so a useless copy would hold up the next release or the rollback.
+      for (const [copy, cancel] of cancels)
+        if (!isWanted(modules.store.view, copy))
+          cancel(new SwarmError("cancelled", "the service no longer has the image"));
       const copies = [...changed].flatMap((id) => copiesFor(modules.store.view, id));
       changed.clear();
       waiting.push(...copies.slice(0, WAITING_MAX - waiting.length));

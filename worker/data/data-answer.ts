@@ -83,8 +83,10 @@ async function* outputsOf(
     case "loadImage":
       return yield* loadImage(work.loadImage, imagesOf(data), input, signal);
     case "buildImage":
-      for await (const stdout of imagesOf(data).build(work.buildImage, input, signal))
-        yield { kind: "stdout", stdout };
+      for await (const one of imagesOf(data).build(work.buildImage, input, signal))
+        yield one instanceof Uint8Array
+          ? { kind: "stdout", stdout: one }
+          : inventory({ images: [one] });
       return;
     case "listVolumes":
       return yield inventory({

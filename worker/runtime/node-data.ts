@@ -37,8 +37,12 @@ export interface ImageStore {
     signal: AbortSignal,
     known?: number,
   ): Promise<NodeImage>;
-  /** Builds an image from the archive of its context, and yields the builder's output. */
-  build(work: BuildImageWork, context: Readable, signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /** Builds an image from the archive of its context, and yields the builder's output, and last the image. */
+  build(
+    work: BuildImageWork,
+    context: Readable,
+    signal: AbortSignal,
+  ): AsyncIterable<Uint8Array | NodeImage>;
   /** Sets how missing images are obtained and unneeded ones are found, until the returned function is called. */
   usePeers(obtain: ObtainImage, findUnneeded?: FindUnneeded): () => void;
 }

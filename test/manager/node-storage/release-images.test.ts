@@ -1,8 +1,10 @@
 /** The way of a new build from a client to the nodes, which have fake engines. */
 import assert from "node:assert/strict";
+import { abortable } from "../../../lib/abort.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import { buildImage } from "../../../manager/node-storage/build-image.ts";
 import { ImageCopies } from "../../../manager/node-storage/images.ts";
 import type { Client, DataModules } from "../../../manager/node-storage/modules.ts";
 import { NodeCalls, type OpenSession } from "../../../manager/node-storage/node-calls.ts";
@@ -24,12 +26,15 @@ describe("a new build", () => {
   let clock: SimClock;
   let store: Store;
   let images: ImageCopies;
+  let modules: DataModules;
   let life: AbortController;
   let running: Promise<void>;
   /** By node: the layers that it has, and the start of the archive that it has loaded. */
   let known: Record<string, number>;
   let loaded: Record<string, string>;
   let exporters: string[];
+  /** The signals of the transfers, if those never end. */
+  let stalled: AbortSignal[] | undefined;
   let refuses: (nodeId: string, archive: string) => boolean;
 
   const open: OpenSession = async function* (nodeId, ask, inputs, signal) {
@@ -39,7 +44,12 @@ describe("a new build", () => {
       exporters.push(nodeId);
       return yield { kind: "stdout", stdout: Buffer.from("export") };
     }
+    if (work.kind === "buildImage") {
+      const built = make("Inventory", { images: [IMAGE] });
+      return yield { kind: "inventory", inventory: built };
+    }
     assert.ok(work.kind === "loadImage");
+    if (stalled?.push(signal)) await abortable(new Promise(() => {}), signal);
     if (!loaded[nodeId] || work.loadImage.image?.id !== IMAGE.id) {
       yield { kind: "knownLayers", knownLayers: known[nodeId]! };
       let archive = "";
@@ -78,6 +88,7 @@ describe("a new build", () => {
 
   beforeEach(async () => {
     clock = new SimClock();
+    stalled = undefined;
     const base = { clock, random: new SeededRandom("release"), log: silentLog };
     store = new Store(base);
     store.attach(new LocalRaft(store));
@@ -87,7 +98,7 @@ describe("a new build", () => {
       tx.create("service", service);
       for (const nodeId of Object.keys(known)) {
         const description = make("NodeDescription", {
-          features: ["data", "image-configs"],
+          features: ["data", "image-configs", "builds"],
           runtimes: ["docker"],
           platform: nodeId === "arm" ? { ...platform, architecture: "aarch64" } : platform,
         });
@@ -98,7 +109,7 @@ describe("a new build", () => {
         tx.create("task", aTask(nodeId, service, fields));
       }
     });
-    const modules = { ...base, store, nodes: new NodeCalls(store, open) } as unknown as DataModules;
+    modules = { ...base, store, nodes: new NodeCalls(store, open) } as unknown as DataModules;
     life = new AbortController();
     images = new ImageCopies(modules, life.signal);
     running = sendImagesAhead({ ...modules, images }, life.signal);
@@ -150,6 +161,30 @@ describe("a new build", () => {
     await upload();
     await release(`shop:1@${digest("3")}`);
     assert.deepEqual(Object.keys(loaded), ["a"]);
+  });
+
+  it("stops being sent when the service goes back", async () => {
+    await upload();
+    stalled = [];
+    await release();
+    assert.deepEqual(
+      stalled.map(({ aborted }) => aborted),
+      [false, false],
+    );
+    await release(OLD);
+    assert.deepEqual(
+      stalled.map(({ aborted }) => aborted),
+      [true, true],
+    );
+  });
+
+  it("is the image that the building node reports, whatever has its name by then", async () => {
+    loaded = { a: "built" };
+    const steps: unknown[] = [];
+    const client = { signal: life.signal, report: (step: unknown) => steps.push(step) };
+    const work = make("BuildImageWork", { name: "shop:1" });
+    await buildImage(work, { ...modules, images }, client as unknown as Client);
+    assert.deepEqual(steps.at(-1), { step: "pushed", subject: IMAGE.id });
   });
 
   it("is uploaded once, also if the client's engine has another id for it", async () => {

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, type Readable, type Writable } from "node:stream";
 import { linked } from "../../../../lib/abort.ts";
+import { buildResult } from "../../../../lib/build-result.ts";
 import { builderOf, BUILDX_ADVICE } from "../../../../lib/buildkit.ts";
 import { chunksOf } from "../../../../lib/chunks.ts";
 import { onErrno } from "../../../../lib/errno.ts";
@@ -15,31 +16,34 @@ import type { BuildImageWork } from "../../../../proto/generated.ts";
 const CACHE_MAX = "10GB";
 const PRUNE = ["docker", "builder", "prune", "--all", "--force", `--keep-storage=${CACHE_MAX}`];
 
-/** Yields all that docker prints, and throws unless it has built the image. */
+/** Yields all that docker prints, and then the ids that the image may have. Throws unless it has built the image. */
 export async function* buildImage(
   { name, options, variables, url }: BuildImageWork,
   context: Readable,
   dockerHost: string,
   signal: AbortSignal,
-): AsyncIterable<Uint8Array> {
+): AsyncIterable<Uint8Array | { readonly ids: readonly string[] }> {
   // A new configuration keeps the builders, contexts and logins of the node's root user out of the build.
   const config = await mkdtemp(join(tmpdir(), "skep-build-"));
   using link = linked(signal);
   try {
     const own = { PATH: process.env["PATH"], DOCKER_CONFIG: config, DOCKER_HOST: dockerHost };
-    const isBuildKit = (await builderOf({ env: own, signal })) !== "legacy";
+    const kind = await builderOf({ env: own, signal });
+    const isBuildKit = kind !== "legacy";
     if (!isBuildKit && variables["DOCKER_BUILDKIT"] === "1")
       throw failedPrecondition(
         `the build needs BuildKit, and the node has only the legacy builder. Next, on that node: ${BUILDX_ADVICE}`,
       );
     const builder = { ...own, DOCKER_BUILDKIT: isBuildKit ? "1" : "0" };
-    const env = { ...variables, ...builder, BUILDX_NO_DEFAULT_ATTESTATIONS: "1" };
+    using result = buildResult(join(config, "result"), kind === "buildx");
+    const env = { ...variables, ...builder, ...result.env, BUILDX_NO_DEFAULT_ATTESTATIONS: "1" };
     const command = [
       "docker",
       "build",
       "--force-rm",
       `--tag=${name}`,
       ...options,
+      ...result.options,
       "--",
       url || "-",
     ];
@@ -54,7 +58,7 @@ export async function* buildImage(
       const pruned = await tryProgram(PRUNE, { env: builder, signal });
       if (pruned.code !== 0) yield Buffer.from(`The cache was not pruned: ${pruned.messages}\n`);
     }
-    if (code === 0) return;
+    if (code === 0) return yield { ids: result.ids() };
     const why =
       code === undefined ? "it has no docker command" : `docker build ended with exit code ${code}`;
     throw failedPrecondition(why);

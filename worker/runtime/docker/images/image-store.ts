@@ -109,8 +109,22 @@ export class EngineImageStore implements ImageStore {
     return found;
   }
 
-  build(work: BuildImageWork, context: Readable, signal: AbortSignal): AsyncIterable<Uint8Array> {
-    return buildImage(work, context, this.#dockerHost, signal);
+  async *build(
+    work: BuildImageWork,
+    context: Readable,
+    signal: AbortSignal,
+  ): AsyncIterable<Uint8Array | NodeImage> {
+    for await (const output of buildImage(work, context, this.#dockerHost, signal))
+      if (output instanceof Uint8Array) yield output;
+      else yield await this.#built(work.name, output.ids, signal);
+  }
+
+  async #built(name: string, ids: readonly string[], signal: AbortSignal): Promise<NodeImage> {
+    for (const reference of ids.length > 0 ? ids : [name]) {
+      const found = await this.#modules.engine.find(reference, signal);
+      if (found) return found;
+    }
+    throw new SwarmError("not-found", `the new image was removed meanwhile: build ${name} again`);
   }
 
   usePeers(obtain: ObtainImage, findUnneeded?: FindUnneeded): () => void {
