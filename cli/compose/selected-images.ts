@@ -26,6 +26,8 @@ export async function selectImages(
   readonly api: Api;
   readonly stack: string;
   readonly images: readonly ServiceImage[];
+  /** Also those of the other services. */
+  readonly allBuilds: readonly Build[];
 }> {
   const project = await openProject(command, context, keys, "required");
   const named = servicesNamed(project, keys);
@@ -39,5 +41,5 @@ export async function selectImages(
     const build = stack.builds?.find(({ key }) => key === service.key);
     return { service, image: imageOf(containersIn(spec).get(service.container)), build };
   });
-  return { api, stack: stack.name, images };
+  return { api, stack: stack.name, images, allBuilds: stack.builds ?? [] };
 }

@@ -12,6 +12,8 @@ function field(text: string): string {
   return /[",]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
+const isThere = (file: string): boolean => existsSync(file) && !statSync(file).isDirectory();
+
 function fitsVariable(file: string): boolean {
   if (statSync(file).size > VARIABLE_BYTES_MAX) return false;
   const bytes = readFileSync(file);
@@ -20,13 +22,14 @@ function fitsVariable(file: string): boolean {
 
 /** The file of a secret that cannot be sent to a node, which gets secrets as variables. */
 export function unsendableSecret({ secrets = [] }: Build): string | undefined {
-  return secrets.find(({ file }) => file !== undefined && !fitsVariable(file))?.file;
+  return secrets.find(({ file }) => file !== undefined && isThere(file) && !fitsVariable(file))
+    ?.file;
 }
 
 /** @throws SwarmError if a secret has no value. Only a command that builds needs them. */
 export function checkSecrets({ image, secrets = [] }: Build): void {
   const isMissing = ({ file, value }: BuildSecret): boolean =>
-    file === undefined ? value === undefined : !existsSync(file) || statSync(file).isDirectory();
+    file === undefined ? value === undefined : !isThere(file);
   const { id, file, variable } = secrets.find(isMissing) ?? {};
   if (id === undefined) return;
   const next = file === undefined ? `set the variable ${variable}` : `create the file ${file}`;

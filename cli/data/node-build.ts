@@ -14,9 +14,9 @@ import dockerignore from "@balena/dockerignore";
 import tar from "tar-stream";
 import { callTo, send, type Api } from "../../client/api.ts";
 import { operation, type DataWork } from "../../client/calls/operation.ts";
-import type { Pin } from "../../client/calls/pin-image.ts";
 import type { BuildJob } from "../../client/compose/build-plan.ts";
 import { optionValues, type Build } from "../../client/compose/build.ts";
+import type { NodeImage } from "../../contract/api/data-types.ts";
 import { withDefaultTag } from "../../contract/api/image.ts";
 import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import type { Context, Output } from "../context.ts";
@@ -94,13 +94,13 @@ export function localNeed(build: Build): string | undefined {
   return build.options.find((one) => LOCAL_OPTION.test(one));
 }
 
-/** Builds a job that has no {@link localNeed}. Returns what pins a service to the image, by its names. */
+/** Builds a job that has no {@link localNeed}. Returns the image as a node has it. */
 export async function buildOnNode(
   api: Api,
-  { build: plain, images, needsBuildKit }: BuildJob,
+  { build: plain, needsBuildKit }: BuildJob,
   context: Context,
   log: Output,
-): Promise<ReadonlyMap<string, Pin>> {
+): Promise<NodeImage> {
   const build = withSecrets(plain, "node");
   const { image: Name, context: place } = build;
   // With this variable, a node of any version uses BuildKit or fails.
@@ -134,9 +134,8 @@ export async function buildOnNode(
     const denied = "only an admin may build on a node. Start a Docker Engine on this machine";
     throw refusal(isSwarmError(error, "denied") ? denied : error.message, error);
   }
-  const pinned = (name: string): string => `${withDefaultTag(name)}@${id}`;
-  const query = { reference: pinned(Name) };
-  const { Images } = await send(api, "GET /skep/v1/images", { query });
-  const platforms = Images.slice(0, 1).map(({ OS, Architecture }) => ({ OS, Architecture }));
-  return new Map(images.map((name) => [name, { image: pinned(name), platforms }]));
+  const query = { reference: `${withDefaultTag(Name)}@${id}` };
+  const [image] = (await send(api, "GET /skep/v1/images", { query })).Images;
+  if (!image) throw refusal(`the node no longer reports its image ${id}. Try again`);
+  return { ...image, ID: id };
 }

@@ -19,12 +19,20 @@ interface Inspected {
   readonly RootFS: { readonly Layers?: readonly string[] };
 }
 
-/** The architecture of the user's engine, which is empty if it does not tell. Undefined without an engine. */
-export async function ownArchitecture({ env, signal }: Context): Promise<string | undefined> {
+export interface OwnEngine {
+  /** Empty if it does not tell. */
+  readonly architecture: string;
+  /** The name of docker's context, which is also that of the builder inside the engine. */
+  readonly contextName: string;
+}
+
+/** Undefined without an engine. */
+export async function ownEngine({ env, signal }: Context): Promise<OwnEngine | undefined> {
   const ran = await tryProgram(["docker", "version"], { env, signal }).catch(() => undefined);
   if (ran?.code !== 0) return undefined;
   // The client's comes first. A template would fail with Podman, which has no server.
-  return [...ran.out.matchAll(/OS\/Arch:\s*\w+\/(\w+)/g)].at(-1)?.[1] ?? "";
+  const architecture = [...ran.out.matchAll(/OS\/Arch:\s*\w+\/(\w+)/g)].at(-1)?.[1] ?? "";
+  return { architecture, contextName: /^\s*Context:\s*(\S+)/m.exec(ran.out)?.[1] ?? "default" };
 }
 
 /** Whether a builder of buildx runs outside the engine, where it does not see the engine's images. */
@@ -35,17 +43,19 @@ export async function isSeparateBuilder(name: string, { env, signal }: Context):
 
 /**
  * The image `name` in the user's engine; undefined without that image, an engine or the command.
- * @param isBuilt whether this command has built it. Only then may the engine push it, which can make it look like a pulled one.
+ * @param builtAs if this command has built it, the references of which one finds it. Only then may the engine push it,
+ * which can make it look like a pulled one.
  */
 export async function ownImage(
   name: string,
   context: Context,
-  isBuilt = false,
+  builtAs?: readonly string[],
 ): Promise<ImagePush["upload"]> {
   const { env } = context;
-  const command = ["docker", "image", "inspect", "--", name];
+  const command = ["docker", "image", "inspect", "--", ...(builtAs ?? [name])];
   const ran = await tryProgram(command, { env, signal: context.signal }).catch(() => undefined);
-  const [found] = ran?.code === 0 ? (JSON.parse(ran.out) as readonly Inspected[]) : [];
+  // docker fails if one reference finds nothing, and still prints what the others find.
+  const [found] = ran?.out.startsWith("[") ? (JSON.parse(ran.out) as readonly Inspected[]) : [];
   if (!found) return undefined;
   const { Id: ID, Os: OS, Architecture, RootFS, Size: sizeBytes = 0 } = found;
   const Layers = RootFS.Layers ?? [];
@@ -58,7 +68,7 @@ export async function ownImage(
   function archive(known: number, signal: AbortSignal): AsyncIterable<Uint8Array> {
     const filtered = (): AsyncIterable<Uint8Array> =>
       withoutLayers(async () => Readable.from(saved(signal), { objectMode: false }), Layers, known);
-    if (!isBuilt || known === 0 || sizeBytes <= SAVED_BYTES_MAX) return filtered();
+    if (!builtAs || known === 0 || sizeBytes <= SAVED_BYTES_MAX) return filtered();
     const wish = { id: ID, sizeBytes, layerCount: Layers.length, known };
     return newLayers(wish, { env, clock: context.clock, signal }, filtered);
   }

@@ -125,7 +125,8 @@ async function obtain(
   }
   // The project's tag follows, or a deployment after swarm down would return to the older build.
   const tags = new Map([...prebuilt.keys()].map((image) => [image, projectTag(stack.name, image)]));
-  return new Map([...pins, ...(await makeImages(api, due, tags, context))]);
+  const wish = { builds: due, project: stack.allBuilds ?? stack.builds ?? [], secondNames: tags };
+  return new Map([...pins, ...(await makeImages(api, wish, context))]);
 }
 
 /** Returns the stack with its services pinned to their built images. */

@@ -1,23 +1,47 @@
 /** Builds images with the user's engine or on a node, and gives them to the swarm. */
+import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { isAbsolute, join } from "node:path";
-import type { Api } from "../../client/api.ts";
-import { pushImage } from "../../client/calls/images.ts";
+import { send, type Api } from "../../client/api.ts";
+import { pushImage, type ImagePush } from "../../client/calls/images.ts";
 import type { Pin } from "../../client/calls/pin-image.ts";
 import { planBuilds, type BuildJob } from "../../client/compose/build-plan.ts";
 import { optionValues, type Build } from "../../client/compose/build.ts";
+import type { NodeImage } from "../../contract/api/data-types.ts";
+import { nameIn } from "../../contract/api/image.ts";
+import { buildResult } from "../../lib/build-result.ts";
 import { builderOf, BUILDX_ADVICE } from "../../lib/buildkit.ts";
 import { tryOr } from "../../lib/errno.ts";
-import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, onCode, type SwarmError } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 import { checkSecrets, withSecrets } from "../data/build-secrets.ts";
 import { dataWorkOf } from "../data/data-work.ts";
 import { buildOnNode, dockerfileOf, localNeed } from "../data/node-build.ts";
-import { buildImage, isSeparateBuilder, ownArchitecture, ownImage } from "../data/own-docker.ts";
-import { nodesPlatform } from "./build-platform.ts";
+import { buildImage, isSeparateBuilder, ownEngine, ownImage } from "../data/own-docker.ts";
+import { nodesPlatform, placeOf } from "./build-place.ts";
 import { runBuilds } from "./run-builds.ts";
 
 type Pins = ReadonlyMap<string, Pin>;
+type Upload = NonNullable<ImagePush["upload"]>;
+
+/** The user's `docker`. */
+interface Local {
+  readonly builder: Awaited<ReturnType<typeof builderOf>>;
+  /** Whether `DOCKER_BUILDKIT` has chosen the legacy builder. */
+  readonly isOff: boolean;
+  readonly contextName: string | undefined;
+}
+
+export interface Wish {
+  readonly builds: readonly Build[];
+  /** All builds of the project. A node makes those too that `builds` are made from. */
+  readonly project: readonly Build[];
+  /** Further names on the node, by the images' names. */
+  readonly secondNames: ReadonlyMap<string, string>;
+  /** Whether the user's engine must have the images afterwards. @default false */
+  readonly isNeededHere?: boolean;
+}
 
 interface Order {
   readonly api: Api;
@@ -45,16 +69,20 @@ function withPlatform(build: Build, fallback: string | undefined): Build {
 }
 
 /** Gives one node each image. The others fetch it when they need it. Further names of an image send no data. */
-async function distribute({ api, names }: Order, context: Context): Promise<Pins> {
+async function distribute(
+  { api, names }: Order,
+  uploads: ReadonlyMap<string, Upload | undefined>,
+  context: Context,
+): Promise<Pins> {
   const pins = new Map<string, Pin>();
   const sent = new Set<string>();
   using work = dataWorkOf(api, context, {});
   const silent = { ...work, onProgress: (): void => {} };
   for (const [name, second] of names) {
-    const upload = await ownImage(name, context, true);
+    const upload = uploads.get(name);
     if (!upload)
       throw failedPrecondition(
-        `the builder has not loaded ${name} into your engine. Next: docker buildx use default`,
+        `your engine does not have the new build of ${name}: another command has replaced it, or the builder has not loaded it. Try again, if need be after: docker buildx use default`,
       );
     const { ID, OS, Architecture } = upload.image;
     const image = await pushImage(sent.has(ID) ? silent : work, { name, upload, toOneNode: true });
@@ -71,10 +99,9 @@ function ownIgnoreFile(build: Build): string | undefined {
   return isAbsolute(build.context) && existsSync(join(build.context, name)) ? name : undefined;
 }
 
-async function makeHere(order: Order, context: Context): Promise<Pins> {
-  const { env, signal } = context;
-  const isOff = /^(?:0|f|false)$/i.test(env["DOCKER_BUILDKIT"] ?? "");
-  const builder = isOff ? "legacy" : await builderOf({ env, signal });
+async function makeHere(order: Order, local: Local, context: Context): Promise<Pins> {
+  const { env } = context;
+  const { builder, isOff, contextName } = local;
   for (const { build, bases, needsBuildKit = ownIgnoreFile(build) } of order.jobs) {
     if (builder === "legacy" && needsBuildKit)
       throw refusal(
@@ -92,64 +119,89 @@ async function makeHere(order: Order, context: Context): Promise<Pins> {
     builder === "legacy" ? context : { ...context, env: { ...env, DOCKER_BUILDKIT: "1" } };
   // Without this, a separate builder keeps its result, and the engine's older image would be released.
   const load = builder === "buildx" ? ["--load"] : [];
-  await runBuilds(order.jobs, own, ({ build, images }, inner, log) => {
+  const uploads = new Map<string, Upload | undefined>();
+  await runBuilds(order.jobs, own, async ({ build, images, bases }, inner, log) => {
     inner.err.write(`Building ${images.join(", ")}\n`);
     const whole = withSecrets(withPlatform(build, order.platform), "here");
-    return buildImage({ ...whole, options: [...whole.options, ...load] }, inner, log);
+    using result = buildResult(join(tmpdir(), `skep-${randomUUID()}`), builder === "buildx");
+    // After `docker buildx install`, docker would use the selected builder, which may not see the bases.
+    const isInside = builder === "buildx" && bases.length > 0 && !env["BUILDX_BUILDER"];
+    const settings = { ...result.env, ...(isInside && { BUILDX_BUILDER: contextName }) };
+    const options = [...whole.options, ...result.options, ...load];
+    await buildImage({ ...whole, options }, { ...inner, env: { ...inner.env, ...settings } }, log);
+    if (!images.some((image) => order.names.has(image))) return;
+    const ids = result.ids();
+    const upload = await ownImage(build.image, inner, ids.length > 0 ? ids : [build.image]);
+    for (const image of images) uploads.set(image, upload);
   });
   // Only now, so that a failed build leaves the swarm with no half of a release.
-  return distribute(order, context);
+  return distribute(order, uploads, context);
 }
 
 async function makeOnNode({ api, jobs, names, platform }: Order, context: Context): Promise<Pins> {
-  const pins = new Map<string, Pin>();
+  for (const { build } of jobs) checkSecrets(build);
+  const built = new Map<string, NodeImage>();
   await runBuilds(jobs, context, async (job, inner, log) => {
-    const tags = job.images.flatMap((image) => names.get(image) ?? []).map((one) => `--tag=${one}`);
-    const options = [...job.build.options, ...tags];
-    const build = withPlatform({ ...job.build, options }, platform);
-    for (const [name, pin] of await buildOnNode(api, { ...job, build }, inner, log))
-      if (names.has(name)) pins.set(name, pin);
+    const build = withPlatform(job.build, platform);
+    const image = await buildOnNode(api, { ...job, build }, inner, log);
+    for (const name of job.images) if (names.has(name)) built.set(name, image);
   });
+  // Only now, because the next deployment takes what has the second names.
+  using work = dataWorkOf(api, context, {});
+  const silent = { ...work, onProgress: (): void => {} };
+  const pins = new Map<string, Pin>();
+  for (const [name, { ID, OS, Architecture, Layers, NodeID }] of built) {
+    // A node that has the image asks for no archive.
+    const archive = (): never => {
+      throw failedPrecondition(`the new build of ${name} was removed from its node. Try again`);
+    };
+    const upload = { image: { ID, OS, Architecture, Layers }, archive };
+    const second = names.get(name);
+    if (second) await pushImage(silent, { name: second, upload, nodes: [NodeID], toOneNode: true });
+    pins.set(name, { image: `${nameIn(name)}@${ID}`, platforms: [{ OS, Architecture }] });
+  }
   return pins;
 }
 
-/**
- * Returns the pins by the images' names. All builds run in one place, because one may need the image of another.
- * @param secondNames further names on the node, by the same
- * @param isNeededHere whether the user's engine must have the images afterwards
- */
-export async function makeImages(
-  api: Api,
-  builds: readonly Build[],
-  secondNames: ReadonlyMap<string, string>,
-  context: Context,
-  isNeededHere = false,
-): Promise<Pins> {
+/** Returns the pins by the images' names. All builds run in one place, because one may need the image of another. */
+export async function makeImages(api: Api, wish: Wish, context: Context): Promise<Pins> {
+  const { builds, project, secondNames, isNeededHere = false } = wish;
   if (builds.length === 0) return new Map();
+  const { env, signal, err } = context;
   const jobs = planBuilds(builds, readDockerfile);
   for (const { build } of jobs) checkSecrets(build);
-  for (const text of jobs.flatMap(({ warnings }) => warnings)) context.err.write(`${text}\n`);
-  const own = await ownArchitecture(context);
-  const nodes = jobs.every(({ build }) => build.platform)
-    ? undefined
-    : await nodesPlatform(api, own);
-  const names = new Map(builds.map(({ image }) => [image, secondNames.get(image)]));
-  const order = { api, jobs, names, platform: nodes?.platform };
-  if (own !== undefined && (!nodes?.isForeign || isNeededHere)) return makeHere(order, context);
-  const local = jobs.find(({ build }) => localNeed(build))?.build;
-  if (local && own !== undefined) return makeHere(order, context);
-  if (local)
+  const isOff = /^(?:0|f|false)$/i.test(env["DOCKER_BUILDKIT"] ?? "");
+  const [engine, builder, nodes] = await Promise.all([
+    ownEngine(context),
+    isOff ? ("legacy" as const) : builderOf({ env, signal }),
+    jobs.every(({ build }) => build.platform)
+      ? []
+      : send(api, "GET /nodes").catch(onCode([], "denied")),
+  ]);
+  const { platform, isForeign = false } = nodesPlatform(nodes, engine?.architecture) ?? {};
+  // What a node has under the name of a base need not be the user's last build of it.
+  const nodeJobs = planBuilds(builds, readDockerfile, project);
+  const bound = nodeJobs.find(({ build }) => localNeed(build))?.build;
+  const hasEngine = engine !== undefined;
+  const place = placeOf({ hasEngine, isForeign, isNeededHere, hasLocalNeed: bound !== undefined });
+  if (place === "nowhere" && bound)
     throw refusal(
-      local,
-      `a node cannot reach ${localNeed(local)}. Start a Docker Engine on this machine`,
+      bound,
+      `a node cannot reach ${localNeed(bound)}. Start a Docker Engine on this machine`,
     );
-  if (own === undefined) return makeOnNode(order, context);
-  context.err.write(
-    `The nodes have another CPU, so one of them builds. To build here, set platform: ${order.platform}\n`,
+  for (const { warnings } of place === "here" ? jobs : nodeJobs)
+    for (const text of warnings) err.write(`${text}\n`);
+  const names = new Map(builds.map(({ image }) => [image, secondNames.get(image)]));
+  const local: Local = { builder, isOff, contextName: engine?.contextName };
+  const order = { api, jobs: place === "here" ? jobs : nodeJobs, names, platform };
+  if (place === "here") return makeHere(order, local, context);
+  if (place === "node") return makeOnNode(order, context);
+  err.write(
+    `The nodes have another CPU, so one of them builds. To build here, set platform: ${platform}\n`,
   );
   return makeOnNode(order, context).catch((error: unknown) => {
     if (!(error instanceof Error && isSwarmError(error.cause, "denied"))) throw error;
-    context.err.write("Only an admin may build on a node, so this machine emulates their CPU.\n");
-    return makeHere(order, context);
+    err.write("Only an admin may build on a node, so this machine emulates their CPU.\n");
+    return makeHere({ ...order, jobs }, local, context);
   });
 }

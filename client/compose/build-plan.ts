@@ -9,7 +9,7 @@ export interface BuildJob {
   readonly build: Build;
   /** The names that services have for the image, beginning with that of `build`. */
   readonly images: readonly string[];
-  /** The names under which it uses the images of other jobs. */
+  /** The names under which it uses, or may use, the images of other jobs. */
   readonly bases: readonly string[];
   /** Earlier jobs of the plan that must have ended. */
   readonly after: readonly BuildJob[];
@@ -38,7 +38,7 @@ function namesOf(build: Build): readonly string[] {
 }
 
 /** Equal for builds that make the same image. The order of options matters only among those for one flag. */
-export function identityOf({ context, options, variables, secrets, platform }: Build): string {
+export function recipeOf({ context, options, variables, secrets, platform }: Build): string {
   const flagOf = (option: string): string => /^--build-arg=[^=]*|^[^=]*/.exec(option)?.[0] ?? "";
   const own = options
     .filter((one) => !isTag(one) && one !== `--file=${context}/Dockerfile`)
@@ -85,18 +85,21 @@ function inOrder<T>(items: readonly T[], needs: (item: T, other: T) => boolean):
   return items.flatMap(visit);
 }
 
-function basesIn({ sources }: Group, { names }: Group): readonly string[] {
+function basesIn({ sources }: Group, { names }: Pick<Group, "names">): readonly string[] {
   return sources.filter((image) => names.includes(listedName(image)));
 }
 
-function mayNeed({ sources, builds }: Group, other: Group): boolean {
+function mayNeed({ sources, builds }: Group, other: Pick<Group, "builds">): boolean {
   const keys = sources.some(isUnknown) ? builds.flatMap(({ dependsOn = [] }) => dependsOn) : [];
   return other.builds.some(({ key }) => keys.includes(key));
 }
 
 function jobOf(group: Group, earlier: ReadonlyMap<Group, BuildJob>): BuildJob {
   const { first, builds, names, sources, dockerfile } = group;
-  const bases = [...earlier.keys()].flatMap((other) => basesIn(group, other));
+  const bases = [...earlier.keys()].flatMap((other) => [
+    ...basesIn(group, other),
+    ...(mayNeed(group, other) ? [other.first.image] : []),
+  ]);
   const after = [...earlier].flatMap(([other, job]) => {
     const isBase = sources.some(isUnknown) || basesIn(group, other).length > 0;
     // Of two builds for one name, the later one must win.
@@ -115,7 +118,7 @@ function jobOf(group: Group, earlier: ReadonlyMap<Group, BuildJob>): BuildJob {
   const warnings = [
     ...unpulled.map(
       (image) =>
-        `${image} is not pulled for ${first.key}, because that would replace ${bases[0]} too.`,
+        `${image === "$" ? "The base image" : image} is not pulled for ${first.key}, because that would replace ${bases[0]} too.`,
     ),
     ...replaced.map(
       (image) =>
@@ -132,10 +135,12 @@ function jobOf(group: Group, earlier: ReadonlyMap<Group, BuildJob>): BuildJob {
  * The jobs for `wanted` and for the services that are their contexts, each after those that it waits for.
  * One whose bases are not known follows `depends_on`, and waits for all earlier jobs.
  * @param dockerfileOf undefined if this machine does not have it
+ * @param optional builds that get a job only if another job is made from their image
  */
 export function planBuilds(
   wanted: readonly Build[],
   dockerfileOf: (build: Build) => string | undefined,
+  optional: readonly Build[] = [],
 ): readonly BuildJob[] {
   const byKey = new Map(wanted.map((build) => [build.key, build]));
   for (const { bases = [], platform } of byKey.values())
@@ -143,8 +148,8 @@ export function planBuilds(
       if (!byKey.has(base.key)) byKey.set(base.key, { ...(platform && { platform }), ...base });
   const equal = new Map<string, readonly [Build, ...Build[]]>();
   for (const build of [...byKey.values()].map(withBaseImages)) {
-    const others = equal.get(identityOf(build));
-    equal.set(identityOf(build), others ? [...others, build] : [build]);
+    const others = equal.get(recipeOf(build));
+    equal.set(recipeOf(build), others ? [...others, build] : [build]);
   }
   const groups = [...equal.values()].map((builds): Group => {
     const [first] = builds;
@@ -152,6 +157,18 @@ export function planBuilds(
     const sources = sourcesOf(first, dockerfile);
     return { first, builds, names: builds.flatMap(namesOf), dockerfile, sources };
   });
+  const isBase = (build: Build): boolean => {
+    const base = { builds: [build], names: namesOf(build) };
+    const isPlanned = groups.some(({ names }) => names.includes(listedName(build.image)));
+    return !isPlanned && groups.some((one) => basesIn(one, base).length > 0 || mayNeed(one, base));
+  };
+  const added = optional.filter(isBase);
+  if (added.length > 0)
+    return planBuilds(
+      [...wanted, ...added],
+      dockerfileOf,
+      optional.filter((one) => !added.includes(one)),
+    );
   // What the Dockerfiles say is applied last, so that it wins over a guess.
   const ordered = inOrder(inOrder(groups, mayNeed), (a, b) => basesIn(a, b).length > 0);
   const jobs = new Map<Group, BuildJob>();

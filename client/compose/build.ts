@@ -41,8 +41,9 @@ export interface BuildSources {
 
 const SERVICE = "service:";
 const REMOTE = /^(?:[a-z][a-z0-9+.-]*:\/\/|git@)/i;
-/** Variables that would affect docker itself. Arguments with these names go on the command line. */
-const DOCKERS_OWN = /^(?:PATH|HOME|TMPDIR|(?:DOCKER|BUILDX|BUILDKIT|LD|XDG|SSH)_.*|.*_PROXY)$/i;
+/** Variables that would affect docker itself, or the ssh that it runs. Arguments with these names go on the command line. */
+const DOCKERS_OWN =
+  /^(?:PATH|HOME|TMPDIR|(?:DOCKER|BUILDX|BUILDKIT|LD|XDG)_.*|SSH_(?:AUTH_SOCK|ASKPASS.*|SK_.*|PKCS11_HELPER)|(?:HTTPS?|ALL|NO)_PROXY)$/i;
 
 /** Fields with one value or a list, and boolean fields, with their flags. */
 const VALUES = {

@@ -57,6 +57,8 @@ export interface Stack {
   readonly refusedAddresses?: readonly RefusedAddress[];
   /** The images to build, if that was asked for. */
   readonly builds?: readonly Build[];
+  /** Also those of the services that were not selected. @default builds */
+  readonly allBuilds?: readonly Build[];
   /** The networks that services use. */
   readonly networks: readonly StackNetwork[];
   readonly secrets: readonly StackFile[];
@@ -155,7 +157,12 @@ function readStack(
     ),
   );
   const unchecked = [...others.values()].map((other) => other.tolerant());
-  const secrets = readFiles(root, "secrets", context, unchecked);
+  const secrets = readFiles(
+    root,
+    "secrets",
+    context,
+    isCompose || options.build ? unchecked : undefined,
+  );
   const configs = readFiles(root, "configs", context);
   const sections = root.sections("services");
   const given = root.value("services");

@@ -193,20 +193,19 @@ function buildSecretKeys(services: readonly Section[]): readonly string[] {
 
 /**
  * The secrets or configs of a file, by their keys, with their content.
- * @param inactive the services of other profiles
+ * @param inactive the services of other profiles. If it is given, secrets that only builds use are left out.
  */
 export function readFiles(
   root: Section,
   kind: "secrets" | "configs",
   context: ObjectContext,
-  inactive: readonly Section[] = [],
+  inactive?: readonly Section[],
 ): ReadonlyMap<string, StackFile> {
   const files = new Map<string, StackFile>();
   const services = [...root.sections("services").values()];
   const uses = services.flatMap((service) => service.list(kind));
   const used = new Set(uses.map((use) => fieldOf(use, "source") ?? textOf(use)));
-  const ofBuilds =
-    kind === "secrets" && context.isCompose ? buildSecretKeys([...services, ...inactive]) : [];
+  const ofBuilds = inactive ? buildSecretKeys([...services, ...inactive]) : [];
   for (const [key, section] of root.sections(kind)) {
     // The swarm does not store what only builds use.
     if (ofBuilds.includes(key) && !used.has(key)) continue;

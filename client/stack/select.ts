@@ -40,7 +40,10 @@ export function selectServices(
     ...stack,
     services,
     unselected,
-    ...(builds && { builds: builds.filter(({ image }) => images.has(image)) }),
+    ...(builds && {
+      builds: builds.filter(({ image }) => images.has(image)),
+      allBuilds: stack.allBuilds ?? builds,
+    }),
     ...(compose && {
       compose: {
         ...compose,

@@ -16,14 +16,28 @@ import { splitWords } from "../../lib/words.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import { contextOf } from "./harness.ts";
 
-/** Builds the image whose id is in the file `source`, and records its builds and pushes. */
+/**
+ * Builds the image whose id is in the file `source`, and records its builds and pushes. Like containerd's store, it does
+ * not know the id that it writes to `--iidfile`. With the file `moved`, the names are those of that image.
+ */
 const DOCKER = `#!/bin/sh
+read id <"$DIR/source"
 case $1 in
   push) echo "$* " >>"$DIR/calls" ;;
-  build) echo "$* $TOKEN$SKEP_BUILD_SECRET_0" >>"$DIR/calls"; echo "BuildKit=$DOCKER_BUILDKIT" >&2; [ ! -e "$DIR/broken" ] ;;
+  build)
+    for one; do case $one in
+      --iidfile=*) echo sha256:config >"\${one#*=}" ;;
+      --metadata-file=*) echo '{"containerimage.digest": "'$id'"}' >"\${one#*=}"; hasMetadata=1 ;;
+      *) printf '%s ' "$one" >>"$DIR/calls" ;;
+    esac; done
+    [ "$hasMetadata" ] || for one; do case $one in --iidfile=*) echo $id >"\${one#*=}" ;; esac; done
+    echo "$TOKEN$SKEP_BUILD_SECRET_0$BUILDX_BUILDER$SSH_KEY" >>"$DIR/calls"; echo "BuildKit=$DOCKER_BUILDKIT" >&2; [ ! -e "$DIR/broken" ] ;;
   buildx) echo "Driver: docker-container"; [ ! -e "$DIR/legacy" ] ;;
-  image) read id <"$DIR/source"; echo '[{"Id":"'$id'","Os":"linux","Architecture":"amd64","RootFS":{}}]' ;;
-  version) [ ! -e "$DIR/arm" ] || echo " OS/Arch: linux/arm64"; [ ! -e "$DIR/no-engine" ] ;;
+  image)
+    [ "$4" != sha256:config ] || exit 1
+    [ "$4" = $id ] || [ ! -e "$DIR/moved" ] || read id <"$DIR/moved"
+    echo '[{"Id":"'$id'","Os":"linux","Architecture":"amd64","RootFS":{}}]'; [ $# = 4 ] ;;
+  version) echo " Context: desk"; [ ! -e "$DIR/arm" ] || echo " OS/Arch: linux/arm64"; [ ! -e "$DIR/no-engine" ] ;;
 esac`;
 
 const idOf = (text: string): string => `sha256:${createHash("sha256").update(text).digest("hex")}`;
@@ -61,15 +75,22 @@ describe("the images of a project", function () {
       }
       if (call.path !== "/skep/v1/images") return api.request(call);
       const found = tags.get(nameIn(String(call.query?.["reference"])));
-      const Images = found ? [{ ...found, OS: "linux", Architecture: "amd64" }] : [];
+      const Images = found
+        ? [{ ...found, NodeID: "a", Layers: [], OS: "linux", Architecture: "amd64" }]
+        : [];
       return { Images, SkippedNodes: [] };
     };
     const upgrade = async ({ body }: Call): Promise<Duplex> => {
       const { Name, Upload } = body as PushRequest;
       if (!Upload && !isAdmin) throw new SwarmError("denied", "for admins");
       if (!Upload) nodeBuilds.push(body as BuildRequest);
+      if (!Upload && Name.endsWith("broken")) throw new SwarmError("failed-precondition", "exit 1");
       const ID = Upload?.ID ?? idOf("three");
-      tags.set(nameIn(Name), { ID, TaggedAt: new Date().toISOString() });
+      const more = (body as BuildRequest).Options?.flatMap(
+        (one) => /^--tag=(.*)/.exec(one)?.[1] ?? [],
+      );
+      for (const name of [Name, ...(more ?? [])])
+        tags.set(nameIn(name), { ID, TaggedAt: new Date().toISOString() });
       const socket = new Duplex({ read() {}, write: (_, __, done) => done() });
       const progress = JSON.stringify({ Step: "pushed", Subject: ID });
       socket.push(encodeFrame(EXEC_FRAMES.progress, Buffer.from(progress)));
@@ -218,6 +239,62 @@ describe("the images of a project", function () {
     rig.write("shop/base", "FROM a");
     assert.match(await compose("build --builder b", 1), /would take shop-base from a registry/);
     assert.equal(calls(), "");
+  });
+
+  it("are built inside the engine, and without a pull, if they may have a base", async () => {
+    rig.project("  web: { build: ., depends_on: [base] }\n  base: { build: { dockerfile: base } }");
+    rig.write("shop/Dockerfile", "FROM ${R:+$R/}shop-base");
+    rig.write("shop/base", "FROM a");
+    assert.match(await compose("build --pull"), /is not pulled for web/);
+    const [base = "", web = ""] = calls().split("\n");
+    assert.match(base, /--pull.*shop $/);
+    assert.match(web, /^(?!.*--pull).* desk$/);
+  });
+
+  it("are those that were built, although another command moves their names", async () => {
+    rig.project("  web: { build: . }");
+    rig.write("moved", `${idOf("two")}\n`);
+    await compose("up --build");
+    assert.equal(await deployed(), "shop_web=one");
+  });
+
+  it("are not deployed if another build on the node has failed", async () => {
+    rig.project("  api: { build: . }\n  broken: { build: { dockerfile: next } }");
+    rig.write("shop/Dockerfile", "FROM a");
+    rig.write("shop/next", "FROM shop-api");
+    await compose("up");
+    rig.write("arm", "");
+    await compose("build", 1);
+    await compose("up");
+    assert.equal(await deployed(), "shop_api=one shop_broken=one");
+    await compose("build api");
+    await compose("up");
+    assert.equal(await deployed(), "shop_api=three shop_broken=one");
+  });
+
+  it("are built on a node only together with their bases", async () => {
+    const project = (more: string): void =>
+      rig.project(`  web: { build: . }\n  base: { build: { dockerfile: base${more} } }`);
+    rig.write("arm", "");
+    rig.write("shop/Dockerfile", "FROM shop-base");
+    rig.write("shop/base", "FROM a");
+    project("");
+    await compose("up --build web");
+    await compose("build web");
+    assert.equal(
+      nodeBuilds.map(({ Name }) => Name).join(),
+      "shop-base,shop-web,shop-base,shop-web",
+    );
+    assert.equal(await deployed(), "shop_web=three");
+    project(", ssh: [default]");
+    await compose("up --build web");
+    assert.match(calls(), /^build --tag=shop-web .*\n$/);
+  });
+
+  it("get a private key outside the arguments", async () => {
+    rig.project("  web: { build: { args: { SSH_KEY: hush, SSH_AUTH_SOCK: path } } }");
+    await compose("build");
+    assert.match(calls(), /=SSH_KEY --build-arg=SSH_AUTH_SOCK=path .* hush\n/);
   });
 
   it("come from the registry that has them, which is said", async () => {

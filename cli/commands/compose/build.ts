@@ -4,7 +4,7 @@ import type { SwarmCommand } from "../../command.ts";
 import { selectImages } from "../../compose/selected-images.ts";
 import { quietly } from "../../compose/quietly.ts";
 import type { Context } from "../../context.ts";
-import { ownArchitecture, pushToRegistry } from "../../data/own-docker.ts";
+import { ownEngine, pushToRegistry } from "../../data/own-docker.ts";
 import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
 import { refusedFlags } from "../../flags/refused.ts";
 import { projectTag } from "../../stack/built-images.ts";
@@ -47,18 +47,28 @@ export async function buildServices(
   context: Context,
 ): Promise<void> {
   const hasDependencies = flags.withDependencies ?? false;
-  const { api, stack, images } = await selectImages(command, keys, hasDependencies, context);
+  const { api, stack, images, allBuilds } = await selectImages(
+    command,
+    keys,
+    hasDependencies,
+    context,
+  );
   const builds = images.flatMap(({ build }) => (build ? withFlags(build, flags, context) : []));
   if (builds.length === 0)
     return context.err.write("No service has build, so nothing was built.\n");
   const pushed = flags.push ? builds.filter(({ isNamed }) => isNamed) : [];
-  if (pushed.length > 0 && (await ownArchitecture(context)) === undefined)
+  if (pushed.length > 0 && (await ownEngine(context)) === undefined)
     throw failedPrecondition(
       "--push needs a Docker Engine on this machine, with your logins. Start one, or omit --push: the swarm needs no registry",
     );
   const tags = new Map(builds.map(({ image }) => [image, projectTag(stack, image)]));
   const make = async (own: Context): Promise<void> => {
-    await makeImages(api, builds, tags, own, pushed.length > 0);
+    const project = allBuilds.map((build) => withFlags(build, flags, context));
+    await makeImages(
+      api,
+      { builds, project, secondNames: tags, isNeededHere: pushed.length > 0 },
+      own,
+    );
     for (const build of pushed) await pushToRegistry(build, own);
     for (const image of tags.keys())
       own.err.write(`Built ${image}. The next swarm up deploys it.\n`);

@@ -10,7 +10,7 @@ import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import { areKeptApart, databasesIn } from "../../../contract/database.ts";
 import { isSpread } from "../../../contract/spread.ts";
 import { imageOf } from "../../calls/pin-image.ts";
-import { identityOf } from "../../compose/build-plan.ts";
+import { recipeOf } from "../../compose/build-plan.ts";
 import { claimsNode } from "../../compose/compose-mode.ts";
 import type { Stack } from "../../compose/load.ts";
 import { serviceNameOf } from "../../compose/objects.ts";
@@ -35,7 +35,7 @@ function haveOneImage(a: ServiceSpec, b: ServiceSpec, { name, builds = [] }: Sta
   const [first, second] = [a, b].map((spec) => imageOf(spec).replace(/.*@/, ""));
   const [one, other] = [a, b].map((spec) => {
     const build = builds.find(({ key }) => serviceNameOf(name, key) === spec.Name);
-    return build && identityOf(build);
+    return build && recipeOf(build);
   });
   return first === second || (one !== undefined && one === other);
 }

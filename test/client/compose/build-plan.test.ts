@@ -16,6 +16,13 @@ const plan = (services: string, dockerfiles: Record<string, string> = {}): strin
     .join(" ")
     .replaceAll("app-", "");
 
+describe("a secret that only a build uses", () => {
+  it("is not stored by a stack deployment that builds", () => {
+    const text = "services: { a: { build: { secrets: [t] } } }\nsecrets: { t: { file: absent } }";
+    assert.deepEqual(loadText(text, { build: true }).secrets, []);
+  });
+});
+
 describe("the plan of builds", () => {
   it("has one job for equal builds, and separate ones for any difference", () => {
     const first = "a: { build: { args: [X=1, Y=2] } }";

@@ -111,7 +111,8 @@ describe("a project with swarm up on three machines", function () {
     );
     host().write("/root/built/.dockerignore", "secret\n");
     const up = `${there} touch page secret; DOCKER_HOST=unix:///none swarm up`;
-    assert.match(await host().run(up), /Building built-web on /);
+    const shown = await host().run(`export BUILDKIT_PROGRESS=plain; ${up}`);
+    assert.match(shown, /Building built-web on [^]*COPY \. \/app/);
     await lab.settled("built_web", 3);
     const seen = await host().run("swarm service exec built_web sh -c 'cd /app; cat word; echo *'");
     assert.equal(seen, "hi\nDockerfile compose.yaml page word");

@@ -1,6 +1,5 @@
-/** Chooses the platform of images whose services name none. */
-import { send, type Api } from "../../client/api.ts";
-import { onCode } from "../../lib/errors.ts";
+/** Chooses where images are built, and for which platform if their services name none. */
+import type { Node } from "../../contract/api/types.ts";
 import { architectureOf } from "../../lib/architecture.ts";
 
 /** Without a variant, `arm` means version 7. */
@@ -10,11 +9,10 @@ const VARIANTS: Readonly<Record<string, string>> = { armv5tel: "/v5", armv6l: "/
  * The platform of the user's engine if an active node has it, or else that of most of them. Undefined if no node tells.
  * @param own the architecture of the user's engine
  */
-export async function nodesPlatform(
-  api: Api,
+export function nodesPlatform(
+  nodes: readonly Node[],
   own: string | undefined,
-): Promise<{ readonly platform: string; readonly isForeign: boolean } | undefined> {
-  const nodes = await send(api, "GET /nodes").catch(onCode([], "denied"));
+): { readonly platform: string; readonly isForeign: boolean } | undefined {
   const kinds = nodes
     .filter(({ Spec, Status }) => Spec.Availability === "active" && Status.State === "ready")
     .toSorted((a, b) => a.ID.localeCompare(b.ID))
@@ -25,4 +23,21 @@ export async function nodesPlatform(
   if (kind === undefined) return undefined;
   const platform = `linux/${architectureOf(kind)}${VARIANTS[kind] ?? ""}`;
   return { platform, isForeign: Boolean(own) && native === undefined };
+}
+
+interface PlaceFacts {
+  readonly hasEngine: boolean;
+  /** Whether the user's engine would have to emulate the nodes' CPU. */
+  readonly isForeign: boolean;
+  /** Whether the user's engine must have the images afterwards. */
+  readonly isNeededHere: boolean;
+  /** Whether a build needs something that a node cannot get. */
+  readonly hasLocalNeed: boolean;
+}
+
+/** With `node-if-allowed`, the user's engine builds if the user's role may not build on a node. */
+export function placeOf(facts: PlaceFacts): "here" | "node" | "node-if-allowed" | "nowhere" {
+  const { hasEngine, isForeign, isNeededHere, hasLocalNeed } = facts;
+  if (!hasEngine) return hasLocalNeed ? "nowhere" : "node";
+  return isForeign && !isNeededHere && !hasLocalNeed ? "node-if-allowed" : "here";
 }
