@@ -106,7 +106,8 @@ export function caddyConfig(hosts: readonly Host[], thumbprint: string): string 
   const servers = {
     certificates: server(CERTIFICATES_ADDRESS, [certificateRoute(names)]),
     http: server(":80", plainRoutes(names, thumbprint)),
-    https: { ...server(":443", sites), tls_connection_policies: [{}] },
+    // Without full duplex, Caddy cuts an upload over HTTP/1.1 off if the service begins to answer before it has all of it.
+    https: { ...server(":443", sites), enable_full_duplex: true, tls_connection_policies: [{}] },
   };
   const automation = {
     policies: [{ get_certificate: [{ via: "http", url }] }],

@@ -11,4 +11,8 @@ describe("the proxy's configuration", () => {
     assert.deepEqual(held.handle[0].load_balancing, { try_duration: "60s", ...retries });
     assert.deepEqual(other.handle[0].load_balancing, { try_duration: "10s", ...retries });
   });
+
+  it("lets a service answer while an upload arrives", () => {
+    assert.equal(configFor("10.0.0.2", 80).apps.http.servers.https.enable_full_duplex, true);
+  });
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
-import { createServer } from "node:http";
+import { createServer, request as send } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { holdFileOf } from "../../../manager/sites/held-requests.ts";
@@ -23,8 +23,8 @@ const HOLD_FILE = holdFileOf("127.0.0.1");
  */
 const CONFIGS = {
   "swarm.json": (port: number, servicePort: number, waitS = 10): string => {
-    const { routes } = configFor("127.0.0.1", servicePort).apps.http.servers.https;
-    const site = { listen: [`127.0.0.1:${port}`], routes, automatic_https: { disable: true } };
+    const { https } = configFor("127.0.0.1", servicePort).apps.http.servers;
+    const site = { ...https, listen: [`127.0.0.1:${port}`], tls_connection_policies: undefined };
     return JSON.stringify({
       admin: { disabled: true },
       logging: { logs: { default: { level: "DEBUG" } } },
@@ -85,6 +85,15 @@ for (const [file, configOf] of Object.entries(CONFIGS))
       for (const method of ["GET", "HEAD", "POST"])
         assert.equal((await fetch(`${url}/drop`, { method })).status, 502);
       assert.deepEqual(received, ["GET /drop", "HEAD /drop", "POST /drop"]);
+    });
+
+    it("passes on the rest of an upload after the service has begun to answer", async () => {
+      await listen();
+      const upload = send(url, { method: "POST", headers: { "Content-Length": 10 } });
+      upload.write("first");
+      const [answer] = await once(upload, "response");
+      upload.end(" rest");
+      assert.equal((await answer.toArray()).join(""), "first rest");
     });
 
     if (file === "held.json")
