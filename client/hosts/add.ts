@@ -162,9 +162,8 @@ async function installMissing(
   examined: readonly Examined[],
   { mayInstall }: AddOptions,
 ): Promise<boolean> {
-  // buildx alone gets a warning, so that hosts without a package mirror do not wait for one.
-  if (!mayInstall || !examined.some(({ facts }) => installCommand(facts))) return false;
   const lacking = examined.filter(({ facts }) => installCommand(facts) || buildxCommand(facts));
+  if (!mayInstall || lacking.length === 0) return false;
   const plan = lacking.map(({ host, facts }) => {
     const start = facts.lacksEngine ? ", and start Docker" : "";
     const commands = [installCommand(facts), facts.lacksBuildx && buildxCommand(facts)];

@@ -100,12 +100,12 @@ describe("swarm node add, on hosts that lack packages", () => {
     ]);
   });
 
-  it("only names the command if buildx alone is missing", async () => {
-    const { text, installs, hasPassed } = await add("", {
-      a: { before: `buildxless=docker\n${FIT}` },
-    });
+  it("only names the command if buildx alone is missing, unless it has --yes", async () => {
+    const hosts = { a: { before: `buildxless=docker\n${FIT}` } };
+    const { text, installs, hasPassed } = await add("", hosts);
     assert.match(text, /WARNING: a: .*Next: apt install docker-buildx\n/);
     assert.deepEqual([installs, hasPassed], [{}, true]);
+    assert.match((await add("--yes", hosts)).installs["a"] ?? "", /apt install docker-buildx /);
   });
 
   it("changes nothing after a no", async () => {
