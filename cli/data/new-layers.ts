@@ -39,6 +39,8 @@ export interface Surroundings {
   readonly env: NodeJS.ProcessEnv;
   readonly clock: Clock;
   readonly signal: AbortSignal;
+  /** Is told the size of the new layers, if that is known before they are sent. */
+  readonly onSize?: ((bytes: number) => void) | undefined;
   /** @default 23779 */
   readonly port?: number;
 }
@@ -120,10 +122,12 @@ async function* archiveOf(
   { config, layers }: Parts,
   known: number,
   blobs: ReadonlyMap<string, Blob>,
+  onSize: Surroundings["onSize"],
 ): AsyncIterable<Uint8Array> {
   const needed = new Set([config, ...layers.slice(known)]);
-  for (const [digest, { path, size }] of blobs) {
-    if (!needed.has(digest)) continue;
+  const sent = [...blobs].filter(([digest]) => needed.has(digest));
+  onSize?.(sent.reduce((sum, [, { size }]) => sum + size, 0));
+  for (const [digest, { path, size }] of sent) {
     yield fileHeader(fileOf(digest), size);
     yield* createReadStream(path);
     yield Buffer.alloc(-size & (BLOCK_BYTES - 1));
@@ -144,7 +148,7 @@ export async function* newLayers(
     const receiver = new PushReceiver(dir, BYTES_PER_IMAGE_BYTE_MAX * wish.sizeBytes);
     const parts = await receive(receiver, wish, surroundings).catch(() => undefined);
     surroundings.signal.throwIfAborted();
-    if (parts) return yield* archiveOf(parts, wish.known, receiver.blobs);
+    if (parts) return yield* archiveOf(parts, wish.known, receiver.blobs, surroundings.onSize);
   } finally {
     await rm(dir, { recursive: true, force: true });
   }

@@ -65,12 +65,17 @@ export async function ownImage(
     if ((await save.exit) === 0) return;
     throw failedPrecondition(`docker could not save ${name}: ${save.messages()}`);
   }
-  function archive(known: number, signal: AbortSignal): AsyncIterable<Uint8Array> {
+  function archive(
+    known: number,
+    signal: AbortSignal,
+    onSize?: (bytes: number) => void,
+  ): AsyncIterable<Uint8Array> {
+    if (known === 0) onSize?.(sizeBytes);
     const filtered = (): AsyncIterable<Uint8Array> =>
       withoutLayers(async () => Readable.from(saved(signal), { objectMode: false }), Layers, known);
     if (!builtAs || known === 0 || sizeBytes <= SAVED_BYTES_MAX) return filtered();
     const wish = { id: ID, sizeBytes, layerCount: Layers.length, known };
-    return newLayers(wish, { env, clock: context.clock, signal }, filtered);
+    return newLayers(wish, { env, clock: context.clock, signal, onSize }, filtered);
   }
   return { image: { ID, OS, Architecture, Layers }, archive };
 }

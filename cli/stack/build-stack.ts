@@ -13,8 +13,10 @@ import type { Context } from "../context.ts";
 import { findTagged, isBehind, projectTag, usersOf, type Built } from "./built-images.ts";
 import { makeImages } from "./make-images.ts";
 
-/** What a command may build: every image, those that the swarm lacks, or none. With `existing`, a missing one is an error.
- * `needed` is `missing` for a command that deploys no service. */
+/**
+ * What a command may build: every image, those that the swarm lacks, or none. With `existing`, a missing one is an error.
+ * `needed` builds as `missing` does, for a command that deploys no service, and so does not say which images are kept.
+ */
 export type Building = "all" | "missing" | "needed" | "none" | "existing";
 
 interface Facts {

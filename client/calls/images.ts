@@ -1,6 +1,13 @@
 import type { EngineImage } from "../../contract/api/data-types.ts";
 import { withDefaultTag } from "../../contract/api/image.ts";
-import { operate, type DataWork, type Uploads } from "./operation.ts";
+import { operate, type DataWork } from "./operation.ts";
+
+/** An image without its lowest layers. It calls `onSize` if it knows about how many bytes that has. */
+type Archive = (
+  knownLayers: number,
+  signal: AbortSignal,
+  onSize?: (bytes: number) => void,
+) => AsyncIterable<Uint8Array>;
 
 export interface ImagePush {
   readonly name: string;
@@ -9,9 +16,7 @@ export interface ImagePush {
   /** Whether one node is enough, from which the others fetch it when they need it. */
   readonly toOneNode?: boolean;
   /** The image on the user's machine. @default a node has it */
-  readonly upload?:
-    | { readonly image: EngineImage; readonly archive: NonNullable<Uploads["image"]> }
-    | undefined;
+  readonly upload?: { readonly image: EngineImage; readonly archive: Archive } | undefined;
 }
 
 /** Copies an image to nodes. Returns the reference that pins a service to it. */
@@ -20,16 +25,20 @@ export async function pushImage(
   { name, nodes, toOneNode, upload }: ImagePush,
 ): Promise<string> {
   let id = "";
+  // The leader does not know it. Further nodes may lack other layers.
+  let uploadBytes = 0;
   const onProgress: DataWork["onProgress"] = (progress) => {
+    if (progress.Step === "image-done") uploadBytes = 0;
     if (progress.Step === "pushed") id = progress.Subject;
-    else work.onProgress(progress);
+    else work.onProgress({ ...progress, Total: progress.Total || uploadBytes });
   };
+  const onSize = (bytes: number): void => void (uploadBytes = bytes);
   const body = { Name: name, Nodes: nodes, ToOneNode: toOneNode, Upload: upload?.image };
   await operate(
     { ...work, onProgress },
     "POST /skep/v1/images/push",
     { body },
-    { image: upload?.archive },
+    { image: upload && ((known, signal) => upload.archive(known, signal, onSize)) },
   );
   return `${withDefaultTag(name.replace(/@.*/, ""))}@${id}`;
 }
