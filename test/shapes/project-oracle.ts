@@ -12,6 +12,8 @@ export class ProjectOracle {
   readonly #machines: Machines;
   readonly #log: (line: string) => void;
   readonly #running = new Set<Program>();
+  /** Those that have written to the uploads beside another program. */
+  readonly #sharing = new WeakSet<Program>();
   /** The acknowledged rows, by target. No two targets have the same row. */
   readonly #rows = new Map<string, readonly number[]>();
   #lastRow = 0;
@@ -71,13 +73,22 @@ export class ProjectOracle {
     }
   }
 
-  /** The uploads are made for one program of each role, and the runs of a job may overlap. */
+  /**
+   * The uploads are made for one program of each role, and the runs of a job may overlap. A task of the site may start beside its
+   * predecessor, once that has shown that it can share them.
+   */
   #demandOneWriter(program: Program): void {
     for (const other of this.#running)
       for (const { place, target } of other.storages) {
+        const isSuccessor =
+          program.service === "web" &&
+          program.body.task.serviceId === other.body.task.serviceId &&
+          this.#sharing.has(other);
         const isMeant =
           target === UPLOADS &&
-          (other.service !== program.service || program.service === "migrate");
+          (other.service !== program.service || program.service === "migrate" || isSuccessor);
+        if (isMeant && program.storages.some((own) => own.place === place))
+          for (const one of [program, other]) this.#sharing.add(one);
         demand(
           isMeant || program.storages.every((own) => own.target !== target && own.place !== place),
           "two-writers",
