@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { PassThrough, type Readable, type Writable } from "node:stream";
 import { linked } from "../../../../lib/abort.ts";
 import { buildResult } from "../../../../lib/build-result.ts";
+import { BUILDER_LABEL } from "../../../../contract/api/labels.ts";
 import { builderOf, BUILDX_ADVICE } from "../../../../lib/buildkit.ts";
 import { chunksOf } from "../../../../lib/chunks.ts";
 import { onErrno } from "../../../../lib/errno.ts";
@@ -32,7 +33,7 @@ export async function* buildImage(
     const isBuildKit = kind !== "legacy";
     if (!isBuildKit && variables["DOCKER_BUILDKIT"] === "1")
       throw failedPrecondition(
-        `the build needs BuildKit, and the node has only the legacy builder. Next, on that node: ${BUILDX_ADVICE}`,
+        `the build needs BuildKit, and the node has only the legacy builder. Next, on that node: ${BUILDX_ADVICE}. Or give a node that has it the label ${BUILDER_LABEL}=true`,
       );
     const builder = { ...own, DOCKER_BUILDKIT: isBuildKit ? "1" : "0" };
     using result = buildResult(join(config, "result"), kind === "buildx");
