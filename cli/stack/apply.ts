@@ -182,6 +182,8 @@ async function watch(
     wayBack: () => wayBack(api, name),
   });
   await watchSites(api, name, context);
+  // Like Compose, and unlike `docker stack deploy`, it does not exit with 0 if it has not seen the result.
+  if (compose) context.signal.throwIfAborted();
   if (startedAtMs === undefined || context.signal.aborted) return;
   const seconds = (context.clock.monotonic() - startedAtMs) / 1_000;
   context.out.write(`Done in ${seconds.toFixed(1)} s.\n`);

@@ -4,6 +4,7 @@ import { progressLines } from "../../cli/progress/render.ts";
 import { STEPS_TOTAL } from "../../client/progress/snapshot.ts";
 import type { Call } from "../../client/api.ts";
 import { openApi } from "../../client/transport/open-api.ts";
+import { cancelled } from "../../lib/abort.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import type { World } from "./harness.ts";
 
@@ -47,6 +48,24 @@ describe("the output of a release", function () {
     const said = await rig.swarm(line, 1, { connect });
     assert.match(said, /a\.test failing/);
     assert.doesNotMatch(said, /Done in/);
+  });
+
+  it("does not succeed if it is interrupted before the result", async () => {
+    const interrupt = new AbortController();
+    const connect: World["connect"] = async (endpoint, signal) => {
+      const api = await openApi(endpoint, signal);
+      let isStored = false;
+      const request = <T>(call: Call): Promise<T> => {
+        if (isStored && call.path === "/tasks") interrupt.abort(cancelled("interrupted"));
+        isStored ||= call.path.endsWith("/commit");
+        return api.request<T>(call);
+      };
+      return { ...api, request };
+    };
+    rig.project(`  web: { image: "web:1" }`);
+    const line = `up --resolve-image never -f ${join(rig.root, rig.file)}`;
+    const said = await rig.swarm(line, 130, { connect, signal: interrupt.signal });
+    assert.match(said, /The deployment continues/);
   });
 
   it("has a note only when that becomes true, or in a plan", async () => {
