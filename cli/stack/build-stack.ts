@@ -2,15 +2,25 @@
 import { send, type Api } from "../../client/api.ts";
 import { imageOf, withImages, type Pin } from "../../client/calls/pin-image.ts";
 import { listServices } from "../../client/calls/services.ts";
+import { recipeOf } from "../../client/compose/build-plan.ts";
 import type { Build } from "../../client/compose/build.ts";
 import type { Stack } from "../../client/compose/load.ts";
+import { serviceNameOf } from "../../client/compose/objects.ts";
 import { withImageLabels } from "../../client/compose/service.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { failedPrecondition, invalid } from "../../lib/errors.ts";
+import { groupBy } from "../../lib/group-by.ts";
 import type { Context } from "../context.ts";
-import { findTagged, isBehind, projectTag, usersOf, type Built } from "./built-images.ts";
+import {
+  findRolledBackTo,
+  findTagged,
+  isBehind,
+  projectTag,
+  usersOf,
+  type Built,
+} from "./built-images.ts";
 import { makeImages } from "./make-images.ts";
 
 /**
@@ -21,6 +31,7 @@ export type Building = "all" | "missing" | "needed" | "none" | "existing";
 
 interface Facts {
   readonly api: Api;
+  readonly stack: string;
   readonly live: readonly Service[];
   /** The results of `swarm compose build`, by the images' names. */
   readonly prebuilt: ReadonlyMap<string, Built>;
@@ -40,6 +51,31 @@ function announced(what: string, { pin, taggedAtMs }: Built, { err }: Context): 
   const time = new Date(taggedAtMs).toISOString().replace(/\.\d+/, "");
   err.write(`Using the build of ${time} for ${what}.\n`);
   return pin;
+}
+
+/** The pin for what no deployed service runs: that of the last build, unless that was rolled back. */
+async function lastGood(
+  { api, stack, context }: Facts,
+  what: string,
+  image: string,
+  built: Built,
+): Promise<Pin> {
+  const earlier = await findRolledBackTo(api, stack, image, built);
+  if (!earlier) return announced(what, built, context);
+  context.err.write(`Using the image that ${what} had last. A later build was rolled back.\n`);
+  return earlier.pin;
+}
+
+/** Names the services that are built alike and keep different images, as after a release that failed for only one of them. */
+function tellUneven({ name, builds = [], services }: Stack, { err }: Context): void {
+  const images = new Map(services.map((spec) => [spec.Name, imageOf(spec).split("@")[1]]));
+  for (const alike of groupBy(builds, recipeOf).values()) {
+    const names = alike.map(({ key }) => serviceNameOf(name, key)).filter((one) => images.get(one));
+    if (new Set(names.map((one) => images.get(one))).size > 1)
+      err.write(
+        `WARNING: ${names.toSorted().join(", ")} have the same build, but not the same code. Next: swarm up --build\n`,
+      );
+  }
 }
 
 /** Tells a user who deploys that these did not get the code of the folder. */
@@ -75,10 +111,11 @@ async function findPrebuilt(
 
 /** For each container with one of the `images`: the deployed build, unless `swarm compose build` has made one since. */
 async function knownPins(
-  { api, live, prebuilt, context }: Facts,
+  facts: Facts,
   spec: ServiceSpec,
   images: ReadonlySet<string>,
 ): Promise<ReadonlyMap<string, Pin | undefined>> {
+  const { api, live, prebuilt, context } = facts;
   const pins = new Map<string, Pin | undefined>();
   for (const [name, container] of containersIn(spec)) {
     const image = imageOf(container);
@@ -88,19 +125,22 @@ async function knownPins(
       users.find((one) => one.service.Spec.Name === spec.Name && one.container === name) ??
       users.find(({ pin }) => pin);
     const built = prebuilt.get(image);
-    const isNew = built && (!user || (await isBehind(api, user, built)));
-    pins.set(name, isNew ? announced(spec.Name ?? "", built, context) : user?.pin);
+    if (built && !user) pins.set(name, await lastGood(facts, spec.Name ?? "", image, built));
+    else if (built && user && (await isBehind(api, user, built)))
+      pins.set(name, announced(spec.Name ?? "", built, context));
+    else pins.set(name, user?.pin);
   }
   return pins;
 }
 
 /** Pins for the images of `builds` that no registry has: what a node has under that name, or else a new build. */
 async function obtain(
-  { api, prebuilt, context }: Facts,
+  facts: Facts,
   stack: Stack,
   builds: readonly Build[],
   building: Building,
 ): Promise<ReadonlyMap<string, Pin>> {
+  const { api, prebuilt, context } = facts;
   const pins = new Map<string, Pin>();
   const pulled = new Set<string>();
   const due = building === "all" ? [...builds] : [];
@@ -112,7 +152,7 @@ async function obtain(
       continue;
     }
     const { built } = await findTagged(api, image, image);
-    if (built) pins.set(image, announced(image, built, context));
+    if (built) pins.set(image, await lastGood(facts, image, image, built));
     else due.push(build);
   }
   tellUnbuilt("Using the registry's image", [...pulled], building, context);
@@ -143,7 +183,8 @@ export async function buildStack(
     throw invalid(`no service of ${stack.name} has build: omit --build`);
   const isAll = building === "all";
   const live = isAll ? [] : await listServices(api, stackFilters(stack.name), false);
-  const facts = { api, live, prebuilt: await findPrebuilt(api, stack, building, context), context };
+  const prebuilt = await findPrebuilt(api, stack, building, context);
+  const facts = { api, stack: stack.name, live, prebuilt, context };
   const images = new Set(isAll ? [] : builds.map(({ image }) => image));
   const known = new Map<ServiceSpec, ReadonlyMap<string, Pin | undefined>>();
   const lacking = new Set<string>();
@@ -155,9 +196,14 @@ export async function buildStack(
   }
   const wanted = builds.filter(({ image }) => isAll || lacking.has(image));
   const pins = await obtain(facts, stack, wanted, building);
-  const announcedPins = new Set([...facts.prebuilt.values()].map(({ pin }) => pin));
+  const deployedPins = new Set(
+    [...images].flatMap((image) => usersOf(live, image)).map(({ pin }) => pin?.image),
+  );
+  const announcedPins = new Set([...prebuilt.values()].map(({ pin }) => pin));
   const kept = [...known].flatMap(([{ Name = "" }, own]) =>
-    [...own.values()].some((pin) => pin && !announcedPins.has(pin)) ? Name : [],
+    [...own.values()].some((pin) => pin && deployedPins.has(pin.image) && !announcedPins.has(pin))
+      ? Name
+      : [],
   );
   tellUnbuilt("Keeping the image of", kept, building, context);
   const services = stack.services.map((spec) =>
@@ -165,5 +211,6 @@ export async function buildStack(
       withImages(spec, (image, name) => known.get(spec)?.get(name) ?? pins.get(image)),
     ),
   );
+  if (kept.length > 0 && building === "missing") tellUneven({ ...stack, services }, context);
   return { ...stack, services };
 }

@@ -1,5 +1,5 @@
 /** Finds the built images that the swarm has for a stack. */
-import type { Api } from "../../client/api.ts";
+import { send, type Api } from "../../client/api.ts";
 import { listImages } from "../../client/calls/inventory.ts";
 import { imageOf, type Pin } from "../../client/calls/pin-image.ts";
 import { revisionsIfKept } from "../../client/calls/services.ts";
@@ -72,4 +72,29 @@ export async function isBehind(api: Api, user: User, built: Built): Promise<bool
     ({ Spec }, at) => at === 0 || imageIn(Spec) !== imageIn(revisions[at - 1]?.Spec),
   );
   return Date.parse(change?.Time ?? service.CreatedAt) < built.taggedAtMs;
+}
+
+/**
+ * For a service that was removed: the build that it ran last, if `built` was deployed and then rolled back. Only a stack with
+ * data or a site still has the record that tells.
+ */
+export async function findRolledBackTo(
+  api: Api,
+  stack: string,
+  image: string,
+  built: Built,
+): Promise<Built | undefined> {
+  const found = await send(api, "GET /skep/v1/stacks/:name", { name: stack }).catch(
+    onCode(undefined, "denied", "not-found"),
+  );
+  const { Releases = [], Removed = [] } = found?.Record ?? {};
+  const last = Releases.at(-1);
+  const wasDeployed = Releases.some(({ Images }) => Images.includes(built.pin.image));
+  if (!last || !wasDeployed || Date.parse(last.At) < built.taggedAtMs) return undefined;
+  // A release does not show that the managers have rolled a service back, but its last spec does.
+  const specs = Removed.toReversed().flatMap((spec) => [...containersIn(spec).values()]);
+  const ran = [...specs.map(imageOf), ...last.Images].find(
+    (one) => one.includes("@") && nameIn(one) === nameIn(image),
+  );
+  return ran && ran !== built.pin.image ? (await findTagged(api, ran, image)).built : undefined;
 }

@@ -74,7 +74,9 @@ describe("the images of a project", function () {
         return nodes.map((node) => ({ ...node, Description: { ...node.Description, Platform } }));
       }
       if (call.path !== "/skep/v1/images") return api.request(call);
-      const found = tags.get(nameIn(String(call.query?.["reference"])));
+      const [tag = "", ID] = String(call.query?.["reference"]).split("@");
+      const tagged = tags.get(nameIn(tag));
+      const found = tagged && ID ? { ...tagged, ID } : tagged;
       const Images = found
         ? [{ ...found, NodeID: "a", Layers: [], OS: "linux", Architecture: "amd64" }]
         : [];
@@ -162,6 +164,34 @@ describe("the images of a project", function () {
     assert.equal(await deployed(), "shop_web=three shop_worker=one");
     await compose("up");
     assert.equal(await deployed(), "shop_web=three shop_worker=three");
+  });
+
+  for (const [what, build] of [
+    ["up --build", []],
+    ["compose build", ["build"]],
+  ] as const)
+    it(`are those from before down, if the result of ${what} was rolled back`, async () => {
+      rig.project("  web: { build: ., volumes: [uploads:/u] }\nvolumes: { uploads: }");
+      await compose("up");
+      source("two");
+      for (const line of [...build, build.length > 0 ? "up" : "up --build"]) await compose(line);
+      await rig.swarm("service rollback -d shop_web");
+      await compose("down");
+      assert.match(await compose("up"), /had last. A later build was rolled back/);
+      assert.equal(await deployed(), "shop_web=one");
+    });
+
+  it("are said to differ if services with one build keep different ones", async () => {
+    rig.project("  web: { build: . }\n  worker: { build: . }");
+    await compose("up");
+    assert.doesNotMatch(await compose("up"), /WARNING/);
+    source("two");
+    await compose("up --build");
+    await rig.swarm("service rollback -d shop_web");
+    assert.match(
+      await compose("up"),
+      /shop_web, shop_worker have the same build, but not the same/,
+    );
   });
 
   it("are not built again after down, and are those of the last build", async () => {
