@@ -105,6 +105,10 @@ export function interruptionNotes(
 ): readonly string[] {
   const all = [...live, ...services.map(({ spec }) => spec)];
   const needed = new Set(all.filter(hasClients).flatMap(neededBy));
+  // A site often names only its migration, which names the database.
+  for (const name of needed)
+    for (const other of all.filter(({ Name }) => Name === name).flatMap(neededBy))
+      needed.add(other);
   return services.flatMap(({ name, spec, service, replacesTasks }) => {
     const count = running.filter((task) => task.spec.Name === name).length;
     const note = startsFirst(spec)

@@ -209,9 +209,10 @@ describe("the order of a release in Compose mode", function () {
     );
   });
 
-  it("is named once for what a site depends on, also around a release of other services", async () => {
+  it("is named once for what a site depends on through others, also around a release of other services", async () => {
     const file = (n: number): string =>
-      site("front", "", "depends_on: [app, postgres]") +
+      site("front", "", "depends_on: [between, postgres]") +
+      service("between", "depends_on: [app]") +
       service("app", UPLOADS, `app:${n}`) +
       service("postgres", 'volumes: ["./db:/db"]', "postgres:17") +
       service("other", "init: true", `other:${n}`);
