@@ -27,9 +27,11 @@ export function progressLines(
 ): readonly string[] {
   const shown = fitting(view.lines, rows);
   const hidden = view.lines.length - shown.length;
+  const withBars = shown.filter(({ step }) => step > 0);
+  const labelColumns = Math.max(...withBars.map((line) => labelOf(line).length));
   return [
     view.overall,
-    ...shown.map((line) => barLine(line, columns)),
+    ...shown.map((line) => barLine(line, labelColumns, columns)),
     ...(hidden > 0 ? [`and ${hidden} more`] : []),
     ...(view.note === undefined ? [] : [`rollback: ${view.note}`]),
     ...(view.release === undefined ? [] : [view.release]),
@@ -41,8 +43,12 @@ export function progressLines(
   );
 }
 
-function barLine({ id, text, step }: ProgressLine, columns: number): string {
-  const label = `${id}: ${text.padEnd(STATE_COLUMNS)}`;
+const labelOf = ({ id, text }: ProgressLine): string =>
+  `${id}: ${`${text} `.padEnd(STATE_COLUMNS)}`;
+
+function barLine(line: ProgressLine, labelColumns: number, columns: number): string {
+  const { step } = line;
+  const label = labelOf(line).padEnd(labelColumns);
   const room = Math.min(BAR_COLUMNS, columns - label.length - 3);
   if (step === 0 || room < 10) return label.trimEnd();
   return label + bar(step / STEPS_TOTAL, room);

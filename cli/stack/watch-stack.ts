@@ -129,6 +129,10 @@ function end(services: readonly ServiceProgress[], { out, err }: Context): void 
 function lineOf(progress: ServiceProgress, isUpdate: boolean): ProgressLine {
   const { name, state, done, total, trouble, service } = progress;
   if (progress.isComplete) return { id: name, text: "complete", step: STEPS_TOTAL };
+  // The counts would be those of the old release, and read like a success.
+  const isUndone = isUpdate && service?.UpdateStatus?.State?.startsWith("rollback_");
+  if (isUndone && state !== "running")
+    return { id: name, text: state === "converging" ? "rolling back" : "rolled back", step: 0 };
   const waiting = service?.PreStart && releaseText(service);
   if (waiting) return { id: name, text: waiting, step: 0 };
   if (trouble) return { id: name, text: trouble.text, step: 0 };

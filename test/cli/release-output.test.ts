@@ -79,6 +79,20 @@ describe("the output of a release", function () {
   });
 });
 
+describe("the bars of services", () => {
+  it("begin in one column, after a blank", () => {
+    const lines = [
+      { id: "db", text: "1/1", step: STEPS_TOTAL },
+      { id: "worker", text: "1/1, watched", step: 1 },
+    ];
+    const drawn = progressLines({ overall: "", lines, note: undefined, verify: undefined }, 80);
+    assert.deepEqual(
+      drawn.slice(1).map((line) => line.indexOf(" [")),
+      [20, 20],
+    );
+  });
+});
+
 describe("the progress of more services than a terminal has lines", () => {
   it("fits, and shows those that are not finished", () => {
     const lines = Array.from({ length: 40 }, (_, n) => ({
