@@ -1,4 +1,4 @@
-import { fieldOf, textOf, type Value } from "./document.ts";
+import { childOf, fieldOf, textOf, type Value } from "./document.ts";
 import type { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
 
@@ -73,14 +73,24 @@ export function optionValues({ options }: Pick<Build, "options">, flag: string):
   return options.filter((one) => one.startsWith(start)).map((one) => one.slice(start.length));
 }
 
-function optionsOf(build: Section, directory: string, place: (path: string) => string): string[] {
+type PlacePath = (path: string, origin?: Value) => string;
+
+/** The entry `name` of a mapping, or of a list of `NAME=VALUE`. With `extends`, each entry may come from another folder. */
+function entryOf(pairs: Value | undefined, name: string): Value | undefined {
+  if (pairs?.kind !== "list") return childOf(pairs, name);
+  return pairs.items.findLast((item) => textOf(item).startsWith(`${name}=`));
+}
+
+function optionsOf(build: Section, directory: string, place: PlacePath): string[] {
+  const placed = (key: string, name: string, path: string): string =>
+    `${name}=${path.startsWith(SERVICE) ? path : place(path, entryOf(build.value(key), name))}`;
   const file = build.text("dockerfile");
   const isBeside = file !== undefined && !file.startsWith("/") && !REMOTE.test(directory);
   const hosts = [...build.pairs("extra_hosts")].map((pair) => pair.filter(Boolean).join(":"));
   const isOne = build.value("ssh")?.kind === "scalar";
   const keys = isOne
     ? build.texts("ssh")
-    : [...build.pairs("ssh")].map(([id, path]) => (path ? `${id}=${place(path)}` : id));
+    : [...build.pairs("ssh")].map(([id, path]) => (path ? placed("ssh", id, path) : id));
   return [
     ...(file === undefined ? [] : [`--file=${isBeside ? `${directory}/${file}` : file}`]),
     ...Object.entries(VALUES).flatMap(([key, flag]) =>
@@ -89,7 +99,7 @@ function optionsOf(build: Section, directory: string, place: (path: string) => s
     ...Object.entries(SWITCHES).flatMap(([key, flag]) => (build.flag(key) ? [`--${flag}`] : [])),
     ...Object.entries(build.labels("labels")).map(([key, value]) => `--label=${key}=${value}`),
     ...Object.entries(build.labels("additional_contexts")).map(
-      ([name, path]) => `--build-context=${name}=${path.startsWith(SERVICE) ? path : place(path)}`,
+      ([name, path]) => `--build-context=${placed("additional_contexts", name, path)}`,
     ),
     ...keys.map((key) => `--ssh=${key}`),
     ...hosts.map((host) => `--add-host=${host}`),

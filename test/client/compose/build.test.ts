@@ -19,6 +19,18 @@ describe("build in a Compose file", () => {
     assert.equal(load("{ build: ., image: shop:1 }").builds?.[0]?.image, "shop:1");
   });
 
+  it("finds each additional context beside the file that names it", () => {
+    const base = "services: { b: { build: { context: ., additional_contexts: [one=x] } } }";
+    const web =
+      "{ extends: { file: sub/base.yml, service: b }, build: { additional_contexts: [two=x] } }";
+    const files = { "/project/sub/base.yml": base };
+    const stack = loadText(`services: { web: ${web} }`, { build: true, isCompose: true, files });
+    assert.deepEqual(stack.builds?.[0]?.options, [
+      "--build-context=one=/project/sub/x",
+      "--build-context=two=/project/x",
+    ]);
+  });
+
   it("is suggested for a service that has a build section but no image", () => {
     assert.throws(
       () => loadText("services:\n  web: { build: . }\n"),
