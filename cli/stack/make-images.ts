@@ -20,10 +20,17 @@ import { dataWorkOf } from "../data/data-work.ts";
 import { buildOnNode, dockerfileOf, localNeed } from "../data/node-build.ts";
 import { buildImage, isSeparateBuilder, ownEngine, ownImage } from "../data/own-docker.ts";
 import { nodesPlatform, placeOf } from "./build-place.ts";
+import { findTagged } from "./built-images.ts";
 import { runBuilds } from "./run-builds.ts";
 
 type Pins = ReadonlyMap<string, Pin>;
-type Upload = NonNullable<ImagePush["upload"]>;
+
+/** A build in the user's engine. */
+interface Result {
+  readonly upload: NonNullable<ImagePush["upload"]>;
+  /** One of them is the swarm's ID for it, unless the builder has told only the engine's. */
+  readonly ids: readonly string[];
+}
 
 /** The user's `docker`. */
 interface Local {
@@ -71,7 +78,7 @@ function withPlatform(build: Build, fallback: string | undefined): Build {
 /** Gives one node each image. The others fetch it when they need it. Further names of an image send no data. */
 async function distribute(
   { api, names }: Order,
-  uploads: ReadonlyMap<string, Upload | undefined>,
+  results: ReadonlyMap<string, Result>,
   context: Context,
 ): Promise<Pins> {
   const pins = new Map<string, Pin>();
@@ -79,11 +86,18 @@ async function distribute(
   using work = dataWorkOf(api, context, {});
   const silent = { ...work, onProgress: (): void => {} };
   for (const [name, second] of names) {
-    const upload = uploads.get(name);
-    if (!upload)
+    const result = results.get(name);
+    if (!result)
       throw failedPrecondition(
         `your engine does not have the new build of ${name}: another command has replaced it, or the builder has not loaded it. Try again, if need be after: docker buildx use default`,
       );
+    const { upload, ids } = result;
+    // A push takes a connection of its own. One with a second name also has to give that a new time.
+    const { built } = second ? {} : await findTagged(api, name, name);
+    if (built && ids.some((id) => built.pin.image.endsWith(`@${id}`))) {
+      pins.set(name, built.pin);
+      continue;
+    }
     const { ID, OS, Architecture } = upload.image;
     const image = await pushImage(sent.has(ID) ? silent : work, { name, upload, toOneNode: true });
     sent.add(ID);
@@ -119,7 +133,7 @@ async function makeHere(order: Order, local: Local, context: Context): Promise<P
     builder === "legacy" ? context : { ...context, env: { ...env, DOCKER_BUILDKIT: "1" } };
   // Without this, a separate builder keeps its result, and the engine's older image would be released.
   const load = builder === "buildx" ? ["--load"] : [];
-  const uploads = new Map<string, Upload | undefined>();
+  const results = new Map<string, Result>();
   await runBuilds(order.jobs, own, async ({ build, images, bases }, inner, log) => {
     inner.err.write(`Building ${images.join(", ")}\n`);
     const whole = withSecrets(withPlatform(build, order.platform), "here");
@@ -132,10 +146,11 @@ async function makeHere(order: Order, local: Local, context: Context): Promise<P
     if (!images.some((image) => order.names.has(image))) return;
     const ids = result.ids();
     const upload = await ownImage(build.image, inner, ids.length > 0 ? ids : [build.image]);
-    for (const image of images) uploads.set(image, upload);
+    if (!upload) return;
+    for (const image of images) results.set(image, { upload, ids: [upload.image.ID, ...ids] });
   });
   // Only now, so that a failed build leaves the swarm with no half of a release.
-  return distribute(order, uploads, context);
+  return distribute(order, results, context);
 }
 
 async function makeOnNode({ api, jobs, names, platform }: Order, context: Context): Promise<Pins> {

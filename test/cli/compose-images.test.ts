@@ -181,6 +181,18 @@ describe("the images of a project", function () {
       assert.equal(await deployed(), "shop_web=one");
     });
 
+  it("are not sent again while they have their names on a node", async () => {
+    rig.project("  web: { build: . }");
+    const stamps = [];
+    for (const text of ["one", "one", "two", "one"]) {
+      source(text);
+      await compose("up --build");
+      stamps.push(tags.get("shop-web:latest"));
+      assert.equal(await deployed(), `shop_web=${text}`);
+    }
+    assert.deepEqual([new Set(stamps).size, stamps.at(-1)?.ID], [3, idOf("one")]);
+  });
+
   it("are said to differ if services with one build keep different ones", async () => {
     rig.project("  web: { build: . }\n  worker: { build: . }");
     await compose("up");
