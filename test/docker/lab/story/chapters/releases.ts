@@ -137,7 +137,7 @@ export function releases(story: Story): void {
       await story.type(`echo slow >version.txt && echo '${SLOW_START}' >>Dockerfile`);
       const { failures } = await visited(async () => {
         assert.match(await story.type(`${story.up} --build`), /stops first.* its site wait/);
-        assert.equal(await page("version.txt"), "slow\n");
+        assert.equal(await page("version.txt"), "slow");
       });
       assert.deepEqual(failures, []);
       await story.assertDataIsWhole();
