@@ -63,6 +63,9 @@ function pathOfFile(item: Value, directory: string): string {
   return resolve(directory, fieldOf(item, "target") ?? fieldOf(item, "source") ?? textOf(item));
 }
 
+/** For a merge, Compose takes a port without an address for one with this. */
+const ANY_ADDRESS = "0.0.0.0";
+
 /** Address, published port, target and protocol, in the short and the long form alike. */
 function portKey(item: Value): string {
   if (item.kind === "mapping") {
@@ -72,13 +75,13 @@ function portKey(item: Value): string {
       "protocol",
       "host_ip",
     ].map((key) => fieldOf(item, key));
-    return `${address} ${published ?? ""}:${target ?? ""}/${protocol}`;
+    return `${address || ANY_ADDRESS} ${published ?? ""}:${target ?? ""}/${protocol}`;
   }
   return keyOr(textOf(item), (text) => {
     const { count, portAt, address } = readPortRange(text);
     if (count > 1) return text;
     const first = portAt(0);
-    return `${address} ${first.PublishedPort ?? ""}:${first.TargetPort}/${first.Protocol ?? "tcp"}`;
+    return `${address || ANY_ADDRESS} ${first.PublishedPort ?? ""}:${first.TargetPort}/${first.Protocol ?? "tcp"}`;
   });
 }
 

@@ -82,6 +82,15 @@ describe("Compose's meaning of values", () => {
     assert.equal(spec.TaskTemplate.Resources!.Limits?.Pids, undefined);
   });
 
+  it("lets a later port without an address replace the one at 0.0.0.0", () => {
+    const later = "ports: [{ target: 80, published: 8080, mode: host }]";
+    const { Ports = [] } = web(['ports: ["0.0.0.0:8080:80"]', later]).spec.EndpointSpec ?? {};
+    assert.deepEqual(
+      Ports.map(({ PublishMode }) => PublishMode),
+      ["host"],
+    );
+  });
+
   it("counts a port or a mount once, however it is spelled", () => {
     const { spec, container } = web([
       'ports: ["80-81:80-81", "0.0.0.0:80:80"], volumes: ["/a:/x", "/b:/x/"]',
