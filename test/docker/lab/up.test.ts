@@ -240,7 +240,7 @@ volumes: { rows: }`,
     assert.ok(after.length === 1 && after[0] !== first, `${after.join()}: ${said}`);
   });
 
-  it("runs the image's command without its entrypoint, and asks before it loses a volume of the image", async () => {
+  it("runs the image's command without its entrypoint, and keeps a volume of the image through a release", async () => {
     const there = await project(
       "image",
       '  app: { build: ., init: true, entrypoint: [], environment: ["V=${V}"] }',
@@ -251,12 +251,13 @@ volumes: { rows: }`,
     );
     const up = (version: number) => `${there} V=${version} swarm --team art up`;
     await host().run("swarm team create art");
-    assert.match(await host().run(up(1)), /declares a volume at \/state/);
+    assert.match(await host().run(up(1)), /keeps \/state in a volume of its image/);
     await host().run("swarm service exec image_app touch /state/row");
-    const { code, out } = await host().try(up(2));
-    assert.equal(code, 1);
-    assert.match(out, /save them first[^]*--yes/);
-    await host().run(`swarm service exec image_app test -f /state/row; ${up(2)} --yes`);
+    await host().run(up(2));
+    assert.equal(
+      await host().run("swarm service exec image_app sh -c 'echo $V /state/*'"),
+      "2 /state/row",
+    );
   });
 
   it("copies a named volume from a machine that is no node", async () => {
