@@ -29,6 +29,7 @@ import {
 import { CLUSTER_ID } from "../../sim/swarm/cluster.ts";
 import { SERVICES, type Request, type ServiceName, type Setup } from "../world.ts";
 import { apiOf } from "./api.ts";
+import { noteDecision } from "./decisions.ts";
 import type { SimManager } from "./manager.ts";
 import { MANAGER } from "./node.ts";
 
@@ -191,7 +192,9 @@ export class SimClient {
     const nodes = [...view.node.all()].map(nodeJson);
     const services = [...view.service.all()].map((service) => serviceJson(service));
     const facts = { nowMs, swarm: {}, nodes, services, tasks, volumes, failures: {} };
-    return volumeCheck(facts as unknown as Facts)?.findings ?? [];
+    const findings = volumeCheck(facts as unknown as Facts)?.findings ?? [];
+    noteDecision(nowMs, JSON.stringify({ volumes, findings }));
+    return findings;
   }
 
   async #volumes(fields: Fields<ListVolumesWork>): Promise<readonly NodeVolume[]> {

@@ -16,6 +16,7 @@ import { Wire } from "../../sim/swarm/wire.ts";
 import { demand } from "../../sim/violation.ts";
 import type { ClusterNode, Outcome, Setup, Watcher } from "../world.ts";
 import { SimClient } from "./client.ts";
+import { noteDecision } from "./decisions.ts";
 import { SimManager, type ManagerWorld, type SavedState } from "./manager.ts";
 import { MANAGER, SimNode, type NodeWorld } from "./node.ts";
 
@@ -145,8 +146,10 @@ export class SimCluster {
       };
     } catch (error) {
       if (!isSwarmError(error)) throw error;
-      return { isDone: false, text: [...client.lines, messageOf(error)].join("\n") };
+      client.lines.push(messageOf(error));
+      return { isDone: false, text: client.lines.join("\n") };
     } finally {
+      noteDecision(this.nowMs, client.lines.join("\n"));
       release?.();
     }
   }

@@ -28,6 +28,7 @@ import { failureLog } from "../../sim/failure-log.ts";
 import { Lane, SimClock, type Process } from "../../sim/raft/lane.ts";
 import type { Scheduler } from "../../sim/scheduler.ts";
 import type { Server } from "../../sim/swarm/wire.ts";
+import { noteDecision } from "./decisions.ts";
 import { MANAGER, type SimNode } from "./node.ts";
 import { NO_OFFSITE } from "../../fakes/repository.ts";
 
@@ -226,6 +227,7 @@ export class SimManager implements Process, Server {
     if (this.#leading === 0) notLeader();
     if (this.#world.raft.fillers > 0 && !isUrgent)
       throw new SwarmError("exhausted", "the disk of this manager is nearly full");
+    noteDecision(this.clock.now(), data);
     this.#world.onPropose?.();
     this.lane.after(this.#random.int(COMMIT_MAX_US), ["commit"], () => this.#commit());
     return await new Promise((done) => void this.#proposals.push({ data, done }));
