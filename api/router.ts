@@ -20,7 +20,7 @@ import { diskUsageRoutes } from "./routes/disk-usage.ts";
 import { eventRoutes } from "./routes/events.ts";
 import { identityProviderRoutes } from "./routes/identity-provider.ts";
 import { offsiteRoutes } from "./routes/offsite.ts";
-import { proxyRoutes } from "./routes/proxy.ts";
+import { proxyRoutes } from "./routes/sites.ts";
 import { logRoutes } from "./routes/logs.ts";
 import { nodeLoadRoutes } from "./routes/node-load.ts";
 import { nodeNetworkRoutes } from "./routes/node-networks.ts";

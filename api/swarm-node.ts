@@ -1,4 +1,4 @@
-import type { BackupSummary } from "../contract/prove-backup.ts";
+import type { BackupSummary } from "../programs/prove-backup.ts";
 import type {
   AttachRequest,
   AttachResponse,

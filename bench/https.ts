@@ -7,7 +7,7 @@ import { Agent, get } from "node:https";
 import { join } from "node:path";
 import { createSecureContext } from "node:tls";
 import { caddyConfig } from "../manager/sites/caddy-config.ts";
-import type { Host } from "../manager/store/site-lookup.ts";
+import type { Host } from "../manager/sites/site-lookup.ts";
 import { CERTIFICATES_DIR } from "../model/sites.ts";
 import { make } from "../proto/codec.ts";
 import { reservePort } from "../test/fakes/reserve-port.ts";

@@ -144,7 +144,7 @@ const context: Context = {
   },
   proveBackup: async (backup, signal) => {
     const { SWARMD } = await import("./daemon/start.ts");
-    return (await import("../contract/prove-backup.ts")).proveBackup(SWARMD, backup, signal);
+    return (await import("../programs/prove-backup.ts")).proveBackup(SWARMD, backup, signal);
   },
   terminal,
   machineRoot: "/",

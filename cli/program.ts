@@ -67,7 +67,7 @@ function addGroups(root: SwarmCommand, context: Context): void {
     (await import("./commands/node/index.ts")).addNodeCommands(command, context);
   });
   root.laterGroup("proxy", "Serve services over HTTPS", async (command) => {
-    (await import("./commands/proxy.ts")).addProxyCommands(command, context);
+    (await import("./sites/proxy-commands.ts")).addProxyCommands(command, context);
   });
   root.laterGroup("team", "Manage teams and their quotas", async (command) => {
     (await import("./commands/team.ts")).addTeamCommands(command, context);

@@ -10,7 +10,7 @@ import { upToDate } from "../model/up-to-date.ts";
 import type { Handover, Passage, Service } from "../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "./store/controller.ts";
 import { isPossible } from "./store/handover-lookup.ts";
-import { hostsOf, proxyOf } from "./store/site-lookup.ts";
+import { hostsOf, proxyOf } from "./sites/site-lookup.ts";
 import type { StoreView } from "./store/tables.ts";
 import type { Transaction } from "./store/transaction.ts";
 

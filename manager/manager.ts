@@ -4,7 +4,7 @@ import { CaServer } from "../ca/server.ts";
 import { abortable } from "../lib/abort.ts";
 import type { BaseModules } from "../lib/base-modules.ts";
 import { isSwarmError, unavailable } from "../lib/errors.ts";
-import { Restic } from "../contract/offsite/restic.ts";
+import { Restic } from "../programs/restic.ts";
 import { Scope } from "../lib/scope.ts";
 import type { Tracer } from "../lib/tracer.ts";
 import {

@@ -84,7 +84,7 @@ interface RunningSchedule {
 const SELF = [process.execPath, ...process.execArgv, process.argv[1] ?? ""];
 
 const prove: ScheduleModules["prove"] = async (backup, signal) =>
-  (await import("../contract/prove-backup.ts")).proveBackup(SELF, backup, signal);
+  (await import("../programs/prove-backup.ts")).proveBackup(SELF, backup, signal);
 
 async function openSchedule(
   options: ScheduleOptions,

@@ -63,7 +63,7 @@ const MESSAGE_READERS = [
   "cli/stack/data-directories.ts isDenied",
   "client/hosts/package.ts dpkgLockHolder",
   "client/transport/errors.ts detailsInText",
-  "contract/offsite/restic.ts Restic",
+  "programs/restic.ts Restic",
   "contract/registry-login.ts loginAdvice",
   "proto/rpc-error.ts bindErrno",
   "raft/shell/log/storage-error.ts storageError",

@@ -6,7 +6,7 @@ import {
   type PortConfig,
   type ServiceSpec,
 } from "../../proto/generated.ts";
-import { portName } from "../../proto/port-name.ts";
+import { portName } from "../../model/port-name.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { forbidden } from "../request-error.ts";
 

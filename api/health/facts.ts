@@ -5,7 +5,7 @@ import type { Offsite } from "../../contract/api/offsite-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { AddressUsage, Host, Manager, NodeTimes } from "../../contract/api/skep-types.ts";
 import type { Node, SwarmInfo, Task } from "../../contract/api/types.ts";
-import type { Site } from "../../contract/api/site-types.ts";
+import type { Site } from "../../contract/sites/site-types.ts";
 import type { StackRecord } from "../../contract/api/stack-record-types.ts";
 
 /** What one node knows about itself and its swarm. Unknown or unreadable facts are undefined. */

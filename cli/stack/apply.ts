@@ -26,7 +26,7 @@ import {
 import { isEmpty, planText } from "./plan-text.ts";
 import { stackWorkOf } from "./stack-work.ts";
 import { identityOf } from "./folder-identity.ts";
-import { watchSites } from "./watch-sites.ts";
+import { watchSites } from "../sites/watch-sites.ts";
 import { watchStack } from "./watch-stack.ts";
 import { confirmImageVolumes, noteImageVolumes } from "./image-volumes.ts";
 import { copyEngineVolumes, engineVolumesOf } from "./engine-volumes.ts";

@@ -14,7 +14,7 @@ import {
   type StackWriter,
 } from "../../contract/api/stack-record-types.ts";
 import { NO_REVISION } from "../../contract/api/stack-types.ts";
-import { HTTPS_LABEL } from "../../contract/options/sites.ts";
+import { HTTPS_LABEL } from "../../contract/sites/site-option.ts";
 import { ifFound, send, type Api } from "../api.ts";
 import { volumeNameOf } from "../compose/project-paths.ts";
 import { parseKept } from "./kept-files.ts";

@@ -1,5 +1,5 @@
 import { checkQuota } from "../../contract/api/quotas.ts";
-import { HTTPS_LABEL } from "../../contract/options/sites.ts";
+import { HTTPS_LABEL } from "../../contract/sites/site-option.ts";
 import { Problems } from "../compose/problems.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import type { Limit } from "../../lib/limit.ts";

@@ -5,7 +5,7 @@ import { AUTOSCALE } from "./autoscale.ts";
 import { DIRECTORIES, TARGETS } from "./files.ts";
 import { HOOKS } from "./hooks.ts";
 import { METRIC_GATE, STEPS } from "./release.ts";
-import { SITES } from "./sites.ts";
+import { SITES } from "../sites/site-option.ts";
 import * as values from "./values.ts";
 import { PROBE_HEADERS, PROBE_TARGET } from "./probe.ts";
 

@@ -13,7 +13,7 @@ import type * as Records from "../api/stack-record-types.ts";
 import type * as Stack from "../api/stack-types.ts";
 import type { AddressPool, Network } from "../api/types.ts";
 import { ADMIN, operate, route, view, orMembers } from "./route.ts";
-import type * as Sites from "../api/site-types.ts";
+import type * as Sites from "../sites/site-types.ts";
 
 type Get<Response, Query = {}> = { query: Query; response: Response };
 type Post<Body, Response, Query = {}> = { query: Query; body: Body; response: Response };

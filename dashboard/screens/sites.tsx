@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import type { Site } from "../../contract/api/site-types.ts";
+import type { Site } from "../../contract/sites/site-types.ts";
 import type { Tone } from "../core/states.ts";
 import { serviceLink } from "../route.ts";
 import { Title } from "../ui/layout.tsx";

@@ -1,7 +1,7 @@
 import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
-import { isReadOnly, volumeCapability } from "../../proto/csi-capability.ts";
+import { isReadOnly, volumeCapability } from "../../model/csi-capability.ts";
 import type { CsiIdentity, CsiPlugin } from "../../proto/csi-plugin.ts";
 import {
   CsiControllerService,

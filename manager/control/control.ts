@@ -12,7 +12,7 @@ import { explainCalls } from "./explain.ts";
 import { explainScale } from "./explain-scale.ts";
 import { extensionCalls } from "./extensions.ts";
 import { identityProviderApi } from "./identity-provider.ts";
-import { proxyApi } from "./proxy.ts";
+import { proxyApi } from "./sites/proxy.ts";
 import { redactOffsite } from "./redact.ts";
 import { joinTokenCalls } from "./join-tokens.ts";
 import { networkApi } from "./networks.ts";

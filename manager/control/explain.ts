@@ -9,7 +9,7 @@ import {
   type Service,
   type Task,
 } from "../../proto/generated.ts";
-import { portName } from "../../proto/port-name.ts";
+import { portName } from "../../model/port-name.ts";
 import { factsOf, type ClusterFacts } from "../scheduler/cluster-facts.ts";
 import { nameOf } from "../scheduler/filters/filter.ts";
 import { forecastService, type Forecast } from "../scheduler/forecast.ts";

@@ -18,7 +18,7 @@ import type { StoreView } from "../store/tables.ts";
 import { checkFixedAddresses } from "./fixed-addresses.ts";
 import { checkOwnPorts } from "./own-ports.ts";
 import { checkRestrictedPorts } from "./restricted-ports.ts";
-import { behindProxy, checkSites } from "./service-sites.ts";
+import { behindProxy, checkSites } from "./sites/service-sites.ts";
 import { checkSize } from "./size-limits.ts";
 import { allOf } from "../../model/workload.ts";
 import { effectiveContainers } from "../../model/containers.ts";

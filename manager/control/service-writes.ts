@@ -16,7 +16,7 @@ import {
 } from "../../proto/generated.ts";
 import { askerOf } from "../store/asker.ts";
 import { chargeQuota } from "../store/quota.ts";
-import { proxyOf } from "../store/site-lookup.ts";
+import { proxyOf } from "../sites/site-lookup.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { checkVersion, type ControlModules } from "./context.ts";
@@ -24,7 +24,7 @@ import { withDataAccess } from "./data-access.ts";
 import { withStepRetried } from "./retry-step.ts";
 import { specOfRevision, withRevision } from "./revisions.ts";
 import { checkReferences } from "./service-references.ts";
-import { behindProxy } from "./service-sites.ts";
+import { behindProxy } from "./sites/service-sites.ts";
 import {
   firstJobStatus,
   firstSpecVersion,

@@ -3,7 +3,7 @@ import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { QUOTA_RESOURCES } from "../../contract/api/quotas.ts";
 import { failedPrecondition, SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
-import { isSiteName } from "../../contract/options/sites.ts";
+import { isSiteName } from "../../contract/sites/site-option.ts";
 import { ownerOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
 import type {

@@ -6,7 +6,7 @@ import { createdAt, keepsRunning } from "../../model/task-state.ts";
 import { upToDate } from "../../model/up-to-date.ts";
 import { NodeState, type Service, type Task } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { runCommand, type CommandModules } from "../../proto/run-command.ts";
+import { runCommand, type CommandModules } from "../task-access/run-command.ts";
 import { closed, OPEN, unknown, type Judgement } from "./judgement.ts";
 
 const COMMAND_LIMIT_MS = 30_000;

@@ -36,11 +36,11 @@ import {
   tasksOf,
 } from "./choose.ts";
 import { mustNotBeHalfRestored } from "./holds.ts";
-import { LeaseSet } from "./leases.ts";
+import { LeaseSet } from "../node-work/leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import type { ChosenReplica } from "./records/choice.ts";
 import { leaseReplica, mustStayAvailable, untilMoved } from "./replicas.ts";
-import { untilStored } from "./until-stored.ts";
+import { untilStored } from "../node-work/until-stored.ts";
 
 const OCCASION = "the choice of a directory's node";
 

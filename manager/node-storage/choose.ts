@@ -22,7 +22,7 @@ import type { Transaction } from "../store/transaction.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { putHolds } from "./holds.ts";
 import { leaseVolume } from "./incoming.ts";
-import { LeaseSet } from "./leases.ts";
+import { LeaseSet } from "../node-work/leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { noteChoice, type Choice, type ChosenReplica, type Outcome } from "./records/choice.ts";
 import { CopyDraft, placeOf } from "./records/copy-draft.ts";
@@ -33,7 +33,7 @@ import {
   replicaName,
   untilMoved,
 } from "./replicas.ts";
-import { untilStored } from "./until-stored.ts";
+import { untilStored } from "../node-work/until-stored.ts";
 import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
 
 const OCCASION = "the choice of a volume's copy";

@@ -3,7 +3,7 @@ import { messageOf } from "../../lib/errors.ts";
 import { copyId } from "../../model/volume-copies.ts";
 import { VolumeWorkStep } from "../../proto/generated.ts";
 import type { DataModules } from "./modules.ts";
-import { volumeWork } from "./node-calls.ts";
+import { volumeWork } from "../node-work/node-calls.ts";
 import type { PlacedVolume } from "./records/copy-draft.ts";
 
 const DISCARD_WAIT_MS = 60_000;

@@ -16,9 +16,9 @@ import {
   type NodeWork,
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { withCommonId } from "./image-sources.ts";
+import { withCommonId } from "../images/image-sources.ts";
 import type { DataModules } from "./modules.ts";
-import { hostnameOf } from "./node-calls.ts";
+import { hostnameOf } from "../node-work/node-calls.ts";
 import { described, troubledCopies, unlisted } from "./records/listing.ts";
 import { visibleVolumes } from "./team-scope.ts";
 

@@ -2,8 +2,8 @@ import type { OpenRepository } from "../../contract/offsite/repository.ts";
 import type { Fields } from "../../proto/codec.ts";
 import type { AccessInput, AccessOutput, WorkProgress, Team } from "../../proto/generated.ts";
 import type { WithStore } from "../store/controller.ts";
-import type { Leases } from "./leases.ts";
-import type { NodeCalls } from "./node-calls.ts";
+import type { Leases } from "../node-work/leases.ts";
+import type { NodeCalls } from "../node-work/node-calls.ts";
 import type { VolumeRecords } from "./records/volume-records.ts";
 
 export interface DataModules extends WithStore {

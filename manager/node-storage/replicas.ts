@@ -18,9 +18,9 @@ import { slotKey } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
 import { putHolds } from "./holds.ts";
-import { slotLease } from "./leases.ts";
+import { slotLease } from "../node-work/leases.ts";
 import type { Client, DataModules } from "./modules.ts";
-import { untilStored } from "./until-stored.ts";
+import { untilStored } from "../node-work/until-stored.ts";
 import { mayMountImageVolume } from "../../model/image-volumes.ts";
 
 /** How long a replica may take to run again before the command stops waiting for it. */

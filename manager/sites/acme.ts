@@ -2,7 +2,7 @@
 import { Agent } from "node:https";
 import { abortable } from "../../lib/abort.ts";
 import { machineTrust } from "../../contract/webhook.ts";
-import type { EnabledProxy } from "../store/site-lookup.ts";
+import type { EnabledProxy } from "./site-lookup.ts";
 
 const REQUEST_LIMIT_MS = 30_000;
 const ANSWER_BYTES_MAX = 1 << 20;

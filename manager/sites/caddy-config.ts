@@ -1,7 +1,7 @@
-/** Caddy's JSON for the swarm's sites. Users contribute only names, paths and ports that contract/options/sites.ts has accepted. */
+/** Caddy's JSON for the swarm's sites. Users contribute only names, paths and ports that contract/sites/site-option.ts has accepted. */
 import { createHash, createPublicKey } from "node:crypto";
 import { CERTIFICATES_DIR } from "../../model/sites.ts";
-import type { Host, Route } from "../store/site-lookup.ts";
+import type { Host, Route } from "./site-lookup.ts";
 import { holdFileOf } from "./held-requests.ts";
 
 export const CHALLENGE_PATH = "/.well-known/acme-challenge/";

@@ -14,7 +14,7 @@ import { BusyAuthority, type OpenAuthority } from "./acme.ts";
 import { CHALLENGE_PATH, thumbprintOf } from "./caddy-config.ts";
 import { blocksOrder, reachProblem, type CallName } from "./name-check.ts";
 import { dueAt, failed, issued } from "./renewal.ts";
-import { hostsOf, NAMES_MAX, proxyOf, type EnabledProxy, type Host } from "../store/site-lookup.ts";
+import { hostsOf, NAMES_MAX, proxyOf, type EnabledProxy, type Host } from "./site-lookup.ts";
 import { serves } from "../../model/task-state.ts";
 
 const AT_ONCE_MAX = 4;

@@ -6,7 +6,7 @@ import { hasImageVolumes } from "../../model/image-volumes.ts";
 import { serves } from "../../model/task-state.ts";
 import { isUpdating } from "../../model/update-options.ts";
 import { UpdateConfigOrder, type Service } from "../../proto/generated.ts";
-import type { Host } from "../store/site-lookup.ts";
+import type { Host } from "./site-lookup.ts";
 import type { StoreView } from "../store/tables.ts";
 
 /** The file for the service at this virtual address. No site can have such a name. */

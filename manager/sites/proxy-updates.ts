@@ -10,10 +10,10 @@ import { hostnameOf, isSilent, isWanted, stateOf } from "../../model/task-state.
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
-import { runCommand, type CommandModules } from "../../proto/run-command.ts";
+import { runCommand, type CommandModules } from "../task-access/run-command.ts";
 import { caddyConfig, thumbprintOf } from "./caddy-config.ts";
 import { holdFilesOf } from "./held-requests.ts";
-import { hostsOf, proxyOf, type Host } from "../store/site-lookup.ts";
+import { hostsOf, proxyOf, type Host } from "./site-lookup.ts";
 
 const AT_ONCE_MAX = 8;
 const COMMAND_LIMIT_MS = 60_000;

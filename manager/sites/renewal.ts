@@ -2,7 +2,7 @@
 import { checkServerCertificate } from "../../ca/server-certificate.ts";
 import { normalizePem } from "../../ca/root.ts";
 import type { SiteCertificate } from "../../proto/generated.ts";
-import type { EnabledProxy } from "../store/site-lookup.ts";
+import type { EnabledProxy } from "./site-lookup.ts";
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;

@@ -7,8 +7,8 @@ import {
   writeService,
 } from "../../client/calls/services.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { unneededImages } from "../../manager/node-storage/needed-images.ts";
-import { oneOffSpec } from "../../manager/node-storage/run.ts";
+import { unneededImages } from "../../manager/images/needed-images.ts";
+import { oneOffSpec } from "../../manager/one-off/run.ts";
 import { effectiveContainers } from "../../model/containers.ts";
 import { replicaOf } from "../../model/volume-mounts.ts";
 import { clusterMounts } from "../../model/workload.ts";
@@ -17,7 +17,7 @@ import { placeClusterMounts } from "../../worker/runtime/mounts.ts";
 import { counts, placeAll, sizedNode, tasksOf } from "../manager/scheduler/cases.ts";
 import { noFiles } from "../worker/runtime/tasks.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
-import { ImageCopies } from "../../manager/node-storage/images.ts";
+import { ImageCopies } from "../../manager/images/images.ts";
 import type { DataModules } from "../../manager/node-storage/modules.ts";
 
 const template = (container = {}, task = {}) => ({

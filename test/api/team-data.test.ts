@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { send, type Api } from "../../client/api.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { accessOfRun, withVolumesOf } from "../../manager/node-storage/run-volumes.ts";
-import { noteBuilt } from "../../manager/node-storage/team-images.ts";
+import { accessOfRun, withVolumesOf } from "../../manager/one-off/run-volumes.ts";
+import { noteBuilt } from "../../manager/images/team-images.ts";
 import { factsOf } from "../../manager/scheduler/cluster-facts.ts";
 import { featureFilter } from "../../manager/scheduler/filters/features.ts";
 import { forbiddenCopyFilter } from "../../manager/scheduler/filters/volume-copies.ts";

@@ -4,7 +4,7 @@ import { openControl } from "../../manager/control/control.ts";
 import { OverlayBooks } from "../../manager/dispatcher/networks/overlay-books.ts";
 import { runHandovers } from "../../manager/handovers.ts";
 import { ORCHESTRATORS } from "../../manager/orchestrator/orchestrators.ts";
-import { hostsOf, proxyOf } from "../../manager/store/site-lookup.ts";
+import { hostsOf, proxyOf } from "../../manager/sites/site-lookup.ts";
 import { HANDOVER_FIELD } from "../../manager/store/unstorable.ts";
 import { HANDOVER_MS_MAX } from "../../model/handover.ts";
 import { isOnNode, isWanted, stateOf } from "../../model/task-state.ts";

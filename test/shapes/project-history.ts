@@ -7,7 +7,7 @@ import { OpenQuestions } from "../../client/stack/planner/questions.ts";
 import { folderOf, mustBeNewProject } from "../../client/stack/same-folder.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import { hostsOf, proxyOf } from "../../manager/store/site-lookup.ts";
+import { hostsOf, proxyOf } from "../../manager/sites/site-lookup.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { Tally } from "../histories/history.ts";

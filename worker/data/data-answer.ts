@@ -5,7 +5,7 @@ import { CHUNK_BYTES, chunksOf } from "../../lib/chunks.ts";
 import { pinnedTo } from "../../contract/api/image.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { failedPrecondition, invalid, messageOf, SwarmError } from "../../lib/errors.ts";
-import { Restic } from "../../contract/offsite/restic.ts";
+import { Restic } from "../../programs/restic.ts";
 import { write } from "../../lib/stream-write.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import type {

@@ -10,7 +10,7 @@ import type {
   OverlayTask,
   OverlayUpdate,
 } from "../../proto/generated.ts";
-import { overlayKey } from "../../proto/overlay-key.ts";
+import { overlayKey } from "../../model/overlay-key.ts";
 
 /** The map of one overlay: its nodes, tasks and services, with their addresses. */
 export interface Overlay {

@@ -4,7 +4,7 @@ import { sleep, type Clock } from "../../lib/clock.ts";
 import { taskName } from "../../model/task-name.ts";
 import { PortProtocol, PublishMode, TaskState } from "../../proto/generated.ts";
 import type { PortConfig, Task, TaskStatus } from "../../proto/generated.ts";
-import { portName } from "../../proto/port-name.ts";
+import { portName } from "../../model/port-name.ts";
 import { listenedPortsOf } from "../runtime/listened-ports.ts";
 import type { PortTroubles } from "./port-troubles.ts";
 

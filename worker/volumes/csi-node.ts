@@ -1,6 +1,6 @@
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
-import { isReadOnly, volumeCapability } from "../../proto/csi-capability.ts";
+import { isReadOnly, volumeCapability } from "../../model/csi-capability.ts";
 import type { CsiPlugin } from "../../proto/csi-plugin.ts";
 import {
   CsiNodeService,

@@ -12,7 +12,7 @@ import { about } from "../../../client/hosts/until.ts";
 import { ago } from "../../../lib/ago.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import type { RepositoryAccess } from "../../../contract/offsite/repository.ts";
-import { Restic } from "../../../contract/offsite/restic.ts";
+import { Restic } from "../../../programs/restic.ts";
 import { chooseState, FORMAT_TAG, statesAmong } from "../../../contract/offsite/snapshots.ts";
 import {
   accessBody,

@@ -6,7 +6,7 @@ import type { Labels } from "../../../contract/api/base-types.ts";
 import { containersIn } from "../../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { entriesOf } from "../../../contract/api/host-access.ts";
-import { HTTPS_LABEL, SITES } from "../../../contract/options/sites.ts";
+import { HTTPS_LABEL, SITES } from "../../../contract/sites/site-option.ts";
 import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
 import { invalid } from "../../../lib/errors.ts";
 import { isJobSpec } from "../../calls/services.ts";

@@ -4,7 +4,7 @@ import { isOpen } from "../../../model/handover.ts";
 import { labelOf } from "../../../model/owner.ts";
 import type { Service } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { handoverText } from "../site-states.ts";
+import { handoverText } from "../sites/site-states.ts";
 
 export function handoverTexts(
   view: StoreView,

@@ -13,7 +13,7 @@ import {
 } from "../../../proto/generated.ts";
 import { isPossible } from "../../store/handover-lookup.ts";
 import { limitedTeam } from "../../store/quota.ts";
-import { proxyOf } from "../../store/site-lookup.ts";
+import { proxyOf } from "../../sites/site-lookup.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 

@@ -9,7 +9,7 @@ import {
   type ClientPolicy,
   type EndpointSpec,
 } from "../../../proto/generated.ts";
-import { portName } from "../../../proto/port-name.ts";
+import { portName } from "../../../model/port-name.ts";
 import { checkEnum } from "./check.ts";
 
 export function checkClientPolicy(policy: ClientPolicy, endpoint: EndpointSpec | null): void {

@@ -7,7 +7,7 @@ import type {
   OverlayNetwork,
   OverlayUpdate,
 } from "../../../proto/generated.ts";
-import { overlayKey } from "../../../proto/overlay-key.ts";
+import { overlayKey } from "../../../model/overlay-key.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { Frontier } from "./frontier.ts";
 import { itemOf, servesElsewhere, type ItemKind, type OverlayItem } from "./overlay-items.ts";

@@ -10,7 +10,7 @@ import type {
 } from "../../../proto/generated.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { Client } from "../modules.ts";
-import { noInputs } from "../node-calls.ts";
+import { noInputs } from "../../node-work/node-calls.ts";
 import type { OperationTable } from "./operation-table.ts";
 
 export const TEXT_CHARS_MAX = 1_000;

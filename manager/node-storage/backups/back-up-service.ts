@@ -9,7 +9,7 @@ import { make } from "../../../proto/codec.ts";
 import type { AccessInput, DataOperation, ReachApi, Service } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
-import { Busy } from "../leases.ts";
+import { Busy } from "../../node-work/leases.ts";
 import type { DataModules } from "../modules.ts";
 import { untilConfirmed } from "../records/until-confirmed.ts";
 import { TEXT_CHARS_MAX, withWarning, type Attempt } from "./attempt.ts";

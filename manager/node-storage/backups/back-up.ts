@@ -13,9 +13,9 @@ import {
   type VolumeBackup,
 } from "../../../proto/generated.ts";
 import { leaseVolume } from "../incoming.ts";
-import { Busy, LeaseSet } from "../leases.ts";
+import { Busy, LeaseSet } from "../../node-work/leases.ts";
 import type { Client, DataModules } from "../modules.ts";
-import { volumeWork } from "../node-calls.ts";
+import { volumeWork } from "../../node-work/node-calls.ts";
 import { replicaName } from "../replicas.ts";
 import { mustOwnAlone } from "../team-scope.ts";
 import { withConfinement } from "../../store/confined-commands.ts";

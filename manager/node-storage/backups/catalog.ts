@@ -16,7 +16,7 @@ import {
   type UnaskedNode,
 } from "../../../proto/generated.ts";
 import type { Client, DataModules } from "../modules.ts";
-import { hostnameOf, type End } from "../node-calls.ts";
+import { hostnameOf, type End } from "../../node-work/node-calls.ts";
 import {
   backupsAmong,
   listSnapshots,

@@ -7,7 +7,7 @@ import { hasFeature } from "../../../model/node-features.ts";
 import { serves } from "../../../model/task-state.ts";
 import type { AccessOutput, Task } from "../../../proto/generated.ts";
 import type { Client, DataModules } from "../modules.ts";
-import { Feed } from "../node-calls.ts";
+import { Feed } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { mustStayAvailable, replicaName } from "../replicas.ts";
 

@@ -33,7 +33,7 @@ import { NodeInfo } from "../../scheduler/node-info.ts";
 import type { Store } from "../../store/store.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
-import { hostnameOf } from "../node-calls.ts";
+import { hostnameOf } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { neededBy } from "../records/needs.ts";
 import { obstacleIn } from "../replicas.ts";

@@ -13,12 +13,12 @@ import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { putHolds, releaseHolds } from "../holds.ts";
-import { LeaseSet } from "../leases.ts";
+import { LeaseSet } from "../../node-work/leases.ts";
 import type { Client, DataModules } from "../modules.ts";
 import { CopyDraft, type PlacedVolume, placeOf } from "../records/copy-draft.ts";
 import { handOver } from "../records/handover.ts";
 import { leaseReplica, replicaName, tasksInSlot, untilMoved } from "../replicas.ts";
-import { untilStored } from "../until-stored.ts";
+import { untilStored } from "../../node-work/until-stored.ts";
 import { isIn, mustBeLost, sourceOf, type Group } from "./recover-plan.ts";
 
 const OCCASION = "a recovery of volumes";

@@ -10,9 +10,9 @@ import type {
   VolumeCopy,
 } from "../../../proto/generated.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
-import { LeaseSet } from "../leases.ts";
+import { LeaseSet } from "../../node-work/leases.ts";
 import type { Client, DataModules } from "../modules.ts";
-import { hostnameOf } from "../node-calls.ts";
+import { hostnameOf } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { replicaName } from "../replicas.ts";
 import { findBackups } from "./catalog.ts";

@@ -17,7 +17,7 @@ import type {
 import type { StoreView } from "../../store/tables.ts";
 import { putHolds, releaseHolds } from "../holds.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
-import { LeaseSet } from "../leases.ts";
+import { LeaseSet } from "../../node-work/leases.ts";
 import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { neededBy } from "../records/needs.ts";

@@ -22,7 +22,7 @@ import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { type Client, type DataModules, withProgress } from "../modules.ts";
-import { volumeWork } from "../node-calls.ts";
+import { volumeWork } from "../../node-work/node-calls.ts";
 import { type PlacedVolume, placeOf } from "../records/copy-draft.ts";
 import { noteRestored } from "../records/handover.ts";
 import { mustBeHoldable } from "../replicas.ts";

@@ -2,7 +2,7 @@ import { failedPrecondition } from "../../../lib/errors.ts";
 import type { Task } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
 import { releaseOn } from "../holds.ts";
-import { LeaseSet } from "../leases.ts";
+import { LeaseSet } from "../../node-work/leases.ts";
 import type { Client, DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import {

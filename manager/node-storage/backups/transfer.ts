@@ -14,9 +14,9 @@ import {
   type VolumeWork,
   type WorkProgress,
 } from "../../../proto/generated.ts";
-import { transferDirectly, type Transfer } from "../direct-transfer.ts";
+import { transferDirectly, type Transfer } from "../../node-work/direct-transfer.ts";
 import { type Client, type DataModules, type Reporter, withProgress } from "../modules.ts";
-import { volumeWork, type End } from "../node-calls.ts";
+import { volumeWork, type End } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { onFiles, readFile } from "./catalog.ts";
 import type { FoundVolume } from "./find-copy.ts";

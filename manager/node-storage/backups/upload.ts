@@ -1,7 +1,7 @@
 import { linked } from "../../../lib/abort.ts";
 import type { AccessInput } from "../../../proto/generated.ts";
 import type { DataModules } from "../modules.ts";
-import type { End } from "../node-calls.ts";
+import type { End } from "../../node-work/node-calls.ts";
 
 /**
  * Uploads `content` to a node as the input of its work. If `content` fails, the node never sees the end of the input,

@@ -5,7 +5,7 @@ import { isRestored } from "../../../model/volume-copies.ts";
 import type { Service } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { DataModules } from "../modules.ts";
-import { untilStored } from "../until-stored.ts";
+import { untilStored } from "../../node-work/until-stored.ts";
 
 /** After an ordinary start of the managers, the nodes have listed their volumes by then. */
 const WAIT_MS = 30_000;

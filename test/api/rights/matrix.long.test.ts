@@ -10,7 +10,7 @@ import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
 import { splitKey } from "../../../contract/routes/route.ts";
 import { ROUTES, type RouteKey } from "../../../contract/routes/table.ts";
 import { versionOf } from "../../../manager/store/table.ts";
-import { untilStored } from "../../../manager/node-storage/until-stored.ts";
+import { untilStored } from "../../../manager/node-work/until-stored.ts";
 import { openTeamCluster, type TeamCluster } from "../team-cluster.ts";
 import {
   OPTION_TRIALS,

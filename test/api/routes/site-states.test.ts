@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { make, type Fields } from "../../../proto/codec.ts";
 import type { SiteState } from "../../../proto/generated.ts";
-import { siteJson } from "../../../api/routes/proxy.ts";
+import { siteJson } from "../../../api/routes/sites.ts";
 
 describe("the state of a site that is not served", () => {
   function shown(site: Fields<SiteState>): readonly unknown[] {

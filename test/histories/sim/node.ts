@@ -18,7 +18,7 @@ import type {
   Task,
 } from "../../../proto/generated.ts";
 import { STORABLE } from "../../../proto/storable.ts";
-import { Feed } from "../../../manager/node-storage/node-calls.ts";
+import { Feed } from "../../../manager/node-work/node-calls.ts";
 import { mustBeCurrent } from "../../../worker/data/generation.ts";
 import type { Digests } from "../../../worker/data/volume-list.ts";
 import type { HostPaths } from "../../../worker/data/host-paths.ts";

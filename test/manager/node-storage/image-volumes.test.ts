@@ -7,7 +7,7 @@ import type { KnownFinding } from "../../../contract/api/skep-types.ts";
 import { imageVolumeName, imageVolumeOwner } from "../../../contract/image-volume.ts";
 import { chooseVolume } from "../../../manager/node-storage/choose.ts";
 import { listVolumes, recordedVolumes } from "../../../manager/node-storage/inventory.ts";
-import { planMoves } from "../../../manager/node-storage/move-survey.ts";
+import { planMoves } from "../../../manager/node-storage/moves/move-survey.ts";
 import { pruneClassOf } from "../../../manager/node-storage/records/removal.ts";
 import { ruleContextOf } from "../../../manager/store/rule-context.ts";
 import { imageReplicaOf } from "../../../model/image-volumes.ts";

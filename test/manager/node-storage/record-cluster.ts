@@ -1,9 +1,9 @@
 import { silentLog } from "../../../lib/log.ts";
 import { chooseVolume } from "../../../manager/node-storage/choose.ts";
 import { recordedVolumes } from "../../../manager/node-storage/inventory.ts";
-import { Leases } from "../../../manager/node-storage/leases.ts";
+import { Leases } from "../../../manager/node-work/leases.ts";
 import type { DataModules } from "../../../manager/node-storage/modules.ts";
-import { NodeCalls } from "../../../manager/node-storage/node-calls.ts";
+import { NodeCalls } from "../../../manager/node-work/node-calls.ts";
 import { VolumeRecords } from "../../../manager/node-storage/records/volume-records.ts";
 import { ORCHESTRATORS } from "../../../manager/orchestrator/orchestrators.ts";
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";

@@ -4,7 +4,7 @@ import type { Facts } from "../../../api/health/facts.ts";
 import { dataOn, dataRulesOf } from "../../../manager/control/volume-forecast.ts";
 import { mustNotHaveRejoined } from "../../../manager/node-storage/backups/recover-plan.ts";
 import { handOver } from "../../../manager/node-storage/records/handover.ts";
-import { withVolumesOf } from "../../../manager/node-storage/run-volumes.ts";
+import { withVolumesOf } from "../../../manager/one-off/run-volumes.ts";
 import { leftVolumesOf } from "../../../model/task-storage.ts";
 import { isRestored } from "../../../model/volume-copies.ts";
 import { expectedGenerations } from "../../../model/volume-generations.ts";

@@ -4,9 +4,9 @@ import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { leaseVolume } from "../../../manager/node-storage/incoming.ts";
 import { shownVolumes } from "../../../manager/node-storage/inventory.ts";
-import { Leases } from "../../../manager/node-storage/leases.ts";
+import { Leases } from "../../../manager/node-work/leases.ts";
 import type { DataModules } from "../../../manager/node-storage/modules.ts";
-import { NodeCalls, type OpenSession } from "../../../manager/node-storage/node-calls.ts";
+import { NodeCalls, type OpenSession } from "../../../manager/node-work/node-calls.ts";
 import { VolumeRecords } from "../../../manager/node-storage/records/volume-records.ts";
 import {
   neededVolumes,

@@ -8,7 +8,7 @@ import {
   type OverlayTask,
   PortProtocol,
 } from "../../../proto/generated.ts";
-import { overlayKey } from "../../../proto/overlay-key.ts";
+import { overlayKey } from "../../../model/overlay-key.ts";
 import type { OverlayDelta, OverlayMaps } from "../../../worker/network/overlays.ts";
 
 const NETWORK = make("OverlayNetwork", { id: "ingress", name: "ingress", ingress: true });

@@ -9,7 +9,7 @@ import { SeededRandom } from "../../../lib/random.ts";
 import { AssignmentDigest } from "../../../proto/assignment-digest.ts";
 import { make } from "../../../proto/codec.ts";
 import type { NetworkMapMessage, OverlayChange, SettleResponse } from "../../../proto/generated.ts";
-import { overlayKey } from "../../../proto/overlay-key.ts";
+import { overlayKey } from "../../../model/overlay-key.ts";
 import { MapsFile } from "../../../worker/network/maps-file.ts";
 import { JOIN_MAX_MS, NodeNetwork } from "../../../worker/network/node-network.ts";
 import { SETTLE_MAX_MS } from "../../../worker/network/settling.ts";

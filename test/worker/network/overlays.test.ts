@@ -3,7 +3,7 @@ import { isSwarmError } from "../../../lib/errors.ts";
 import { AssignmentDigest } from "../../../proto/assignment-digest.ts";
 import { make } from "../../../proto/codec.ts";
 import type { NetworkMapMessage, OverlayChange, OverlayUpdate } from "../../../proto/generated.ts";
-import { overlayKey } from "../../../proto/overlay-key.ts";
+import { overlayKey } from "../../../model/overlay-key.ts";
 import { Overlays } from "../../../worker/network/overlays.ts";
 
 const network = (id: string): OverlayChange => ({

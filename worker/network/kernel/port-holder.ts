@@ -4,7 +4,7 @@ import { networkInterfaces } from "node:os";
 import { isErrnoException } from "../../../lib/errno.ts";
 import type { Logger } from "../../../lib/log.ts";
 import { PortProtocol, PublishMode } from "../../../proto/generated.ts";
-import { portName } from "../../../proto/port-name.ts";
+import { portName } from "../../../model/port-name.ts";
 import { isRelayed, leadsToOwnOnly } from "../client-policy.ts";
 import type { Overlay } from "../overlays.ts";
 import { addressFinder, type NodeInterfaces } from "../port-addresses.ts";

@@ -1,7 +1,7 @@
 import { isIPv6 } from "node:net";
 import { hasRestrictedPort, isRestricted } from "../../../model/restricted-ports.ts";
 import { PortProtocol, PublishMode, type OverlayService } from "../../../proto/generated.ts";
-import { portName } from "../../../proto/port-name.ts";
+import { portName } from "../../../model/port-name.ts";
 import { assignBuckets } from "../client-buckets.ts";
 import { headerOf, isRelayed, isSticky, leadsToOwnOnly } from "../client-policy.ts";
 import type { NetworkCounts } from "../data-plane.ts";

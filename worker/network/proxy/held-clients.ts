@@ -3,7 +3,7 @@ import type { BaseModules } from "../../../lib/base-modules.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { Condition } from "../../../lib/condition.ts";
 import type { Logger } from "../../../lib/log.ts";
-import { portName } from "../../../proto/port-name.ts";
+import { portName } from "../../../model/port-name.ts";
 import type { PublishedPort } from "./published-ports.ts";
 
 /** Clients that a node holds at once; more are refused. */

@@ -8,7 +8,7 @@ import type {
   PortConfig,
   PortProtocol,
 } from "../../../proto/generated.ts";
-import { portName } from "../../../proto/port-name.ts";
+import { portName } from "../../../model/port-name.ts";
 import { assignBuckets } from "../client-buckets.ts";
 import { headerOf, isSticky, leadsToOwnOnly } from "../client-policy.ts";
 import type { Overlay } from "../overlays.ts";

@@ -4,7 +4,7 @@ import { isErrnoException } from "../../../lib/errno.ts";
 import { failedPrecondition, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { backoffMs, type Backoff } from "../../../lib/retry.ts";
 import { PortProtocol } from "../../../proto/generated.ts";
-import { portName } from "../../../proto/port-name.ts";
+import { portName } from "../../../model/port-name.ts";
 import type { NetworkCounts } from "../data-plane.ts";
 import type { Overlay } from "../overlays.ts";
 import type { PortTroubles } from "../port-troubles.ts";

@@ -21,9 +21,9 @@ import { ScheduledSet } from "../../../../manager/node-storage/backups/store-set
 import { runReplicated } from "../../../../manager/orchestrator/service-modes.ts";
 import { runScheduler } from "../../../../manager/scheduler/scheduler.ts";
 import { runController } from "../../../../manager/store/controller.ts";
-import { Leases } from "../../../../manager/node-storage/leases.ts";
+import { Leases } from "../../../../manager/node-work/leases.ts";
 import type { Client, DataModules } from "../../../../manager/node-storage/modules.ts";
-import { NodeCalls, type OpenSession } from "../../../../manager/node-storage/node-calls.ts";
+import { NodeCalls, type OpenSession } from "../../../../manager/node-work/node-calls.ts";
 import { VolumeRecords } from "../../../../manager/node-storage/records/volume-records.ts";
 import { Store } from "../../../../manager/store/store.ts";
 import { NODE_FEATURES } from "../../../../model/node-features.ts";

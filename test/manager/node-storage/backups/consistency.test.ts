@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { Backup, backUpVolume } from "../../../../manager/node-storage/backups/back-up.ts";
 import { existingCopy } from "../../../../manager/node-storage/backups/find-copy.ts";
-import { NodeCalls } from "../../../../manager/node-storage/node-calls.ts";
+import { NodeCalls } from "../../../../manager/node-work/node-calls.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
   VolumeWorkStep as Step,

@@ -7,7 +7,7 @@ import { SwarmError } from "../../../../lib/errors.ts";
 import { explainCalls } from "../../../../manager/control/explain.ts";
 import { withStopNoted } from "../../../../manager/control/stop-and-start.ts";
 import { putHolds } from "../../../../manager/node-storage/holds.ts";
-import { slotLease } from "../../../../manager/node-storage/leases.ts";
+import { slotLease } from "../../../../manager/node-work/leases.ts";
 import { hasEnded, isWanted } from "../../../../model/task-state.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {

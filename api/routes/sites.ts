@@ -1,0 +1,81 @@
+/** The swarm's HTTPS proxy. The leader does the work (`manager/sites`). */
+import type { Site } from "../../contract/sites/site-types.ts";
+import { make } from "../../proto/codec.ts";
+import type { SiteState } from "../../proto/generated.ts";
+import { empty, json, type Handlers } from "../route.ts";
+import { some } from "../translate/common.ts";
+import { timeOf } from "../translate/data.ts";
+
+const REMEDIES: Readonly<Record<string, string>> = {
+  "proxy-failing": "swarm service ps skep-proxy",
+  "site-dns-wrong":
+    "point the name at the nodes, and open their port 80. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
+  "site-port-closed":
+    "open port 80 of that node in your firewall, and see whether it has a proxy: swarm service ps skep-proxy",
+  "site-handover":
+    "if the new service does not get ready, fix it and deploy again, or: swarm stack rollback",
+  "site-certificate-failed": "fix the cause. To try again at once: swarm proxy enable",
+  "site-certificate-expiring":
+    "if it is your own, give the service a secret with a new one. Otherwise see the leader's clock and log",
+};
+
+function stateOf({ isServed, lacksOnlyTask, problem }: SiteState): Site["State"] {
+  if (isServed) return problem ? "warning" : "ready";
+  if (lacksOnlyTask) return "down";
+  return problem && problem.code !== "site-handover" ? "failing" : "pending";
+}
+
+export function siteJson(site: SiteState): Site {
+  const { problem } = site;
+  const State = stateOf(site);
+  const isPassing = problem?.code === "site-handover" && site.isServed;
+  const awaited = site.lacksOnlyTask || isPassing ? "a ready task" : "its certificate";
+  return {
+    URL: `https://${site.name}${site.path}`,
+    ServiceID: site.serviceId,
+    ServiceName: site.serviceName,
+    Port: some(site.port),
+    State,
+    WaitsFor: State === "pending" || State === "down" || isPassing ? awaited : undefined,
+    ExpiresAt: timeOf(site.expiresAtMs),
+    Problem: problem
+      ? { Code: problem.code, Text: problem.text, Next: REMEDIES[problem.code] ?? "" }
+      : undefined,
+  };
+}
+
+export const proxyRoutes = {
+  "GET /skep/v1/proxy": async ({ control, consistency, call }) => {
+    const { proxy } = await control().getProxy({ consistency }, call);
+    const { email = "", acmeDirectory = "", acmeRoots = "", skipsDnsCheck } = proxy?.spec ?? {};
+    return json({
+      ServiceID: some(proxy?.serviceId ?? ""),
+      Email: some(email),
+      ACMEDirectory: some(acmeDirectory),
+      ACMERoots: some(acmeRoots),
+      SkipDNSCheck: skipsDnsCheck,
+      CACertificate: proxy?.caCertificate,
+    });
+  },
+
+  "POST /skep/v1/proxy": async (request, { body }) => {
+    const spec = {
+      email: body.Email,
+      acmeDirectory: body.ACMEDirectory,
+      acmeRoots: body.ACMERoots,
+      skipsDnsCheck: body.SkipDNSCheck,
+    };
+    const asked = { spec, image: body.Image, constraints: body.Constraints };
+    return json({ ServiceID: (await request.control().setProxy(asked, request.call)).serviceId });
+  },
+
+  "DELETE /skep/v1/proxy": async (request) => {
+    await request.control().setProxy(make("SetProxyRequest"), request.call);
+    return empty();
+  },
+
+  "GET /skep/v1/sites": async ({ control, consistency, call }) => {
+    const { sites } = await control().getProxy({ consistency }, call);
+    return json(sites.map(siteJson));
+  },
+} satisfies Handlers;

@@ -1,0 +1,174 @@
+import { send, type Api } from "../../client/api.ts";
+import { imageOf, pinImages } from "../../client/calls/pin-image.ts";
+import { readService } from "../../client/calls/services.ts";
+import { tasksOf } from "../../client/calls/tasks.ts";
+import { isRunningAsWanted } from "../../client/progress/tally.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { ProxySettings, Site } from "../../contract/sites/site-types.ts";
+import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { textOf } from "../../lib/text-file.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
+import type { Context } from "../context.ts";
+import { addFormatFlags } from "../flags/list.ts";
+import { boolFlag, listFlag, textFlag } from "../flags/option.ts";
+import { Unplaceable, watchService } from "../progress/watch.ts";
+import {
+  OBJECT,
+  renderListing,
+  type Listing,
+  type ListOptions,
+  type Row,
+} from "../render/listing.ts";
+import { workOf } from "../work.ts";
+
+const IMAGE = "caddy:2";
+const LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory";
+
+interface EnableFlags {
+  readonly email?: string;
+  readonly acmeDirectory?: string;
+  readonly acmeCa?: string;
+  readonly ownCa?: boolean;
+  readonly skipDnsCheck?: boolean;
+  readonly image?: string;
+  readonly constraint?: readonly string[];
+  readonly detach?: boolean;
+}
+
+const LISTING: Listing<Site> = {
+  table: "{{.URL}}\t{{.Service}}\t{{.State}}\t{{.Expires}}\t{{.Error}}",
+  headers: { URL: "URL", Service: "SERVICE", State: "STATE", Expires: "EXPIRES", Error: "ERROR" },
+  quiet: "{{.URL}}",
+};
+
+function rowOf(site: Site): Row {
+  return {
+    [OBJECT]: site,
+    URL: site.URL,
+    Service: site.Port ? `${site.ServiceName}:${site.Port}` : `${site.ServiceName} (redirect)`,
+    State: site.State,
+    Expires: site.ExpiresAt?.slice(0, "2000-01-01".length) ?? "",
+    Error: [site.WaitsFor && `it waits for ${site.WaitsFor}`, site.Problem?.Text]
+      .filter(Boolean)
+      .join("; "),
+  };
+}
+
+/** A setting without a flag stays as it is. The roots of one ACME server do not carry over to another. */
+async function settingsOf(
+  flags: EnableFlags,
+  before: ProxySettings,
+  { readFile }: Context,
+): Promise<ProxySettings> {
+  const unnamed =
+    flags.ownCa === false ? before.ACMEDirectory || LETS_ENCRYPT : before.ACMEDirectory;
+  const ACMEDirectory = flags.ownCa ? undefined : flags.acmeDirectory || unnamed;
+  if (flags.acmeCa && !ACMEDirectory) throw invalid("--acme-ca needs --acme-directory");
+  const keptRoots = ACMEDirectory === before.ACMEDirectory ? before.ACMERoots : undefined;
+  return {
+    Email: flags.email ?? before.Email,
+    ACMEDirectory,
+    ACMERoots: flags.acmeCa ? textOf(await readFile(flags.acmeCa), flags.acmeCa) : keptRoots,
+    SkipDNSCheck: flags.skipDnsCheck ?? before.SkipDNSCheck,
+  };
+}
+
+/** A new digest replaces the proxies, so it is looked up only on request, or if none runs with the default image. */
+async function keptImage(api: Api, { ID, Spec }: Service): Promise<string | undefined> {
+  const image = imageOf(Spec);
+  const isDefault = image.split("@")[0] === IMAGE;
+  return isDefault && !(await tasksOf(api, ID)).some(isRunningAsWanted) ? undefined : image;
+}
+
+async function watchProxy(api: Api, id: string, image: string, context: Context): Promise<void> {
+  try {
+    await watchService(api, id, context, { isQuiet: false, givesUp: true });
+  } catch (cause) {
+    if (!isSwarmError(cause, "failed-precondition")) throw cause;
+    if (cause instanceof Unplaceable)
+      throw failedPrecondition(
+        `${cause.message}\nThat proxy starts by itself once its node can run it. To check: swarm service ps skep-proxy`,
+        { cause },
+      );
+    const [name] = image.split("@");
+    throw failedPrecondition(
+      `${cause.message}\nIf the image ${name} is the cause: swarm proxy enable --image ${name === IMAGE ? "IMAGE" : IMAGE}\n` +
+        "After fixing another cause: swarm service restart skep-proxy",
+      { cause },
+    );
+  }
+}
+
+async function enable(command: SwarmCommand, flags: EnableFlags, context: Context): Promise<void> {
+  const api = await apiOf(command, context);
+  const before = await send(api, "GET /skep/v1/proxy");
+  const live = before.ServiceID ? await readService(api, before.ServiceID) : undefined;
+  const settings = await settingsOf(
+    flags,
+    live ? before : { ACMEDirectory: LETS_ENCRYPT },
+    context,
+  );
+  const named = { TaskTemplate: { ContainerSpec: { Image: flags.image || IMAGE } } };
+  const kept = live && !flags.image ? await keptImage(api, live) : undefined;
+  const Image = kept ?? imageOf(await pinImages(workOf(api, context), named, {}));
+  const Constraints =
+    flags.constraint?.filter(Boolean) ?? live?.Spec.TaskTemplate.Placement?.Constraints;
+  const body = { ...settings, Image, Constraints };
+  const { ServiceID } = await send(api, "POST /skep/v1/proxy", { body });
+  if (!flags.detach) await watchProxy(api, ServiceID, Image, context);
+  // After Ctrl-C, the proxy may not run.
+  if (context.signal.aborted) return;
+  const source = settings.ACMEDirectory
+    ? `${new URL(settings.ACMEDirectory).host}, whose terms of service apply`
+    : "the swarm's own CA. Your clients need to trust it: swarm proxy ca";
+  context.out.write(
+    `Certificates come from ${source}.\nNext: swarm up --https SERVICE=NAME:PORT\n`,
+  );
+}
+
+export function addProxyCommands(proxy: SwarmCommand, context: Context): void {
+  const ca = proxy
+    .command("ca")
+    .description("Print the certificate of the swarm's own CA for sites");
+  ca.action(async () => {
+    const { CACertificate } = await send(await apiOf(proxy, context), "GET /skep/v1/proxy");
+    if (!CACertificate)
+      throw new SwarmError(
+        "not-found",
+        "this swarm has no CA for sites yet. Next: swarm proxy enable --own-ca",
+      );
+    context.out.write(CACertificate);
+  });
+
+  const disable = proxy.command("disable").description("Stop the proxy; its certificates are kept");
+  disable.action(async () => {
+    await send(await apiOf(proxy, context), "DELETE /skep/v1/proxy");
+    context.out.write("The proxy is disabled.\n");
+  });
+
+  proxy
+    .command("enable")
+    .description("Run Caddy on ports 80 and 443 of the nodes, or change its settings")
+    .addOption(textFlag("acme-ca", "Trust these CAs for the ACME server's own HTTPS", "file"))
+    .addOption(textFlag("acme-directory", "ACME server to use instead of Let's Encrypt", "url"))
+    .addOption(listFlag("constraint", 'Run only on these nodes; "" for all'))
+    .addOption(boolFlag("d,detach", "Exit immediately instead of waiting for the proxies to run"))
+    .addOption(boolFlag("skip-dns-check", "Ask for certificates without calling their names first"))
+    .addOption(textFlag("email", "Address for the certificate authority's notices"))
+    .addOption(textFlag("image", `Image of Caddy (default ${IMAGE})`))
+    .addOption(
+      boolFlag(
+        "own-ca",
+        "Sign certificates with a CA of the swarm, for a private network",
+      ).conflicts("acmeDirectory"),
+    )
+    .action((flags: EnableFlags) => enable(proxy, flags, context));
+
+  const ls = proxy.command("ls").alias("list") as SwarmCommand;
+  addFormatFlags(ls, "Only display URLs")
+    .description("List the sites with their states")
+    .action(async (flags: ListOptions) => {
+      const sites = await send(await apiOf(ls, context), "GET /skep/v1/sites");
+      context.out.write(renderListing(LISTING, sites.map(rowOf), flags));
+    });
+}

@@ -1,0 +1,48 @@
+import { send, type Api } from "../../client/api.ts";
+import { listServices } from "../../client/calls/services.ts";
+import { stackFilters } from "../../client/stack/stack-objects.ts";
+import { sleep } from "../../lib/clock.ts";
+import type { Site } from "../../contract/sites/site-types.ts";
+import { HTTPS_LABEL } from "../../contract/sites/site-option.ts";
+import type { Context } from "../context.ts";
+import { QuietExit } from "../exit.ts";
+import { printable } from "../render/printable.ts";
+import { wantsNoTasks } from "../../client/views/stopped.ts";
+
+const POLL_MS = 500;
+const WAIT_MS = 120_000;
+
+/** Waits for the certificates of a stack's sites, and prints their URLs. Throws {@link QuietExit} if one is not served. */
+export async function watchSites(
+  api: Api,
+  stack: string,
+  { out, err, clock, signal }: Context,
+): Promise<void> {
+  if (signal.aborted) return;
+  const services = await listServices(api, stackFilters(stack), false);
+  const ids = services
+    .filter(({ Spec }) => Spec.Labels?.[HTTPS_LABEL] && !wantsNoTasks(Spec))
+    .map(({ ID }) => ID);
+  if (ids.length === 0) return;
+  const read = async (): Promise<readonly Site[]> =>
+    (await send(api, "GET /skep/v1/sites")).filter(({ ServiceID }) => ids.includes(ServiceID));
+  const isPending = ({ WaitsFor }: Site): boolean => WaitsFor !== undefined;
+  const endMs = clock.monotonic() + WAIT_MS;
+  let sites = await read();
+  if (sites.some(isPending)) err.write("Waiting for the sites\n");
+  while (sites.some(isPending) && clock.monotonic() < endMs) {
+    await sleep(clock, POLL_MS, signal);
+    sites = await read();
+  }
+  for (const { URL, State, WaitsFor, Problem } of sites) {
+    const problem = Problem ? `: ${Problem.Text}. Next: ${Problem.Next}` : "";
+    out.write(
+      `${URL} ${State}${WaitsFor ? `, it waits for ${WaitsFor}` : ""}${printable(problem)}\n`,
+    );
+  }
+  if (!sites.some((site) => isPending(site) || site.State === "failing")) return;
+  err.write(
+    "The services run, but not all sites are served yet. The swarm keeps trying: swarm proxy ls\n",
+  );
+  throw new QuietExit(1);
+}

@@ -1,0 +1,59 @@
+/** The service that runs Caddy. It starts without a configuration, and is not ready until the leader has sent one. */
+import { NS_PER_MS } from "../../../lib/units.ts";
+import { CERTIFICATES_DIR } from "../../../model/sites.ts";
+import { make } from "../../../proto/codec.ts";
+import {
+  ClientPolicyExternalPolicy,
+  EndpointSpecMode,
+  MountType,
+  UpdateConfigFailureAction,
+  UpdateConfigOrder,
+  type ServiceSpec,
+  type SetProxyRequest,
+} from "../../../proto/generated.ts";
+
+export const PROXY_NAME = "skep-proxy";
+
+function firstSpec(): ServiceSpec {
+  const container = make("ContainerSpec", {
+    command: ["caddy", "run"],
+    // Keys stay off the nodes' disks, as secrets do.
+    mounts: [make("Mount", { type: MountType.TMPFS, target: CERTIFICATES_DIR })],
+    capabilityDrop: ["ALL"],
+    capabilityAdd: ["CAP_NET_BIND_SERVICE"],
+  });
+  const readiness = make("Probe", { target: "tcp:443", intervalNs: 1_000 * NS_PER_MS });
+  const ports = [80, 443].map((port) =>
+    make("PortConfig", { targetPort: port, publishedPort: port }),
+  );
+  const update = make("UpdateConfig", { parallelism: 1, order: UpdateConfigOrder.START_FIRST });
+  return make("ServiceSpec", {
+    annotations: { name: PROXY_NAME, labels: {} },
+    task: make("TaskSpec", { runtime: "container", container, readiness }),
+    mode: "global",
+    global: {},
+    endpoint: { mode: EndpointSpecMode.VIP, ports },
+    // Each node's own proxy answers, and so sees the client's address.
+    clientPolicy: make("ClientPolicy", { externalPolicy: ClientPolicyExternalPolicy.LOCAL }),
+    update: { ...update, failureAction: UpdateConfigFailureAction.ROLLBACK },
+    rollback: update,
+  });
+}
+
+/** What an admin has changed in the service since, such as a memory limit, stays. */
+export function proxyService(
+  { image, constraints }: SetProxyRequest,
+  stored: ServiceSpec | null,
+): ServiceSpec {
+  const spec = stored ?? firstSpec();
+  const { task } = spec;
+  const container = make("ContainerSpec", {
+    ...(task?.runtime === "container" && task.container),
+    image,
+  });
+  const placement = make("Placement", { ...task?.placement, constraints });
+  return {
+    ...spec,
+    task: make("TaskSpec", { ...task, runtime: "container", container, placement }),
+  };
+}

@@ -1,0 +1,72 @@
+/** Builds an image on a node, for a client without an engine or with another CPU. */
+import { BUILDER_LABEL } from "../../contract/api/labels.ts";
+import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
+import { hasFeature } from "../../model/node-features.ts";
+import { architectureOf } from "../../lib/architecture.ts";
+import { isSchedulable } from "../../model/task-state.ts";
+import {
+  NodeState,
+  type BuildImageWork,
+  type Node,
+  type NodeImage,
+} from "../../proto/generated.ts";
+import { withCommonId } from "./image-sources.ts";
+import type { ImageCopies } from "./images.ts";
+import { engineNodes, hasOlderEngineNodes, listImages } from "../node-storage/inventory.ts";
+import type { Client, DataModules } from "../node-storage/modules.ts";
+import { hostnameOf } from "../node-work/node-calls.ts";
+
+/**
+ * One of the labelled nodes, which may be drained, or of the active ones if none is labelled. It has the architecture of the
+ * build, or else the most common one. It is always the same while it is there, because it has the cache of earlier builds.
+ */
+export function builderAmong(all: readonly Node[], options: readonly string[]): Node {
+  const labelled = all.filter(({ spec }) => spec?.annotations?.labels[BUILDER_LABEL] === "true");
+  const usable =
+    labelled.length > 0
+      ? labelled.filter(({ status }) => status?.state === NodeState.READY)
+      : all.filter(isSchedulable);
+  const nodes = usable.filter((node) => hasFeature(node, "builds"));
+  const wanted = options.flatMap((one) => /^--platform=(?:linux\/)?([^/]+)/.exec(one)?.[1] ?? []);
+  const kindOf = ({ description }: Node): string =>
+    architectureOf(description?.platform?.architecture ?? "");
+  const counts = new Map<string, number>();
+  for (const kind of nodes.map(kindOf)) counts.set(kind, (counts.get(kind) ?? 0) + 1);
+  const rankOf = (node: Node): number =>
+    wanted.map(architectureOf).includes(kindOf(node))
+      ? nodes.length + 1
+      : (counts.get(kindOf(node)) ?? 0);
+  const [node] = nodes.toSorted((a, b) => rankOf(b) - rankOf(a) || a.id.localeCompare(b.id));
+  if (node) return node;
+  const [absent] = labelled.map(hostnameOf);
+  throw failedPrecondition(
+    absent === undefined
+      ? "no active node has a Docker Engine and a swarmd that can build"
+      : `no node with the label ${BUILDER_LABEL} is ready to build. To let another build: swarm node update --label-rm ${BUILDER_LABEL} ${absent}`,
+  );
+}
+
+/** Ends with the step `pushed`, like the upload of a build. */
+export async function buildImage(
+  buildImage: BuildImageWork,
+  modules: DataModules & { readonly images: ImageCopies },
+  client: Client,
+): Promise<void> {
+  const { name } = buildImage;
+  const { signal, inputs } = client;
+  const node = builderAmong(engineNodes(modules.store.view), buildImage.options);
+  client.report({ step: "build", subject: name, node: hostnameOf(node) });
+  const end = { nodeId: node.id, work: { kind: "buildImage", buildImage } } as const;
+  let reported: NodeImage | undefined;
+  for await (const output of modules.nodes.outputs(end, signal, inputs))
+    if (output.kind === "stdout") await client.send(output);
+    else if (output.kind === "inventory") [reported] = output.inventory.images;
+  // Another command may have moved the name by now, but a node before 0.6.0 reports no image.
+  const [image] = reported
+    ? [withCommonId({ ...reported, nodeId: node.id }, "", hasOlderEngineNodes(modules.store.view))]
+    : (await listImages(modules, name, [node], signal)).images;
+  if (!image)
+    throw new SwarmError("not-found", `${hostnameOf(node)} does not have ${name} after the build`);
+  await modules.images.tagOwn(name, image, signal);
+  client.report({ step: "pushed", subject: image.id });
+}

@@ -1,0 +1,267 @@
+/** The checks before replicas are moved. Changes nothing. */
+import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { nameOf } from "../../../model/owner.ts";
+import { sharesData } from "../../../model/shared-data.ts";
+import { hasEnded, isLive, isWanted } from "../../../model/task-state.ts";
+import { activeClaims, copyId, isOutdated, volumeKey } from "../../../model/volume-copies.ts";
+import { lastUsed, Locator, neededAt } from "../../../model/volume-location.ts";
+import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
+import {
+  VolumeWait,
+  type MoveWork,
+  type Node,
+  type Service,
+  type Task,
+  type VolumeCopy,
+  type VolumeName,
+} from "../../../proto/generated.ts";
+import type { Store } from "../../store/store.ts";
+import type { StoreView } from "../../store/tables.ts";
+import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import type { DataModules } from "../modules.ts";
+import type { Group, Resident } from "./move-group.ts";
+import { hostnameOf } from "../../node-work/node-calls.ts";
+import { neededBy } from "../records/needs.ts";
+import {
+  mustBeHoldable,
+  mustStayAvailable,
+  obstacleOn,
+  replicaName,
+  usersOf,
+} from "../replicas.ts";
+import { mustOwnAlone, mustOwnServices } from "../team-scope.ts";
+import { isImageVolume } from "../../../contract/image-volume.ts";
+
+export interface MovePlan {
+  readonly group: Group;
+  readonly source: Node;
+  readonly target: Node;
+  /** Whether current data on the target may be replaced. */
+  readonly overwrite: boolean;
+  readonly team?: DataModules["team"];
+}
+
+/** The nodes of the service's replicas by slot, both for replicas with a task and for those with only data. */
+function placesOf(view: StoreView, service: Service): readonly Map<number, string>[] {
+  const name = nameOf(service);
+  const running = new Map<number, string>();
+  const stopped = new Map<number, string>();
+  for (const task of view.task.by("service", service.id))
+    if (isLive(task) && task.nodeId !== "") running.set(task.slot, task.nodeId);
+  for (const copy of view.volumeCopy.by("service", name))
+    for (const claim of copy.isRemote || isOutdated(copy) ? [] : neededBy(view, copy))
+      // A replica follows the volumes of its spec before those of its image.
+      if (
+        claim.service === name &&
+        !claim.hasLeft &&
+        !(isImageVolume(copy.name) && stopped.has(claim.slot))
+      )
+        stopped.set(claim.slot, copy.nodeId);
+  return [running, stopped];
+}
+
+/**
+ * The move that brings data of a replica together, if it waits because that is on several nodes. Unless the user asks
+ * for a node, its directories stay, which cannot be copied, or else the volume that was used last.
+ */
+function reunionOf(
+  view: StoreView,
+  service: Service,
+  slot: number | undefined,
+  asked: Node | undefined,
+): { readonly sourceId: string; readonly targetId: string } | undefined {
+  const task = [...view.task.by("service", service.id)].find(
+    (one) => one.slot === slot && isWanted(one) && one.volumeWait === VolumeWait.SPLIT,
+  );
+  if (!task) return undefined;
+  const copies = new Locator(service, volumeLookupOf(view))
+    .locate(task.slot)
+    .flatMap((location) => neededAt(location) ?? []);
+  const targetId = asked?.id ?? (task.origin?.writtenNodes.at(-1) ?? lastUsed(copies))?.nodeId;
+  const apart = copies.find(({ nodeId }) => nodeId !== targetId);
+  return apart && targetId ? { sourceId: apart.nodeId, targetId } : undefined;
+}
+
+/**
+ * The replica that a request refers to, the node that it runs on or has its data on, and the target, unless any will do.
+ * @throws SwarmError `not-found`, or `failed-precondition` if there is no such replica
+ */
+export function findReplica(
+  view: StoreView,
+  request: Pick<MoveWork, "service" | "slot" | "node">,
+): { readonly name: string; readonly source: Node; readonly target: Node | undefined } {
+  const service = view.service.resolve(request.service);
+  const name = nameOf(service);
+  if (isOnEachNode(service))
+    throw failedPrecondition(`${name} is not a replicated service, so its tasks cannot be moved`);
+  const [running = new Map(), stopped = new Map()] = placesOf(view, service);
+  const wanted = [...view.task.by("service", service.id)].filter(isWanted).map(({ slot }) => slot);
+  const [only, other] = new Set<number>(
+    wanted.length > 0 ? wanted.toSorted((a, b) => a - b) : stopped.keys(),
+  );
+  // Any replica stands for those that move together.
+  const isTogether =
+    sharesData(service, volumeLookupOf(view)) &&
+    new Set([...running.values(), ...stopped.values()]).size === 1;
+  if (request.slot === 0 && other !== undefined && !isTogether)
+    throw failedPrecondition(`${name} has several replicas: name one, as in ${name}.${only}`);
+  const slot = request.slot || only;
+  const asked = request.node === "" ? undefined : view.node.resolve(request.node);
+  const reunion = reunionOf(view, service, slot, asked);
+  const nodeId: string | undefined = reunion?.sourceId ?? running.get(slot) ?? stopped.get(slot);
+  const replica = slot === undefined ? name : `${name}.${slot}`;
+  if (nodeId === undefined)
+    throw failedPrecondition(
+      `${replica} does not run, and no data of it is known. Next: swarm service ps ${name}`,
+    );
+  const source = view.node.get(nodeId);
+  const target = reunion ? view.node.get(reunion.targetId) : asked;
+  if (source && (target || !reunion)) return { name: replica, source, target };
+  throw failedPrecondition(
+    `the node with the data of ${replica} was removed. Next: swarm volume ls`,
+  );
+}
+
+/** Whether the service has a task on each node, with data of its own. */
+export function isOnEachNode({ spec }: Service): boolean {
+  return spec?.mode !== "replicated" && spec?.mode !== "replicatedJob";
+}
+
+/** The tasks that are stopped for the move. Those of jobs are waited for instead. */
+export function heldTasks({ members }: Group): readonly Task[] {
+  return members.flatMap(({ service, tasks }) =>
+    service.spec?.mode === "replicated" ? tasks : [],
+  );
+}
+
+/** Throws unless the group can leave its node. */
+export function mustBeMovable(modules: DataModules, group: Group): void {
+  const { store, records, team } = modules;
+  mustOwnServices(
+    { store, team },
+    group.members.map(({ service }) => service),
+  );
+  const [first] = group.members;
+  for (const member of group.members) {
+    const { service, name, tasks } = member;
+    const shares = member === first ? "" : ` has to stay with ${first?.name}, and`;
+    if (isOnEachNode(service))
+      throw failedPrecondition(
+        `${nameOf(service)}${shares} runs on each node, so it cannot be moved. ` +
+          `To copy the volume, use swarm volume backup and restore`,
+      );
+    if (!records.areKept && (tasks.length === 0 || service.spec?.mode !== "replicated"))
+      throw failedPrecondition(
+        `${name}${shares} is stopped or a job, which can be moved only when all managers are upgraded. Next: swarm info`,
+      );
+  }
+  for (const task of heldTasks(group)) mustBeHoldable(modules, task);
+  mustStayAvailable(modules, heldTasks(group));
+  if (group.copied.length === 0 && heldTasks(group).length === 0)
+    throw failedPrecondition(`${first?.name} does not run, and has no volume that can be copied`);
+}
+
+function tasksOf({ service, slot, tasks }: Resident): readonly Task[] {
+  const specs = [service.spec, service.previousSpec];
+  return [...tasks, ...specs.map((spec) => replicaOf(service, slot, spec))];
+}
+
+/** The name of a volume on the target, which differs if it is a template that includes the node. */
+export function nameOnTarget({ group, source, target }: MovePlan, from: VolumeName): VolumeName {
+  for (const task of group.members.flatMap(tasksOf))
+    for (const template of volumeSources(task.spec))
+      if (volumeKey(volumeAt(template, task, nodeScopeOf(source))) === volumeKey(from))
+        return volumeAt(template, task, nodeScopeOf(target));
+  return from;
+}
+
+/** Whether the copy has data that only `--overwrite` may replace. An older node does not say if it is empty, but checks. */
+function isInTheWay(copy: VolumeCopy | undefined, node: Node): boolean {
+  if (!copy || isOutdated(copy) || !hasFeature(node, "keeps-replaced")) return false;
+  return copy.isPresent && !copy.isEmpty;
+}
+
+/** Throws unless the target's volume for `from` may be replaced. */
+export function mustBeFree(view: StoreView, plan: MovePlan, from: VolumeName): void {
+  const { group, target, overwrite } = plan;
+  const to = nameOnTarget(plan, from);
+  const there = hostnameOf(target);
+  const name = group.members[0]?.name;
+  const [user] = usersOf(view, target, to);
+  if (user)
+    throw failedPrecondition(
+      `${replicaName(user)} uses volume ${to.name} on node ${there} too, so ${name} cannot be moved with it. ` +
+        `Choose another node with --to`,
+    );
+  const copy = view.volumeCopy.get(copyId(target.id, to));
+  if (overwrite || !copy || !isInTheWay(copy, target)) return;
+  const [claim] = [...activeClaims(copy), ...copy.claims];
+  const whose = claim ? ` of ${claim.service}.${claim.slot}` : "";
+  throw new SwarmError(
+    "exists",
+    `volume ${to.name} on node ${there} contains data${whose} already. ` +
+      `To replace it, and keep it under another name: swarm service move --overwrite --to ${there} ${name}`,
+  );
+}
+
+/** Throws unless all members could run on the target, with the specs that their services have now. */
+export function mustFit(store: Store, { group, source, target }: MovePlan): void {
+  const there = hostnameOf(target);
+  const arrived: Task[] = [];
+  for (const { service, slot, name, tasks } of group.members) {
+    if (target.id === source.id)
+      throw failedPrecondition(
+        `${name} ${tasks.length > 0 ? "runs" : "has its data"} on node ${there} already`,
+      );
+    const task = tasks[0] ?? replicaOf(service, slot);
+    const obstacle = hasFeature(target, "data")
+      ? obstacleOn(store, task, target, arrived)
+      : `upgrade swarmd on node ${there}`;
+    const [first] = group.members;
+    const who = name === first?.name ? name : `${name}, which has to stay with ${first?.name},`;
+    if (obstacle !== "")
+      throw failedPrecondition(`${who} cannot run on node ${there}. First ${obstacle}`);
+    arrived.push(...tasks);
+  }
+}
+
+/** Throws unless the group can run on the target, with exclusive use of its volumes there. */
+export function mustSuit(store: Store, plan: MovePlan): void {
+  mustFit(store, plan);
+  const scope = { store, team: plan.team };
+  for (const from of plan.group.copied) {
+    mustOwnAlone(scope, { nodeId: plan.source.id, volume: from });
+    mustOwnAlone(scope, { nodeId: plan.target.id, volume: nameOnTarget(plan, from) });
+    mustBeFree(store.view, plan, from);
+  }
+}
+
+const REFUSALS_SHOWN = 3;
+
+/** The move to the suitable node with the fewest tasks. Nodes that have the group's remote volumes come first. */
+export function bestMove(store: Store, move: Omit<MovePlan, "target">): MovePlan {
+  const { view } = store;
+  const ranked = [...view.node.all()]
+    .filter(({ id }) => id !== move.source.id)
+    .map((target) => ({
+      target,
+      lacks: move.group.remote.filter((one) => !view.volumeCopy.get(copyId(target.id, one))).length,
+      load: [...view.task.by("node", target.id)].filter((task) => !hasEnded(task)).length,
+    }))
+    .toSorted((a, b) => a.lacks - b.lacks || a.load - b.load);
+  const refusals: SwarmError[] = [];
+  for (const { target } of ranked)
+    try {
+      mustSuit(store, { ...move, target });
+      return { ...move, target };
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      refusals.push(error);
+    }
+  const [first] = refusals;
+  if (!first) throw failedPrecondition("the swarm has no other node");
+  // The first node may be excluded on purpose, and the next only by a fault that the user can repair.
+  const texts = new Set(refusals.map(({ message }) => message));
+  throw new SwarmError(first.code, [...texts].slice(0, REFUSALS_SHOWN).join("\n"));
+}

@@ -1,0 +1,109 @@
+/** What a move writes to the store, besides the holds of its replicas. */
+import { failedPrecondition } from "../../../lib/errors.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { nameOf } from "../../../model/owner.ts";
+import { hasEnded } from "../../../model/task-state.ts";
+import { claimOf, copyId, isOutdated, volumeKey } from "../../../model/volume-copies.ts";
+import { volumesOf } from "../../../model/volume-mounts.ts";
+import { isRecorded } from "../../../model/volume-use.ts";
+import { VolumeCopyState, type Task, type VolumeName } from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
+import type { Transaction } from "../../store/transaction.ts";
+import { mustBeFree, nameOnTarget, type MovePlan } from "./move-plan.ts";
+import { CopyDraft, type Moment } from "../records/copy-draft.ts";
+import { handOver } from "../records/handover.ts";
+import { claimed } from "../records/task-use.ts";
+import { replicaName } from "../replicas.ts";
+import { NO_TEAM } from "../../../model/volume-access.ts";
+import { mayMountImageVolume } from "../../../model/image-volumes.ts";
+
+/** How a node may treat the existing data of the target's volume. */
+export interface Replacement {
+  readonly overwrite: boolean;
+  /** Whether that data is an earlier state of what is moved, and need not be kept. */
+  readonly dropReplaced: boolean;
+}
+
+/** How the target's volume for `from` is replaced. An outdated copy of other data needs a node that keeps it. */
+export function replacementOf(view: StoreView, plan: MovePlan, from: VolumeName): Replacement {
+  const { source, target, overwrite } = plan;
+  const old = view.volumeCopy.get(copyId(target.id, nameOnTarget(plan, from)));
+  if (!old || !isOutdated(old)) return { overwrite, dropReplaced: false };
+  const moved = view.volumeCopy.get(copyId(source.id, from));
+  const dropReplaced = old.dataId !== "" && old.dataId === moved?.dataId;
+  return {
+    overwrite: overwrite || dropReplaced || hasFeature(target, "keeps-replaced"),
+    dropReplaced,
+  };
+}
+
+/**
+ * Records the target's volume as incoming before it gets the new data, so that it does not look current if the move
+ * fails. It gets the moved data's id only if it has no other data, which a later attempt would have to keep.
+ */
+export function markIncoming(
+  tx: Transaction,
+  plan: MovePlan,
+  from: VolumeName,
+  newId: string,
+): Replacement {
+  mustBeFree(tx.view, plan, from);
+  const replacement = replacementOf(tx.view, plan, from);
+  const draft = new CopyDraft(tx.view);
+  const placed = { nodeId: plan.target.id, volume: nameOnTarget(plan, from) };
+  const copy = draft.getOrMake(placed, () => newId);
+  const isOwn = replacement.dropReplaced || !copy.isPresent || copy.isEmpty;
+  const moved = draft.get({ nodeId: plan.source.id, volume: from });
+  const dataId = isOwn && moved ? moved.dataId : newId;
+  const teamId = moved?.teamId || (copy.teamId && NO_TEAM);
+  draft.put({ ...copy, teamId, state: VolumeCopyState.INCOMING, claims: [], dataId });
+  draft.write(tx);
+  return replacement;
+}
+
+/** The tasks on the source that mount one of the copied volumes, also those that have ended. */
+export function tasksOnSource(view: StoreView, { group, source }: MovePlan): readonly Task[] {
+  const keys = new Set(group.copied.map(volumeKey));
+  return [...view.task.by("node", source.id)].filter(
+    (task) =>
+      volumesOf(task, source).some((volume) => keys.has(volumeKey(volume))) ||
+      group.copied.some(({ name }) => mayMountImageVolume(task, name)),
+  );
+}
+
+/** Throws if a task may have written to the source since the time when its only tasks, `known`, had all ended. */
+export function mustBeUntouched(view: StoreView, plan: MovePlan, known: readonly Task[]): void {
+  const ids = new Set(known.filter(hasEnded).map(({ id }) => id));
+  const late = tasksOnSource(view, plan).find(({ id }) => !ids.has(id));
+  if (late)
+    throw failedPrecondition(
+      `${replicaName(late)} has started on the old copy during the move: try again`,
+    );
+}
+
+/** Makes the target's copies the current ones, and notes that the replicas have left the volumes that were not copied. */
+export function handOverAll(tx: Transaction, plan: MovePlan, { nowMs, newId }: Moment): void {
+  const { group, source, target } = plan;
+  // The claim of a task that is not recorded yet would be added to the old copy afterwards.
+  const unnoted = tasksOnSource(tx.view, plan).find((task) => !isRecorded(task));
+  if (unnoted)
+    throw failedPrecondition(`${replicaName(unnoted)} has only just used the volume: try again`);
+  for (const from of group.copied) {
+    const to = { nodeId: target.id, volume: nameOnTarget(plan, from) };
+    handOver(tx, { nodeId: source.id, volume: from }, to, nowMs);
+  }
+  const draft = new CopyDraft(tx.view);
+  for (const volume of group.devices)
+    for (const { service, slot } of group.members) {
+      const replica = { service: nameOf(service), slot };
+      const copy = draft.get({ nodeId: source.id, volume });
+      if (!copy || !claimOf(copy, replica)) continue;
+      draft.put(claimed(copy, replica, true));
+      const fresh = draft.getOrMake(
+        { nodeId: target.id, volume: nameOnTarget(plan, volume) },
+        newId,
+      );
+      if (!isOutdated(fresh)) draft.put(claimed(fresh, replica, false));
+    }
+  draft.write(tx);
+}

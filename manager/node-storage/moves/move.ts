@@ -1,0 +1,274 @@
+import { deadline } from "../../../lib/deadline.ts";
+import { failedPrecondition, isSwarmError, messageOf } from "../../../lib/errors.ts";
+import { newId } from "../../../lib/ids.ts";
+import { leftDataText } from "../../../contract/left-data.ts";
+import { isAnonymousName } from "../../../contract/local-volume.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { hasEnded } from "../../../model/task-state.ts";
+import { mustWait } from "../../../model/volume-binding.ts";
+import { volumeKey } from "../../../model/volume-copies.ts";
+import type { LeftData, MoveWork } from "../../../proto/generated.ts";
+import { decidedBy } from "../../store/asker.ts";
+import type { StoreView } from "../../store/tables.ts";
+import type { Transaction } from "../../store/transaction.ts";
+import { releaseOn } from "../holds.ts";
+import type { ImageCopies } from "../../images/images.ts";
+import { discardIncoming, leaseVolume } from "../incoming.ts";
+import { LeaseSet } from "../../node-work/leases.ts";
+import type { Client, DataModules } from "../modules.ts";
+import { VolumeTransfer } from "./move-copy.ts";
+import type { NodeContents } from "./move-group.ts";
+import {
+  heldTasks,
+  mustBeMovable,
+  mustFit,
+  mustSuit,
+  nameOnTarget,
+  type MovePlan,
+} from "./move-plan.ts";
+import {
+  handOverAll,
+  markIncoming,
+  mustBeUntouched,
+  replacementOf,
+  tasksOnSource,
+} from "./move-records.ts";
+import { groupNow, planMove } from "./move-survey.ts";
+import { hostnameOf } from "../../node-work/node-calls.ts";
+import { hold, leaseReplica, replicaName, untilRunsAgain } from "../replicas.ts";
+import { untilConfirmed } from "../records/until-confirmed.ts";
+import { untilStored } from "../../node-work/until-stored.ts";
+import { imagesOf } from "../../../model/containers.ts";
+
+const JOB_WAIT_MS = 300_000;
+const REFRESH_WAIT_MS = 10_000;
+
+/**
+ * Moves replicas together with the volumes that they share. They belong to the source until the single write that
+ * releases their holds and hands over the records. If the move ends before that, they restart on the source.
+ */
+class ReplicaMove {
+  readonly transfers: readonly VolumeTransfer[];
+  readonly #contents: NodeContents;
+  readonly #modules: DataModules;
+  readonly #client: Client;
+  #plan: MovePlan;
+
+  constructor(plan: MovePlan, contents: NodeContents, modules: DataModules, client: Client) {
+    this.#plan = plan;
+    this.#contents = contents;
+    this.#modules = modules;
+    this.#client = client;
+    this.transfers = plan.group.copied.map((volume) => {
+      const to = { nodeId: plan.target.id, volume: nameOnTarget(plan, volume) };
+      return new VolumeTransfer({ nodeId: plan.source.id, volume }, to, modules, client);
+    });
+  }
+
+  /** Checks the target, and copies while the replicas run. */
+  async prepare(images: ImageCopies): Promise<void> {
+    let neededBytes = 0;
+    for (const transfer of this.transfers) {
+      const replacement = replacementOf(this.#modules.store.view, this.#plan, transfer.from.volume);
+      neededBytes += await transfer.prepare(replacement, neededBytes);
+    }
+    await this.#sendImages(images);
+    for (const transfer of this.transfers) await transfer.copyLive();
+  }
+
+  /** Stops the replicas, completes and verifies the copies, and lets the replicas start on the target. */
+  async switch(): Promise<MovePlan> {
+    const modules = this.#modules;
+    const client = this.#client;
+    const { store, records, clock } = modules;
+    // 1. The lock keeps new tasks off the source. The first pass may have taken long, so the plan is made again.
+    for (const { from } of this.transfers) await records.lock(from, client.signal);
+    await this.#untilJobsEnd();
+    await records.refresh(this.#plan.target.id, client.signal);
+    const plan = this.#planAgain();
+    using taken = new LeaseSet();
+    const tasks = heldTasks(plan.group);
+    for (const task of tasks) taken.add(leaseReplica(modules, task));
+    // 2. The last pass is exact only while nothing writes. `check` fails the move if a task has come to the source since.
+    for (const task of tasks) await hold(modules, task, client);
+    const known = tasksOnSource(store.view, plan);
+    for (const transfer of this.transfers) await transfer.complete();
+    const check = (view: StoreView): void => {
+      mustBeUntouched(view, plan, known);
+      mustFit(store, { ...plan, target: view.node.resolve(plan.target.id) });
+    };
+    check(store.view);
+    const hasRecords = records.areKept;
+    client.report({ step: "switch", node: hostnameOf(plan.target) });
+    // 3. The target gets the data while its record is INCOMING. The source is untouched, so a failure still loses nothing.
+    for (const transfer of this.transfers) await this.#commit(transfer, hasRecords);
+    // 4. Replicas and records change sides in one write, so no leader sees one without the other.
+    await this.#write((tx) => {
+      check(tx.view);
+      releaseOn(tx, tasks, plan.target.id);
+      if (hasRecords)
+        handOverAll(tx, plan, { nowMs: clock.now(), newId: () => newId(modules.random) });
+    });
+    return plan;
+  }
+
+  /** Optional: a node fetches a missing image by itself, but later. */
+  async #sendImages(images: ImageCopies): Promise<void> {
+    const { group, source, target } = this.#plan;
+    const byImage = new Map(
+      group.members.flatMap(({ service, name }) =>
+        imagesOf(service.spec?.task).map((image) => [image, name] as const),
+      ),
+    );
+    for (const [image, name] of byImage)
+      try {
+        await images.sendAhead(image, source.id, target.id, this.#client);
+      } catch (error) {
+        if (this.#client.signal.aborted || !isSwarmError(error)) throw error;
+        const message = `the image of ${name} was not sent ahead, so it may take longer to start: ${error.message}`;
+        this.#client.report({ step: "warning", message });
+      }
+  }
+
+  /** Jobs and the tasks of `swarm run` are not interrupted. The lock prevents new ones from starting. */
+  async #untilJobsEnd(): Promise<void> {
+    const { store, clock } = this.#modules;
+    const jobIn = (view: StoreView): string | undefined =>
+      tasksOnSource(view, this.#plan)
+        .filter((task) => task.jobIteration || view.service.get(task.serviceId)?.isOneOff)
+        .filter((task) => !hasEnded(task))
+        .map(replicaName)[0];
+    const subject = jobIn(store.view);
+    if (subject === undefined) return;
+    this.#client.report({ step: "wait", subject, node: hostnameOf(this.#plan.source) });
+    const late = failedPrecondition(
+      `${subject} still uses a volume that is to be moved: try again when it has ended`,
+    );
+    using limit = deadline(clock, JOB_WAIT_MS, this.#client.signal, late);
+    await untilStored(store, (view) => jobIn(view) === undefined || undefined, limit.signal);
+  }
+
+  /** While the volumes were copied, tasks may have been replaced, and further replicas may have begun to use them. */
+  #planAgain(): MovePlan {
+    const { group: before, target } = this.#plan;
+    const { store } = this.#modules;
+    const name = before.members[0]?.name ?? "";
+    const group = groupNow(this.#modules, this.#contents, name);
+    const [had, has] = [before, group].map(({ copied, left }) =>
+      [...copied.map(volumeKey), ...left.filter(isLasting).map((one) => one.name)]
+        .toSorted()
+        .join(),
+    );
+    const isKnown = group.members.every(({ volumes }) =>
+      [...volumes.keys()].every(
+        (key) =>
+          this.#contents.listed.has(key) || before.members.some((one) => one.volumes.has(key)),
+      ),
+    );
+    if (had !== has || !isKnown)
+      throw failedPrecondition(
+        `the mounts of ${name}, or of a replica that shares them, have changed: try again`,
+      );
+    mustBeMovable(this.#modules, group);
+    this.#plan = { ...this.#plan, group, target: store.view.node.resolve(target.id) };
+    mustSuit(store, this.#plan);
+    return this.#plan;
+  }
+
+  async #commit(transfer: VolumeTransfer, hasRecords: boolean): Promise<void> {
+    const plan = this.#plan;
+    const from = transfer.from.volume;
+    const replacement = hasRecords
+      ? await this.#write((tx) => markIncoming(tx, plan, from, newId(this.#modules.random)))
+      : { overwrite: plan.overwrite, dropReplaced: false };
+    for (const { name } of await transfer.commit(replacement))
+      this.#client.report({ step: "replaced", subject: name, node: hostnameOf(plan.target) });
+  }
+
+  #write<T>(build: (tx: Transaction) => T): Promise<T> {
+    return this.#modules.store.update(build, decidedBy("a copy of volumes", this.#client.signal));
+  }
+}
+
+/** Each task gets a new anonymous volume. */
+function isLasting({ kind }: LeftData): boolean {
+  return kind !== "anonymous";
+}
+
+/** Refuses a move that leaves data behind without consent, and names that data. Bind mounts only cause a warning, except under the policy `wait`. */
+function announce(
+  view: StoreView,
+  { group, source, target, overwrite }: MovePlan,
+  { listed }: NodeContents,
+  { leaveData }: MoveWork,
+  client: Client,
+): void {
+  const warn = (message: string): void => client.report({ step: "warning", message });
+  const texts = group.left.map(({ kind, name, serviceName, slot, reason }) =>
+    leftDataText({ Kind: kind, Name: name, Service: serviceName, Slot: slot, Reason: reason }),
+  );
+  const [cluster] = view.cluster.all();
+  const waits = group.members.some(({ service }) => mustWait({ service, cluster }));
+  if (!leaveData && group.left.some(({ kind }) => kind !== "bind" || waits))
+    throw failedPrecondition(`${texts.join("; ")}. To move without this data, add --leave-data`);
+  texts.forEach(warn);
+  const mayHaveAnonymous = [...listed.values()].some(
+    ({ volume, isMounted }) => isMounted && isAnonymousName(volume?.name ?? ""),
+  );
+  if (mayHaveAnonymous && !hasFeature(source, "keeps-replaced"))
+    warn(
+      `anonymous volumes are not copied, and swarmd on ${hostnameOf(source)} is too old to say whose they are`,
+    );
+  if (overwrite && !hasFeature(target, "keeps-replaced"))
+    warn(`swarmd on ${hostnameOf(target)} is too old to keep the data that is replaced`);
+  for (const { name } of group.members)
+    client.report({ step: "move", subject: name, node: hostnameOf(source) });
+}
+
+/** Removes the leftovers of the transfers on the target and updates its records, even if the client has gone. */
+async function cleanUp(
+  { transfers }: ReplicaMove,
+  nodeId: string,
+  modules: DataModules,
+): Promise<void> {
+  for (const { to } of transfers) await discardIncoming(modules, to);
+  using limit = deadline(modules.clock, REFRESH_WAIT_MS, new AbortController().signal);
+  await modules.records.refresh(nodeId, limit.signal).catch((error: unknown) => {
+    modules.log.debug({ nodeId, reason: messageOf(error) }, "the volumes could not be listed");
+  });
+}
+
+/** See `MoveWork`. Resolves when the replicas that were running run on the target. */
+export async function moveReplica(
+  request: MoveWork,
+  { images, ...modules }: DataModules & { readonly images: ImageCopies },
+  client: Client,
+): Promise<void> {
+  await untilConfirmed(modules.store.view.service.resolve(request.service), modules, client.signal);
+  const { contents, ...first } = await planMove(modules, request, client.signal);
+  const { source, target } = first;
+  const move = new ReplicaMove(first, contents, modules, client);
+  using targets = new LeaseSet();
+  using sources = new LeaseSet();
+  for (const { from, to } of move.transfers) {
+    sources.add(leaseVolume(modules, from));
+    targets.add(leaseVolume(modules, to));
+  }
+  announce(modules.store.view, first, contents, request, client);
+  try {
+    await move.prepare(images);
+    const { group } = await move.switch();
+    const node = hostnameOf(target);
+    client.report({ step: "switched", node });
+    const tasks = heldTasks(group);
+    for (const task of tasks) await untilRunsAgain(modules, { task, nodeId: target.id }, client);
+    for (const { name, tasks: own } of group.members)
+      client.report({ step: own.length > 0 ? "moved" : "moved-stopped", subject: name, node });
+  } finally {
+    // The locks end with these leases, and the replicas must not wait for an unreachable target.
+    sources[Symbol.dispose]();
+    await cleanUp(move, target.id, modules);
+  }
+  for (const { from } of move.transfers)
+    client.report({ step: "kept", subject: from.volume.name, node: hostnameOf(source) });
+}

@@ -1,0 +1,104 @@
+/**
+ * One-off tasks that go on without a client. Only the leader's first attachment starts such a container, so the command
+ * runs at most once: a task that replaces it is never started.
+ */
+import { DETACHED_LABEL, DETACHED_RM_LABEL } from "../../contract/api/labels.ts";
+import { unavailable } from "../../lib/errors.ts";
+import { labelOf, nameOf, withLabel } from "../../model/owner.ts";
+import { hasEnded, stateOf } from "../../model/task-state.ts";
+import type { Call } from "../../proto/call.ts";
+import { TaskState, type ExecAsk, type Service, type Task } from "../../proto/generated.ts";
+import { decidedBy } from "../store/asker.ts";
+import type { Controller } from "../store/controller.ts";
+import type { Store } from "../store/store.ts";
+import type { StoreEvent, StoreView } from "../store/tables.ts";
+import { isDetachedRun } from "../node-work/leases.ts";
+import type { Client, DataModules } from "../node-storage/modules.ts";
+
+export interface Detaching {
+  readonly task: Task;
+  readonly ask: ExecAsk;
+  /** The name of the service that it is a run of. */
+  readonly original: string;
+  readonly removesFailed: boolean;
+  /** For the client's standard error; empty for none. */
+  readonly warning: string;
+}
+
+async function start(
+  { task, ask }: Detaching,
+  { nodes }: DataModules,
+  signal: AbortSignal,
+): Promise<void> {
+  const request = { kind: "attach", attach: ask, taskIds: [task.id] } as const;
+  for await (const { kind } of nodes.ask(task.nodeId, request, signal))
+    if (kind === "started") return;
+  throw unavailable("the node did not report that the command has started");
+}
+
+/** Starts the command and leaves it. The labels come last, so a run whose client gets an error ends with its lease. */
+export async function detach(
+  run: Detaching,
+  modules: DataModules,
+  client: Client & Call,
+): Promise<void> {
+  await start(run, modules, client.signal);
+  let name = "";
+  await modules.store.update((tx) => {
+    const service = tx.view.service.resolve(run.task.serviceId);
+    const marked = service.spec && withLabel(service.spec, DETACHED_LABEL, run.original);
+    const spec = marked && withLabel(marked, DETACHED_RM_LABEL, run.removesFailed ? "true" : "");
+    tx.update("service", { ...service, spec });
+    name = nameOf(service);
+  }, client);
+  await client.send({ kind: "started", started: true });
+  if (run.warning) await client.send({ kind: "stderr", stderr: Buffer.from(run.warning) });
+  await client.send({ kind: "stdout", stdout: Buffer.from(`${name}\n`) });
+  await client.send({ kind: "exit", exit: 0 });
+}
+
+/** One that has failed stays with its logs, because nobody has seen its exit status. */
+function isOver(view: StoreView, service: Service): boolean {
+  const removesFailed = labelOf(service.spec, DETACHED_RM_LABEL) !== "";
+  return [...view.task.by("service", service.id)].some((task) =>
+    removesFailed ? hasEnded(task) : stateOf(task) === TaskState.COMPLETE,
+  );
+}
+
+/** Removes the services of detached runs that are over. */
+export class DetachedRuns implements Controller {
+  readonly kinds = ["service", "task"] as const;
+  readonly #store: Store;
+  readonly #ids = new Set<string>();
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  init(view: StoreView): void {
+    for (const service of view.service.all()) if (isDetachedRun(service)) this.#ids.add(service.id);
+  }
+
+  mark(event: StoreEvent): void {
+    if (event.kind === "service" && isDetachedRun(event.object)) this.#ids.add(event.object.id);
+  }
+
+  async act(signal: AbortSignal): Promise<undefined> {
+    const { view } = this.#store;
+    for (const id of this.#ids) if (!view.service.get(id)) this.#ids.delete(id);
+    if (this.#overIn(view).length === 0) return undefined;
+    await this.#store.update(
+      (tx) => {
+        for (const service of this.#overIn(tx.view)) tx.remove("service", service);
+      },
+      decidedBy("the end of a command", signal),
+    );
+    return undefined;
+  }
+
+  #overIn(view: StoreView): readonly Service[] {
+    return [...this.#ids]
+      .flatMap((id) => view.service.get(id) ?? [])
+      .filter((service) => isOver(view, service));
+  }
+}

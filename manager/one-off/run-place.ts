@@ -1,0 +1,142 @@
+/** Where a run with a spec of its own goes, so that it and the service use the same data, whichever of them starts first. */
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
+import { bindSourcesOf, parentsOf } from "../../model/bind-sources.ts";
+import { nodeFits } from "../../model/constraint.ts";
+import { containersOf } from "../../model/containers.ts";
+import { linkedServices } from "../../model/linked-services.ts";
+import { newestOf } from "../../model/newest-task.ts";
+import { labelOf, nameOf } from "../../model/owner.ts";
+import { recordedNodeAt, writtenNodesOf } from "../../model/slot-directories.ts";
+import { isOnNode, isSchedulable, isWanted } from "../../model/task-state.ts";
+import { isSharedCopy, storageOf } from "../../model/task-storage.ts";
+import { claimOf, holdsData, isOutdated, replicaOfTask } from "../../model/volume-copies.ts";
+import { Locator } from "../../model/volume-location.ts";
+import { replicaOf, volumesOf } from "../../model/volume-mounts.ts";
+import { hasStarted } from "../../model/volume-use.ts";
+import type { LeftVolumes, Service, Task } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { CopyDraft } from "../node-storage/records/copy-draft.ts";
+import { claimed } from "../node-storage/records/task-use.ts";
+
+/** The slot whose data a run gets. The tasks of a global service have none. */
+export function firstSlotOf({ spec }: Service): number {
+  return spec?.mode === "global" || spec?.mode === "globalJob" ? 0 : 1;
+}
+
+function firstTasksOf(service: Service, view: StoreView): readonly Task[] {
+  return [...view.task.by("service", service.id)].filter(
+    ({ slot }) => slot === firstSlotOf(service),
+  );
+}
+
+/** The node on which the service's first replica runs, is about to, or ran last. */
+export function homeOf(service: Service, view: StoreView): string | undefined {
+  const tasks = firstTasksOf(service, view);
+  const isPlaced = (task: Task): boolean => isWanted(task) && isOnNode(task);
+  return (newestOf(tasks, isPlaced) ?? newestOf(tasks, hasStarted))?.nodeId;
+}
+
+/** The nodes with data of the first replica. A copy that it has claimed counts even while it is empty. */
+function dataNodesOf(service: Service, view: StoreView): readonly string[] {
+  const locations = new Locator(service, volumeLookupOf(view)).locate(firstSlotOf(service));
+  const copies = locations.flatMap(({ own, found }) => own ?? found.filter(holdsData));
+  const local = copies.filter((copy) => !isSharedCopy(copy, service.spec?.task));
+  return [...new Set(local.map(({ nodeId }) => nodeId))];
+}
+
+/** Where others have written to the directories that the service mounts, to a part of one, or to one above. */
+function sharedDirectoryOf(service: Service, view: StoreView): LeftVolumes | undefined {
+  const mounted = service.spec?.task?.placement?.sharedDirectories ? [] : bindSourcesOf(service);
+  const parts = mounted.flatMap((path) =>
+    [...view.directory.all()].flatMap(({ id }) => (id.startsWith(`${path}/`) ? id : [])),
+  );
+  const paths = [...mounted, ...mounted.flatMap(parentsOf), ...parts];
+  return recordedNodeAt({ service, volumes: volumeLookupOf(view) }, paths).at(0);
+}
+
+/** On any other node, the command would succeed in an empty or outdated directory. */
+function mustBeAvailable(
+  { nodeId, hostname }: LeftVolumes,
+  service: Service,
+  view: StoreView,
+): string {
+  const node = view.node.get(nodeId);
+  if (node && isSchedulable(node)) return nodeId;
+  throw failedPrecondition(
+    `a directory of ${nameOf(service)} has its data on node ${hostname || nodeId}, which takes no tasks. Next: swarm node ls, or swarm volume choose for another copy`,
+  );
+}
+
+export function hasWritableFiles({ spec }: Service): boolean {
+  return containersOf(spec?.task).some(({ writableSecrets }) => writableSecrets.length > 0);
+}
+
+/** The node with the service's copies of its writable files, or that of the services which it will have to join. */
+function preferredNodeOf(service: Service, view: StoreView): string | undefined {
+  const constraints = service.spec?.task?.placement?.constraints ?? [];
+  const own = hasWritableFiles(service) ? [service] : [];
+  return [...own, ...linkedServices(service, volumeLookupOf(view))]
+    .flatMap((other) => homeOf(other, view) ?? dataNodesOf(other, view))
+    .find((id) => {
+      const node = view.node.get(id);
+      return node && isSchedulable(node) && nodeFits(node, constraints);
+    });
+}
+
+/**
+ * The node for a run of `service`, which need not be stored; undefined if it has no data yet, and any will do.
+ * @throws SwarmError `failed-precondition` if its data is on several nodes, or its directories are on one that is away
+ */
+export function nodeForRun(service: Service, view: StoreView): string | undefined {
+  const { kind, directories } = storageOf(service.spec?.task);
+  const home = kind === "node" ? homeOf(service, view) : undefined;
+  const withData = dataNodesOf(service, view);
+  // Each node has independent data of a global service.
+  if (firstSlotOf(service) === 0) return home ?? withData[0] ?? preferredNodeOf(service, view);
+  const subject = { service, volumes: volumeLookupOf(view) };
+  const written = writtenNodesOf(subject, firstTasksOf(service, view)).at(-1);
+  const withDirectories = written ? mustBeAvailable(written, service, view) : home;
+  const [nodeId, other] = new Set([
+    ...withData,
+    ...(withDirectories && directories.length > 0 ? [withDirectories] : []),
+  ]);
+  if (other)
+    throw failedPrecondition(
+      `it is not clear which node has the data of ${nameOf(service)}. Next: swarm volume ls`,
+    );
+  if (nodeId ?? home) return nodeId ?? home;
+  const shared = sharedDirectoryOf(service, view);
+  return shared ? mustBeAvailable(shared, service, view) : preferredNodeOf(service, view);
+}
+
+/**
+ * Records that the service's first replica has its volumes on the node of the run. This comes before the command starts:
+ * the node reports its writes only later, and until then the service could start elsewhere on an empty copy.
+ * @throws SwarmError `failed-precondition` if the data has got another place since the run was placed
+ */
+export function claimForReplica(
+  tx: Transaction,
+  service: Service,
+  { nodeId }: Task,
+  newId: () => string,
+): void {
+  const { view } = tx;
+  const task = replicaOf(service, firstSlotOf(service));
+  const replica = replicaOfTask(task);
+  const draft = new CopyDraft(view);
+  const copies = volumesOf(task, view.node.resolve(nodeId))
+    .map((volume) => draft.getOrMake({ nodeId, volume }, newId))
+    .filter((copy) => !isSharedCopy(copy, task.spec));
+  const isElsewhere = task.slot > 0 && dataNodesOf(service, view).some((id) => id !== nodeId);
+  if (isElsewhere || copies.some(isOutdated))
+    throw failedPrecondition(
+      `the current data of ${replica.service} is not on the node of the run, so the command was not started. Try again, or see: swarm volume ls`,
+    );
+  const owner = labelOf(service.spec, STACK_LABEL) || replica.service;
+  for (const copy of copies.filter((one) => claimOf(one, replica)?.hasLeft !== false))
+    draft.put(claimed({ ...copy, owner: copy.owner || owner }, replica, false));
+  draft.write(tx);
+}
