@@ -1,4 +1,4 @@
-import type { BackupSummary } from "../programs/prove-backup.ts";
+import type { BackupSummary } from "../contract/backup-summary.ts";
 import type {
   AttachRequest,
   AttachResponse,

@@ -2,7 +2,7 @@ import type { ExecTerminal } from "../client/calls/exec.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { DefaultPaths } from "../contract/default-paths.ts";
 import type { OpenRepository } from "../contract/offsite/repository.ts";
-import type { BackupSummary } from "../programs/prove-backup.ts";
+import type { BackupSummary } from "../contract/backup-summary.ts";
 import type { Random } from "../lib/random.ts";
 import { textOf } from "../lib/text-file.ts";
 import type { Endpoint } from "../client/transport/endpoint.ts";

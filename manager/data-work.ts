@@ -27,7 +27,8 @@ import { type OperationWork, performWork } from "./node-storage/backups/requests
 import { ImageCopies } from "./images/images.ts";
 import { recordedVolumes, shownVolumes } from "./node-storage/inventory.ts";
 import { ImageKeeper } from "./images/keep-images.ts";
-import type { Client, DataModules } from "./node-storage/modules.ts";
+import type { Client } from "./node-work/client.ts";
+import type { DataModules } from "./node-storage/modules.ts";
 import { planMoves } from "./node-storage/moves/move-survey.ts";
 import { moveReplica } from "./node-storage/moves/move.ts";
 import { unneededImages } from "./images/needed-images.ts";

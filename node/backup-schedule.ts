@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { BaseModules } from "../lib/base-modules.ts";
 import { lookIn, sleep } from "../lib/clock.ts";
 import { isSwarmError } from "../lib/errors.ts";
-import type { BackupSummary } from "../programs/prove-backup.ts";
+import type { BackupSummary } from "../contract/backup-summary.ts";
 import { writeProved } from "../lib/proved-file.ts";
 import { sealed, unsealed } from "../contract/sealed-stream.ts";
 import type { SwarmNode } from "../api/swarm-node.ts";

@@ -7,7 +7,7 @@ import { deadline } from "../lib/deadline.ts";
 import { deferred } from "../lib/deferred.ts";
 import { failedPrecondition, messageOf, SwarmError, unavailable } from "../lib/errors.ts";
 import { hostPortText } from "../lib/host-port.ts";
-import type { BackupSummary } from "../programs/prove-backup.ts";
+import type { BackupSummary } from "../contract/backup-summary.ts";
 import {
   NetworkMapsService,
   ReachBrokerService,

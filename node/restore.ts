@@ -3,7 +3,7 @@ import { createCsr } from "../ca/csr.ts";
 import type { BaseModules } from "../lib/base-modules.ts";
 import { invalid } from "../lib/errors.ts";
 import { newId } from "../lib/ids.ts";
-import type { BackupSummary } from "../programs/prove-backup.ts";
+import type { BackupSummary } from "../contract/backup-summary.ts";
 import { decodeBackup, summaryOf, type Backup } from "../manager/backup/backup-file.ts";
 import { originNode, restoreTables } from "../manager/backup/restored-state.ts";
 import { encodeSnapshot } from "../manager/store/snapshot.ts";

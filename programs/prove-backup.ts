@@ -1,33 +1,10 @@
 import { constants, setPriority } from "node:os";
 import { Readable, type Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import type { BackupSummary } from "../contract/backup-summary.ts";
 import { isErrnoException } from "../lib/errno.ts";
 import { invalid } from "../lib/errors.ts";
 import { startProgram } from "../lib/run-program.ts";
-
-/** The unencrypted description of a backup. */
-export interface BackupOrigin {
-  readonly clusterId: string;
-  /** Milliseconds since the epoch. */
-  readonly takenAtMs: number;
-  /** The manager that made the backup. */
-  readonly nodeId: string;
-  readonly hostname: string;
-  /** Addresses of the managers, `host:port`. */
-  readonly managers: readonly string[];
-  /** Raft index of the last change in the backup. */
-  readonly index: number;
-  /**
-   * Whether the backup contains everything that was committed when it was made. Without a quorum this is unknown;
-   * the backup then contains the state of one manager.
-   */
-  readonly isCurrent: boolean;
-}
-
-export interface BackupSummary extends BackupOrigin {
-  /** Number of objects of each kind: node, service, task … */
-  readonly objects: Readonly<Record<string, number>>;
-}
 
 /**
  * Verifies a backup by restoring it in memory, in a separate process of low priority, so that this process needs

@@ -6,24 +6,27 @@ import { SECURITY_TESTS } from "./docs/security-claims.ts";
 
 const ROOT = path.join(import.meta.dirname, "..");
 
-/** Allowed imports between the manager's parts, which otherwise communicate through the store. */
+/** Allowed imports between the manager's parts, which otherwise communicate through the store: a whole part, or one file. */
 const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
   allocator: ["store"],
   autoscale: ["store", "metric"],
   backup: ["store"],
   changes: ["store"],
   // The scheduler only for forecasts: another test keeps its loop out.
-  control: ["store", "scheduler"],
-  // The scheduler's filters say where data can go.
-  "node-storage": ["store", "scheduler"],
+  control: ["store", "scheduler", "sites/site-lookup.ts", "sites/own-certificate.ts"],
+  "node-work": ["store"],
+  images: ["store", "node-work"],
+  // The scheduler's filters say where data can go. A move sends the replica's images ahead.
+  "node-storage": ["store", "scheduler", "node-work", "images/images.ts"],
+  "one-off": ["store", "node-work", "node-storage"],
   dispatcher: ["store"],
-  gates: ["store", "metric"],
+  gates: ["store", "metric", "task-access/run-command.ts"],
   logs: ["store"],
   metric: [],
   orchestrator: ["store"],
   "task-access": ["store"],
   scheduler: ["store"],
-  sites: ["store"],
+  sites: ["store", "task-access/run-command.ts"],
   store: [],
   // Measurements come from the dispatcher, and are summed as the autoscaler does.
   usage: ["store", "dispatcher", "autoscale"],
@@ -63,8 +66,8 @@ const MESSAGE_READERS = [
   "cli/stack/data-directories.ts isDenied",
   "client/hosts/package.ts dpkgLockHolder",
   "client/transport/errors.ts detailsInText",
-  "programs/restic.ts Restic",
   "contract/registry-login.ts loginAdvice",
+  "programs/restic.ts Restic",
   "proto/rpc-error.ts bindErrno",
   "raft/shell/log/storage-error.ts storageError",
   "worker/agent/task-store.ts openTaskStore",
@@ -168,9 +171,9 @@ describe("the source tree", () => {
       if (!file.startsWith("manager/") || !allowed) return [];
       return importsOf(file)
         .filter((target) => target.startsWith("manager/"))
-        .map(partOf)
-        .filter((target) => target !== partOf(file) && !allowed.includes(target))
-        .map((target) => `${file} imports manager/${target}`);
+        .filter((target) => ![partOf(file), ...allowed].includes(partOf(target)))
+        .filter((target) => !allowed.includes(path.relative("manager", target)))
+        .map((target) => `${file} imports ${target}`);
     });
     assert.deepEqual(wrong, []);
   });

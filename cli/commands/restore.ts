@@ -1,6 +1,6 @@
 import { sleep } from "../../lib/clock.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
-import type { BackupSummary } from "../../programs/prove-backup.ts";
+import type { BackupSummary } from "../../contract/backup-summary.ts";
 import { hasReason, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { formatDuration, NS_PER_MS } from "../../lib/units.ts";
 import { send, type Api } from "../../client/api.ts";

@@ -1,4 +1,4 @@
-import type { BackupSummary } from "../../programs/prove-backup.ts";
+import type { BackupSummary } from "../../contract/backup-summary.ts";
 import { block, field } from "./lines.ts";
 
 const NOT_CURRENT =

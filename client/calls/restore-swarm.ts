@@ -1,7 +1,7 @@
 import { text } from "node:stream/consumers";
 import type { SwarmRestoreRequest } from "../../contract/api/request-types.ts";
 import { invalid, unavailable } from "../../lib/errors.ts";
-import type { BackupSummary } from "../../programs/prove-backup.ts";
+import type { BackupSummary } from "../../contract/backup-summary.ts";
 import { write } from "../../lib/stream-write.ts";
 import { callTo, type Api } from "../api.ts";
 

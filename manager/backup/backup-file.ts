@@ -8,7 +8,7 @@ import {
   messageOf,
   type SwarmError,
 } from "../../lib/errors.ts";
-import type { BackupOrigin, BackupSummary } from "../../programs/prove-backup.ts";
+import type { BackupOrigin, BackupSummary } from "../../contract/backup-summary.ts";
 import { eachKind, KINDS } from "../store/schema.ts";
 import { decodeSnapshot } from "../store/snapshot.ts";
 import type { Tables, StoreView } from "../store/tables.ts";

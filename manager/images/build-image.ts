@@ -12,9 +12,9 @@ import {
 } from "../../proto/generated.ts";
 import { withCommonId } from "./image-sources.ts";
 import type { ImageCopies } from "./images.ts";
-import { engineNodes, hasOlderEngineNodes, listImages } from "../node-storage/inventory.ts";
-import type { Client, DataModules } from "../node-storage/modules.ts";
-import { hostnameOf } from "../node-work/node-calls.ts";
+import { engineNodes, hasOlderEngineNodes, listImages } from "./list-images.ts";
+import type { Client } from "../node-work/client.ts";
+import { hostnameOf, type WithNodes } from "../node-work/node-calls.ts";
 
 /**
  * One of the labelled nodes, which may be drained, or of the active ones if none is labelled. It has the architecture of the
@@ -49,7 +49,7 @@ export function builderAmong(all: readonly Node[], options: readonly string[]): 
 /** Ends with the step `pushed`, like the upload of a build. */
 export async function buildImage(
   buildImage: BuildImageWork,
-  modules: DataModules & { readonly images: ImageCopies },
+  modules: WithNodes & { readonly images: ImageCopies },
   client: Client,
 ): Promise<void> {
   const { name } = buildImage;

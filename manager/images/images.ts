@@ -25,10 +25,10 @@ import {
   sourcesOf,
   withCommonId,
 } from "./image-sources.ts";
-import { engineNodes, hasOlderEngineNodes, listImages } from "../node-storage/inventory.ts";
+import { engineNodes, hasOlderEngineNodes, listImages } from "./list-images.ts";
 import { isFromRegistry } from "./keep-plan.ts";
-import type { Client, DataModules, Reporter } from "../node-storage/modules.ts";
-import { Feed, hostnameOf, type End } from "../node-work/node-calls.ts";
+import type { Client, Reporter } from "../node-work/client.ts";
+import { Feed, hostnameOf, type End, type WithNodes } from "../node-work/node-calls.ts";
 import { Uploads, type Archive } from "./uploads.ts";
 import { hasBuilt } from "../../model/team-images.ts";
 import { imagesOf } from "../../model/containers.ts";
@@ -44,7 +44,7 @@ const ATTEMPTS_MAX = 3;
 type Delivery = Pick<Transfer, "subject" | "receiver" | "onSent">;
 
 export class ImageCopies {
-  readonly #modules: DataModules;
+  readonly #modules: WithNodes;
   readonly #copies = new Limit(COPIES_MAX);
   /** Where images were seen, by id. */
   readonly #known = new BoundedMap<string, readonly NodeImage[]>(KNOWN_IMAGES_MAX);
@@ -56,7 +56,7 @@ export class ImageCopies {
   readonly #life: AbortSignal;
 
   /** @param life aborts when the leadership ends */
-  constructor(modules: DataModules, life: AbortSignal) {
+  constructor(modules: WithNodes, life: AbortSignal) {
     this.#modules = modules;
     this.#life = life;
   }

@@ -10,7 +10,7 @@ import { runController, type Controller } from "../store/controller.ts";
 import type { StoreView } from "../store/tables.ts";
 import { copiesOf, keptFor, lastTagged, sourcesOf } from "./image-sources.ts";
 import type { ImageCopies } from "./images.ts";
-import { engineNodes, listImages } from "../node-storage/inventory.ts";
+import { engineNodes, listImages } from "./list-images.ts";
 import {
   COPIES_KEPT,
   holdersOf,
@@ -19,7 +19,7 @@ import {
   targetsFor,
   type Found,
 } from "./keep-plan.ts";
-import type { DataModules } from "../node-storage/modules.ts";
+import type { WithNodes } from "../node-work/node-calls.ts";
 import { imagesOf } from "../../model/containers.ts";
 
 /** The interval between rounds, between checks of a kept image, and between checks of other images that may change. */
@@ -38,7 +38,7 @@ const ERROR_CHARS_MAX = 500;
 /** See `Store.heldBack`. */
 const RECORD_FIELD = "StoreObject.400";
 
-type KeeperModules = DataModules & { readonly images: Pick<ImageCopies, "keepOn" | "tagOwn"> };
+type KeeperModules = WithNodes & { readonly images: Pick<ImageCopies, "keepOn" | "tagOwn"> };
 
 /** The images of all services and of their rollbacks, each with a service that names it. */
 function referencesIn(view: StoreView): ReadonlyMap<string, string> {

@@ -37,7 +37,8 @@ import {
 } from "./choose.ts";
 import { mustNotBeHalfRestored } from "./holds.ts";
 import { LeaseSet } from "../node-work/leases.ts";
-import type { Client, DataModules } from "./modules.ts";
+import type { Client } from "../node-work/client.ts";
+import type { DataModules } from "./modules.ts";
 import type { ChosenReplica } from "./records/choice.ts";
 import { leaseReplica, mustStayAvailable, untilMoved } from "./replicas.ts";
 import { untilStored } from "../node-work/until-stored.ts";

@@ -23,7 +23,8 @@ import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { putHolds } from "./holds.ts";
 import { leaseVolume } from "./incoming.ts";
 import { LeaseSet } from "../node-work/leases.ts";
-import type { Client, DataModules } from "./modules.ts";
+import type { Client } from "../node-work/client.ts";
+import type { DataModules } from "./modules.ts";
 import { noteChoice, type Choice, type ChosenReplica, type Outcome } from "./records/choice.ts";
 import { CopyDraft, placeOf } from "./records/copy-draft.ts";
 import {

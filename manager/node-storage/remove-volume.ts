@@ -22,7 +22,8 @@ import { decidedBy } from "../store/asker.ts";
 import type { StoreView } from "../store/tables.ts";
 import { leaseVolume } from "./incoming.ts";
 import { listVolumes, recordedVolumes, shownVolumes } from "./inventory.ts";
-import type { Client, DataModules } from "./modules.ts";
+import type { Client } from "../node-work/client.ts";
+import type { DataModules } from "./modules.ts";
 import { forget } from "./records/handover.ts";
 import { described } from "./records/listing.ts";
 import {

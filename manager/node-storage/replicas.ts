@@ -19,7 +19,8 @@ import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
 import { putHolds } from "./holds.ts";
 import { slotLease } from "../node-work/leases.ts";
-import type { Client, DataModules } from "./modules.ts";
+import type { Client } from "../node-work/client.ts";
+import type { DataModules } from "./modules.ts";
 import { untilStored } from "../node-work/until-stored.ts";
 import { mayMountImageVolume } from "../../model/image-volumes.ts";
 

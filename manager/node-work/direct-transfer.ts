@@ -6,8 +6,8 @@ import { hasFeature } from "../../model/node-features.ts";
 import { underlayOf } from "../../model/overlay.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessOutput, Inventory, NodeWork } from "../../proto/generated.ts";
-import type { DataModules, Reporter } from "../node-storage/modules.ts";
-import type { End } from "./node-calls.ts";
+import type { Reporter } from "./client.ts";
+import type { End, WithNodes } from "./node-calls.ts";
 
 /** The transfer of an image or an archive, or one run of rsync. */
 export interface Transfer {
@@ -24,7 +24,7 @@ export interface Transfer {
   readonly isRepeat?: boolean;
 }
 
-type Modules = Pick<DataModules, "store" | "nodes" | "random" | "log">;
+type Modules = Pick<WithNodes, "store" | "nodes" | "random" | "log">;
 
 /** The nodes have no connection, so no data has been sent. */
 class NotConnected extends Error {}

@@ -11,10 +11,11 @@ import type {
   Inventory,
   Node,
   NodeWork,
+  VolumeName,
   VolumeWork,
 } from "../../proto/generated.ts";
+import type { WithStore } from "../store/controller.ts";
 import type { Store } from "../store/store.ts";
-import type { PlacedVolume } from "../node-storage/records/copy-draft.ts";
 
 /** Opens an access session with the leader itself as the client. */
 export type OpenSession = (
@@ -117,7 +118,7 @@ export class NodeCalls {
 
   /** {@link call} for one step on a volume. */
   onVolume(
-    { nodeId, volume }: PlacedVolume,
+    { nodeId, volume }: { readonly nodeId: string; readonly volume: VolumeName },
     fields: Fields<VolumeWork>,
     signal: AbortSignal,
   ): Promise<Inventory> {
@@ -148,4 +149,8 @@ export class NodeCalls {
     await scope.join();
     signal.throwIfAborted();
   }
+}
+
+export interface WithNodes extends WithStore {
+  readonly nodes: NodeCalls;
 }

@@ -4,7 +4,7 @@ import { CHUNK_BYTES } from "../../lib/chunks.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessInput, AccessOutput } from "../../proto/generated.ts";
-import type { Client } from "../node-storage/modules.ts";
+import type { Client } from "./client.ts";
 
 /** Shortest time between two reports on the same step. */
 const PROGRESS_PERIOD_MS = 250;

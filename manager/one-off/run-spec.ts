@@ -13,11 +13,13 @@ import type { RunChecks } from "../store/run-checks.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { detach } from "./detached-runs.ts";
-import type { Client, DataModules } from "../node-storage/modules.ts";
+import type { Client } from "../node-work/client.ts";
+import type { DataModules } from "../node-storage/modules.ts";
 import { untilConfirmed } from "../node-storage/records/until-confirmed.ts";
 import { claimForReplica, firstSlotOf, hasWritableFiles, homeOf, nodeForRun } from "./run-place.ts";
 import { accessOfRun, withVolumesOn } from "./run-volumes.ts";
-import { connect, createOneOff, oneOffSpec, untilReady } from "./run.ts";
+import { oneOffSpec } from "../node-work/one-off-service.ts";
+import { connect, createOneOff, untilReady } from "./run.ts";
 import { untilStored } from "../node-work/until-stored.ts";
 
 /** How long after the end of a command its node may take to report the files that it has changed. */

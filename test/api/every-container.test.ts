@@ -8,7 +8,7 @@ import {
 } from "../../client/calls/services.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { unneededImages } from "../../manager/images/needed-images.ts";
-import { oneOffSpec } from "../../manager/one-off/run.ts";
+import { oneOffSpec } from "../../manager/node-work/one-off-service.ts";
 import { effectiveContainers } from "../../model/containers.ts";
 import { replicaOf } from "../../model/volume-mounts.ts";
 import { clusterMounts } from "../../model/workload.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { SwarmError } from "../../lib/errors.ts";
-import type { BackupSummary } from "../../programs/prove-backup.ts";
+import type { BackupSummary } from "../../contract/backup-summary.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm, type Run, type World } from "./harness.ts";
 

@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { SwarmError } from "../../lib/errors.ts";
-import type { BackupSummary } from "../../programs/prove-backup.ts";
+import type { BackupSummary } from "../../contract/backup-summary.ts";
 import { planRecovery } from "../../node/recovery-plan.ts";
 import { make } from "../../proto/codec.ts";
 import {

@@ -1,6 +1,6 @@
 import { PassThrough } from "node:stream";
 import { isSwarmError, messageOf, SwarmError, unavailable } from "../../../lib/errors.ts";
-import type { BackupSummary } from "../../../programs/prove-backup.ts";
+import type { BackupSummary } from "../../../contract/backup-summary.ts";
 import { writeProved } from "../../../lib/proved-file.ts";
 import { sealed, unsealed } from "../../../contract/sealed-stream.ts";
 import { formatBytes } from "../../../lib/units.ts";

@@ -9,7 +9,7 @@ import type {
   WorkProgress,
 } from "../../../proto/generated.ts";
 import type { Transaction } from "../../store/transaction.ts";
-import type { Client } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
 import { noInputs } from "../../node-work/node-calls.ts";
 import type { OperationTable } from "./operation-table.ts";
 

@@ -14,7 +14,8 @@ import {
 } from "../../../proto/generated.ts";
 import { leaseVolume } from "../incoming.ts";
 import { Busy, LeaseSet } from "../../node-work/leases.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import { volumeWork } from "../../node-work/node-calls.ts";
 import { replicaName } from "../replicas.ts";
 import { mustOwnAlone } from "../team-scope.ts";

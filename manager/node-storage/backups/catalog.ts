@@ -15,7 +15,8 @@ import {
   type StoredBackupWork,
   type UnaskedNode,
 } from "../../../proto/generated.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import { hostnameOf, type End } from "../../node-work/node-calls.ts";
 import {
   backupsAmong,

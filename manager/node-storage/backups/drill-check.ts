@@ -8,7 +8,7 @@ import { make, type Fields } from "../../../proto/codec.ts";
 import { TaskState, type DrillFailure, type Service } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
 import type { DataModules } from "../modules.ts";
-import { untilPlaced, untilTask } from "../../one-off/run.ts";
+import { untilPlaced, untilTask } from "../../node-work/one-off-service.ts";
 import { TEXT_CHARS_MAX } from "./attempt.ts";
 import { drillSpec, type DrillSite } from "./drill-spec.ts";
 

@@ -9,7 +9,8 @@ import {
   type Service,
 } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import { drillStatusOf, isDrillDue, noteDrill } from "./drill-status.ts";
 import { hasEnded } from "./operation-table.ts";
 import type { Operations } from "./operations.ts";

@@ -14,7 +14,7 @@ import {
   type Service,
   type ServiceSpec,
 } from "../../../proto/generated.ts";
-import { oneOffName, oneOffSpec } from "../../one-off/run.ts";
+import { oneOffName, oneOffSpec } from "../../node-work/one-off-service.ts";
 import { wordsOf } from "./command.ts";
 
 /** If the node runs out of memory, the kernel kills the check first. */

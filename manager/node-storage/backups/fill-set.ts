@@ -1,6 +1,7 @@
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { warnOfDrill } from "./catalog.ts";
 import { hasUnknownOrigin } from "./retention.ts";

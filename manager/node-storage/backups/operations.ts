@@ -18,7 +18,8 @@ import { make, type Fields } from "../../../proto/codec.ts";
 import { DataOperationPhase as Phase, type DataOperation } from "../../../proto/generated.ts";
 import { runController } from "../../store/controller.ts";
 import { Busy } from "../../node-work/leases.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import { Attempt, TEXT_CHARS_MAX } from "./attempt.ts";
 import { hasEnded, isAlike, OperationTable } from "./operation-table.ts";
 

@@ -11,7 +11,8 @@ import type {
 } from "../../../proto/generated.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import { hostnameOf } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { replicaName } from "../replicas.ts";

@@ -7,7 +7,8 @@ import { originalName } from "../../../contract/local-volume.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
 import { NodeState, VolumeWorkStep as Step, type StoredBackup } from "../../../proto/generated.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import { type PlacedVolume, placeOf } from "../records/copy-draft.ts";
 import { fillFromFile } from "./transfer.ts";
 

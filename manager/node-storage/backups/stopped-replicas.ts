@@ -3,7 +3,8 @@ import type { Task } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
 import { releaseOn } from "../holds.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import {
   hold,

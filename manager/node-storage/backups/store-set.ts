@@ -10,7 +10,8 @@ import {
   type VolumeBackup,
 } from "../../../proto/generated.ts";
 import { mustNotBeHalfRestored } from "../holds.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import { Backup, type Scheduled } from "./back-up.ts";
 import { onFiles, removeFile, type Catalog, type BackupNode } from "./catalog.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";

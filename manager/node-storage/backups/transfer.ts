@@ -15,7 +15,8 @@ import {
   type WorkProgress,
 } from "../../../proto/generated.ts";
 import { transferDirectly, type Transfer } from "../../node-work/direct-transfer.ts";
-import { type Client, type DataModules, type Reporter, withProgress } from "../modules.ts";
+import { type Client, type Reporter, withProgress } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import { volumeWork, type End } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { onFiles, readFile } from "./catalog.ts";

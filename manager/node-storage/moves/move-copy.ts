@@ -10,7 +10,8 @@ import {
   type VolumeWork,
 } from "../../../proto/generated.ts";
 import { transferDirectly } from "../../node-work/direct-transfer.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import type { Replacement } from "./move-records.ts";
 import { volumeWork } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";

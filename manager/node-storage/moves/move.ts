@@ -15,7 +15,8 @@ import { releaseOn } from "../holds.ts";
 import type { ImageCopies } from "../../images/images.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import { VolumeTransfer } from "./move-copy.ts";
 import type { NodeContents } from "./move-group.ts";
 import {

@@ -17,7 +17,8 @@ import { TEXT_CHARS_MAX, type Attempt } from "../backups/attempt.ts";
 import type { LeaderParts } from "../backups/back-up-service.ts";
 import { readCatalog, type Catalog } from "../backups/catalog.ts";
 import { openFile } from "../backups/transfer.ts";
-import { type DataModules, withProgress } from "../modules.ts";
+import { withProgress } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 import {
   backupLabel,
   backupsAmong,

@@ -4,7 +4,8 @@ import { isSwarmError } from "../../../lib/errors.ts";
 import { DataOperationPhase as Phase, type DataOperation } from "../../../proto/generated.ts";
 import { hasEnded } from "../backups/operation-table.ts";
 import type { Operations } from "../backups/operations.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 
 /** The operation that brings the repository up to date. */
 export const OFFSITE_RUN = { kind: "offsite", subject: "the swarm" } as const;

@@ -5,7 +5,8 @@ import { newId } from "../../../lib/ids.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeRole, type Offsite, type OffsiteSpec } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
-import type { Client, DataModules } from "../modules.ts";
+import type { Client } from "../../node-work/client.ts";
+import type { DataModules } from "../modules.ts";
 
 /** `StoreObject.offsite`; see `Store.heldBack`. */
 const OFFSITE_FIELD = "StoreObject.661";

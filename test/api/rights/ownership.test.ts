@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { send, type Api } from "../../../client/api.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
-import { oneOffSpec } from "../../../manager/one-off/run.ts";
+import { oneOffSpec } from "../../../manager/node-work/one-off-service.ts";
 import { decidedBy } from "../../../manager/store/asker.ts";
 import { commandConfinementOf, confinementOf } from "../../../model/confinement.ts";
 import { ownerOf } from "../../../model/owner.ts";

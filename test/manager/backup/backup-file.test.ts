@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { systemClock } from "../../../lib/clock.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
-import type { BackupOrigin } from "../../../programs/prove-backup.ts";
+import type { BackupOrigin } from "../../../contract/backup-summary.ts";
 import {
   decodeBackup,
   encodeBackup,

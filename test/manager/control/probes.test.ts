@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { checkService } from "../../../manager/control/validate/service.ts";
-import { oneOffSpec } from "../../../manager/one-off/run.ts";
+import { oneOffSpec } from "../../../manager/node-work/one-off-service.ts";
 import { make } from "../../../proto/codec.ts";
 import type { Probe, ServiceSpec } from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { oneOffSpec, sidecarWarning } from "../../../manager/one-off/run.ts";
+import { oneOffSpec } from "../../../manager/node-work/one-off-service.ts";
+import { sidecarWarning } from "../../../manager/one-off/run.ts";
 import { make } from "../../../proto/codec.ts";
 
 describe("the task of swarm run", () => {

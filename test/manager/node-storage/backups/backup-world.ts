@@ -22,7 +22,8 @@ import { runReplicated } from "../../../../manager/orchestrator/service-modes.ts
 import { runScheduler } from "../../../../manager/scheduler/scheduler.ts";
 import { runController } from "../../../../manager/store/controller.ts";
 import { Leases } from "../../../../manager/node-work/leases.ts";
-import type { Client, DataModules } from "../../../../manager/node-storage/modules.ts";
+import type { Client } from "../../../../manager/node-work/client.ts";
+import type { DataModules } from "../../../../manager/node-storage/modules.ts";
 import { NodeCalls, type OpenSession } from "../../../../manager/node-work/node-calls.ts";
 import { VolumeRecords } from "../../../../manager/node-storage/records/volume-records.ts";
 import { Store } from "../../../../manager/store/store.ts";

@@ -12,7 +12,7 @@ import { graceSeconds, toContainer } from "../../../../worker/runtime/docker/con
 import { RestartPolicyCondition } from "../../../../proto/generated.ts";
 import { restartsUnlessComplete } from "../../../../model/completion.ts";
 import { taskOfExtra } from "../../../../worker/runtime/docker/extra-config.ts";
-import { oneOffSpec } from "../../../../manager/one-off/run.ts";
+import { oneOffSpec } from "../../../../manager/node-work/one-off-service.ts";
 import { boundPorts } from "../../../../worker/runtime/docker/host-config.ts";
 import { taskScope } from "../../../../model/task-scope.ts";
 import { containerTask, processTask } from "../tasks.ts";
