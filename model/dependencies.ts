@@ -28,7 +28,7 @@ import {
 } from "./task-state.ts";
 import { dirtyTest } from "./up-to-date.ts";
 import { isHalted, isUpdating } from "./update-options.ts";
-import { hasStarted } from "./volume-use.ts";
+import { hasStarted } from "./data/volume-use.ts";
 import { isJob } from "./workload.ts";
 import { precedesStart } from "./stopped.ts";
 

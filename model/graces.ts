@@ -3,7 +3,7 @@ import { DEFAULTS } from "../contract/defaults.ts";
 import { NS_PER_MS } from "../lib/units.ts";
 import type { Cluster, Grace, Node, Service, TaskSpec } from "../proto/generated.ts";
 import { replicasOf } from "./scale.ts";
-import { storageOf } from "./task-storage.ts";
+import { storageOf } from "./data/task-storage.ts";
 import { isLost, isShuttingDown } from "./task-state.ts";
 
 /** The cluster's settings with their defaults; Infinity stands for "never". See `NodeGraces`. */

@@ -16,7 +16,7 @@ import { registryAuthFor } from "./registry-logins.ts";
 import { replicasOf } from "./scale.ts";
 import { specDigest } from "./spec-digest.ts";
 import { essence } from "./up-to-date.ts";
-import { waitsInComposeMode } from "./volume-binding.ts";
+import { waitsInComposeMode } from "./data/volume-binding.ts";
 
 /** Names of services have at most 63 characters. */
 const NAME_CHARS_MAX = 43;

@@ -1,6 +1,6 @@
 /** Which tasks may displace which. Both settings are read from the service, so a change applies to its existing tasks. */
 import type { ServiceSpec, Task, TaskSpec } from "../proto/generated.ts";
-import { storageOf } from "./task-storage.ts";
+import { storageOf } from "./data/task-storage.ts";
 
 /** Whether a task would leave data behind on its node. */
 export function isBoundToData(spec: TaskSpec | null): boolean {

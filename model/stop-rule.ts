@@ -11,7 +11,7 @@ import {
   type Service,
   type Task,
 } from "../proto/generated.ts";
-import { storageAt } from "./bind-sources.ts";
+import { storageAt } from "./data/bind-sources.ts";
 import { nodeFits } from "./constraint.ts";
 import { hasPassed } from "./pre-start.ts";
 import { replicasOf } from "./scale.ts";
@@ -28,12 +28,12 @@ import {
   stateSince,
   type NodeLookup,
 } from "./task-state.ts";
-import { storageOf } from "./task-storage.ts";
+import { storageOf } from "./data/task-storage.ts";
 import { updateOptions } from "./update-options.ts";
-import type { DataContext } from "./volume-binding.ts";
-import type { VolumeLookup } from "./volume-copies.ts";
-import { isPerSlot } from "./volume-mounts.ts";
-import { hasImageVolumes } from "./image-volumes.ts";
+import type { DataContext } from "./data/volume-binding.ts";
+import type { VolumeLookup } from "./data/volume-copies.ts";
+import { isPerSlot } from "./data/volume-mounts.ts";
+import { hasImageVolumes } from "./data/image-volumes.ts";
 
 export type StopCause =
   /** An update or a rollback replaces it. */

@@ -2768,7 +2768,7 @@ export interface VolumeCopy {
 
 /** A mount that somebody below admin has added. It must not lead to a directory or device of the node. */
 export interface MountGuard {
-  /** See model/volume-access.ts. */
+  /** See model/data/volume-access.ts. */
   readonly key: string;
   /** The volume must also be the team's, or shared with it. */
   readonly isByMember: boolean;

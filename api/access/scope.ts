@@ -35,7 +35,7 @@ import { readNetworkSpec } from "../translate/network.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { boundVolumes } from "./volumes.ts";
 import { forbidden } from "../request-error.ts";
-import { replicaOf } from "../../model/volume-mounts.ts";
+import { replicaOf } from "../../model/data/volume-mounts.ts";
 import { hasSite, sitesOf } from "../../model/sites.ts";
 
 /** Creates a refusal; `why` completes a sentence whose subject is the person. */

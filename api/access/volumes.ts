@@ -5,9 +5,9 @@ import type { Task } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { volumeJson } from "../translate/volume.ts";
 import { isShared, ownerOf } from "../../model/owner.ts";
-import { guardOf, resolvesTo } from "../../model/volume-access.ts";
+import { guardOf, resolvesTo } from "../../model/data/volume-access.ts";
 import { allOf } from "../../model/workload.ts";
-import { isLocalMount } from "../../model/task-storage.ts";
+import { isLocalMount } from "../../model/data/task-storage.ts";
 
 /** The task's volumes that bind a directory or device on some node, as host privileges. A guarded mount never gets one. */
 export async function boundVolumes(request: ApiRequest, task: Task): Promise<readonly string[]> {

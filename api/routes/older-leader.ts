@@ -1,6 +1,6 @@
 /** A leader older than 0.4.0 removes every volume without a running task, so this manager checks the request first. */
 import { failedPrecondition, onCode } from "../../lib/errors.ts";
-import { mayExpandTo, volumeSources } from "../../model/volume-mounts.ts";
+import { mayExpandTo, volumeSources } from "../../model/data/volume-mounts.ts";
 import type { Inventory, SwarmWork, UserVolumeWork } from "../../proto/generated.ts";
 import { make } from "../../proto/codec.ts";
 import type { ApiRequest } from "../api-request.ts";

@@ -9,7 +9,7 @@ import {
   type WatchEvent,
 } from "../../proto/generated.ts";
 import { replicasOf } from "../../model/scale.ts";
-import { leftVolumesOf } from "../../model/task-storage.ts";
+import { leftVolumesOf } from "../../model/data/task-storage.ts";
 import { taskName } from "../../model/task-name.ts";
 import { stateOf } from "../../model/task-state.ts";
 import type { ApiVersion } from "../api-version.ts";

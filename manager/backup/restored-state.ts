@@ -1,8 +1,8 @@
 import { assert } from "../../lib/assert.ts";
 import { invalid } from "../../lib/errors.ts";
 import { isLive, stateOf } from "../../model/task-state.ts";
-import { hasLocalVolume } from "../../model/task-storage.ts";
-import { confirmedAmong } from "../../model/volume-copies.ts";
+import { hasLocalVolume } from "../../model/data/task-storage.ts";
+import { confirmedAmong } from "../../model/data/volume-copies.ts";
 import { make } from "../../proto/codec.ts";
 import {
   DataOperationPhase as Phase,

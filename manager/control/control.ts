@@ -28,7 +28,7 @@ import { teamApi, teamIdOf } from "./teams.ts";
 import { volumeCalls } from "./volumes.ts";
 import { watch } from "./watch.ts";
 import { labelApi } from "./set-label.ts";
-import { hasKnownOwner, isOwnedBy } from "../../model/volume-access.ts";
+import { hasKnownOwner, isOwnedBy } from "../../model/data/volume-access.ts";
 import { hasBuilt } from "../../model/team-images.ts";
 
 /**

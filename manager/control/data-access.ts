@@ -12,9 +12,9 @@ import {
   mountRefusal,
   NO_TEAM,
   TEAM_ID_LABEL,
-} from "../../model/volume-access.ts";
-import { isOutdated, liveClaims, volumeKey } from "../../model/volume-copies.ts";
-import { nodeScopeOf, replicaOf, volumeAt } from "../../model/volume-mounts.ts";
+} from "../../model/data/volume-access.ts";
+import { isOutdated, liveClaims, volumeKey } from "../../model/data/volume-copies.ts";
+import { nodeScopeOf, replicaOf, volumeAt } from "../../model/data/volume-mounts.ts";
 import { allOf } from "../../model/workload.ts";
 import type { Caller } from "../../proto/call.ts";
 import { codec, make } from "../../proto/codec.ts";

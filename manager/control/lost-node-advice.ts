@@ -1,12 +1,12 @@
 /** What `swarm task why` advises for a replica whose data is on a node that is down or was removed. */
 import { emptyStartAdvice, recoveryAdvice } from "../../contract/lost-data.ts";
 import { shellWord } from "../../lib/words.ts";
-import { storageAt } from "../../model/bind-sources.ts";
+import { storageAt } from "../../model/data/bind-sources.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { isLost, isWanted } from "../../model/task-state.ts";
-import { claimOf, replicaOfTask } from "../../model/volume-copies.ts";
-import { Locator, neededAt } from "../../model/volume-location.ts";
+import { claimOf, replicaOfTask } from "../../model/data/volume-copies.ts";
+import { Locator, neededAt } from "../../model/data/volume-location.ts";
 import type { Task } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";

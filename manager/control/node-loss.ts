@@ -1,7 +1,7 @@
 /** What becomes of services when nodes go down, or are drained. */
 import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import { storageAt } from "../../model/bind-sources.ts";
+import { storageAt } from "../../model/data/bind-sources.ts";
 import {
   belowMinimumText,
   decide,
@@ -10,7 +10,7 @@ import {
   waitsForEviction,
 } from "../../model/stop-rule.ts";
 import { isRunning, isVacated, serves } from "../../model/task-state.ts";
-import { isSticky, mustWait } from "../../model/volume-binding.ts";
+import { isSticky, mustWait } from "../../model/data/volume-binding.ts";
 import { make } from "../../proto/codec.ts";
 import type { Service, ServiceFate, Task } from "../../proto/generated.ts";
 import { currentNodes } from "../scheduler/current-nodes.ts";

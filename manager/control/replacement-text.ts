@@ -10,7 +10,7 @@ import {
   serves,
   stateOf,
 } from "../../model/task-state.ts";
-import { storageOf } from "../../model/task-storage.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
 import { updateOptions } from "../../model/update-options.ts";
 import { isJob } from "../../model/workload.ts";
 import { TaskState, type Service, type Task } from "../../proto/generated.ts";

@@ -9,9 +9,9 @@ import {
 import type { StoreView } from "../store/tables.ts";
 import { unmetDependencies } from "../../model/dependencies.ts";
 import { exclusiveShares, waitsForEviction } from "../../model/stop-rule.ts";
-import { storageOf } from "../../model/task-storage.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
 import { nameOf } from "../../model/owner.ts";
-import { commonSourcesOf, intendedDataOf } from "../../model/shared-data.ts";
+import { commonSourcesOf, intendedDataOf } from "../../model/data/shared-data.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import { importedCompletions } from "../../model/imported.ts";

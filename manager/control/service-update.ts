@@ -22,7 +22,7 @@ import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { ownerOf, withLabel } from "../../model/owner.ts";
 import { newestOf } from "../../model/newest-task.ts";
 import { withoutStop, withStopOf } from "../../model/stopped.ts";
-import { hasStarted } from "../../model/volume-use.ts";
+import { hasStarted } from "../../model/data/volume-use.ts";
 import { differsOnlyInStop, withStopNoted } from "./stop-and-start.ts";
 
 /** The initial status of a job. A job with a schedule has not run yet. */

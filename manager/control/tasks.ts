@@ -1,4 +1,4 @@
-import { storageOf } from "../../model/task-storage.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { readView, type Rpc } from "./context.ts";

@@ -5,7 +5,7 @@ import { inSlices } from "../../lib/in-slices.ts";
 import { addTo } from "../../lib/multimap.ts";
 import { labelOf } from "../../model/owner.ts";
 import { type SlotId, slotIdOf } from "../../model/stop-rule.ts";
-import { leftDirectoriesOf, leftVolumesOf } from "../../model/task-storage.ts";
+import { leftDirectoriesOf, leftVolumesOf } from "../../model/data/task-storage.ts";
 import {
   isLive,
   isLost,

@@ -1,6 +1,6 @@
 /** Adds the records of local volumes to a scheduling forecast. */
 import { addTo } from "../../lib/multimap.ts";
-import { storageAt } from "../../model/bind-sources.ts";
+import { storageAt } from "../../model/data/bind-sources.ts";
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
 import {
   bindingTo,
@@ -8,12 +8,12 @@ import {
   isSticky,
   staysWithData,
   type DataContext,
-} from "../../model/volume-binding.ts";
-import { holdsData, isOutdated, liveClaims } from "../../model/volume-copies.ts";
+} from "../../model/data/volume-binding.ts";
+import { holdsData, isOutdated, liveClaims } from "../../model/data/volume-copies.ts";
 import { isWanted } from "../../model/task-state.ts";
-import { withDataTargets } from "../../model/task-storage.ts";
-import { hasStarted } from "../../model/volume-use.ts";
-import { Locator } from "../../model/volume-location.ts";
+import { withDataTargets } from "../../model/data/task-storage.ts";
+import { hasStarted } from "../../model/data/volume-use.ts";
+import { Locator } from "../../model/data/volume-location.ts";
 import type { Service } from "../../proto/generated.ts";
 import type { PlannedService } from "../scheduler/forecast.ts";
 import type { StoreView } from "../store/tables.ts";

@@ -17,11 +17,11 @@ import { nativeNetworksOf } from "../../model/native-network.ts";
 import { hasFeature } from "../../model/node-features.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { stateOf } from "../../model/task-state.ts";
-import { hasKnownOwner } from "../../model/volume-access.ts";
-import { copyId } from "../../model/volume-copies.ts";
-import { expectedGenerations } from "../../model/volume-generations.ts";
-import { volumeSources, volumesOf } from "../../model/volume-mounts.ts";
-import { imageReplicaOf } from "../../model/image-volumes.ts";
+import { hasKnownOwner } from "../../model/data/volume-access.ts";
+import { copyId } from "../../model/data/volume-copies.ts";
+import { expectedGenerations } from "../../model/data/volume-generations.ts";
+import { volumeSources, volumesOf } from "../../model/data/volume-mounts.ts";
+import { imageReplicaOf } from "../../model/data/image-volumes.ts";
 
 type Dependency = "secret" | "config";
 

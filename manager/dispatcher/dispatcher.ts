@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { askedPaths, bindSourcesOf } from "../../model/bind-sources.ts";
+import { askedPaths, bindSourcesOf } from "../../model/data/bind-sources.ts";
 import { trustedRoots } from "../../ca/rotation.ts";
 import { onAbort } from "../../lib/abort.ts";
 import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";

@@ -4,7 +4,7 @@ import { failedPrecondition } from "../../lib/errors.ts";
 import { firstOf } from "../../lib/first-of.ts";
 import { isAboutRuntime } from "../../model/conditions.ts";
 import { graceMs, gracesOf, isBootAwaited, type Graces } from "../../model/graces.ts";
-import { storageOf } from "../../model/task-storage.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
 import { isLost, isOnNode } from "../../model/task-state.ts";
 import type { Call } from "../../proto/call.ts";
 import { codec, make } from "../../proto/codec.ts";

@@ -1,16 +1,16 @@
 /** `swarm volume choose PATH`: says which node has the current data of a bind mount. It copies and deletes nothing. */
 import { cleanPath } from "../../contract/bind-mount.ts";
 import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
-import { askedPath, parentsOf, reportOn } from "../../model/bind-sources.ts";
+import { askedPath, parentsOf, reportOn } from "../../model/data/bind-sources.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { nameOf } from "../../model/owner.ts";
-import { intendedDataOf, separateCopiesOf, sharesData } from "../../model/shared-data.ts";
-import { writtenNodesOf } from "../../model/slot-directories.ts";
+import { intendedDataOf, separateCopiesOf, sharesData } from "../../model/data/shared-data.ts";
+import { writtenNodesOf } from "../../model/data/slot-directories.ts";
 import { hasEnded, hostnameOf, isLost, isWanted } from "../../model/task-state.ts";
-import { storageOf } from "../../model/task-storage.ts";
-import { holdsData } from "../../model/volume-copies.ts";
-import { slotCount } from "../../model/volume-location.ts";
-import { hasStarted } from "../../model/volume-use.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
+import { holdsData } from "../../model/data/volume-copies.ts";
+import { slotCount } from "../../model/data/volume-location.ts";
+import { hasStarted } from "../../model/data/volume-use.ts";
 import { isJob } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import {

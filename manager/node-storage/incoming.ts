@@ -1,6 +1,6 @@
 import { deadline } from "../../lib/deadline.ts";
 import { messageOf } from "../../lib/errors.ts";
-import { copyId } from "../../model/volume-copies.ts";
+import { copyId } from "../../model/data/volume-copies.ts";
 import { VolumeWorkStep } from "../../proto/generated.ts";
 import type { DataModules } from "./modules.ts";
 import { volumeWork } from "../node-work/node-calls.ts";

@@ -7,7 +7,7 @@ import {
   unavailable,
 } from "../../lib/errors.ts";
 import { isAnonymousName } from "../../contract/local-volume.ts";
-import { copyId, isOutdated } from "../../model/volume-copies.ts";
+import { copyId, isOutdated } from "../../model/data/volume-copies.ts";
 import {
   NodeState,
   PruneClass,

@@ -5,7 +5,7 @@ import { slotOf } from "../../model/task-name.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { decide, slotIdOf } from "../../model/stop-rule.ts";
 import { hasEnded, isLive, isLost, isWanted, stateOf } from "../../model/task-state.ts";
-import { volumesOf } from "../../model/volume-mounts.ts";
+import { volumesOf } from "../../model/data/volume-mounts.ts";
 import { TaskState, type Node, type Task, type VolumeName } from "../../proto/generated.ts";
 import { factsOf } from "../scheduler/cluster-facts.ts";
 import type { Filter } from "../scheduler/filters/filter.ts";
@@ -22,7 +22,7 @@ import { slotLease } from "../node-work/leases.ts";
 import type { Client } from "../node-work/client.ts";
 import type { DataModules } from "./modules.ts";
 import { untilStored } from "../node-work/until-stored.ts";
-import { mayMountImageVolume } from "../../model/image-volumes.ts";
+import { mayMountImageVolume } from "../../model/data/image-volumes.ts";
 
 /** How long a replica may take to run again before the command stops waiting for it. */
 const START_WAIT_MS = 300_000;

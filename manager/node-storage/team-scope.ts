@@ -1,7 +1,7 @@
 /** Limits an operation to the volumes and replicas of the team that has asked for it. Refusals name nothing foreign. */
 import { SwarmError } from "../../lib/errors.ts";
-import { isOwnedBy } from "../../model/volume-access.ts";
-import { copyId } from "../../model/volume-copies.ts";
+import { isOwnedBy } from "../../model/data/volume-access.ts";
+import { copyId } from "../../model/data/volume-copies.ts";
 import type { NodeVolume, Service, VolumeCopy } from "../../proto/generated.ts";
 import type { DataModules } from "./modules.ts";
 import type { PlacedVolume } from "./records/copy-draft.ts";

@@ -2,7 +2,7 @@ import { abortable } from "../../lib/abort.ts";
 import { BoundedMap } from "../../lib/bounded-map.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import { copyId } from "../../model/volume-copies.ts";
+import { copyId } from "../../model/data/volume-copies.ts";
 import type { NodeVolume } from "../../proto/generated.ts";
 import { listVolumes } from "./inventory.ts";
 import type { DataModules } from "./modules.ts";

@@ -1,19 +1,19 @@
 /** Where a run with a spec of its own goes, so that it and the service use the same data, whichever of them starts first. */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
-import { bindSourcesOf, parentsOf } from "../../model/bind-sources.ts";
+import { bindSourcesOf, parentsOf } from "../../model/data/bind-sources.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { containersOf } from "../../model/containers.ts";
-import { linkedServices } from "../../model/linked-services.ts";
+import { linkedServices } from "../../model/data/linked-services.ts";
 import { newestOf } from "../../model/newest-task.ts";
 import { labelOf, nameOf } from "../../model/owner.ts";
-import { recordedNodeAt, writtenNodesOf } from "../../model/slot-directories.ts";
+import { recordedNodeAt, writtenNodesOf } from "../../model/data/slot-directories.ts";
 import { isOnNode, isSchedulable, isWanted } from "../../model/task-state.ts";
-import { isSharedCopy, storageOf } from "../../model/task-storage.ts";
-import { claimOf, holdsData, isOutdated, replicaOfTask } from "../../model/volume-copies.ts";
-import { Locator } from "../../model/volume-location.ts";
-import { replicaOf, volumesOf } from "../../model/volume-mounts.ts";
-import { hasStarted } from "../../model/volume-use.ts";
+import { isSharedCopy, storageOf } from "../../model/data/task-storage.ts";
+import { claimOf, holdsData, isOutdated, replicaOfTask } from "../../model/data/volume-copies.ts";
+import { Locator } from "../../model/data/volume-location.ts";
+import { replicaOf, volumesOf } from "../../model/data/volume-mounts.ts";
+import { hasStarted } from "../../model/data/volume-use.ts";
 import type { LeftVolumes, Service, Task } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";

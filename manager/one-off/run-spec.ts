@@ -5,7 +5,7 @@ import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { labelOf, nameOf, ownerOf } from "../../model/owner.ts";
 import { hasEnded, hostnameOf } from "../../model/task-state.ts";
-import { isPerNode, volumeSources } from "../../model/volume-mounts.ts";
+import { isPerNode, volumeSources } from "../../model/data/volume-mounts.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import type { ExecAsk, RunSpecAsk, Service, ServiceSpec, Task } from "../../proto/generated.ts";

@@ -1,14 +1,14 @@
 import { failedPrecondition } from "../../lib/errors.ts";
-import { isLocalMount } from "../../model/task-storage.ts";
-import { holdsData } from "../../model/volume-copies.ts";
-import { Locator } from "../../model/volume-location.ts";
-import { nodeScopeOf, replicaOf, volumeAt } from "../../model/volume-mounts.ts";
+import { isLocalMount } from "../../model/data/task-storage.ts";
+import { holdsData } from "../../model/data/volume-copies.ts";
+import { Locator } from "../../model/data/volume-location.ts";
+import { nodeScopeOf, replicaOf, volumeAt } from "../../model/data/volume-mounts.ts";
 import { workloadOf } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import { type Service, type TaskSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
-import { guardOf, mountKey } from "../../model/volume-access.ts";
+import { guardOf, mountKey } from "../../model/data/volume-access.ts";
 
 /** The node with the current copies of the slot's local volumes; undefined if it has none. */
 function nodeWithData(service: Service, slot: number, view: StoreView): string | undefined {

@@ -8,7 +8,7 @@ import { applyDraft } from "./apply-draft.ts";
 import { inSlices } from "../../lib/in-slices.ts";
 import { Draft } from "./plan/draft.ts";
 import { planReap, retentionLimit, slotOf } from "./plan/reap.ts";
-import { remembersNodes } from "./plan/slot-history.ts";
+import { remembersNodes } from "../../model/data/slot-history.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 /** Time in which removals are collected for one transaction. */

@@ -1,10 +1,10 @@
 import { deleteFrom } from "../../lib/multimap.ts";
-import type { PathLookup } from "../../model/bind-sources.ts";
-import { linkedServices } from "../../model/linked-services.ts";
-import { sharingOf, type Sharing } from "../../model/shared-data.ts";
+import type { PathLookup } from "../../model/data/bind-sources.ts";
+import { linkedServices } from "../../model/data/linked-services.ts";
+import { sharingOf, type Sharing } from "../../model/data/shared-data.ts";
 import type { RuleContext } from "../../model/stop-rule.ts";
 import { hasEnded, isCompleted, isWanted } from "../../model/task-state.ts";
-import { hasWaitPolicy } from "../../model/volume-binding.ts";
+import { hasWaitPolicy } from "../../model/data/volume-binding.ts";
 import {
   VolumeWait,
   type Network,

@@ -10,7 +10,7 @@ import {
 } from "../../proto/generated.ts";
 import type { VolumeUser } from "./cluster-facts.ts";
 import type { NodeInfo } from "./node-info.ts";
-import { mayMountCluster } from "../../model/volume-access.ts";
+import { mayMountCluster } from "../../model/data/volume-access.ts";
 
 /**
  * Chooses a different volume for each of the task's cluster mounts, all usable on the node. Returns undefined if

@@ -1,7 +1,7 @@
 import { groupBy } from "../../lib/group-by.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { isDrained } from "../../model/task-state.ts";
-import type { Binding } from "../../model/volume-binding.ts";
+import type { Binding } from "../../model/data/volume-binding.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TaskState,

@@ -2,7 +2,7 @@ import type { Random } from "../../lib/random.ts";
 import { isLastChoice } from "../../model/conditions.ts";
 import { unreachableNodes } from "../../model/unreachable-nodes.ts";
 import { reservationOf } from "../../model/reservation.ts";
-import { mayBeLinked } from "../../model/linked-services.ts";
+import { mayBeLinked } from "../../model/data/linked-services.ts";
 import { PlacementStrategy, type Task } from "../../proto/generated.ts";
 import { nearServices, withAffinities } from "./affinities.ts";
 import { chooseVolumes } from "./cluster-mounts.ts";

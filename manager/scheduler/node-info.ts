@@ -1,4 +1,4 @@
-import { commonSourcesOf, mayShareData } from "../../model/shared-data.ts";
+import { commonSourcesOf, mayShareData } from "../../model/data/shared-data.ts";
 import { genericAmount, genericKind, reservationOf } from "../../model/reservation.ts";
 import { stateOf } from "../../model/task-state.ts";
 import {
@@ -11,7 +11,7 @@ import {
 } from "../../proto/generated.ts";
 import { NO_FACTS, VolumeUse, type ClusterFacts } from "./cluster-facts.ts";
 import { FailureMemory } from "./failure-memory.ts";
-import { isPerSlot, volumeSources } from "../../model/volume-mounts.ts";
+import { isPerSlot, volumeSources } from "../../model/data/volume-mounts.ts";
 import { clusterMounts } from "../../model/workload.ts";
 
 /** What distinguishes a task from others of its service and version because of its local volumes; usually nothing. */

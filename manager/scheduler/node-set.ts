@@ -1,4 +1,4 @@
-import { commonSourcesOf } from "../../model/shared-data.ts";
+import { commonSourcesOf } from "../../model/data/shared-data.ts";
 import { Interruption, type Node, type Task } from "../../proto/generated.ts";
 import { versionOf } from "../store/table.ts";
 import { NO_FACTS, VolumeUse, type ClusterFacts } from "./cluster-facts.ts";

@@ -1,4 +1,4 @@
-import { commonSourcesOf } from "../../model/shared-data.ts";
+import { commonSourcesOf } from "../../model/data/shared-data.ts";
 import { PREEMPTION } from "../../model/wait-reason.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { NO_FACTS, type ClusterFacts } from "./cluster-facts.ts";

@@ -1,5 +1,5 @@
 import { stateOf } from "../../model/task-state.ts";
-import { isOutdated } from "../../model/volume-copies.ts";
+import { isOutdated } from "../../model/data/volume-copies.ts";
 import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";

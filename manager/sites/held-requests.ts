@@ -2,7 +2,7 @@
  * For which services the proxies hold requests longer. That changes with the state of tasks, and must not reload Caddy, so each
  * proxy has a file for such a service, and looks for it with every request.
  */
-import { hasImageVolumes } from "../../model/image-volumes.ts";
+import { hasImageVolumes } from "../../model/data/image-volumes.ts";
 import { serves } from "../../model/task-state.ts";
 import { isUpdating } from "../../model/update-options.ts";
 import { UpdateConfigOrder, type Service } from "../../proto/generated.ts";

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { reportOn } from "../../model/bind-sources.ts";
+import { reportOn } from "../../model/data/bind-sources.ts";
 import { make } from "../../proto/codec.ts";
 import type { Directory, ReplicaDirectory } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";

@@ -1,8 +1,8 @@
 /** What hand-overs mean for the tasks of their givers, read from the store. */
-import { overlappingKeys, writtenKeys } from "../../model/bind-sources.ts";
+import { overlappingKeys, writtenKeys } from "../../model/data/bind-sources.ts";
 import { portKey } from "../../model/endpoint.ts";
 import { carries, entranceText, isOpen } from "../../model/handover.ts";
-import { hasImageVolumes, imageOwnerOf, imageReplicaOf } from "../../model/image-volumes.ts";
+import { hasImageVolumes, imageOwnerOf, imageReplicaOf } from "../../model/data/image-volumes.ts";
 import { nameOf } from "../../model/owner.ts";
 import type { HandoverHold } from "../../model/stop-rule.ts";
 import {

@@ -1,4 +1,4 @@
-import { overlappingKeys } from "../../model/bind-sources.ts";
+import { overlappingKeys } from "../../model/data/bind-sources.ts";
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
 import {
   availableSlots,
@@ -11,9 +11,9 @@ import { handoverHoldOn } from "./handover-lookup.ts";
 import type { StoreView } from "./tables.ts";
 import { volumeLookupOf } from "./volume-lookup.ts";
 import { ownerInName } from "../../contract/image-volume.ts";
-import { imageOwnerOf, imageReplicaOf } from "../../model/image-volumes.ts";
+import { imageOwnerOf, imageReplicaOf } from "../../model/data/image-volumes.ts";
 import { isLost } from "../../model/task-state.ts";
-import { activeClaims } from "../../model/volume-copies.ts";
+import { activeClaims } from "../../model/data/volume-copies.ts";
 
 export interface StoredRuleContext extends RuleContext {
   /** Counts a slot as unavailable whose task the caller is about to stop. */

@@ -2,9 +2,14 @@ import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { blocksAround } from "../../lib/subnet.ts";
 import { portKey } from "../../model/endpoint.ts";
 import { labelOf, nameOf } from "../../model/owner.ts";
-import { replicaKey, volumeKey } from "../../model/volume-copies.ts";
-import { bindSourcesOf, parentsOf, presentPaths, writtenKeys } from "../../model/bind-sources.ts";
-import { volumeSources } from "../../model/volume-mounts.ts";
+import { replicaKey, volumeKey } from "../../model/data/volume-copies.ts";
+import {
+  bindSourcesOf,
+  parentsOf,
+  presentPaths,
+  writtenKeys,
+} from "../../model/data/bind-sources.ts";
+import { volumeSources } from "../../model/data/volume-mounts.ts";
 import { configIds, networkIds, secretIds } from "../../model/workload.ts";
 import {
   PublishMode,
@@ -32,10 +37,10 @@ import {
   type StoreObject,
 } from "../../proto/generated.ts";
 import { isOnNode, isUnready } from "../../model/task-state.ts";
-import { machineGroupOf } from "../../model/linked-services.ts";
+import { machineGroupOf } from "../../model/data/linked-services.ts";
 import { sitesOf } from "../../model/sites.ts";
 import { replicaInName } from "../../contract/image-volume.ts";
-import { hasImageVolumes, imageOwnerOf, imageReplicaOf } from "../../model/image-volumes.ts";
+import { hasImageVolumes, imageOwnerOf, imageReplicaOf } from "../../model/data/image-volumes.ts";
 
 /** Every kind of object, by the name of its table. */
 export type Objects = {

@@ -1,6 +1,6 @@
 /** Whether the volumes that a stack's record names still have data. */
-import { holdsData } from "../../model/volume-copies.ts";
-import { mayExpandTo, volumeSources } from "../../model/volume-mounts.ts";
+import { holdsData } from "../../model/data/volume-copies.ts";
+import { mayExpandTo, volumeSources } from "../../model/data/volume-mounts.ts";
 import type { Stack } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 

@@ -1,6 +1,6 @@
-import { reportOn } from "../../model/bind-sources.ts";
-import { replicaKey, type VolumeLookup } from "../../model/volume-copies.ts";
-import { mayExpandTo, volumeRuntime, volumeSources } from "../../model/volume-mounts.ts";
+import { reportOn } from "../../model/data/bind-sources.ts";
+import { replicaKey, type VolumeLookup } from "../../model/data/volume-copies.ts";
+import { mayExpandTo, volumeRuntime, volumeSources } from "../../model/data/volume-mounts.ts";
 import { BindSourceState, type Service, type VolumeName } from "../../proto/generated.ts";
 import { TEMPLATED_VOLUME } from "./schema.ts";
 import type { StoreView } from "./tables.ts";

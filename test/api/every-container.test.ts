@@ -10,7 +10,7 @@ import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { unneededImages } from "../../manager/images/needed-images.ts";
 import { oneOffSpec } from "../../manager/node-work/one-off-service.ts";
 import { effectiveContainers } from "../../model/containers.ts";
-import { replicaOf } from "../../model/volume-mounts.ts";
+import { replicaOf } from "../../model/data/volume-mounts.ts";
 import { clusterMounts } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import { placeClusterMounts } from "../../worker/runtime/mounts.ts";

@@ -8,7 +8,7 @@ import { featureFilter } from "../../manager/scheduler/filters/features.ts";
 import { forbiddenCopyFilter } from "../../manager/scheduler/filters/volume-copies.ts";
 import { NodeInfo } from "../../manager/scheduler/node-info.ts";
 import { teamTag } from "../../model/team-images.ts";
-import { replicaOf } from "../../model/volume-mounts.ts";
+import { replicaOf } from "../../model/data/volume-mounts.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import type { VolumeCopy } from "../../proto/generated.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";

@@ -111,7 +111,7 @@ export const PLANTED_BUGS: readonly (PlantedBug & { readonly shape: string })[] 
 
 const PLANNER = "../client/stack/planner/planner.ts";
 const SETTINGS = "../client/stack/planner/settings.ts";
-const BINDING = "../model/volume-binding.ts";
+const BINDING = "../model/data/volume-binding.ts";
 
 /** Faults that Skep 0.5.0 had when a project was edited. The histories with edits must find each. */
 export const PLANTED_IN_EDITS: readonly PlantedBug[] = [

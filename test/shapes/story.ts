@@ -8,7 +8,7 @@ import { readRemovalEffects } from "../../client/calls/node-removal.ts";
 import { withComposeDefaults } from "../../client/compose/compose-mode.ts";
 import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
 import { SeededRandom } from "../../lib/random.ts";
-import { hasStarted } from "../../model/volume-use.ts";
+import { hasStarted } from "../../model/data/volume-use.ts";
 import { make } from "../../proto/codec.ts";
 import type { SwarmWork } from "../../proto/generated.ts";
 import { SimCluster } from "../histories/sim/cluster.ts";

@@ -5,8 +5,8 @@ import { isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 import { retry, type RetryOptions } from "../../lib/retry.ts";
 import { Scope } from "../../lib/scope.ts";
-import { storageOf } from "../../model/task-storage.ts";
-import { isSameReplica, replicaOfTask } from "../../model/volume-copies.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
+import { isSameReplica, replicaOfTask } from "../../model/data/volume-copies.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import { Interruption, TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
@@ -17,7 +17,7 @@ import type { Assignments, TaskChanges } from "./assignments.ts";
 import type { Reporter } from "./reporter.ts";
 import { TaskRunner, type RunnerModules } from "./task-runner.ts";
 import type { StoredTask, TaskChange, TaskStore } from "./task-store.ts";
-import { hasImageVolumes } from "../../model/image-volumes.ts";
+import { hasImageVolumes } from "../../model/data/image-volumes.ts";
 
 function isWriter(task: Task, status: Task["status"]): boolean {
   return storageOf(task.spec).isWritable || hasImageVolumes({ ...task, status });

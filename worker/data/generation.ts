@@ -10,9 +10,14 @@ import { deadline } from "../../lib/deadline.ts";
 import { syncPath } from "../../lib/durable-file.ts";
 import { onErrno } from "../../lib/errno.ts";
 import { messageOf } from "../../lib/errors.ts";
-import { replicaKey, replicaOfTask } from "../../model/volume-copies.ts";
-import { highestOf } from "../../model/volume-generations.ts";
-import { nodeScopeOf, volumeAt, volumeRuntime, volumeSources } from "../../model/volume-mounts.ts";
+import { replicaKey, replicaOfTask } from "../../model/data/volume-copies.ts";
+import { highestOf } from "../../model/data/volume-generations.ts";
+import {
+  nodeScopeOf,
+  volumeAt,
+  volumeRuntime,
+  volumeSources,
+} from "../../model/data/volume-mounts.ts";
 import { Interruption, type NodeVolume, type Task } from "../../proto/generated.ts";
 import { interrupted } from "../runtime/interruption.ts";
 import type { VolumeStore } from "../runtime/node-data.ts";

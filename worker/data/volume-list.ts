@@ -6,7 +6,7 @@ import { messageOf } from "../../lib/errors.ts";
 import { isAnonymousName } from "../../contract/local-volume.ts";
 import type { BaseModules } from "../../lib/base-modules.ts";
 import type { Random } from "../../lib/random.ts";
-import { highestOf } from "../../model/volume-generations.ts";
+import { highestOf } from "../../model/data/volume-generations.ts";
 import { generationsDigest, volumesDigest } from "../../proto/volumes-digest.ts";
 import { make } from "../../proto/codec.ts";
 import type { HeartbeatRequest, ListVolumesWork, NodeVolume } from "../../proto/generated.ts";

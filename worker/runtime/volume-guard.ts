@@ -2,7 +2,7 @@
 import { SHARED_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { boundDirectory, isOnDisk } from "../../contract/local-volume.ts";
-import { mountRefusal, TEAM_ID_LABEL } from "../../model/volume-access.ts";
+import { mountRefusal, TEAM_ID_LABEL } from "../../model/data/volume-access.ts";
 import type { Mount, Task } from "../../proto/generated.ts";
 import type { VolumeSettings } from "./volume-options.ts";
 

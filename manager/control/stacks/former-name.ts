@@ -1,6 +1,6 @@
 /** The volumes of a renamed service's image are found by its first name. Clients that do not know that label must not drop it. */
 import { COMPOSE_LABEL, FORMER_NAME_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
-import { imageOwnerOf } from "../../../model/image-volumes.ts";
+import { imageOwnerOf } from "../../../model/data/image-volumes.ts";
 import { labelOf, nameOf, ownerOf } from "../../../model/owner.ts";
 import type { Service } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";

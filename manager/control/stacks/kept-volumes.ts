@@ -2,7 +2,7 @@
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
-import { volumeSources } from "../../../model/volume-mounts.ts";
+import { volumeSources } from "../../../model/data/volume-mounts.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "../service-writes.ts";
 import { withoutOutdated } from "./outdated.ts";

@@ -1,10 +1,10 @@
 /** What in a stack's record no longer holds. Readers do not get it, so the next deployment drops it. */
 import { cleanPath } from "../../../contract/bind-mount.ts";
 import { isImageVolume, ownerInName } from "../../../contract/image-volume.ts";
-import { imageOwnerOf } from "../../../model/image-volumes.ts";
+import { imageOwnerOf } from "../../../model/data/image-volumes.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { sitesOf } from "../../../model/sites.ts";
-import { volumeSources } from "../../../model/volume-mounts.ts";
+import { volumeSources } from "../../../model/data/volume-mounts.ts";
 import { allOf } from "../../../model/workload.ts";
 import type { Stack, StackNotice } from "../../../proto/generated.ts";
 import { hasData } from "../../store/stack-data.ts";

@@ -7,7 +7,7 @@ import {
 } from "../../../contract/api/labels.ts";
 import { imagesOf } from "../../../model/containers.ts";
 import { labelOf, nameOf, ownerOf } from "../../../model/owner.ts";
-import { storageOf } from "../../../model/task-storage.ts";
+import { storageOf } from "../../../model/data/task-storage.ts";
 import { allOf } from "../../../model/workload.ts";
 import { codec, make } from "../../../proto/codec.ts";
 import type {

@@ -2,7 +2,7 @@
 import { separateCopiesText } from "../../../contract/separate-copies.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { nameOf } from "../../../model/owner.ts";
-import { intendedDataOf, separateCopiesOf } from "../../../model/shared-data.ts";
+import { intendedDataOf, separateCopiesOf } from "../../../model/data/shared-data.ts";
 import { hostnameOf } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import type { Service, UpdateStackRequest } from "../../../proto/generated.ts";

@@ -2,7 +2,7 @@ import { MAIN_CONTAINER } from "../../../contract/api/extra-containers.ts";
 import { invalid, isSwarmError } from "../../../lib/errors.ts";
 import { extrasOf, stepContainer } from "../../../model/containers.ts";
 import { serviceSteps } from "../../../model/pre-start.ts";
-import { isLocalMount } from "../../../model/task-storage.ts";
+import { isLocalMount } from "../../../model/data/task-storage.ts";
 import { isJob } from "../../../model/workload.ts";
 import { codec, make } from "../../../proto/codec.ts";
 import type {

@@ -39,7 +39,7 @@ import { checkNumbers } from "./numbers.ts";
 import { checkRelease } from "./release.ts";
 import { checkEffects } from "./without-effect.ts";
 import { checkConstraints } from "../../../model/constraint.ts";
-import { hasLocalVolume } from "../../../model/task-storage.ts";
+import { hasLocalVolume } from "../../../model/data/task-storage.ts";
 import { make } from "../../../proto/codec.ts";
 import { isJob } from "../../../model/workload.ts";
 import { checkMinAvailable } from "./min-available.ts";

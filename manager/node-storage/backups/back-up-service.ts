@@ -4,7 +4,7 @@ import { sleep } from "../../../lib/clock.ts";
 import { failedPrecondition, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { nameOf } from "../../../model/owner.ts";
-import { copyId } from "../../../model/volume-copies.ts";
+import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import type { AccessInput, DataOperation, ReachApi, Service } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";

@@ -31,7 +31,7 @@ import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { mustSupportPause, PausedReplicas } from "./paused-replicas.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 import { archiveOf, tarOf, type Source } from "./transfer.ts";
-import { storageOf } from "../../../model/task-storage.ts";
+import { storageOf } from "../../../model/data/task-storage.ts";
 
 /** The schedule that requests a backup. It has rights only over its own service. */
 export interface Scheduled {

@@ -1,8 +1,8 @@
 /** The command that runs in a task before its volume is backed up. */
 import { failedPrecondition } from "../../../lib/errors.ts";
-import { isLocalMount } from "../../../model/task-storage.ts";
+import { isLocalMount } from "../../../model/data/task-storage.ts";
 import { stateOf } from "../../../model/task-state.ts";
-import { nodeScopeOf, volumeAt } from "../../../model/volume-mounts.ts";
+import { nodeScopeOf, volumeAt } from "../../../model/data/volume-mounts.ts";
 import { workloadOf } from "../../../model/workload.ts";
 import { make } from "../../../proto/codec.ts";
 import {

@@ -2,9 +2,9 @@
 import { isDeclaredData, isSystemPath, mayHoldData } from "../../../contract/bind-mount.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { taskScope } from "../../../model/task-scope.ts";
-import { isLocalMount } from "../../../model/task-storage.ts";
+import { isLocalMount } from "../../../model/data/task-storage.ts";
 import { expandName, type TemplateScope } from "../../../model/template.ts";
-import { nodeScopeOf, replicaOf } from "../../../model/volume-mounts.ts";
+import { nodeScopeOf, replicaOf } from "../../../model/data/volume-mounts.ts";
 import { workloadOf } from "../../../model/workload.ts";
 import { make } from "../../../proto/codec.ts";
 import {

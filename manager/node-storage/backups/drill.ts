@@ -6,8 +6,13 @@ import { chooseFiles, completeAmong, setOf } from "../../../model/backup-sets.ts
 import { nodeFits } from "../../../model/constraint.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { isSchedulable } from "../../../model/task-state.ts";
-import { copyId } from "../../../model/volume-copies.ts";
-import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
+import { copyId } from "../../../model/data/volume-copies.ts";
+import {
+  nodeScopeOf,
+  replicaOf,
+  volumeAt,
+  volumeSources,
+} from "../../../model/data/volume-mounts.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import type {
   DataOperation,

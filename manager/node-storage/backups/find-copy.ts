@@ -1,7 +1,7 @@
 /** Finds the copy of a volume that a backup or restore refers to. */
 import { invalid, SwarmError, unavailable } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { activeClaims, replicaKey, volumeKey } from "../../../model/volume-copies.ts";
+import { activeClaims, replicaKey, volumeKey } from "../../../model/data/volume-copies.ts";
 import {
   VolumeCopyState as State,
   type NodeVolume,

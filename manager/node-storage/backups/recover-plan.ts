@@ -15,9 +15,14 @@ import {
   replicaOfTask,
   volumeKey,
   type Replica,
-} from "../../../model/volume-copies.ts";
-import { lastUsed } from "../../../model/volume-location.ts";
-import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
+} from "../../../model/data/volume-copies.ts";
+import { lastUsed } from "../../../model/data/volume-location.ts";
+import {
+  nodeScopeOf,
+  replicaOf,
+  volumeAt,
+  volumeSources,
+} from "../../../model/data/volume-mounts.ts";
 import { taskMounts } from "../../../model/workload.ts";
 import {
   NodeState,

@@ -1,7 +1,12 @@
 /** Switches replicas over to their recovered volumes. */
 import { SwarmError } from "../../../lib/errors.ts";
 import { hasEnded, isLost, isWanted } from "../../../model/task-state.ts";
-import { claimOf, namesCopy, replicaOfTask, withClaims } from "../../../model/volume-copies.ts";
+import {
+  claimOf,
+  namesCopy,
+  replicaOfTask,
+  withClaims,
+} from "../../../model/data/volume-copies.ts";
 import {
   TaskState,
   VolumeCopyState,

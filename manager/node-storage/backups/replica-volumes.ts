@@ -1,8 +1,8 @@
 /** The local volumes of a service's replicas, as a schedule saves them and a restore replaces them. */
 import { nameOf } from "../../../model/owner.ts";
 import { isWanted } from "../../../model/task-state.ts";
-import { activeClaims, copyId, namesCopy } from "../../../model/volume-copies.ts";
-import { replicaOf, volumeSources, volumesOf } from "../../../model/volume-mounts.ts";
+import { activeClaims, copyId, namesCopy } from "../../../model/data/volume-copies.ts";
+import { replicaOf, volumeSources, volumesOf } from "../../../model/data/volume-mounts.ts";
 import type { Service, VolumeName } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";

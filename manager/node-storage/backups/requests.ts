@@ -1,7 +1,7 @@
 /** Turns the requests of users into operations, and operations into their work. */
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { nameOf } from "../../../model/owner.ts";
-import { isSameReplica, replicaKey } from "../../../model/volume-copies.ts";
+import { isSameReplica, replicaKey } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import type { RecoverWork, SwarmWork } from "../../../proto/generated.ts";
 import type { Client } from "../../node-work/client.ts";

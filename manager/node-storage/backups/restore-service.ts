@@ -4,8 +4,8 @@ import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { isLost, isWanted } from "../../../model/task-state.ts";
-import { copyId, replicaKey } from "../../../model/volume-copies.ts";
-import { replicaOf } from "../../../model/volume-mounts.ts";
+import { copyId, replicaKey } from "../../../model/data/volume-copies.ts";
+import { replicaOf } from "../../../model/data/volume-mounts.ts";
 import type {
   DataOperation,
   RestoreOperation,

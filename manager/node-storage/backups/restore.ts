@@ -6,9 +6,9 @@ import { plainFiles } from "../../../contract/volume-archive/plain-files.ts";
 import { verified, type Manifest } from "../../../contract/volume-archive/archive.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { hasFeature } from "../../../model/node-features.ts";
-import { hasKnownOwner, TEAM_ID_LABEL } from "../../../model/volume-access.ts";
-import { activeClaims, copyId, volumeKey } from "../../../model/volume-copies.ts";
-import { generationAbove } from "../../../model/volume-generations.ts";
+import { hasKnownOwner, TEAM_ID_LABEL } from "../../../model/data/volume-access.ts";
+import { activeClaims, copyId, volumeKey } from "../../../model/data/volume-copies.ts";
+import { generationAbove } from "../../../model/data/volume-generations.ts";
 import type { Fields } from "../../../proto/codec.ts";
 import {
   VolumeCopyState,

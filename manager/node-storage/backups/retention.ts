@@ -3,7 +3,7 @@ import { parseBackupId } from "../../../contract/backup-id.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { completeAmong, setOf, volumeOf } from "../../../model/backup-sets.ts";
 import { newestOf } from "../../../model/newest-task.ts";
-import { volumeKey } from "../../../model/volume-copies.ts";
+import { volumeKey } from "../../../model/data/volume-copies.ts";
 import {
   NodeAvailability,
   NodeRole,

@@ -2,7 +2,7 @@
 import { backupId, parseBackupId } from "../../../contract/backup-id.ts";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { hasFeature } from "../../../model/node-features.ts";
-import { copyId } from "../../../model/volume-copies.ts";
+import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   BackupFileWorkStep as Step,

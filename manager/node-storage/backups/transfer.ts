@@ -4,7 +4,7 @@ import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../
 import { newStreamKey, sealed, unsealed } from "../../../contract/sealed-stream.ts";
 import { withManifest } from "../../../contract/volume-archive/archive.ts";
 import { hasFeature } from "../../../model/node-features.ts";
-import { copyId } from "../../../model/volume-copies.ts";
+import { copyId } from "../../../model/data/volume-copies.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   BackupFileWorkStep,

@@ -1,6 +1,6 @@
 import { isSwarmError } from "../../../lib/errors.ts";
-import { volumeKey } from "../../../model/volume-copies.ts";
-import { generationAbove } from "../../../model/volume-generations.ts";
+import { volumeKey } from "../../../model/data/volume-copies.ts";
+import { generationAbove } from "../../../model/data/volume-generations.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   VolumeWorkStep as Step,

@@ -1,12 +1,12 @@
 /** Which replicas have data on a node, which of them must move together, and what of their data cannot be copied. */
 import { isOnDisk } from "../../../contract/local-volume.ts";
-import { storageAt } from "../../../model/bind-sources.ts";
+import { storageAt } from "../../../model/data/bind-sources.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { nameOf } from "../../../model/owner.ts";
-import { isLocalMount } from "../../../model/task-storage.ts";
+import { isLocalMount } from "../../../model/data/task-storage.ts";
 import { hasEnded } from "../../../model/task-state.ts";
-import { isOutdated, replicaKey, volumeKey } from "../../../model/volume-copies.ts";
-import { replicaOf, volumesOf } from "../../../model/volume-mounts.ts";
+import { isOutdated, replicaKey, volumeKey } from "../../../model/data/volume-copies.ts";
+import { replicaOf, volumesOf } from "../../../model/data/volume-mounts.ts";
 import { taskMounts } from "../../../model/workload.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -24,10 +24,10 @@ import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf } from "../records/copy-draft.ts";
 import { neededBy } from "../records/needs.ts";
-import { hasOneTask, machineGroupOf } from "../../../model/linked-services.ts";
-import { sharesData } from "../../../model/shared-data.ts";
+import { hasOneTask, machineGroupOf } from "../../../model/data/linked-services.ts";
+import { sharesData } from "../../../model/data/shared-data.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
-import { allVolumesOf } from "../../../model/image-volumes.ts";
+import { allVolumesOf } from "../../../model/data/image-volumes.ts";
 
 /** A replica that runs on the node, or has its data there. */
 export interface Resident {

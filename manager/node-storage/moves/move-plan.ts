@@ -2,11 +2,16 @@
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { nameOf } from "../../../model/owner.ts";
-import { sharesData } from "../../../model/shared-data.ts";
+import { sharesData } from "../../../model/data/shared-data.ts";
 import { hasEnded, isLive, isWanted } from "../../../model/task-state.ts";
-import { activeClaims, copyId, isOutdated, volumeKey } from "../../../model/volume-copies.ts";
-import { lastUsed, Locator, neededAt } from "../../../model/volume-location.ts";
-import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
+import { activeClaims, copyId, isOutdated, volumeKey } from "../../../model/data/volume-copies.ts";
+import { lastUsed, Locator, neededAt } from "../../../model/data/volume-location.ts";
+import {
+  nodeScopeOf,
+  replicaOf,
+  volumeAt,
+  volumeSources,
+} from "../../../model/data/volume-mounts.ts";
 import {
   VolumeWait,
   type MoveWork,

@@ -3,9 +3,9 @@ import { failedPrecondition } from "../../../lib/errors.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { hasEnded } from "../../../model/task-state.ts";
-import { claimOf, copyId, isOutdated, volumeKey } from "../../../model/volume-copies.ts";
-import { volumesOf } from "../../../model/volume-mounts.ts";
-import { isRecorded } from "../../../model/volume-use.ts";
+import { claimOf, copyId, isOutdated, volumeKey } from "../../../model/data/volume-copies.ts";
+import { volumesOf } from "../../../model/data/volume-mounts.ts";
+import { isRecorded } from "../../../model/data/volume-use.ts";
 import { VolumeCopyState, type Task, type VolumeName } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
@@ -14,8 +14,8 @@ import { CopyDraft, type Moment } from "../records/copy-draft.ts";
 import { handOver } from "../records/handover.ts";
 import { claimed } from "../records/task-use.ts";
 import { replicaName } from "../replicas.ts";
-import { NO_TEAM } from "../../../model/volume-access.ts";
-import { mayMountImageVolume } from "../../../model/image-volumes.ts";
+import { NO_TEAM } from "../../../model/data/volume-access.ts";
+import { mayMountImageVolume } from "../../../model/data/image-volumes.ts";
 
 /** How a node may treat the existing data of the target's volume. */
 export interface Replacement {

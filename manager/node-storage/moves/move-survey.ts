@@ -1,11 +1,11 @@
 /** Finds out what a move or a drain would copy and leave, from the store and from the node's own list. */
 import { failedPrecondition, isSwarmError, unavailable } from "../../../lib/errors.ts";
 import { isAnonymousName, isIncomingName, isReplacedName } from "../../../contract/local-volume.ts";
-import { storageAt } from "../../../model/bind-sources.ts";
+import { storageAt } from "../../../model/data/bind-sources.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { isLive } from "../../../model/task-state.ts";
-import { staysWithData } from "../../../model/volume-binding.ts";
-import { copyId, isOutdated, volumeKey } from "../../../model/volume-copies.ts";
+import { staysWithData } from "../../../model/data/volume-binding.ts";
+import { copyId, isOutdated, volumeKey } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   NodeState,
@@ -40,7 +40,7 @@ import {
   type MovePlan,
 } from "./move-plan.ts";
 import { hostnameOf } from "../../node-work/node-calls.ts";
-import { replicaOf, volumesOf } from "../../../model/volume-mounts.ts";
+import { replicaOf, volumesOf } from "../../../model/data/volume-mounts.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
 
 /** Asks the node for its volumes, and updates its records. */

@@ -1,6 +1,6 @@
 /** What changes in the records when a user makes one copy of a volume the current one. */
 import { failedPrecondition } from "../../../lib/errors.ts";
-import { sharesData } from "../../../model/shared-data.ts";
+import { sharesData } from "../../../model/data/shared-data.ts";
 import { isLive, isWanted } from "../../../model/task-state.ts";
 import {
   claimOf,
@@ -16,9 +16,14 @@ import {
   withClaims,
   type Replica,
   type VolumeLookup,
-} from "../../../model/volume-copies.ts";
-import { Locator, neededAt } from "../../../model/volume-location.ts";
-import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
+} from "../../../model/data/volume-copies.ts";
+import { Locator, neededAt } from "../../../model/data/volume-location.ts";
+import {
+  nodeScopeOf,
+  replicaOf,
+  volumeAt,
+  volumeSources,
+} from "../../../model/data/volume-mounts.ts";
 import {
   VolumeCopyState as State,
   VolumeWait,
@@ -32,7 +37,7 @@ import { placeOf, type CopyDraft, type PlacedVolume } from "./copy-draft.ts";
 import { noteRewound } from "./handover.ts";
 import { claimed, unclaimed } from "./task-use.ts";
 import { isImageVolume, replicaInName } from "../../../contract/image-volume.ts";
-import { imageReplicaOf } from "../../../model/image-volumes.ts";
+import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
 
 /** A user's choice. See `ChooseVolumeWork`. */
 export interface Choice extends PlacedVolume {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import { claimOf, copyId, type Replica } from "../../../model/volume-copies.ts";
-import { nodeScopeOf } from "../../../model/volume-mounts.ts";
+import { claimOf, copyId, type Replica } from "../../../model/data/volume-copies.ts";
+import { nodeScopeOf } from "../../../model/data/volume-mounts.ts";
 import { make } from "../../../proto/codec.ts";
 import type { VolumeCopy, VolumeName } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";

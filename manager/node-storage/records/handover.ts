@@ -6,11 +6,11 @@ import {
   isOutdated,
   volumeKey,
   withClaims,
-} from "../../../model/volume-copies.ts";
+} from "../../../model/data/volume-copies.ts";
 import { VolumeCopyState as State, type VolumeCopy } from "../../../proto/generated.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { CopyDraft, placeOf, type PlacedVolume } from "./copy-draft.ts";
-import { NO_TEAM } from "../../../model/volume-access.ts";
+import { NO_TEAM } from "../../../model/data/volume-access.ts";
 
 /** A copy that an operation has just filled, and perhaps created again. */
 const FILLED = {

@@ -1,7 +1,7 @@
 /** How tasks change the records of the volumes that only their images declare, and when such a copy is left behind. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { replicaInName } from "../../../contract/image-volume.ts";
-import { mayMountImageVolume, unrecordedImageVolumes } from "../../../model/image-volumes.ts";
+import { mayMountImageVolume, unrecordedImageVolumes } from "../../../model/data/image-volumes.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
 import {
@@ -10,8 +10,8 @@ import {
   replicaOfTask,
   volumeKey,
   withClaims,
-} from "../../../model/volume-copies.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
+} from "../../../model/data/volume-copies.ts";
+import { hasStarted } from "../../../model/data/volume-use.ts";
 import {
   TaskState,
   type Task,

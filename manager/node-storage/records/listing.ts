@@ -6,8 +6,8 @@ import {
   replicaKey,
   replicaOfTask,
   volumeKey,
-} from "../../../model/volume-copies.ts";
-import { allVolumesOf } from "../../../model/image-volumes.ts";
+} from "../../../model/data/volume-copies.ts";
+import { allVolumesOf } from "../../../model/data/image-volumes.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   VolumeTrouble,

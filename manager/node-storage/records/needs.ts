@@ -1,8 +1,8 @@
 /** Which services need the data in a copy of a volume. */
 import { nameOf } from "../../../model/owner.ts";
 import { isLost, isWanted } from "../../../model/task-state.ts";
-import { holdsData, isOutdated, liveClaims } from "../../../model/volume-copies.ts";
-import { Locator, type Location } from "../../../model/volume-location.ts";
+import { holdsData, isOutdated, liveClaims } from "../../../model/data/volume-copies.ts";
+import { Locator, type Location } from "../../../model/data/volume-location.ts";
 import {
   VolumeWait,
   type Service,

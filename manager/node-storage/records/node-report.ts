@@ -15,9 +15,9 @@ import {
   replicaOfTask,
   volumeKey,
   withClaims,
-} from "../../../model/volume-copies.ts";
-import { highestOf } from "../../../model/volume-generations.ts";
-import { nodeScopeOf } from "../../../model/volume-mounts.ts";
+} from "../../../model/data/volume-copies.ts";
+import { highestOf } from "../../../model/data/volume-generations.ts";
+import { nodeScopeOf } from "../../../model/data/volume-mounts.ts";
 import {
   NodeState,
   VolumeCopyState as State,
@@ -31,7 +31,7 @@ import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import type { CopyDraft, Moment } from "./copy-draft.ts";
 import { claimed, leave } from "./task-use.ts";
-import { TEAM_ID_LABEL } from "../../../model/volume-access.ts";
+import { TEAM_ID_LABEL } from "../../../model/data/volume-access.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
 
 export const RECORD_CHANGES_MAX = 250;

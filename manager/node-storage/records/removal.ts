@@ -1,7 +1,7 @@
 /** Which copies of volumes may be removed without an explicit flag, and which are pruned. */
 import { isAnonymousName, originalName } from "../../../contract/local-volume.ts";
 import { nameOf } from "../../../model/owner.ts";
-import { holdsData, isOutdated, volumeKey } from "../../../model/volume-copies.ts";
+import { holdsData, isOutdated, volumeKey } from "../../../model/data/volume-copies.ts";
 import {
   NodeState,
   PruneClass,

@@ -1,5 +1,5 @@
 /** If the swarm's state may have gone back in time, the disks overrule its records of volumes. Such records are called *restored*. */
-import { hasWaitPolicy, waitsInComposeMode } from "../../../model/volume-binding.ts";
+import { hasWaitPolicy, waitsInComposeMode } from "../../../model/data/volume-binding.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { isLost, keepsRunning } from "../../../model/task-state.ts";
 import {
@@ -15,9 +15,9 @@ import {
   unconfirmedAmong,
   volumeKey,
   type Replica,
-} from "../../../model/volume-copies.ts";
-import { highestOf } from "../../../model/volume-generations.ts";
-import { canListVolumes } from "../../../model/volume-location.ts";
+} from "../../../model/data/volume-copies.ts";
+import { highestOf } from "../../../model/data/volume-generations.ts";
+import { canListVolumes } from "../../../model/data/volume-location.ts";
 import {
   VolumeCopyState as State,
   type Node,

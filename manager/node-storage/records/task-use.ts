@@ -1,7 +1,7 @@
 /** How a task's life cycle changes the records of its local volumes. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { newestOf } from "../../../model/newest-task.ts";
-import { leftVolumesOf } from "../../../model/task-storage.ts";
+import { leftVolumesOf } from "../../../model/data/task-storage.ts";
 import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
 import {
   activeClaims,
@@ -13,9 +13,9 @@ import {
   replicaOfTask,
   withClaims,
   type Replica,
-} from "../../../model/volume-copies.ts";
-import { nodeScopeOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
-import { hasLeftInVain, hasStarted, volumeUseOf } from "../../../model/volume-use.ts";
+} from "../../../model/data/volume-copies.ts";
+import { nodeScopeOf, volumeAt, volumeSources } from "../../../model/data/volume-mounts.ts";
+import { hasLeftInVain, hasStarted, volumeUseOf } from "../../../model/data/volume-use.ts";
 import {
   TaskState,
   VolumeCopyState,
@@ -25,7 +25,7 @@ import {
 } from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { CopyDraft, Moment, PlacedVolume } from "./copy-draft.ts";
-import { unrecordedImageVolumes } from "../../../model/image-volumes.ts";
+import { unrecordedImageVolumes } from "../../../model/data/image-volumes.ts";
 import { noteImageVolumes } from "./image-volume-use.ts";
 
 /** Maximum number of claims on one copy. The oldest is dropped first; its replica is then placed like a new one. */

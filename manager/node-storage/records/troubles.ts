@@ -1,8 +1,8 @@
 /** Finds the copies of volumes that need a user's attention. */
 import { nameOf } from "../../../model/owner.ts";
-import { intendedDataOf } from "../../../model/shared-data.ts";
+import { intendedDataOf } from "../../../model/data/shared-data.ts";
 import { isWanted } from "../../../model/task-state.ts";
-import { slotCount } from "../../../model/volume-location.ts";
+import { slotCount } from "../../../model/data/volume-location.ts";
 import {
   activeClaims,
   holdsData,
@@ -10,8 +10,8 @@ import {
   isOutdated,
   namesCopy,
   volumeKey,
-} from "../../../model/volume-copies.ts";
-import { volumeSources } from "../../../model/volume-mounts.ts";
+} from "../../../model/data/volume-copies.ts";
+import { volumeSources } from "../../../model/data/volume-mounts.ts";
 import {
   VolumeTrouble,
   VolumeWait,

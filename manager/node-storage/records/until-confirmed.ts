@@ -1,7 +1,7 @@
 import { deadline } from "../../../lib/deadline.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { isLost } from "../../../model/task-state.ts";
-import { isRestored } from "../../../model/volume-copies.ts";
+import { isRestored } from "../../../model/data/volume-copies.ts";
 import type { Service } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { DataModules } from "../modules.ts";

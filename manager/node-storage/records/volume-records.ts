@@ -3,8 +3,13 @@ import { failedPrecondition, isSwarmError, messageOf, onCode } from "../../../li
 import { newId } from "../../../lib/ids.ts";
 import { inSlices } from "../../../lib/in-slices.ts";
 import { hasFeature } from "../../../model/node-features.ts";
-import { confirmedAmong, isDeleted, isNodeOwn, isRestored } from "../../../model/volume-copies.ts";
-import { canListVolumes } from "../../../model/volume-location.ts";
+import {
+  confirmedAmong,
+  isDeleted,
+  isNodeOwn,
+  isRestored,
+} from "../../../model/data/volume-copies.ts";
+import { canListVolumes } from "../../../model/data/volume-location.ts";
 import { generationsDigest, volumesDigest } from "../../../proto/volumes-digest.ts";
 import { make } from "../../../proto/codec.ts";
 import { ChangeKind, type Inventory, type Task } from "../../../proto/generated.ts";

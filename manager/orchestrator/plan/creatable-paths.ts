@@ -4,7 +4,7 @@
  */
 import { cleanPath } from "../../../contract/bind-mount.ts";
 import { createdPaths, MAY_CREATE_LABEL } from "../../../contract/api/labels.ts";
-import type { VolumeLookup } from "../../../model/volume-copies.ts";
+import type { VolumeLookup } from "../../../model/data/volume-copies.ts";
 import type { Annotations, Service, TaskOrigin } from "../../../proto/generated.ts";
 import { isForSpec } from "./update-origin.ts";
 

@@ -1,4 +1,4 @@
-import { missingSources } from "../../../model/bind-sources.ts";
+import { missingSources } from "../../../model/data/bind-sources.ts";
 import { conditionsOf, refusingConditions } from "../../../model/conditions.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
 import {
@@ -8,8 +8,8 @@ import {
   stateOf,
   stateSince,
 } from "../../../model/task-state.ts";
-import { hasLocalVolume, storageOf } from "../../../model/task-storage.ts";
-import { staysWithData, waitsFor } from "../../../model/volume-binding.ts";
+import { hasLocalVolume, storageOf } from "../../../model/data/task-storage.ts";
+import { staysWithData, waitsFor } from "../../../model/data/volume-binding.ts";
 import { PREEMPTION } from "../../../model/wait-reason.ts";
 import {
   NodeState,

@@ -1,7 +1,7 @@
 import { assert } from "../../../lib/assert.ts";
 import { permits, type Permit } from "../../../model/stop-rule.ts";
 import { isWanted, keepsRunning } from "../../../model/task-state.ts";
-import { storageOf } from "../../../model/task-storage.ts";
+import { storageOf } from "../../../model/data/task-storage.ts";
 import { codec, make } from "../../../proto/codec.ts";
 import { TaskState, type Service, type Task, type TaskSpec } from "../../../proto/generated.ts";
 import type { Slot } from "./slot.ts";

@@ -1,6 +1,6 @@
 /** Where a replica goes that has no data of its own yet: to the services that it is linked with, or to its filled directory. */
 import { createdPaths, STACK_LABEL } from "../../../contract/api/labels.ts";
-import { bindSourcesOf, reportOn, storageAt } from "../../../model/bind-sources.ts";
+import { bindSourcesOf, reportOn, storageAt } from "../../../model/data/bind-sources.ts";
 import { nodeFits } from "../../../model/constraint.ts";
 import { missingDevices } from "../../../model/devices.ts";
 import {
@@ -9,14 +9,14 @@ import {
   linkedServices,
   machineGroupOf,
   mayBeLinked,
-} from "../../../model/linked-services.ts";
+} from "../../../model/data/linked-services.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { isOnNode, isSchedulable, isSilent, isWanted } from "../../../model/task-state.ts";
-import { storageOf } from "../../../model/task-storage.ts";
-import { waitsFor, type DataContext } from "../../../model/volume-binding.ts";
-import { isOutdated, volumeKey, type VolumeLookup } from "../../../model/volume-copies.ts";
-import { replicaOf, volumeRuntime } from "../../../model/volume-mounts.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
+import { storageOf } from "../../../model/data/task-storage.ts";
+import { waitsFor, type DataContext } from "../../../model/data/volume-binding.ts";
+import { isOutdated, volumeKey, type VolumeLookup } from "../../../model/data/volume-copies.ts";
+import { replicaOf, volumeRuntime } from "../../../model/data/volume-mounts.ts";
+import { hasStarted } from "../../../model/data/volume-use.ts";
 import type { Timeline } from "../../../lib/timeline.ts";
 import { BindSourceState, type Node, type Service, type Task } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";

@@ -1,5 +1,5 @@
-import { withNode, writtenNodesOf } from "../../../model/slot-directories.ts";
-import { bindingTo, UNBOUND } from "../../../model/volume-binding.ts";
+import { withNode, writtenNodesOf } from "../../../model/data/slot-directories.ts";
+import { bindingTo, UNBOUND } from "../../../model/data/volume-binding.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";

@@ -1,13 +1,13 @@
 /** Which node a replica prefers because the volumes of its image are there. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { labelOf } from "../../../model/owner.ts";
-import { imageOwnerOf, unrecordedImageVolumes } from "../../../model/image-volumes.ts";
+import { imageOwnerOf, unrecordedImageVolumes } from "../../../model/data/image-volumes.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { isStandIn } from "../../../model/task-state.ts";
-import { waitsFor } from "../../../model/volume-binding.ts";
-import { activeClaims, isDeleted } from "../../../model/volume-copies.ts";
-import { lastUsed } from "../../../model/volume-location.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
+import { waitsFor } from "../../../model/data/volume-binding.ts";
+import { activeClaims, isDeleted } from "../../../model/data/volume-copies.ts";
+import { lastUsed } from "../../../model/data/volume-location.ts";
+import { hasStarted } from "../../../model/data/volume-use.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { PlacementContext } from "./first-placement.ts";
 

@@ -6,7 +6,7 @@ import { isAbandoned } from "../../../model/stop-rule.ts";
 import { isVacated, stateSince } from "../../../model/task-state.ts";
 import { Interruption, type Task } from "../../../proto/generated.ts";
 import type { ServiceContext } from "./service-context.ts";
-import { hasImageVolumes } from "../../../model/image-volumes.ts";
+import { hasImageVolumes } from "../../../model/data/image-volumes.ts";
 
 /** The minimum wait. It lets the node's conditions arrive, which are sent separately. */
 export const INTERRUPTION_WAIT_MS = 2_000;

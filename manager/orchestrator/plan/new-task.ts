@@ -2,7 +2,7 @@ import { assert } from "../../../lib/assert.ts";
 import { confinementOf } from "../../../model/confinement.ts";
 import { DOCKER_TEXTS } from "../../../model/docker-texts.ts";
 import { hasAddresses, isAllocated } from "../../../model/endpoint.ts";
-import type { VolumeLookup } from "../../../model/volume-copies.ts";
+import type { VolumeLookup } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   TaskState,

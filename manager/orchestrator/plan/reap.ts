@@ -1,14 +1,14 @@
-import { lastWithDirectories } from "../../../model/slot-directories.ts";
+import { lastWithDirectories } from "../../../model/data/slot-directories.ts";
 import { newestOf, orderOf } from "../../../model/newest-task.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { hasEnded, isLive, isWanted, stateOf } from "../../../model/task-state.ts";
-import { isSticky } from "../../../model/volume-binding.ts";
-import { hasStarted, isRecorded } from "../../../model/volume-use.ts";
+import { isSticky } from "../../../model/data/volume-binding.ts";
+import { hasStarted, isRecorded } from "../../../model/data/volume-use.ts";
 import { TaskState, type Cluster, type Service, type Task } from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
-import { lastWithData, remembersNodes, volumeNodeOf } from "./slot-history.ts";
+import { lastWithData, remembersNodes, volumeNodeOf } from "../../../model/data/slot-history.ts";
 
 /**
  * Removes tasks from the store. `tasks` are those of one slot, or one task without a service. It removes stopped tasks

@@ -2,7 +2,7 @@ import { newestOf } from "../../../model/newest-task.ts";
 import { startsFirst } from "../../../model/stop-rule.ts";
 import { hasEnded, stateOf } from "../../../model/task-state.ts";
 import { isHalted } from "../../../model/update-options.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
+import { hasStarted } from "../../../model/data/volume-use.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";

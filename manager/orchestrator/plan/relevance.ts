@@ -8,7 +8,7 @@ import {
   stateOf,
   type NodeLookup,
 } from "../../../model/task-state.ts";
-import { storageOf } from "../../../model/task-storage.ts";
+import { storageOf } from "../../../model/data/task-storage.ts";
 import { ChangeKind, TaskState, type Node, type Task } from "../../../proto/generated.ts";
 import type { StoreEvent } from "../../store/tables.ts";
 

@@ -7,7 +7,7 @@ import {
   stateOf,
   stateSince,
 } from "../../../model/task-state.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
+import { hasStarted } from "../../../model/data/volume-use.ts";
 import { isJob } from "../../../model/workload.ts";
 import { make } from "../../../proto/codec.ts";
 import {

@@ -1,5 +1,5 @@
 import type { Timeline } from "../../../lib/timeline.ts";
-import { writtenNodesOf } from "../../../model/slot-directories.ts";
+import { writtenNodesOf } from "../../../model/data/slot-directories.ts";
 import { engineHolds } from "../../../model/conditions.ts";
 import { unmetDependencies, type Unmet } from "../../../model/dependencies.ts";
 import { awaitsSteps, hasPassed } from "../../../model/pre-start.ts";
@@ -15,8 +15,8 @@ import {
 } from "../../../model/task-state.ts";
 import { dirtyTest, type IsDirty, asksTheSame } from "../../../model/up-to-date.ts";
 import { isHalted, updateOptions } from "../../../model/update-options.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
-import { Locator } from "../../../model/volume-location.ts";
+import { hasStarted } from "../../../model/data/volume-use.ts";
+import { Locator } from "../../../model/data/volume-location.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   TaskState,

@@ -1,7 +1,7 @@
 /** Where the data of a slot is, and whether its next task has to run there. */
-import { mountsAny, sharedDataOf } from "../../../model/shared-data.ts";
-import { writtenNodesOf } from "../../../model/slot-directories.ts";
-import { hasLocalVolume } from "../../../model/task-storage.ts";
+import { mountsAny, sharedDataOf } from "../../../model/data/shared-data.ts";
+import { writtenNodesOf } from "../../../model/data/slot-directories.ts";
+import { hasLocalVolume } from "../../../model/data/task-storage.ts";
 import { isWanted } from "../../../model/task-state.ts";
 import {
   bindingTo,
@@ -11,12 +11,12 @@ import {
   UNBOUND,
   waitsFor,
   type Binding,
-} from "../../../model/volume-binding.ts";
-import { slotCount, type Locator } from "../../../model/volume-location.ts";
-import { hasStarted, isRecorded } from "../../../model/volume-use.ts";
+} from "../../../model/data/volume-binding.ts";
+import { slotCount, type Locator } from "../../../model/data/volume-location.ts";
+import { hasStarted, isRecorded } from "../../../model/data/volume-use.ts";
 import { VolumeWait, type Task } from "../../../proto/generated.ts";
 import { firstNodeOf, type PlacementContext } from "./first-placement.ts";
-import { bindingByTasks, type Successor } from "./slot-history.ts";
+import { bindingByTasks, type Successor } from "../../../model/data/slot-history.ts";
 import { imageVolumeNodeOf } from "./image-volumes.ts";
 
 /** How long a task waits for room on the node with its data, while that node is up. */

@@ -1,6 +1,6 @@
 import { decide } from "../../../model/stop-rule.ts";
 import { createdAt, hasEnded, isStandIn, stateOf } from "../../../model/task-state.ts";
-import { storageOf } from "../../../model/task-storage.ts";
+import { storageOf } from "../../../model/data/task-storage.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";

@@ -13,7 +13,7 @@ import {
 } from "../../../model/release.ts";
 import { startsFirst } from "../../../model/stop-rule.ts";
 import { endedByItself, isAvailable, isRunning } from "../../../model/task-state.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
+import { hasStarted } from "../../../model/data/volume-use.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   UpdateConfigFailureAction,

@@ -1,11 +1,11 @@
-import { missingSources, reportOn, type MissingSource } from "../../../model/bind-sources.ts";
+import { missingSources, reportOn, type MissingSource } from "../../../model/data/bind-sources.ts";
 import { nodeFits } from "../../../model/constraint.ts";
 import { missingDevices } from "../../../model/devices.ts";
-import { mayBeLinked } from "../../../model/linked-services.ts";
+import { mayBeLinked } from "../../../model/data/linked-services.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { isSchedulable } from "../../../model/task-state.ts";
-import { hostPathOf, storageOf } from "../../../model/task-storage.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
+import { hostPathOf, storageOf } from "../../../model/data/task-storage.ts";
+import { hasStarted } from "../../../model/data/volume-use.ts";
 import { taskMounts } from "../../../model/workload.ts";
 import type { Node, Task, TaskSpec } from "../../../proto/generated.ts";
 import type { ClusterFacts } from "../cluster-facts.ts";

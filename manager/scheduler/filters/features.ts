@@ -14,7 +14,7 @@ import { isCustomTmpfs } from "../../../model/tmpfs.ts";
 import { type Task, MountType } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
-import { guardOf } from "../../../model/volume-access.ts";
+import { guardOf } from "../../../model/data/volume-access.ts";
 import { taskMounts } from "../../../model/workload.ts";
 
 const PURPOSES = {

@@ -5,9 +5,9 @@
  */
 import { nodeFits } from "../../../model/constraint.ts";
 import { newestOf } from "../../../model/newest-task.ts";
-import { mayShareData, mountsAny, type Sharing } from "../../../model/shared-data.ts";
+import { mayShareData, mountsAny, type Sharing } from "../../../model/data/shared-data.ts";
 import { hasEnded, isLost, isVacated, isWanted } from "../../../model/task-state.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
+import { hasStarted } from "../../../model/data/volume-use.ts";
 import { VolumeWait, type Task } from "../../../proto/generated.ts";
 import { isPending } from "../decision.ts";
 import { sharedKey, type NodeInfo } from "../node-info.ts";

@@ -1,9 +1,14 @@
-import { copyId, isOutdated } from "../../../model/volume-copies.ts";
-import { volumeSources, volumesOf, nodeScopeOf, volumeAt } from "../../../model/volume-mounts.ts";
+import { copyId, isOutdated } from "../../../model/data/volume-copies.ts";
+import {
+  volumeSources,
+  volumesOf,
+  nodeScopeOf,
+  volumeAt,
+} from "../../../model/data/volume-mounts.ts";
 import { VolumeWait, type Task, type VolumeCopy, type Node } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
-import { hasKnownOwner, mountRefusal } from "../../../model/volume-access.ts";
+import { hasKnownOwner, mountRefusal } from "../../../model/data/volume-access.ts";
 import { taskMounts } from "../../../model/workload.ts";
 
 /** Refuses nodes on which the task would mount a copy for which `isBarred` is true. */

@@ -1,4 +1,4 @@
-import { linkedServices } from "../../../model/linked-services.ts";
+import { linkedServices } from "../../../model/data/linked-services.ts";
 import { isBoundToData } from "../../../model/priority.ts";
 import { startsFirst } from "../../../model/stop-rule.ts";
 import { isMoving } from "../../../model/task-state.ts";

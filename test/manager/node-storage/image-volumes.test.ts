@@ -10,7 +10,7 @@ import { listVolumes, recordedVolumes } from "../../../manager/node-storage/inve
 import { planMoves } from "../../../manager/node-storage/moves/move-survey.ts";
 import { pruneClassOf } from "../../../manager/node-storage/records/removal.ts";
 import { ruleContextOf } from "../../../manager/store/rule-context.ts";
-import { imageReplicaOf } from "../../../model/image-volumes.ts";
+import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   NodeAvailability,

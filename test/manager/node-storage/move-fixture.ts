@@ -15,7 +15,7 @@ import { runReplicatedJobs, runReplicated } from "../../../manager/orchestrator/
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";
 import { runController } from "../../../manager/store/controller.ts";
 import { NODE_FEATURES } from "../../../model/node-features.ts";
-import { allVolumesOf } from "../../../model/image-volumes.ts";
+import { allVolumesOf } from "../../../model/data/image-volumes.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   TaskState,

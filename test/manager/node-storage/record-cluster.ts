@@ -10,8 +10,8 @@ import { runScheduler } from "../../../manager/scheduler/scheduler.ts";
 import { runController } from "../../../manager/store/controller.ts";
 import { nodeVolumeJson } from "../../../api/translate/data.ts";
 import { NODE_FEATURES } from "../../../model/node-features.ts";
-import { highestOf } from "../../../model/volume-generations.ts";
-import { volumesOf } from "../../../model/volume-mounts.ts";
+import { highestOf } from "../../../model/data/volume-generations.ts";
+import { volumesOf } from "../../../model/data/volume-mounts.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   MountType,

@@ -5,10 +5,10 @@ import { dataOn, dataRulesOf } from "../../../manager/control/volume-forecast.ts
 import { mustNotHaveRejoined } from "../../../manager/node-storage/backups/recover-plan.ts";
 import { handOver } from "../../../manager/node-storage/records/handover.ts";
 import { withVolumesOf } from "../../../manager/one-off/run-volumes.ts";
-import { leftVolumesOf } from "../../../model/task-storage.ts";
-import { isRestored } from "../../../model/volume-copies.ts";
-import { expectedGenerations } from "../../../model/volume-generations.ts";
-import { replicaOf } from "../../../model/volume-mounts.ts";
+import { leftVolumesOf } from "../../../model/data/task-storage.ts";
+import { isRestored } from "../../../model/data/volume-copies.ts";
+import { expectedGenerations } from "../../../model/data/volume-generations.ts";
+import { replicaOf } from "../../../model/data/volume-mounts.ts";
 import { volumeLookupOf } from "../../../manager/store/volume-lookup.ts";
 import { workloadOf } from "../../../model/workload.ts";
 import { hasEnded, isWanted } from "../../../model/task-state.ts";

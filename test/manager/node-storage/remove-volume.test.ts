@@ -14,7 +14,7 @@ import {
   withRemovals,
 } from "../../../manager/node-storage/remove-volume.ts";
 import { Store } from "../../../manager/store/store.ts";
-import { copyId } from "../../../model/volume-copies.ts";
+import { copyId } from "../../../model/data/volume-copies.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   MountType,

@@ -6,7 +6,7 @@ import { shownVolumes } from "../../../manager/node-storage/inventory.ts";
 import { planMove } from "../../../manager/node-storage/moves/move-survey.ts";
 import { removeVolume } from "../../../manager/node-storage/remove-volume.ts";
 import { listTeamImages, teamPush } from "../../../manager/images/team-images.ts";
-import { mountKey, TEAM_ID_LABEL } from "../../../model/volume-access.ts";
+import { mountKey, TEAM_ID_LABEL } from "../../../model/data/volume-access.ts";
 import { withLabel } from "../../../model/owner.ts";
 import { make } from "../../../proto/codec.ts";
 import { MountType } from "../../../proto/generated.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { ORCHESTRATORS } from "../../../manager/orchestrator/orchestrators.ts";
 import { DATA_NODE_WAIT_MS } from "../../../manager/orchestrator/plan/slot-data.ts";
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";
-import { leftVolumesOf } from "../../../model/task-storage.ts";
+import { leftVolumesOf } from "../../../model/data/task-storage.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   Departure,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { runReplicated } from "../../../manager/orchestrator/service-modes.ts";
-import { volumeNodeOf } from "../../../manager/orchestrator/plan/slot-history.ts";
+import { volumeNodeOf } from "../../../model/data/slot-history.ts";
 import { runTaskReaper } from "../../../manager/orchestrator/task-reaper.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeAvailability, NodeState, TaskState, type Task } from "../../../proto/generated.ts";

@@ -12,7 +12,7 @@ import {
 } from "../../../manager/orchestrator/service-modes.ts";
 import { hasEnded } from "../../../model/task-state.ts";
 import { containersOf } from "../../../model/containers.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
+import { hasStarted } from "../../../model/data/volume-use.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   RestartPolicyCondition,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { isWanted } from "../../../model/task-state.ts";
-import { storageOf } from "../../../model/task-storage.ts";
+import { storageOf } from "../../../model/data/task-storage.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   NodeAvailability,

@@ -13,7 +13,7 @@ import {
   type Task,
 } from "../../../proto/generated.ts";
 import { replicasOf } from "../../../model/scale.ts";
-import { hasLocalVolume } from "../../../model/task-storage.ts";
+import { hasLocalVolume } from "../../../model/data/task-storage.ts";
 import { nodeFits } from "../../../model/constraint.ts";
 import { waitingForScheduler } from "../../../manager/scheduler/decision.ts";
 import { addressProblem } from "./address-checks.ts";

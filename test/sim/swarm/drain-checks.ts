@@ -5,7 +5,7 @@ import {
 import { slotKey } from "../../../manager/store/schema.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
 import { stateOf } from "../../../model/task-state.ts";
-import { storageOf } from "../../../model/task-storage.ts";
+import { storageOf } from "../../../model/data/task-storage.ts";
 import {
   ChangeKind,
   NodeAvailability,

@@ -1,4 +1,4 @@
-import { storageOf } from "../../../model/task-storage.ts";
+import { storageOf } from "../../../model/data/task-storage.ts";
 import { nodeFits } from "../../../model/constraint.ts";
 import { reservationOf } from "../../../model/reservation.ts";
 import { slotKey } from "../../../manager/store/schema.ts";

@@ -3,7 +3,7 @@ import { taskJson } from "../../../api/translate/task.ts";
 import { abortable } from "../../../lib/abort.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
+import { hasStarted } from "../../../model/data/volume-use.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task, type TaskStatus } from "../../../proto/generated.ts";
 import { TaskRunner } from "../../../worker/agent/task-runner.ts";

@@ -13,8 +13,8 @@ import { IMAGE_PATH_LABEL, imageVolumeName } from "../../../contract/image-volum
 import { isAnonymousName } from "../../../contract/local-volume.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { failedPrecondition, onCode, unavailable } from "../../../lib/errors.ts";
-import { imageReplicaOf } from "../../../model/image-volumes.ts";
-import { mountKey } from "../../../model/volume-access.ts";
+import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
+import { mountKey } from "../../../model/data/volume-access.ts";
 import { make } from "../../../proto/codec.ts";
 import { MountType, TaskState, type Task } from "../../../proto/generated.ts";
 import { checkVolume, ownerLabels } from "../volume-guard.ts";

@@ -28,7 +28,7 @@ import { NodeCalls, type OpenSession } from "../../../../manager/node-work/node-
 import { VolumeRecords } from "../../../../manager/node-storage/records/volume-records.ts";
 import { Store } from "../../../../manager/store/store.ts";
 import { NODE_FEATURES } from "../../../../model/node-features.ts";
-import { copyId, withClaims } from "../../../../model/volume-copies.ts";
+import { copyId, withClaims } from "../../../../model/data/volume-copies.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
   MountType,

@@ -1,5 +1,5 @@
-import type { VolumeLookup } from "../../../../model/volume-copies.ts";
-import { Locator } from "../../../../model/volume-location.ts";
+import type { VolumeLookup } from "../../../../model/data/volume-copies.ts";
+import { Locator } from "../../../../model/data/volume-location.ts";
 import type { Service } from "../../../../proto/generated.ts";
 
 const volumes: VolumeLookup = {

@@ -1,5 +1,5 @@
 /** The records of local volumes, one for each copy (docs/decisions/0026-volume-records.md). */
-import { groupBy } from "../lib/group-by.ts";
+import { groupBy } from "../../lib/group-by.ts";
 import {
   VolumeCopyState as State,
   type Directory,
@@ -9,9 +9,9 @@ import {
   type VolumeClaim,
   type VolumeCopy,
   type VolumeName,
-} from "../proto/generated.ts";
+} from "../../proto/generated.ts";
 import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "./volume-mounts.ts";
-import { isImageVolume, ownerInName } from "../contract/image-volume.ts";
+import { isImageVolume, ownerInName } from "../../contract/image-volume.ts";
 import { imageOwnerOf } from "./image-volumes.ts";
 
 export type Replica = Pick<VolumeClaim, "service" | "slot">;

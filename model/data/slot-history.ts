@@ -2,18 +2,12 @@
  * Where the data of a slot is, according to its tasks. This is used for a sticky service without
  * volumes, and for tasks that the volume records do not include yet.
  */
-import { newestOf } from "../../../model/newest-task.ts";
-import { hasLocalVolume, leftVolumesOf } from "../../../model/task-storage.ts";
-import { isStandIn, type NodeLookup } from "../../../model/task-state.ts";
-import {
-  isSticky,
-  UNBOUND,
-  waitsFor,
-  type Binding,
-  type DataContext,
-} from "../../../model/volume-binding.ts";
-import { hasStarted } from "../../../model/volume-use.ts";
-import { TaskState, type Service, type Task } from "../../../proto/generated.ts";
+import { newestOf } from "../newest-task.ts";
+import { hasLocalVolume, leftVolumesOf } from "./task-storage.ts";
+import { isStandIn, type NodeLookup } from "../task-state.ts";
+import { isSticky, UNBOUND, waitsFor, type Binding, type DataContext } from "./volume-binding.ts";
+import { hasStarted } from "./volume-use.ts";
+import { TaskState, type Service, type Task } from "../../proto/generated.ts";
 
 /** The next task of a slot. */
 export interface Successor {

@@ -1,6 +1,6 @@
 /** The one description of what a task stores, and where (docs/volumes.md). */
-import { cleanPath, isDeclaredData, isSystemPath, mayHoldData } from "../contract/bind-mount.ts";
-import { boundDirectory, isLocalVolume, isOnDisk } from "../contract/local-volume.ts";
+import { cleanPath, isDeclaredData, isSystemPath, mayHoldData } from "../../contract/bind-mount.ts";
+import { boundDirectory, isLocalVolume, isOnDisk } from "../../contract/local-volume.ts";
 import {
   BindSourceState,
   MountType,
@@ -10,9 +10,9 @@ import {
   type Task,
   type TaskSpec,
   type VolumeCopy,
-} from "../proto/generated.ts";
-import type { MaybeSpec } from "./containers.ts";
-import { taskMounts } from "./workload.ts";
+} from "../../proto/generated.ts";
+import type { MaybeSpec } from "../containers.ts";
+import { taskMounts } from "../workload.ts";
 
 export interface Storage {
   /** `node` if any of the data is on the task's node only, even if some is shared. */

@@ -1,6 +1,6 @@
 /** The data that the replicas of a service have in common. In Compose they see the same files, so in Compose mode they run on one node. */
-import { COMPOSE_LABEL } from "../contract/api/labels.ts";
-import { databaseFilesOf } from "../contract/database.ts";
+import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
+import { databaseFilesOf } from "../../contract/database.ts";
 import {
   PlacementStrategy,
   PublishMode,
@@ -8,7 +8,7 @@ import {
   type ReplicaDirectory,
   type Service,
   type Task,
-} from "../proto/generated.ts";
+} from "../../proto/generated.ts";
 import { storageAt } from "./bind-sources.ts";
 import { isSharedCopy, storageOf } from "./task-storage.ts";
 import { isOutdated, replicaOfTask, volumeKey, type VolumeLookup } from "./volume-copies.ts";

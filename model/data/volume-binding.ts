@@ -1,5 +1,5 @@
 /** Whether a replica's next task must run on the node with its data, may run elsewhere, or has to wait. */
-import { COMPOSE_LABEL } from "../contract/api/labels.ts";
+import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import {
   VolumePolicy,
   VolumeWait,
@@ -10,12 +10,12 @@ import {
   type ServiceSpec,
   type TaskSpec,
   type VolumeCopy,
-} from "../proto/generated.ts";
-import { nodeFits } from "./constraint.ts";
-import { importedNode } from "./imported.ts";
-import { labelOf } from "./owner.ts";
+} from "../../proto/generated.ts";
+import { nodeFits } from "../constraint.ts";
+import { importedNode } from "../imported.ts";
+import { labelOf } from "../owner.ts";
 import { storageOf } from "./task-storage.ts";
-import { isDrained, type NodeLookup } from "./task-state.ts";
+import { isDrained, type NodeLookup } from "../task-state.ts";
 import { isDeleted } from "./volume-copies.ts";
 import { lastUsed, type Location } from "./volume-location.ts";
 

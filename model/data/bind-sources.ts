@@ -7,11 +7,11 @@ import {
   type Service,
   type Task,
   type TaskSpec,
-} from "../proto/generated.ts";
+} from "../../proto/generated.ts";
 import { hostPathOf, storageOf, type Site, type Storage } from "./task-storage.ts";
 import { volumeKey, type VolumeLookup } from "./volume-copies.ts";
 import { nodeScopeOf, volumeAt } from "./volume-mounts.ts";
-import { taskMounts } from "./workload.ts";
+import { taskMounts } from "../workload.ts";
 
 /** Nodes report on at most this many paths, those of the oldest services. Further ones do not affect placement. */
 const BIND_SOURCES_MAX = 1_000;

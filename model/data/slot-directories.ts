@@ -3,13 +3,13 @@
  * first task of a service begins it with the node in the directory's record.
  */
 import { reportOn, storageAt } from "./bind-sources.ts";
-import { nodeFits } from "./constraint.ts";
+import { nodeFits } from "../constraint.ts";
 import { hasOneNode, hasOneTask } from "./linked-services.ts";
-import { newestOf } from "./newest-task.ts";
-import { hostnameOf, isStandIn, isWanted } from "./task-state.ts";
+import { newestOf } from "../newest-task.ts";
+import { hostnameOf, isStandIn, isWanted } from "../task-state.ts";
 import { storageOf, withDataTargets } from "./task-storage.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
-import { nameOf } from "./owner.ts";
+import { nameOf } from "../owner.ts";
 import { replicaOf } from "./volume-mounts.ts";
 import { hasStarted } from "./volume-use.ts";
 import {
@@ -18,7 +18,7 @@ import {
   type LeftVolumes,
   type Service,
   type Task,
-} from "../proto/generated.ts";
+} from "../../proto/generated.ts";
 
 /** The list keeps this many nodes: the first, which has the original data, and the latest ones. */
 const WRITTEN_NODES_MAX = 8;

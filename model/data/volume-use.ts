@@ -1,7 +1,7 @@
 /** A task's progress in using its local volumes, and how much of it the volume records include. */
-import { TaskState, VolumeUse, type Task } from "../proto/generated.ts";
+import { TaskState, VolumeUse, type Task } from "../../proto/generated.ts";
 import { leftVolumesOf } from "./task-storage.ts";
-import { hasEnded, isStandIn, isWanted, stateOf } from "./task-state.ts";
+import { hasEnded, isStandIn, isWanted, stateOf } from "../task-state.ts";
 import { volumeSources } from "./volume-mounts.ts";
 import { unrecordedImageVolumes } from "./image-volumes.ts";
 

@@ -1,5 +1,10 @@
 /** The generations of a copy of a volume show whether its disk or its record has gone back in time. */
-import { type Cluster, type NodeVolume, type Task, type VolumeCopy } from "../proto/generated.ts";
+import {
+  type Cluster,
+  type NodeVolume,
+  type Task,
+  type VolumeCopy,
+} from "../../proto/generated.ts";
 import { hasWaitPolicy } from "./volume-binding.ts";
 import {
   claimOf,

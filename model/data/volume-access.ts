@@ -1,9 +1,9 @@
 /** Who owns a volume, and who may mount it. The leader applies these rules to its records, and a node to the volume itself. */
-import { originalName } from "../contract/local-volume.ts";
-import type { Mount, MountGuard, Task, Volume, VolumeCopy } from "../proto/generated.ts";
+import { originalName } from "../../contract/local-volume.ts";
+import type { Mount, MountGuard, Task, Volume, VolumeCopy } from "../../proto/generated.ts";
 import { isDeleted, namesCopy } from "./volume-copies.ts";
 import { volumeRuntime } from "./volume-mounts.ts";
-import { isShared, ownerOf } from "./owner.ts";
+import { isShared, ownerOf } from "../owner.ts";
 
 /** On a local volume. Unlike a name, the id does not pass to a later team. */
 export const TEAM_ID_LABEL = "skep.team-id";

@@ -1,9 +1,9 @@
 /** The names of the local volumes that a replica mounts. They may be templates. */
-import { make } from "../proto/codec.ts";
-import type { Node, Service, Task, TaskSpec, VolumeName } from "../proto/generated.ts";
+import { make } from "../../proto/codec.ts";
+import type { Node, Service, Task, TaskSpec, VolumeName } from "../../proto/generated.ts";
 import { storageOf } from "./task-storage.ts";
-import { taskScope, type NodeScope } from "./task-scope.ts";
-import { expandName } from "./template.ts";
+import { taskScope, type NodeScope } from "../task-scope.ts";
+import { expandName } from "../template.ts";
 
 /** The sources of the spec's local volumes, each once, in the order of its mounts. */
 export function volumeSources(spec: TaskSpec | null | undefined): readonly string[] {

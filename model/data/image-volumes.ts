@@ -2,9 +2,9 @@
  * The volumes that only an image declares (docs/decisions/0026-volume-records.md). No spec shows them: a task's node reports
  * them, and their names say whose they are.
  */
-import { imageVolumeOwner, replicaInName } from "../contract/image-volume.ts";
-import type { Annotations, Node, Service, Task, VolumeName } from "../proto/generated.ts";
-import { isStandIn, isWanted } from "./task-state.ts";
+import { imageVolumeOwner, replicaInName } from "../../contract/image-volume.ts";
+import type { Annotations, Node, Service, Task, VolumeName } from "../../proto/generated.ts";
+import { isStandIn, isWanted } from "../task-state.ts";
 import { volumesOf } from "./volume-mounts.ts";
 
 const NONE: readonly string[] = [];

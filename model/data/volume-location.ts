@@ -1,11 +1,11 @@
 /** Where the data of a replica is, according to the records of its volumes. */
-import type { Node, Service, Task, VolumeCopy } from "../proto/generated.ts";
-import { hasEngineFailed } from "./conditions.ts";
-import { nodeFits } from "./constraint.ts";
-import { hasFeature } from "./node-features.ts";
-import { replicasOf } from "./scale.ts";
+import type { Node, Service, Task, VolumeCopy } from "../../proto/generated.ts";
+import { hasEngineFailed } from "../conditions.ts";
+import { nodeFits } from "../constraint.ts";
+import { hasFeature } from "../node-features.ts";
+import { replicasOf } from "../scale.ts";
 import { sharedDataOf } from "./shared-data.ts";
-import { isLost } from "./task-state.ts";
+import { isLost } from "../task-state.ts";
 import { isSharedCopy } from "./task-storage.ts";
 import {
   activeClaims,
