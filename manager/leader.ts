@@ -19,12 +19,13 @@ import type { SwarmState } from "./node-storage/backups/back-up-service.ts";
 import { Operations } from "./node-storage/backups/operations.ts";
 import { handlerOf } from "./node-storage/backups/requests.ts";
 import { runDrillSchedules } from "./node-storage/backups/drill-schedule.ts";
-import { runBackupSchedules } from "./node-storage/backups/schedule.ts";
+import { runSchedule } from "./node-storage/backups/schedule-loop.ts";
+import { dueBackups } from "./node-storage/backups/schedule.ts";
 import { runStackExpiry } from "./node-storage/forget-stacks.ts";
 import { DetachedRuns } from "./one-off/detached-runs.ts";
 import { Leases } from "./node-work/leases.ts";
 import { NodeCalls } from "./node-work/node-calls.ts";
-import { runOffsiteSchedule } from "./node-storage/offsite/schedule.ts";
+import { dueCopies } from "./node-storage/offsite/schedule.ts";
 import { VolumeRecords } from "./node-storage/records/volume-records.ts";
 import { runChecks } from "./control/one-off.ts";
 import { DataWork } from "./data-work.ts";
@@ -227,8 +228,8 @@ export class Leader implements StandbyApi {
       detachedRuns: (inner) => runController(new DetachedRuns(store), modules, inner),
       volumeRecords: (inner) => runController(records, modules, inner),
       dataOperations: (inner) => operations.run(inner),
-      volumeBackups: (inner) => runBackupSchedules(operations, data, inner),
-      offsiteCopies: (inner) => runOffsiteSchedule(operations, data, inner),
+      volumeBackups: (inner) => runSchedule(dueBackups, operations, data, inner),
+      offsiteCopies: (inner) => runSchedule(dueCopies, operations, data, inner),
       drills: (inner) => runDrillSchedules(operations, data, inner),
       stackRecords: (inner) => runStackExpiry(data, inner),
       keptImages: (inner) => work.keepImages(inner),

@@ -5,6 +5,7 @@ import { lookIn, sleep } from "../lib/clock.ts";
 import { isSwarmError } from "../lib/errors.ts";
 import type { BackupSummary } from "../contract/backup-summary.ts";
 import { writeProved } from "../lib/proved-file.ts";
+import { dueAt } from "../lib/schedule.ts";
 import { sealed, unsealed } from "../contract/sealed-stream.ts";
 import type { SwarmNode } from "../api/swarm-node.ts";
 import { fileTime } from "../lib/units.ts";
@@ -50,8 +51,7 @@ export function planBackups(
       return atMs === undefined || atMs > nowMs ? [] : [{ name, atMs }];
     })
     .toSorted((a, b) => a.atMs - b.atMs);
-  const newest = found.at(-1);
-  const dueMs = newest ? newest.atMs + everyMs : nowMs;
+  const dueMs = dueAt({ rule: { everyMs }, lastMs: found.at(-1)?.atMs }, nowMs);
   return { dueMs, expired: found.slice(0, -keep).map(({ name }) => name) };
 }
 

@@ -1,8 +1,6 @@
 /** Begins the restore drills that are due, and removes the scratch volumes that earlier ones have left. */
 import { CLOCK_LOOK_MS, sleep } from "../../../lib/clock.ts";
-import { isSwarmError } from "../../../lib/errors.ts";
 import { nameOf } from "../../../model/owner.ts";
-import type { Fields } from "../../../proto/codec.ts";
 import {
   DataOperationPhase as Phase,
   type DataOperation,
@@ -14,13 +12,14 @@ import type { DataModules } from "../modules.ts";
 import { drillStatusOf, isDrillDue, noteDrill } from "./drill-status.ts";
 import { hasEnded } from "./operation-table.ts";
 import type { Operations } from "./operations.ts";
+import { notBegun, type Run } from "./schedule-loop.ts";
 import { removeLeftScratch } from "./scratch-volumes.ts";
 
 /** No further drill is begun while this many are under way, so that checks that hang leave room for backups. */
 const UNDER_WAY_MAX = 8;
 const LOOK_AGAIN_MS = 500;
 
-export function drillOf(service: Service): Fields<DataOperation> {
+export function drillOf(service: Service): Run {
   return { kind: "drill", subject: nameOf(service), serviceId: service.id };
 }
 
@@ -64,7 +63,7 @@ export async function runDrillSchedules(
   modules: DataModules,
   signal: AbortSignal,
 ): Promise<void> {
-  const { store, clock, log } = modules;
+  const { store, clock } = modules;
   const dueSince = (service: Service): number => drillStatusOf(service).dueSinceMs || clock.now();
   for (;;) {
     await sleep(clock, CLOCK_LOOK_MS, signal);
@@ -74,10 +73,9 @@ export async function runDrillSchedules(
       // Its drill may have ended while those before it were stored.
       const service = store.view.service.get(id);
       if (!service || !isDrillDue(service, clock.now())) continue;
-      await beginDrill(service, operations, modules, signal).catch((error: unknown) => {
-        if (signal.aborted || !isSwarmError(error) || error.code === "not-leader") throw error;
-        log.warn({ serviceId: id, reason: error.message }, "a drill that is due has not begun");
-      });
+      await beginDrill(service, operations, modules, signal).catch((error) =>
+        notBegun(error, drillOf(service), modules, signal),
+      );
     }
   }
 }

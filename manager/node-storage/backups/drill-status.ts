@@ -1,8 +1,8 @@
 /** When a restore drill is due, and the only writer of `Service.drill_status`. */
+import { isDue } from "../../../lib/schedule.ts";
 import { make } from "../../../proto/codec.ts";
 import type { DrillStatus, Service } from "../../../proto/generated.ts";
 import type { Transaction } from "../../store/transaction.ts";
-import { AHEAD_MS_MAX } from "./schedule.ts";
 
 const HOUR_MS = 3_600_000;
 /** The shortest time between two scheduled drills: after one that has passed, and after one that could not be made. */
@@ -15,15 +15,16 @@ export function drillStatusOf({ spec, drillStatus }: Service): DrillStatus {
   return make("DrillStatus", { check, failedSets: drillStatus?.failedSets ?? [] });
 }
 
-/** Whether the schedule wants a drill. A last time in the future is from a clock that was ahead, and does not delay it. */
+/** Whether the schedule wants a drill. A set that has a result is not tested again. */
 export function isDrillDue(service: Service, nowMs: number): boolean {
   const { check, triedAtMs, backupAtMs, error, failure } = drillStatusOf(service);
   const madeAtMs = service.backupStatus?.madeAtMs ?? 0;
-  if (check === "" || madeAtMs === 0) return false;
-  const ageMs = triedAtMs > nowMs + AHEAD_MS_MAX ? Infinity : nowMs - triedAtMs;
   const hasNewerSet = madeAtMs !== backupAtMs;
-  if (error !== "") return hasNewerSet || ageMs >= PAUSE_MS.notMade;
-  return hasNewerSet && (backupAtMs === 0 || failure !== null || ageMs >= PAUSE_MS.passed);
+  if (check === "" || madeAtMs === 0 || (error === "" && !hasNewerSet)) return false;
+  const hasPassed = error === "" && backupAtMs !== 0 && failure === null;
+  if (hasNewerSet && !hasPassed) return true;
+  const everyMs = hasPassed ? PAUSE_MS.passed : PAUSE_MS.notMade;
+  return isDue({ rule: { everyMs }, lastMs: triedAtMs }, nowMs);
 }
 
 /** Changes the status, unless the service was removed or has got another check since it was `seen`. */

@@ -16,7 +16,8 @@ import {
   performWork,
   type OperationWork,
 } from "../../../../manager/node-storage/backups/requests.ts";
-import { runBackupSchedules } from "../../../../manager/node-storage/backups/schedule.ts";
+import { runSchedule } from "../../../../manager/node-storage/backups/schedule-loop.ts";
+import { dueBackups } from "../../../../manager/node-storage/backups/schedule.ts";
 import { ScheduledSet } from "../../../../manager/node-storage/backups/store-set.ts";
 import { runReplicated } from "../../../../manager/orchestrator/service-modes.ts";
 import { runScheduler } from "../../../../manager/scheduler/scheduler.ts";
@@ -132,7 +133,7 @@ export class BackupWorld {
       operations.run(signal),
       ...(runsTasks
         ? [
-            runBackupSchedules(operations, modules, signal),
+            runSchedule(dueBackups, operations, modules, signal),
             runReplicated(modules, signal),
             runScheduler(modules, signal),
             ...[modules.leases, modules.records, agents].map((one) =>

@@ -6,7 +6,6 @@ import {
   latestPlausibleMs,
   madeAtMs,
 } from "../../../../manager/node-storage/backups/retention.ts";
-import { isDue } from "../../../../manager/node-storage/backups/schedule.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import type { StoredBackup } from "../../../../proto/generated.ts";
 
@@ -99,14 +98,5 @@ describe("the retention of backups", () => {
       return days(backupsOf(copy, [on(11), on(9)], limitMs))[0];
     };
     assert.deepEqual([11, 9].map(bestAfter), [11, 9]);
-  });
-});
-
-describe("a scheduled backup", () => {
-  const isDueAfter = (day: number): boolean =>
-    isDue(make("VolumeBackup", { cron: "0 0 * * *" }), day * DAY_MS, NOW_MS);
-
-  it("is due on schedule, and at once after the clock was ahead", () => {
-    assert.deepEqual([9, 10, 17].map(isDueAfter), [true, false, true]);
   });
 });

@@ -1,0 +1,33 @@
+/** When the next run of a schedule is due. It knows nothing of what runs, so that all schedules follow the same rules. */
+import { nextRunAt, type Schedule } from "./cron.ts";
+
+/** Clocks of managers may differ by this much without an extra run. */
+const AHEAD_MS_MAX = 60_000;
+
+/** A schedule and its past. Times are in milliseconds since the epoch. */
+export interface Timetable {
+  readonly rule: Schedule | { readonly everyMs: number };
+  /** When the latest run began; undefined if there was none. */
+  readonly lastMs: number | undefined;
+  /** When something happened that calls for a run at once, unless one has begun since. */
+  readonly eventsMs?: readonly number[];
+}
+
+/** Whether the time was read from a clock that was ahead. */
+export function isAhead(atMs: number, nowMs: number): boolean {
+  return atMs > nowMs + AHEAD_MS_MAX;
+}
+
+/**
+ * When the next run is or was due; Infinity if never. However many runs were missed, one makes up for them. It is due at
+ * once if there is nothing to count from, or if the age of the last run is not known because a clock was ahead.
+ */
+export function dueAt({ rule, lastMs, eventsMs = [] }: Timetable, nowMs: number): number {
+  if (lastMs === undefined || isAhead(lastMs, nowMs)) return nowMs;
+  const nextMs = "everyMs" in rule ? lastMs + rule.everyMs : nextRunAt(rule, lastMs);
+  return Math.min(nextMs, ...eventsMs.filter((atMs) => lastMs <= atMs && atMs <= nowMs));
+}
+
+export function isDue(timetable: Timetable, nowMs: number): boolean {
+  return dueAt(timetable, nowMs) <= nowMs;
+}
