@@ -16,6 +16,7 @@ import {
   tarMember,
 } from "../../contract/volume-archive/tar-blocks.ts";
 import type { Clock } from "../../lib/clock.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
 import { BRIEF, runProgram, startProgram, tryProgram } from "../../lib/run-program.ts";
 import { PushReceiver, type Blob } from "./push-receiver.ts";
 
@@ -39,8 +40,10 @@ export interface Surroundings {
   readonly env: NodeJS.ProcessEnv;
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** Is told the size of the new layers, if that is known before they are sent. */
+  /** Called with the size of the new layers, if that is known before they are sent. */
   readonly onSize?: ((bytes: number) => void) | undefined;
+  /** Called with the reason, in one line, if the engine cannot give only the new layers. */
+  readonly onFailure: (reason: string) => void;
   /** @default 23779 */
   readonly port?: number;
 }
@@ -71,24 +74,27 @@ function partsOf(manifests: readonly Buffer[], { id, layerCount }: Wish): Parts 
   return all.at(-1);
 }
 
-/** Pushes until `receiver` has the configuration and the new layers. Undefined if that fails. */
+/** Pushes until `receiver` has the configuration and the new layers. Throws if that fails. */
 async function collect(
   receiver: PushReceiver,
   wish: Wish,
-  push: () => Promise<boolean>,
-): Promise<Parts | undefined> {
+  push: () => Promise<void>,
+): Promise<Parts> {
   receiver.wanted.add(wish.id);
   // Only the manifest, which comes last, tells which blobs are needed.
-  const parts = (await push()) ? partsOf(receiver.manifests, wish) : undefined;
-  if (!parts) return undefined;
+  await push();
+  const parts = partsOf(receiver.manifests, wish);
+  if (!parts) throw failedPrecondition("the engine has pushed no manifest with the image's ID");
   const needed = [parts.config, ...parts.layers.slice(wish.known)];
   const isComplete = (): boolean => needed.every((digest) => receiver.blobs.has(digest));
   for (const digest of needed) receiver.wanted.add(digest);
   if (!isComplete()) await push();
   const config = receiver.blobs.get(parts.config);
-  if (!isComplete() || !config || config.size > DOCUMENT_BYTES_MAX) return undefined;
+  if (!isComplete() || !config || config.size > DOCUMENT_BYTES_MAX)
+    throw failedPrecondition("the engine has not pushed the new layers and a usable configuration");
   // The node's engine checks the layers against the configuration.
-  return digestOf(await readFile(config.path)) === parts.config ? parts : undefined;
+  if (digestOf(await readFile(config.path)) === parts.config) return parts;
+  throw failedPrecondition("the engine has pushed the configuration of another image");
 }
 
 /** Runs {@link collect} with a server for `receiver`, and a tag that leads there. */
@@ -96,16 +102,23 @@ async function receive(
   receiver: PushReceiver,
   wish: Wish,
   { env: given, clock, signal, port = PORT }: Surroundings,
-): Promise<Parts | undefined> {
+): Promise<Parts> {
   const server = createServer({ requestTimeout: 0 }, receiver.handle);
   const tag = `127.0.0.1:${port}/skep-upload:latest`;
   const env = { ...given, DOCKER_CONTENT_TRUST: "0" };
   let isReached = false;
   server.once("connection", () => (isReached = true));
-  const push = async (): Promise<boolean> => {
-    const { exit, stop } = startProgram(["docker", "push", tag], { env, signal }, () => {});
-    const cancel = clock.after(CONTACT_MAX_MS, () => isReached || stop(new Error("no contact")));
-    return (await exit.finally(cancel)) === 0;
+  const push = async (): Promise<void> => {
+    const { exit, stop, messages } = startProgram(
+      ["docker", "push", tag],
+      { env, signal },
+      () => {},
+    );
+    const late = failedPrecondition(`the engine does not reach 127.0.0.1:${port} of this machine`);
+    const cancel = clock.after(CONTACT_MAX_MS, () => isReached || stop(late));
+    const code = await exit.finally(cancel);
+    if (code !== 0)
+      throw failedPrecondition(`docker push failed: ${messages() || `exit code ${code}`}`);
   };
   // Whoever has the port has the tag too.
   await once(server.listen(port, "127.0.0.1"), "listening");
@@ -146,8 +159,10 @@ export async function* newLayers(
   const dir = await mkdtemp(join(tmpdir(), "skep-layers-"));
   try {
     const receiver = new PushReceiver(dir, BYTES_PER_IMAGE_BYTE_MAX * wish.sizeBytes);
-    const parts = await receive(receiver, wish, surroundings).catch(() => undefined);
-    surroundings.signal.throwIfAborted();
+    const parts = await receive(receiver, wish, surroundings).catch((error: Error) => {
+      surroundings.signal.throwIfAborted();
+      surroundings.onFailure(error.message.replaceAll(/\s+/g, " "));
+    });
     if (parts) return yield* archiveOf(parts, wish.known, receiver.blobs, surroundings.onSize);
   } finally {
     await rm(dir, { recursive: true, force: true });

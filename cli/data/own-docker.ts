@@ -6,6 +6,7 @@ import { withoutLayers } from "../../contract/api/image-archive.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { startProgram, tryProgram } from "../../lib/run-program.ts";
 import type { Context, Output } from "../context.ts";
+import { printable } from "../render/printable.ts";
 import { newLayers } from "./new-layers.ts";
 
 /** A smaller image is saved sooner than it is pushed. */
@@ -75,7 +76,9 @@ export async function ownImage(
       withoutLayers(async () => Readable.from(saved(signal), { objectMode: false }), Layers, known);
     if (!builtAs || known === 0 || sizeBytes <= SAVED_BYTES_MAX) return filtered();
     const wish = { id: ID, sizeBytes, layerCount: Layers.length, known };
-    return newLayers(wish, { env, clock: context.clock, signal, onSize }, filtered);
+    const onFailure = (reason: string): void =>
+      context.err.write(`Reading all of ${name} with docker save: ${printable(reason)}\n`);
+    return newLayers(wish, { env, clock: context.clock, signal, onSize, onFailure }, filtered);
   }
   return { image: { ID, OS, Architecture, Layers }, archive };
 }

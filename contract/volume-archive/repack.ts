@@ -10,7 +10,7 @@ const BUFFER_BYTES = 1 << 20;
 /** What becomes of an entry: it stays, is left out, or gets another content. */
 export type Fate = "keep" | "drop" | ((content: Buffer) => string | Buffer);
 
-/** Is told of each entry that is written, and returns the function that sees its content. */
+/** Called with each entry that is written, and returns the function that sees its content. */
 export type Tap = (header: Headers) => (chunk: Buffer) => void;
 
 export interface Repacking {

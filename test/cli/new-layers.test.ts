@@ -21,7 +21,7 @@ const tag = process.argv[3];
 log("push");
 push();
 async function push() {
-  if (isRemote) process.exit(1);
+  if (isRemote) console.error("dial tcp:\\nconnection refused"), process.exit(1);
   const [origin, name] = ["http://" + tag.split("/")[0], tag.split(/[/:]/)[2]];
   const ask = async (method, path, body) => {
     const answer = await fetch(origin + path, { method, body });
@@ -50,7 +50,9 @@ describe("the new layers of a built image", function () {
   this.timeout(30_000);
   let dir: string;
   let port: number;
+  let reasons: string[];
   beforeEach(async () => {
+    reasons = [];
     dir = fs.mkdtempSync(join(tmpdir(), "skep-new-layers-"));
     port = await reservePort();
     fs.writeFileSync(join(dir, "engine.cjs"), ENGINE);
@@ -65,7 +67,8 @@ describe("the new layers of a built image", function () {
   function archive(id: string, image: object = {}, sizeBytes = 1_000): Promise<Buffer> {
     fs.writeFileSync(join(dir, "image.json"), JSON.stringify({ blobs, manifest, ...image }));
     const env = { PATH: dir, DIR: dir, NODE: process.execPath };
-    const around = { env, signal: new AbortController().signal, port };
+    const onFailure = (reason: string) => void reasons.push(reason);
+    const around = { env, signal: new AbortController().signal, port, onFailure };
     const wish = { id, sizeBytes, layerCount: LAYERS.length, known: 2 };
     // A slow start of the program must not count as an engine that is out of reach.
     const clock = Object.assign(Object.create(systemClock), { after: () => () => {} });
@@ -92,18 +95,31 @@ describe("the new layers of a built image", function () {
         [fileOf("config")]: "config",
         "manifest.json": JSON.stringify([{ Config: fileOf("config"), Layers: LAYERS.map(fileOf) }]),
       });
-      assert.equal(log(), steps);
+      assert.deepEqual([log(), reasons], [steps, []]);
     });
 
-  for (const [what, image, sizeBytes] of [
-    ["the engine is on another machine", { isRemote: true }],
-    ["another image arrives", { manifest: manifest.replace(idOf("config"), idOf("other")) }],
-    ["the configuration is not the image's", { blobs: { ...blobs, [idOf("config")]: "other" } }],
-    ["more arrives than the image has", {}, 1],
+  for (const [what, reason, image, sizeBytes] of [
+    [
+      "the engine is on another machine",
+      /^docker push failed: dial tcp: connection refused$/,
+      { isRemote: true },
+    ],
+    [
+      "another image arrives",
+      /no manifest with the image/,
+      { manifest: manifest.replace(idOf("config"), idOf("other")) },
+    ],
+    [
+      "the configuration is not the image's",
+      /configuration|docker push failed/,
+      { blobs: { ...blobs, [idOf("config")]: "other" } },
+    ],
+    ["more arrives than the image has", /docker push failed/, {}, 1],
   ] as const)
     it(`come from docker save if ${what}`, async () => {
       assert.equal((await archive(idOf("config"), image, sizeBytes)).toString(), "saved");
       assert.match(log(), /^tag push .*rm$/);
+      assert.match(reasons.join(), reason);
     });
 
   it("come from docker save while another command has the port, whose tag stays", async () => {
@@ -111,5 +127,6 @@ describe("the new layers of a built image", function () {
     await new Promise<void>((resolve) => void server.listen(port, "127.0.0.1", resolve));
     const bytes = await archive(idOf("config")).finally(() => server.close());
     assert.deepEqual([bytes.toString(), log()], ["saved", ""]);
+    assert.match(reasons.join(), /address already in use/);
   });
 });
