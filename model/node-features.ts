@@ -32,9 +32,12 @@ export const NODE_FEATURES = [
   "stopped-sets",
 ] as const;
 
+/** A node with an engine also lists one of these, from 0.6.0 on. They depend on its machine, and not on its version. */
+export type BuilderFeature = "buildkit" | "legacy-builder";
+
 export type NodeFeature = (typeof NODE_FEATURES)[number];
 
-export function hasFeature(node: Node | undefined, feature: NodeFeature): boolean {
+export function hasFeature(node: Node | undefined, feature: NodeFeature | BuilderFeature): boolean {
   return node?.description?.features.includes(feature) ?? false;
 }
 

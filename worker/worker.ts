@@ -9,7 +9,8 @@ import { Scope } from "../lib/scope.ts";
 import type { Tracer } from "../lib/tracer.ts";
 import { VERSION_LABEL } from "../contract/api/extensions.ts";
 import { isAboutRuntime } from "../model/conditions.ts";
-import { NODE_FEATURES } from "../model/node-features.ts";
+import { seemsToHaveBuildKit } from "../lib/buildkit.ts";
+import { NODE_FEATURES, type BuilderFeature } from "../model/node-features.ts";
 import type { Caller } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";
 import { Departure } from "../proto/generated.ts";
@@ -441,6 +442,9 @@ export class Worker {
     const csiInfo = await this.#csiInfo.describe(signal);
     const binds = (await this.#binds?.report(signal)) ?? null;
     const conditions = this.conditions.list;
+    const builder: BuilderFeature = seemsToHaveBuildKit(found.engineVersion)
+      ? "buildkit"
+      : "legacy-builder";
     return make("NodeDescription", {
       hostname,
       platform: { architecture: found.architecture, os: found.os },
@@ -461,7 +465,7 @@ export class Worker {
       diskTrouble:
         conditions.find(({ reason }) => ruleOf(reason)?.effect === "no-tasks")?.detail ?? "",
       networking: networking && { ...networking, address, portTroubles, lostAddresses },
-      features: NODE_FEATURES,
+      features: found.engineVersion ? [...NODE_FEATURES, builder] : NODE_FEATURES,
       ownPorts: this.#options.ownPorts ?? [],
       hostPorts,
       binds,

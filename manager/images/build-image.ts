@@ -16,9 +16,15 @@ import { engineNodes, hasOlderEngineNodes, listImages } from "./list-images.ts";
 import type { Client } from "../node-work/client.ts";
 import { hostnameOf, type WithNodes } from "../node-work/node-calls.ts";
 
+/** A node before 0.6.0 does not say which builder it has. */
+function builderRank(node: Node): number {
+  return Number(hasFeature(node, "buildkit")) - Number(hasFeature(node, "legacy-builder"));
+}
+
 /**
  * One of the labelled nodes, which may be drained, or of the active ones if none is labelled. It has the architecture of the
- * build, or else the most common one. It is always the same while it is there, because it has the cache of earlier builds.
+ * build, or else the most common one, and BuildKit if one of those has. It is always the same while it is there, also for a
+ * build that needs no BuildKit, because it has the cache and the images of earlier builds.
  */
 export function builderAmong(all: readonly Node[], options: readonly string[]): Node {
   const labelled = all.filter(({ spec }) => spec?.annotations?.labels[BUILDER_LABEL] === "true");
@@ -36,7 +42,9 @@ export function builderAmong(all: readonly Node[], options: readonly string[]): 
     wanted.map(architectureOf).includes(kindOf(node))
       ? nodes.length + 1
       : (counts.get(kindOf(node)) ?? 0);
-  const [node] = nodes.toSorted((a, b) => rankOf(b) - rankOf(a) || a.id.localeCompare(b.id));
+  const [node] = nodes.toSorted(
+    (a, b) => rankOf(b) - rankOf(a) || builderRank(b) - builderRank(a) || a.id.localeCompare(b.id),
+  );
   if (node) return node;
   const [absent] = labelled.map(hostnameOf);
   throw failedPrecondition(

@@ -33,10 +33,11 @@ const clock: Clock = {
 /** Counts the descriptions of the node. */
 class CountingRuntime extends FakeRuntime {
   looks = 0;
+  engineVersion = "";
 
-  override describe(): ReturnType<FakeRuntime["describe"]> {
+  override async describe(): ReturnType<FakeRuntime["describe"]> {
     this.looks++;
-    return super.describe();
+    return { ...(await super.describe()), engineVersion: this.engineVersion };
   }
 }
 
@@ -105,6 +106,17 @@ describe("the description of a node", () => {
     await looked(3);
     assert.equal(leader.descriptions.length, 2);
     assert.equal(leader.sessions, 1);
+  });
+
+  it("names the builder, if the node has an engine", async () => {
+    machine.engineVersion = "20.10.24";
+    await eventually(() => leader.descriptions.length === 2);
+    assert.deepEqual(
+      leader.descriptions.map(({ features }) =>
+        features.filter((one) => /buildkit|builder/.test(one)),
+      ),
+      [[], ["buildkit"]],
+    );
   });
 
   it("is sent immediately when the node's trust roots change, because a rotation waits for it", async () => {

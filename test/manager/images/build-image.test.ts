@@ -26,6 +26,18 @@ describe("the node that builds", () => {
     assert.equal(builderAmong(nodes, []).id, "b");
   });
 
+  it("has BuildKit, or else may have it, if a node with that CPU does", () => {
+    const having = (id: string, architecture: string, feature: string) => {
+      const one = node(id, architecture);
+      return { ...one, description: { ...one.description!, features: ["builds", feature] } };
+    };
+    const [legacy, older] = [having("a", "x86_64", "legacy-builder"), node("b", "x86_64")];
+    assert.equal(builderAmong([legacy, older, having("c", "x86_64", "buildkit")], []).id, "c");
+    assert.equal(builderAmong([legacy, older], []).id, "b");
+    const foreign = having("c", "aarch64", "buildkit");
+    assert.equal(builderAmong([legacy, foreign], ["--platform=linux/amd64"]).id, "a");
+  });
+
   it("is the labelled one, even if it is drained, and no other while that is down", () => {
     assert.equal(builderAmong([...nodes, node("d", "x86_64", label)], []).id, "d");
     assert.throws(
