@@ -147,6 +147,15 @@ describe("the flags of swarm compose up", function () {
     assert.equal(await rig.names(), "db tool web");
   });
 
+  it("says that a deployed service of another profile is in the files", async () => {
+    rig.project(SHOP + service("tool", "profiles: [tools]"));
+    await up("-d tool");
+    const said = await rig.deploy();
+    assert.match(said, /service shop_tool stays as it is, because its profile is off/);
+    assert.doesNotMatch(said, /not in the files/);
+    assert.deepEqual(await rig.findings(), []);
+  });
+
   it("runs no changed migration with create", async () => {
     const project = (version: number) =>
       `  migrate: { image: "migrate:${version}" }\n` +

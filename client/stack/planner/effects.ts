@@ -33,6 +33,8 @@ export interface Change {
   readonly staying: readonly ServiceSpec[];
   /** The deployed services that the files have, but that are not part of the change. @default none */
   readonly unselected?: readonly ServiceSpec[];
+  /** Whether the files have a service of `staying`, in a profile that is off. @default they have none */
+  readonly isInFiles?: (service: string) => boolean;
   /** The former spec of each renamed service, by its new name. */
   readonly renames: ReadonlyMap<string, ServiceSpec>;
   /** Those of `live` and `removed` whose names go to other services. @default none */
@@ -259,7 +261,7 @@ function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<Plan
   }
 }
 
-function* leftOverEffects({ staying, renames }: Change): Iterable<PlanEffect> {
+function* leftOverEffects({ staying, renames, isInFiles }: Change): Iterable<PlanEffect> {
   const successors = new Map([...renames].map(([name, former]) => [nameOf(former), name]));
   for (const spec of staying) {
     const name = nameOf(spec);
@@ -267,8 +269,12 @@ function* leftOverEffects({ staying, renames }: Change): Iterable<PlanEffect> {
     const heir = successors.get(name);
     const site =
       sites && `, and ${heir ? `hands its site to ${heir}` : "ends its site"} (${sites})`;
-    const text = `service ${name} is not in the files; --prune removes it${site}`;
-    yield effect("service", "leave-behind", "notable")(name, name, text);
+    // Only what is left behind becomes a finding of the doctor.
+    const [action, state] = isInFiles?.(name)
+      ? (["keep", "stays as it is, because its profile is off"] as const)
+      : (["leave-behind", "is not in the files"] as const);
+    const text = `service ${name} ${state}; --prune removes it${site}`;
+    yield effect("service", action, "notable")(name, name, text);
   }
 }
 

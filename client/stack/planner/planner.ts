@@ -165,6 +165,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     wanted,
     staying,
     unselected,
+    isInFiles: (name) => Boolean(loaded.profiles?.has(name)),
     renames,
     displaced: cast.displaced,
     volumes,
