@@ -9,6 +9,7 @@ import { releaseText } from "../../client/views/rollout.ts";
 import { byName } from "../../lib/by-name.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, onCode } from "../../lib/errors.ts";
+import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import type { Deployed } from "../../contract/api/stack-types.ts";
 import { withShortNames } from "../compose/short-hints.ts";
 import type { Context } from "../context.ts";
@@ -99,6 +100,16 @@ async function stillServed(api: Api, name: string): Promise<readonly string[]> {
   return (found?.Handovers ?? []).map((text) => `${text}.`);
 }
 
+/** Whether nothing of it is left to run: a job after its run, or a service whose replicas have all exited with 0. */
+function hasEnded({ isComplete, service, done, total }: ServiceProgress): boolean {
+  if (!service || !isJobSpec(service.Spec)) return Boolean(isComplete);
+  return total > 0 && done >= total && !service.Spec.Labels?.[SCHEDULE_LABEL];
+}
+
+/** Whether a job counts as complete without a run, as after a rollback. */
+const isSkipped = ({ service }: ServiceProgress): boolean =>
+  service?.JobStatus?.Completions !== undefined;
+
 function end(services: readonly ServiceProgress[], { out, err }: Context): void {
   for (const one of services.flatMap(({ outdatedVolumes = [] }) => outdatedVolumes))
     err.write(`${printable(outdatedWarning(one))}\n`);
@@ -112,8 +123,9 @@ function end(services: readonly ServiceProgress[], { out, err }: Context): void 
     }
     const stopped = services.filter(({ service }) => service && isStopped(service.Spec));
     for (const { name } of stopped) out.write(`${name} is stopped.\n`);
-    const complete = services.filter((one) => one.isComplete && !stopped.includes(one));
-    for (const { name } of complete) out.write(`${name} has completed.\n`);
+    const complete = services.filter((one) => hasEnded(one) && !stopped.includes(one));
+    for (const one of complete)
+      out.write(`${one.name} ${isSkipped(one) ? "does not run again" : "has completed"}.\n`);
     const count = services.length - complete.length - stopped.length;
     const other = count < services.length ? "other " : "";
     if (count > 0 || other === "")
@@ -128,7 +140,8 @@ function end(services: readonly ServiceProgress[], { out, err }: Context): void 
 
 function lineOf(progress: ServiceProgress, isUpdate: boolean): ProgressLine {
   const { name, state, done, total, trouble, service } = progress;
-  if (progress.isComplete) return { id: name, text: "complete", step: STEPS_TOTAL };
+  if (hasEnded(progress))
+    return { id: name, text: isSkipped(progress) ? "skipped" : "complete", step: STEPS_TOTAL };
   // The counts would be those of the old release, and read like a success.
   const isUndone = isUpdate && service?.UpdateStatus?.State?.startsWith("rollback_");
   if (isUndone && state !== "running")
@@ -152,8 +165,9 @@ function viewOf(services: readonly ServiceProgress[], changed: ReadonlySet<strin
   const isUnderWay =
     services.some(isUpdate) && services.some(({ state }) => state === "converging");
   const done = services.filter(({ state }) => state === "running").length;
+  const verb = isUnderWay || services.some(hasEnded) ? "are up to date" : "run";
   return {
-    overall: `${done} of ${services.length} services ${isUnderWay ? "are up to date" : "run"}`,
+    overall: `${done} of ${services.length} services ${verb}`,
     lines: services.map((one) => lineOf(one, isUpdate(one))).toSorted((a, b) => byName(a.id, b.id)),
     note: undefined,
     verify: undefined,

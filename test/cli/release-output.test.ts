@@ -31,6 +31,15 @@ describe("the output of a release", function () {
     assert.doesNotMatch(said, / of 2 services|: 0\/|^shop_db:/m);
   });
 
+  it("does not count a migration that has ended among the services that run", async () => {
+    const project = (tag: number) =>
+      `  migrate: { image: "migrate:${tag}", deploy: { mode: replicated-job } }\n${shop(tag)}`;
+    await up(project(1));
+    const said = await up(project(2));
+    assert.match(said, /^shop_migrate has completed\.\nAll 2 other services run\.$/m);
+    assert.doesNotMatch(said, /shop_migrate: 1\/1/);
+  });
+
   it("does not say that it is done if a site fails", async () => {
     const connect: World["connect"] = async (endpoint, signal) => {
       const api = await openApi(endpoint, signal);

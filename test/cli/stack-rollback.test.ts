@@ -129,7 +129,10 @@ describe("swarm stack rollback", function () {
     await rig.deploy(file(1));
     await rig.deploy(file(2));
     assert.deepEqual(rig.runs(), ["migrate:1", "step:1", "migrate:2", "step:2"]);
-    assert.match(await rig.swarm("stack rollback app"), /the job does not run again.*All 2 serv/s);
+    assert.match(
+      await rig.swarm("stack rollback app"),
+      /the job does not run again.*app_migrate does not run again\.\nThe other service runs/s,
+    );
     assert.equal(await images(), "migrate:1 web:1");
     await rig.deploy(file(1));
     assert.deepEqual(rig.runs(), []);

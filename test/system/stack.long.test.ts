@@ -57,7 +57,10 @@ describe("an application of processes", function () {
     // JSON is YAML, too.
     fs.writeFileSync(file, JSON.stringify({ services, networks: { host: { external: true } } }));
 
-    assert.match(await swarm("apply", "-f", file, "--yes", "shop"), /All 3 services run\.\n$/);
+    assert.match(
+      await swarm("apply", "-f", file, "--yes", "shop"),
+      /shop_seed has completed\.\nAll 2 other services run\.\n$/,
+    );
     await swarm("stack", "rm", "shop");
     await cluster.noProcesses();
     assert.deepEqual(fs.readFileSync(log, "utf8").trim().split("\n"), [
