@@ -26,8 +26,12 @@ import { dataWorkOf } from "./data-work.ts";
 const FILE_FLAG = "--file=";
 
 /** Options that name something on this machine, which the node does not have. */
-const LOCAL_OPTION =
-  /^--(?:ssh=|builder=|build-context=[^=]*=(?:\/|oci-layout:)|cache-(?:from|to)=.*type=local)/;
+const LOCAL_OPTION = /^--(?:ssh=|builder=|cache-(?:from|to)=.*type=local)/;
+/**
+ * Also one inside the main context. It has an ignore file of its own, and docker takes it only as a directory, so the node
+ * would have to unpack a client's archive as root.
+ */
+const LOCAL_CONTEXT = /^([^=]*)=((?:\/|oci-layout:).*)/s;
 
 /** The paths below `directory` that its ignore file leaves in, each directory before its content. */
 export function* contextPaths(directory: string, dockerfile: string): Iterable<string> {
@@ -91,6 +95,11 @@ export function localNeed(build: Build): string | undefined {
   if (dockerfileOf(build).startsWith("../")) return optionValues(build, "file")[0];
   const secret = unsendableSecret(build);
   if (secret) return `the secret ${secret}, which is binary or large`;
+  for (const value of optionValues(build, "build-context")) {
+    const [, name, path] = LOCAL_CONTEXT.exec(value) ?? [];
+    if (path)
+      return `${path} as the additional context ${name}, because it gets only the main context, as one archive`;
+  }
   return build.options.find((one) => LOCAL_OPTION.test(one));
 }
 

@@ -5,10 +5,10 @@ import { listServices } from "../../client/calls/services.ts";
 import { recipeOf } from "../../client/compose/build-plan.ts";
 import type { Build } from "../../client/compose/build.ts";
 import type { Stack } from "../../client/compose/load.ts";
-import { serviceNameOf } from "../../client/compose/objects.ts";
 import { withImageLabels } from "../../client/compose/service.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
+import { nameIn } from "../../contract/api/image.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
@@ -53,25 +53,34 @@ function announced(what: string, { pin, taggedAtMs }: Built, { err }: Context): 
   return pin;
 }
 
-/** The pin for what no deployed service runs: that of the last build, unless that was rolled back. */
+/** The pin for a container that is not deployed: that of the last build, unless that was rolled back. */
 async function lastGood(
   { api, stack, context }: Facts,
-  what: string,
-  image: string,
+  { Name: service = "" }: ServiceSpec,
+  container: string,
   built: Built,
 ): Promise<Pin> {
-  const earlier = await findRolledBackTo(api, stack, image, built);
-  if (!earlier) return announced(what, built, context);
-  context.err.write(`Using the image that ${what} had last. A later build was rolled back.\n`);
-  return earlier.pin;
+  const ran = await findRolledBackTo(api, stack, { service, container }, built);
+  if (!ran) return announced(service, built, context);
+  const { built: earlier } = await findTagged(api, ran, built.pin.image);
+  // The record does not tell a rollback from a service that was removed before the build.
+  const fate = "was rolled back, or never reached it";
+  context.err.write(
+    earlier
+      ? `Using the image that ${service} had last. A later build ${fate}.\n`
+      : `WARNING: The image that ${service} had last was not found on a node. It gets a later build, which ${fate}. Next: swarm up --build\n`,
+  );
+  return (earlier ?? built).pin;
 }
 
 /** Names the services that are built alike and keep different images, as after a release that failed for only one of them. */
-function tellUneven({ name, builds = [], services }: Stack, { err }: Context): void {
-  const images = new Map(services.map((spec) => [spec.Name, imageOf(spec).split("@")[1]]));
+function tellUneven({ builds = [], services }: Stack, { err }: Context): void {
+  const pinned = services.filter((spec) => imageOf(spec).includes("@"));
   for (const alike of groupBy(builds, recipeOf).values()) {
-    const names = alike.map(({ key }) => serviceNameOf(name, key)).filter((one) => images.get(one));
-    if (new Set(names.map((one) => images.get(one))).size > 1)
+    const images = new Set(alike.map(({ image }) => nameIn(image)));
+    const users = pinned.filter((spec) => images.has(nameIn(imageOf(spec))));
+    const names = users.map(({ Name = "" }) => Name);
+    if (new Set(users.map((spec) => imageOf(spec).split("@")[1])).size > 1)
       err.write(
         `WARNING: ${names.toSorted().join(", ")} have the same build, but not the same code. Next: swarm up --build\n`,
       );
@@ -114,7 +123,7 @@ async function knownPins(
   facts: Facts,
   spec: ServiceSpec,
   images: ReadonlySet<string>,
-): Promise<ReadonlyMap<string, Pin | undefined>> {
+): Promise<Map<string, Pin | undefined>> {
   const { api, live, prebuilt, context } = facts;
   const pins = new Map<string, Pin | undefined>();
   for (const [name, container] of containersIn(spec)) {
@@ -125,7 +134,7 @@ async function knownPins(
       users.find((one) => one.service.Spec.Name === spec.Name && one.container === name) ??
       users.find(({ pin }) => pin);
     const built = prebuilt.get(image);
-    if (built && !user) pins.set(name, await lastGood(facts, spec.Name ?? "", image, built));
+    if (built && !user) pins.set(name, await lastGood(facts, spec, name, built));
     else if (built && user && (await isBehind(api, user, built)))
       pins.set(name, announced(spec.Name ?? "", built, context));
     else pins.set(name, user?.pin);
@@ -133,26 +142,32 @@ async function knownPins(
   return pins;
 }
 
-/** Pins for the images of `builds` that no registry has: what a node has under that name, or else a new build. */
+/** By the images' names. */
+interface Obtained {
+  readonly found: ReadonlyMap<string, Built>;
+  readonly made: ReadonlyMap<string, Pin>;
+}
+
+/** For the images of `builds` that no registry has: what a node has under that name, or else a new build. */
 async function obtain(
   facts: Facts,
   stack: Stack,
   builds: readonly Build[],
   building: Building,
-): Promise<ReadonlyMap<string, Pin>> {
+): Promise<Obtained> {
   const { api, prebuilt, context } = facts;
-  const pins = new Map<string, Pin>();
+  const found = new Map<string, Built>();
   const pulled = new Set<string>();
   const due = building === "all" ? [...builds] : [];
   for (const build of building === "all" ? [] : builds) {
     const { image } = build;
-    if (pins.has(image) || pulled.has(image)) continue;
+    if (found.has(image) || pulled.has(image)) continue;
     if (await isInRegistry(api, build)) {
       pulled.add(image);
       continue;
     }
     const { built } = await findTagged(api, image, image);
-    if (built) pins.set(image, await lastGood(facts, image, image, built));
+    if (built) found.set(image, built);
     else due.push(build);
   }
   tellUnbuilt("Using the registry's image", [...pulled], building, context);
@@ -163,12 +178,12 @@ async function obtain(
   if (building === "none") {
     for (const { image } of due)
       context.err.write(`The image ${image} has not been built yet. swarm up builds it.\n`);
-    return pins;
+    return { found, made: new Map() };
   }
   // The project's tag follows, or a deployment after swarm down would return to the older build.
   const tags = new Map([...prebuilt.keys()].map((image) => [image, projectTag(stack.name, image)]));
   const wish = { builds: due, project: stack.allBuilds ?? stack.builds ?? [], secondNames: tags };
-  return new Map([...pins, ...(await makeImages(api, wish, context))]);
+  return { found, made: await makeImages(api, wish, context) };
 }
 
 /** Returns the stack with its services pinned to their built images. */
@@ -186,7 +201,7 @@ export async function buildStack(
   const prebuilt = await findPrebuilt(api, stack, building, context);
   const facts = { api, stack: stack.name, live, prebuilt, context };
   const images = new Set(isAll ? [] : builds.map(({ image }) => image));
-  const known = new Map<ServiceSpec, ReadonlyMap<string, Pin | undefined>>();
+  const known = new Map<ServiceSpec, Map<string, Pin | undefined>>();
   const lacking = new Set<string>();
   for (const spec of stack.services) {
     const own = await knownPins(facts, spec, images);
@@ -195,7 +210,7 @@ export async function buildStack(
       if (!own.get(name)) lacking.add(imageOf(container));
   }
   const wanted = builds.filter(({ image }) => isAll || lacking.has(image));
-  const pins = await obtain(facts, stack, wanted, building);
+  const { found, made } = await obtain(facts, stack, wanted, building);
   const deployedPins = new Set(
     [...images].flatMap((image) => usersOf(live, image)).map(({ pin }) => pin?.image),
   );
@@ -206,11 +221,16 @@ export async function buildStack(
       : [],
   );
   tellUnbuilt("Keeping the image of", kept, building, context);
+  for (const [spec, own] of known)
+    for (const [name, container] of containersIn(spec)) {
+      const built = found.get(imageOf(container));
+      if (built && !own.get(name)) own.set(name, await lastGood(facts, spec, name, built));
+    }
   const services = stack.services.map((spec) =>
     withImageLabels(
-      withImages(spec, (image, name) => known.get(spec)?.get(name) ?? pins.get(image)),
+      withImages(spec, (image, name) => known.get(spec)?.get(name) ?? made.get(image)),
     ),
   );
-  if (kept.length > 0 && building === "missing") tellUneven({ ...stack, services }, context);
+  if (building === "missing") tellUneven({ ...stack, services }, context);
   return { ...stack, services };
 }

@@ -75,26 +75,29 @@ export async function isBehind(api: Api, user: User, built: Built): Promise<bool
 }
 
 /**
- * For a service that was removed: the build that it ran last, if `built` was deployed and then rolled back. Only a stack with
- * data or a site still has the record that tells.
+ * For a container of a service that was removed: the image that it ran last, if `built` was deployed and the container did not
+ * keep it. Only a stack with data or a site still has the record that tells.
  */
 export async function findRolledBackTo(
   api: Api,
   stack: string,
-  image: string,
+  { service, container }: { readonly service: string; readonly container: string },
   built: Built,
-): Promise<Built | undefined> {
+): Promise<string | undefined> {
   const found = await send(api, "GET /skep/v1/stacks/:name", { name: stack }).catch(
     onCode(undefined, "denied", "not-found"),
   );
   const { Releases = [], Removed = [] } = found?.Record ?? {};
+  const { image } = built.pin;
   const last = Releases.at(-1);
-  const wasDeployed = Releases.some(({ Images }) => Images.includes(built.pin.image));
+  const wasDeployed = Releases.some(({ Images }) => Images.includes(image));
   if (!last || !wasDeployed || Date.parse(last.At) < built.taggedAtMs) return undefined;
   // A release does not show that the managers have rolled a service back, but its last spec does.
-  const specs = Removed.toReversed().flatMap((spec) => [...containersIn(spec).values()]);
-  const ran = [...specs.map(imageOf), ...last.Images].find(
+  const spec = Removed.findLast(({ Name }) => Name === service);
+  // A release does not say whose each image is, so it counts only if no service has kept the build.
+  const released = last.Images.includes(image) ? [] : last.Images;
+  const ran = [imageOf(containersIn(spec).get(container)), ...released].find(
     (one) => one.includes("@") && nameIn(one) === nameIn(image),
   );
-  return ran && ran !== built.pin.image ? (await findTagged(api, ran, image)).built : undefined;
+  return ran === image ? undefined : ran;
 }

@@ -202,7 +202,7 @@ export async function makeImages(api: Api, wish: Wish, context: Context): Promis
   if (place === "nowhere" && bound)
     throw refusal(
       bound,
-      `a node cannot reach ${localNeed(bound)}. Start a Docker Engine on this machine`,
+      `a node cannot reach ${localNeed(bound)}. To build on this machine, start a Docker Engine here`,
     );
   for (const { warnings } of place === "here" ? jobs : nodeJobs)
     for (const text of warnings) err.write(`${text}\n`);

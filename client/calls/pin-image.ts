@@ -28,6 +28,8 @@ export interface PinOptions {
   readonly before?: ServiceSpec | undefined;
   /** The names of the containers to pin. @default all */
   readonly only?: readonly string[];
+  /** Called with the note that an image comes from a node. @default it is a warning */
+  readonly onNodeImage?: (note: string) => void;
 }
 
 type Headers = Readonly<Record<string, string>>;
@@ -123,7 +125,7 @@ export function withImages(
 export async function pinImages(
   work: PinWork,
   spec: ServiceSpec,
-  { logins, before, only }: PinOptions,
+  { logins, before, only, onNodeImage = work.onWarning }: PinOptions,
 ): Promise<ServiceSpec> {
   const isAsked = (name: string): boolean => only?.includes(name) ?? true;
   const earlier = containersIn(before);
@@ -133,7 +135,8 @@ export async function pinImages(
     const image = imageOf(container);
     if (!isAsked(name) || pins.get(image)) continue;
     const current = { image: imageOf(earlier.get(name)), platforms };
-    pins.set(image, await findPin(work, image, await headersFor([image], logins), current));
+    const headers = await headersFor([image], logins);
+    pins.set(image, await findPin(work, image, headers, current, onNodeImage));
   }
   return withImages(spec, (image, name) => (isAsked(name) ? pins.get(image) : undefined));
 }
@@ -143,6 +146,7 @@ async function findPin(
   image: string,
   headers: Headers,
   before: Pin,
+  onNodeImage: (note: string) => void,
 ): Promise<Pin | undefined> {
   if (image === "" || image === PROCESS_IMAGE || image.includes("@")) return undefined;
   const found = await readDistribution(api, image, headers);
@@ -161,7 +165,7 @@ async function findPin(
   if (built) {
     const { ID, OS, Architecture, NodeID } = built;
     const node = await readNode(api, NodeID).then(nodeName, onCode(NodeID));
-    onWarning(`No registry has answered for ${image}: using the image of node ${node}.`);
+    onNodeImage(`No registry has answered for ${image}: using the image of node ${node}.`);
     return { image: `${withDefaultTag(image)}@${ID}`, platforms: [{ OS, Architecture }] };
   }
   onWarning(

@@ -183,9 +183,10 @@ async function prepareService(
       headers,
       isUntouched: true,
     };
-  const spec = withTag(
-    isAsked ? await pinImages(work, asked, { logins, before: service?.Spec, only }) : merged,
-  );
+  const notes: string[] = [];
+  const onNodeImage = (note: string): void => void notes.push(note);
+  const pinning = { logins, before: service?.Spec, only, onNodeImage };
+  const spec = withTag(isAsked ? await pinImages(work, asked, pinning) : merged);
   const changesIn = (part: (whole: ServiceSpec) => ServiceSpec): readonly FieldChange[] =>
     service
       ? serviceChanges(
@@ -195,6 +196,7 @@ async function prepareService(
         )
       : [];
   const changes = changesIn((whole) => whole);
+  if (!service || changes.length > 0) for (const note of notes) work.onWarning(note);
   const replacesTasks = changes.length > 0 && changesIn(containerPartOf).length > 0;
   const access = hostAccessChange(service?.Spec, spec, present.networkNames);
   return { name, spec, service, changes, replacesTasks, access, headers, isUntouched: false };

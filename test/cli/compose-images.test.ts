@@ -50,10 +50,13 @@ describe("the images of a project", function () {
   let registry: Map<string, string>;
   let nodeBuilds: BuildRequest[];
   let isAdmin: boolean;
+  /** The ID of an image that the node no longer has. */
+  let lost: string;
 
   beforeEach(async () => {
     rig = await openComposeRig();
     [tags, registry, nodeBuilds, isAdmin] = [new Map(), new Map(), [], true];
+    lost = "";
     rig.write("docker", DOCKER, 0o755);
     rig.write("calls", "");
     source("one");
@@ -75,10 +78,10 @@ describe("the images of a project", function () {
       }
       if (call.path !== "/skep/v1/images") return api.request(call);
       const [tag = "", ID] = String(call.query?.["reference"]).split("@");
-      const tagged = tags.get(nameIn(tag));
+      const tagged = ID === lost ? undefined : tags.get(nameIn(tag));
       const found = tagged && ID ? { ...tagged, ID } : tagged;
       const Images = found
-        ? [{ ...found, NodeID: "a", Layers: [], OS: "linux", Architecture: "amd64" }]
+        ? [{ ...found, NodeID: "a", Layers: [], Digests: [], OS: "linux", Architecture: "amd64" }]
         : [];
       return { Images, SkippedNodes: [] };
     };
@@ -180,6 +183,66 @@ describe("the images of a project", function () {
       assert.match(await compose("up"), /had last. A later build was rolled back/);
       assert.equal(await deployed(), "shop_web=one");
     });
+
+  const WITH_DATA = "volumes: [uploads:/u] }\nvolumes: { uploads: }";
+
+  it("are not those of another service that was removed before the last build", async () => {
+    const web = "  web: { build: ., image: app }";
+    rig.project(`${web}\n  old: { image: app, ${WITH_DATA}`);
+    await compose("up");
+    rig.project(web);
+    await compose("up --remove-orphans --yes");
+    source("two");
+    await compose("up --build");
+    await compose("down");
+    assert.doesNotMatch(await compose("up"), /rolled back/);
+    assert.equal(await deployed(), "shop_web=two");
+  });
+
+  it("are said to be a build that was rolled back, if the nodes have no other", async () => {
+    rig.project(`  web: { build: ., ${WITH_DATA}`);
+    await compose("up");
+    source("two");
+    await compose("up --build");
+    await rig.swarm("service rollback -d shop_web");
+    await compose("down");
+    lost = idOf("one");
+    assert.match(await compose("up"), /WARNING: .* shop_web had last was not found.* rolled back/);
+    assert.equal(await deployed(), "shop_web=two");
+  });
+
+  it("are said to differ after down, if only one service is known to be rolled back", async () => {
+    rig.project(`  worker: { image: app }\n  web: { build: ., image: app, ${WITH_DATA}`);
+    await compose("up");
+    source("two");
+    await compose("up --build");
+    await rig.swarm("service rollback -d shop_web");
+    await compose("down");
+    assert.match(await compose("up"), /have the same build, but not the same code/);
+    assert.equal(await deployed(), "shop_web=one shop_worker=two");
+  });
+
+  it("are said to come from a node only when their service is created or changed", async () => {
+    const isSaid = async (replicas: number): Promise<boolean> => {
+      rig.project(`  web: { image: "app:1", deploy: { replicas: ${replicas} } }`);
+      return (await compose("up --pull always")).includes("No registry has answered for app:1");
+    };
+    tags.set("app:1", { ID: idOf("one"), TaggedAt: new Date().toISOString() });
+    assert.deepEqual([await isSaid(1), await isSaid(1), await isSaid(2)], [true, false, true]);
+  });
+
+  it("are built here if they have a second directory, which a node does not get", async () => {
+    rig.project("  web: { build: { additional_contexts: { assets: ./static } } }");
+    rig.write("arm", "");
+    await compose("build");
+    assert.match(calls(), /--build-context=assets=\S*\/shop\/static /);
+    rig.write("no-engine", "");
+    assert.match(
+      await compose("build", 1),
+      /static as the additional context assets, because it gets only the main context.* To build on this machine, start/,
+    );
+    assert.deepEqual(nodeBuilds, []);
+  });
 
   it("are not sent again while they have their names on a node", async () => {
     rig.project("  web: { build: . }");
