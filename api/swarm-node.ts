@@ -25,9 +25,11 @@ export interface RemoteManager {
 }
 
 /** A manager's answer to the local node, or the reason why there is none. */
-export interface ManagerAnswer extends RemoteManager {
+export interface ManagerAnswer {
   /** Empty on a worker, which knows only the address. */
   readonly nodeId: string;
+  /** Advertised `host:port` of its control port. */
+  readonly addr: string;
   /** Advertised `host:port` of its Raft port; empty on workers. */
   readonly raftAddr: string;
   /** It does not vote yet. */

@@ -2,11 +2,15 @@
  * A finished part of a trace. It is identified by its subject rather than an id, so that every process can refer to the
  * spans that others write.
  */
-export interface Span extends TracedRequest {
+export interface Span {
+  /** The `traceparent` of the request that led to it: the trace, and the request's own span. */
+  readonly traceparent: string;
   /** What it is about, such as a task and a step; unique for the request. Empty for the request itself. */
   readonly subject: string;
   /** The subject of the span that led to this one. @default the request */
   readonly parent?: string;
+  /** For the request: the client's span. @default none: the trace begins here */
+  readonly clientSpanId?: string | undefined;
   /** The same for all objects; distinguishing details belong in the attributes. */
   readonly name: string;
   /** Whether it answers a request from another process. @default false */

@@ -6,7 +6,8 @@ import { isReplacedName } from "../../contract/local-volume.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { labelReader, labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
-import type { NameOf } from "./recovery-text.ts";
+
+type NameOf = (nodeId: string) => string;
 
 /** Maximum number of nodes to name in the table; more are shown as a count. */
 const NAMED_NODES_MAX = 8;

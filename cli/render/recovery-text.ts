@@ -2,7 +2,7 @@ import type { Manager, RecoveryPlan } from "../../contract/api/skep-types.ts";
 import { ago } from "../../lib/ago.ts";
 import { renderTable } from "./table.ts";
 
-export type NameOf = (nodeId: string) => string;
+type NameOf = (nodeId: string) => string;
 
 const HEAD = ["MANAGER", "TERM", "LAST ENTRY", "COMMITTED", "LAST CHANGE", "ANSWER"];
 

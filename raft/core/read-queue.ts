@@ -1,14 +1,18 @@
 import type { Acknowledgements } from "./quorum.ts";
 import type { Tracker } from "./tracker.ts";
-import type { Id, ReadState } from "./types.ts";
+import type { Id } from "./types.ts";
 
 /** Maximum number of waiting reads: all of them on a leader, the forwarded ones on a follower. */
 export const READS_MAX = 100_000;
 
 /** A read that is not confirmed yet. */
-export interface PendingRead extends ReadState {
+export interface PendingRead {
+  /** The requester's id of the read. */
+  readonly id: number;
   /** The requester: this node or a follower. */
   readonly from: Id;
+  /** The commit index when the read arrived. */
+  readonly index: number;
   /** The first heartbeat round whose answers prove that this node was still leader after the read arrived. */
   readonly round: number;
 }

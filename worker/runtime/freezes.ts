@@ -15,7 +15,7 @@ import type { FreezeWork } from "../../proto/generated.ts";
 /** The `cp` of a swarmd that was killed may still be filling a clone. */
 const REMOVAL = { recursive: true, force: true, maxRetries: 10, retryDelay: 500 } as const;
 
-export interface Volume {
+interface Volume {
   readonly name: string;
   /** The directory with its data; empty if it is a file system, or belongs to a plugin. */
   readonly path: string;

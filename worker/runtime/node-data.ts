@@ -8,7 +8,7 @@ import type {
   StoredBackup,
 } from "../../proto/generated.ts";
 import type { TransferPort } from "../data/direct/transfer-port.ts";
-import type { Freezes, Volume } from "./freezes.ts";
+import type { Freezes } from "./freezes.ts";
 
 /** Asks the leader to transfer a task's image to this node. Returns its id; empty if no node has it. */
 export type ObtainImage = (request: ObtainImageRequest, signal: AbortSignal) => Promise<string>;
@@ -47,7 +47,10 @@ export interface ImageStore {
   usePeers(obtain: ObtainImage, findUnneeded?: FindUnneeded): () => void;
 }
 
-export interface StoredVolume extends Volume {
+export interface StoredVolume {
+  readonly name: string;
+  /** The directory with its data; empty if it is a file system, or belongs to a plugin. */
+  readonly path: string;
   /** The node directory that the volume is bound to. It is backed up, but never written. */
   readonly boundDir?: string;
   /** The data directory of an anonymous volume whose files it gets when their container has stopped. */

@@ -12,7 +12,6 @@ import type { Context } from "../../context.ts";
 import { warnOfSkipped } from "../../data/inventory.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { OBJECT, renderListing, type Listing } from "../../render/listing.ts";
-import type { NameOf } from "../../render/recovery-text.ts";
 import { forEachName } from "../../verbs/each.ts";
 import { nodeFlag } from "./place.ts";
 import { readNodeNames } from "../../../client/calls/nodes.ts";
@@ -44,7 +43,11 @@ function summaryOf(copies: readonly NodeVolume[]): string {
   return `${copies.length} ${copies.length === 1 ? "copy" : "copies"} (${formatBytes(bytes)})`;
 }
 
-function tableOf(copies: readonly NodeVolume[], nameOf: NameOf, nowMs: number): string {
+function tableOf(
+  copies: readonly NodeVolume[],
+  nameOf: (nodeId: string) => string,
+  nowMs: number,
+): string {
   const rows = copies.map((copy) => ({
     [OBJECT]: copy,
     Name: copy.Name,

@@ -1,5 +1,5 @@
 import { createSocket } from "node:dgram";
-import { isIPv6, type AddressInfo } from "node:net";
+import { isIPv6 } from "node:net";
 import { onAbort } from "../../../lib/abort.ts";
 import type { BaseModules } from "../../../lib/base-modules.ts";
 import { deadline } from "../../../lib/deadline.ts";
@@ -99,7 +99,10 @@ export class Forwarder {
   }
 }
 
-export type Resolver = Pick<AddressInfo, "address" | "port">;
+export interface Resolver {
+  readonly address: string;
+  readonly port: number;
+}
 
 /** Sends a query to a resolver, by TCP or UDP, and returns its response. Throws if there is none. */
 export type AskResolver = (

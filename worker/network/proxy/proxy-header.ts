@@ -1,8 +1,10 @@
-import type { AddressInfo } from "node:net";
 import ipaddr from "ipaddr.js";
 import { ClientPolicyProxyProtocol } from "../../../proto/generated.ts";
 
-export type End = Pick<AddressInfo, "address" | "port">;
+export interface End {
+  readonly address: string;
+  readonly port: number;
+}
 
 const V1_START = Buffer.from("PROXY ");
 const V2_START = Buffer.from("\r\n\r\n\0\r\nQUIT\n");
