@@ -515,7 +515,7 @@ export interface Team {
   readonly spec: TeamSpec | null;
   /** Counts the changes that took more of its quota (manager/store/quota.ts). */
   readonly charges: number;
-  /** The short ids of the images that it has uploaded, the newest first. Written by manager/node-storage. */
+  /** The short ids of the images that it has uploaded, the newest first. Written by manager/images. */
   readonly images: readonly string[];
 }
 
@@ -2683,7 +2683,7 @@ export interface VolumeClaim {
   readonly hasLeft: boolean;
 }
 
-/** An image that a service or its rollback needs, and that exists only on nodes. Written only by manager/node-storage. */
+/** An image that a service or its rollback needs, and that exists only on nodes. Written only by manager/images. */
 export interface KeptImage {
   /** The reference in the service's spec. */
   readonly id: string;

@@ -76,6 +76,22 @@ const MESSAGE_READERS = [
   "worker/runtime/docker/engine-probe.ts probeEngine",
 ];
 
+/** The files of `proto/` that know single messages: codecs, transports, and the digests that messages carry. */
+const MESSAGE_USERS = [
+  "proto/assignment-digest.ts",
+  "proto/codec.ts",
+  "proto/compiled.ts",
+  "proto/csi-plugin.ts",
+  "proto/method.ts",
+  "proto/node-stream/calls.ts",
+  "proto/node-stream/carried-call.ts",
+  "proto/node-stream/client.ts",
+  "proto/node-stream/outbox.ts",
+  "proto/node-stream/server.ts",
+  "proto/storable.ts",
+  "proto/volumes-digest.ts",
+];
+
 const GENERATED = ["proto/generated.ts", "proto/descriptor.ts"];
 
 const tracked = execFileSync("git", ["ls-files", "-co", "--exclude-standard"], { cwd: ROOT })
@@ -200,6 +216,25 @@ describe("the source tree", () => {
       for (const target of loaded) if (sources.includes(target)) reached.add(target);
     }
     assert.deepEqual(wrong, []);
+  });
+
+  it("starts no programs from contract/ and proto/", () => {
+    const wrong: string[] = [];
+    const reached = new Set(sources.filter((file) => /^(?:contract|proto)\//.test(file)));
+    // The loop also visits the files that it adds.
+    for (const file of reached)
+      for (const target of loadedBy(file)) {
+        if (target === "node:child_process") wrong.push(`${file} imports ${target}`);
+        if (sources.includes(target)) reached.add(target);
+      }
+    assert.deepEqual(wrong, []);
+  });
+
+  it("keeps rules on messages out of proto/: they belong in model/", () => {
+    const users = sources.filter(
+      (file) => file.startsWith("proto/") && importsOf(file).includes("proto/generated.ts"),
+    );
+    assert.deepEqual(users.toSorted(), MESSAGE_USERS);
   });
 
   it("has no import cycle, including type imports", () => {
