@@ -102,19 +102,14 @@ const sources = tracked.filter((file) => /\.tsx?$/.test(file) && !GENERATED.incl
 const read = (file: string): string => fs.readFileSync(path.join(ROOT, file), "utf8");
 
 /** The imports of `file`: paths of files in this project, and names of packages. */
-function importsOf(file: string): readonly string[] {
-  const names = [...read(file).matchAll(/(?:from|import\()\s*"([^"]+)"/g)].map(
-    (match) => match[1]!,
-  );
+function importsOf(file: string, text: string = read(file)): readonly string[] {
+  const names = [...text.matchAll(/(?:from|import\()\s*"([^"]+)"/g)].map((match) => match[1]!);
   return names.map((name) => (name.startsWith(".") ? path.join(path.dirname(file), name) : name));
 }
 
 /** As {@link importsOf}, without files of which only types are imported. */
 function loadedBy(file: string): readonly string[] {
-  const onlyTypes = [...read(file).matchAll(/^import type [^;]*? from "([^"]+)"/gm)].map(
-    ([, name = ""]) => (name.startsWith(".") ? path.join(path.dirname(file), name) : name),
-  );
-  return importsOf(file).filter((name) => !onlyTypes.includes(name));
+  return importsOf(file, read(file).replaceAll(/^import type [^;]*;/gm, ""));
 }
 
 /** What each layer may import apart from itself, from the table in docs/architecture.md. */
@@ -267,7 +262,7 @@ describe("the source tree", () => {
       // In-memory versions of what is on disk, for simulations.
       /\/memory-[\w-]+\.ts$/,
     ];
-    const used = new Set(sources.flatMap(importsOf));
+    const used = new Set(sources.flatMap((file) => importsOf(file)));
     const orphans = sources.filter(
       (file) => !used.has(file) && !entries.some((entry) => entry.test(file)),
     );
