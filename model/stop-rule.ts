@@ -14,6 +14,7 @@ import {
 import { storageAt } from "./data/bind-sources.ts";
 import { nodeFits } from "./constraint.ts";
 import { hasPassed } from "./pre-start.ts";
+import { isBlocked, isStoppingFirst, mayHaveStarted, takesNoRoom } from "./replacement-phase.ts";
 import { replicasOf } from "./scale.ts";
 import {
   hostnameOf,
@@ -129,10 +130,10 @@ export function permits(permit: Permit | undefined, task: Task): boolean {
   return permit?.[GRANTED] === task;
 }
 
-/** Whether the successor of `task` starts while `task` still runs. `stopsFirst` records that the other order has begun. */
+/** Whether the successor of `task` starts while `task` still runs. It does not once the other order has begun. */
 export function startsFirst(service: Service, cause: StopCause, task: Task): boolean {
   // The spec cannot ask for stop-first on behalf of an image, and its successor gets the same volumes.
-  if (task.stopsFirst || hasImageVolumes(task)) return false;
+  if (isStoppingFirst(task) || hasImageVolumes(task)) return false;
   if (cause === "update") return updateOptions(service).startFirst;
   const { update } = service.spec ?? {};
   if (update?.order === UpdateConfigOrder.START_FIRST) return true;
@@ -172,7 +173,7 @@ export function belowMinimumText({ spec }: Service, available: number): string {
 
 /** Whether `task` may be running somewhere, or start, as far as the swarm still waits for its node. */
 export function mayStillRun(ctx: DataContext, task: Task): boolean {
-  return isOnNode(task) && !task.lacksRoom && !isAbandoned(ctx, task);
+  return isOnNode(task) && !takesNoRoom(task) && !isAbandoned(ctx, task);
 }
 
 /** Whether the task's node is drained, shuts down, or does not meet the service's constraints. */
@@ -219,9 +220,7 @@ export function isSilentWriter(
   const host = ctx.volumes.node(task.nodeId);
   // An evicted node has no absence. A removed one, and one that has announced its shutdown, count as off too.
   const isOnlySilent = isLost(host) && Boolean(host?.status?.absence) && !isShuttingDown(host);
-  const wasOnlyPrepared = task.desiredState === TaskState.READY || task.origin?.wasOnlyPrepared;
-  const wasStarted = isOnNode(task) && !wasOnlyPrepared;
-  return isOnlySilent && wasStarted && waitsForEviction(ctx, task);
+  return isOnlySilent && isOnNode(task) && mayHaveStarted(task) && waitsForEviction(ctx, task);
 }
 
 function wait(rule: Wait["rule"], reason: string): Wait {
@@ -270,8 +269,7 @@ function successorObstacle(ctx: RuleContext, stop: Stop, successor: Task): Wait 
   if (hasNoNodeToGoTo(stop, successor)) return undefined;
   const overlaps = successor.desiredState > TaskState.READY || mayRunBeside(ctx, stop.task);
   // A successor that may run beside the task has to serve first, unless the task itself is in its way.
-  if (overlaps && !successor.blockedByPredecessor)
-    return wait("prepare-first", "the successor is not ready");
+  if (overlaps && !isBlocked(successor)) return wait("prepare-first", "the successor is not ready");
   // Otherwise there is a gap, which should be short: the successor has got as far as it can without the stop, and
   // nothing else would delay its start.
   const isPrepared = stateOf(successor) === TaskState.READY || needsStopToPrepare(stop, successor);
@@ -288,14 +286,14 @@ function hasNoNodeToGoTo({ cause, task }: Stop, successor: Task): boolean {
 
 /**
  * Whether the successor can get a node only after the task has stopped. That is so if it needs the task's cluster volume
- * on another node, or its address. Nor do external schedulers, and managers that cannot store `stopsFirst`, count
+ * on another node, or its address. Nor do external schedulers, and managers that cannot store `Task.stops_first`, count
  * the task's place as free.
  */
 function needsStopToPrepare({ task }: Stop, successor: Task): boolean {
   if (stateOf(successor) >= TaskState.ASSIGNED) return false;
   const lacksAddress = stateOf(successor) === TaskState.NEW && Boolean(successor.status?.err);
   const isPlacedOutside = Boolean(successor.spec?.placement?.scheduler);
-  return successor.blockedByPredecessor || lacksAddress || isPlacedOutside || !task.stopsFirst;
+  return isBlocked(successor) || lacksAddress || isPlacedOutside || !isStoppingFirst(task);
 }
 
 /** Stay available: enough other tasks must serve. A task that does not serve itself can always go. */
@@ -352,7 +350,7 @@ function startObstacle(ctx: RuleContext, start: Start): Wait | undefined {
   // Without the stored mark, nothing says why a predecessor was told to stop. So it may have been a drain.
   const mustEndFirst = (other: Task): boolean =>
     hasImageVolumes(other) ||
-    (canPrepareFirst ? other.stopsFirst : !startsFirst(ctx.service, "drain", other));
+    (canPrepareFirst ? isStoppingFirst(other) : !startsFirst(ctx.service, "drain", other));
   const mayOverlap = (other: Task): boolean =>
     isWanted(other) ? mayRunBeside(ctx, other) : goesOn && !mustEndFirst(other);
   const isInTheWay = (other: Task): boolean => mayStillRun(ctx, other) && !mayOverlap(other);

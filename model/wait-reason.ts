@@ -1,4 +1,5 @@
 import { TaskState, type Task } from "../proto/generated.ts";
+import { isBlocked, isHeld } from "./replacement-phase.ts";
 import { stateOf } from "./task-state.ts";
 
 /** In place of a refusing filter: a node will have room when the tasks that are stopping there have ended. */
@@ -27,12 +28,12 @@ export function waitReason(task: Task): string | undefined {
   const isRefused = state === TaskState.PENDING && status?.err !== "";
   if (origin?.waitsFor) return "stop-rule";
   if (desiredState === TaskState.READY && !isRefused) {
-    if (origin?.held) return "dependency";
+    if (isHeld(task)) return "dependency";
     if (origin?.notBeforeMs) return "restart-delay";
   }
   if (state >= TaskState.ASSIGNED) return undefined;
   if (state < TaskState.PENDING) return "allocator";
   if (spec?.placement?.scheduler) return "external-scheduler";
-  if (task.blockedByPredecessor) return "predecessor";
+  if (isBlocked(task)) return "predecessor";
   return status?.refusingFilter || "scheduler";
 }

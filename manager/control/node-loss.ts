@@ -2,6 +2,7 @@
 import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { storageAt } from "../../model/data/bind-sources.ts";
+import { asStaying } from "../../model/replacement-phase.ts";
 import {
   belowMinimumText,
   decide,
@@ -60,7 +61,7 @@ function lostReplicas(view: StoreView, down: ReadonlySet<string>, nodes: NodeSet
     const replica = slot.find(stays) ?? slot.find(isRunning) ?? slot[0];
     if (replica?.id !== task.id) return [];
     for (const other of slot) nodes.forget(other);
-    return { ...task, stopsFirst: false };
+    return asStaying(task);
   });
 }
 

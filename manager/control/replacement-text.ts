@@ -1,5 +1,6 @@
 /** The answers of the stop rule, for `swarm task why` and for plans. */
 import { briefDuration, NS_PER_MS } from "../../lib/units.ts";
+import { isStoppingFirst } from "../../model/replacement-phase.ts";
 import { decide, startsFirst } from "../../model/stop-rule.ts";
 import {
   hostnameOf,
@@ -30,7 +31,7 @@ export function replacementText(view: StoreView, task: Task): string {
     (other) => other.id !== task.id && isWanted(other) && other.desiredState === TaskState.READY,
   );
   if (successor?.origin?.waitsFor) return `its turn to stop, because ${successor.origin.waitsFor}`;
-  if (successor && task.stopsFirst)
+  if (successor && isStoppingFirst(task))
     return `its successor ${successor.id} to be prepared, and stops then`;
   if (!isVacated(view.node.get(task.nodeId))) return "";
   // A task without a successor, as in a global service, has no other task to carry the reason.

@@ -1,5 +1,6 @@
 import { conditionText } from "../../contract/node-conditions.ts";
 import { refusingConditions } from "../../model/conditions.ts";
+import { isAfterPreemption } from "../../model/replacement-phase.ts";
 import { hasEnded, isWanted, notReadyReason, stateOf } from "../../model/task-state.ts";
 import { PREEMPTION, waitReason } from "../../model/wait-reason.ts";
 import { NodeState, TaskState, type Node, type Task } from "../../proto/generated.ts";
@@ -33,8 +34,8 @@ export function waitText(task: Task, node: Node | undefined): string {
     return isWanted(task) && task.status?.interruption && where
       ? `${where}. It is replaced when that is repaired, or its grace period is over`
       : "";
-  if (state === TaskState.PENDING && isWanted(task) && task.origin?.afterPreemption)
-    return `a node that suits it (${task.origin.reason})`;
+  if (state === TaskState.PENDING && isWanted(task) && isAfterPreemption(task))
+    return `a node that suits it (${task.origin?.reason})`;
   if (state < TaskState.ASSIGNED)
     return isWanted(task) ? (UNPLACED[waitReason(task) ?? ""] ?? "a node that suits it") : "";
   if (node?.status?.state !== NodeState.READY) return `${name}, which is not ready`;

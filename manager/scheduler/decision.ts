@@ -1,4 +1,11 @@
 import { yieldsTo } from "../../model/priority.ts";
+import {
+  asRefused,
+  ASSIGNED_WITH_ROOM,
+  ASSIGNED_WITHOUT_ROOM,
+  isBlocked,
+  mayHaveStarted,
+} from "../../model/replacement-phase.ts";
 import { codec } from "../../proto/codec.ts";
 import { TaskState, type Task, type TaskSpec } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -14,7 +21,8 @@ export interface Refusal {
   readonly err: string;
   /** The filter that refuses most nodes. @default none */
   readonly filter?: string;
-  readonly blockedByPredecessor: boolean;
+  /** See {@link isBlocked}. */
+  readonly isBlocked: boolean;
   /** The tasks that have to make room for it. */
   readonly victims?: readonly Task[];
 }
@@ -94,13 +102,13 @@ export function writeDecisions(
       // The node may have been removed in the meantime.
       if (!tx.view.node.get(decision.nodeId)) continue;
       // A trial that was told to start in the meantime needs room.
-      if (decision.lacksRoom && current.desiredState !== TaskState.READY) continue;
+      if (decision.takesNoRoom && mayHaveStarted(current)) continue;
       tx.update("task", assigned(current, decision, nowMs));
       placed.add(decision);
     } else if (current.status && isNews(current, decision)) {
-      const { err, filter: refusingFilter = "", blockedByPredecessor } = decision;
+      const { err, filter: refusingFilter = "" } = decision;
       const status = { ...current.status, err, refusingFilter };
-      tx.update("task", { ...current, blockedByPredecessor, status });
+      tx.update("task", asRefused(current, status, decision.isBlocked));
     }
   }
   return placed;
@@ -117,8 +125,8 @@ function markVictims(tx: Transaction, task: Task, victims: readonly Task[]): voi
 }
 
 /** Whether this reason differs from the one in the task's status. */
-export function isNews(task: Task, { err, blockedByPredecessor }: Omit<Refusal, "task">): boolean {
-  return task.status?.err !== err || task.blockedByPredecessor !== blockedByPredecessor;
+export function isNews(task: Task, refusal: Omit<Refusal, "task">): boolean {
+  return task.status?.err !== refusal.err || isBlocked(task) !== refusal.isBlocked;
 }
 
 const ASSIGNED = "scheduler assigned task to node";
@@ -126,14 +134,13 @@ const CONFIRMED = "scheduler confirmed task can run on preassigned node";
 
 function assigned(
   task: Task,
-  { nodeId, genericResources, volumes, lacksRoom = false }: Placement,
+  { nodeId, genericResources, volumes, takesNoRoom }: Placement,
   nowMs: number,
 ): Task {
   return {
     ...task,
     nodeId,
-    blockedByPredecessor: false,
-    lacksRoom,
+    ...(takesNoRoom ? ASSIGNED_WITHOUT_ROOM : ASSIGNED_WITH_ROOM),
     assignedGenericResources: genericResources,
     volumes,
     status: task.status && {

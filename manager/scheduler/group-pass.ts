@@ -30,7 +30,7 @@ export interface PlaceOptions {
   /** On the monotonic clock. */
   readonly nowMs: number;
   readonly random: Random;
-  /** Whether all managers can store `Task.lacksRoom`. @default true */
+  /** Whether all managers can store `Task.lacks_room`. @default true */
   readonly canStoreLackOfRoom?: boolean;
 }
 
@@ -147,7 +147,7 @@ export function placeOnNode(
   pipeline: Pipeline,
 ): Placement | Explanation {
   const info = nodes.get(task.nodeId);
-  if (!info) return { text: "no suitable node", lacksRoom: false, filter: "" };
+  if (!info) return { text: "no suitable node", needsRoom: false, filter: "" };
   // The node already counts the task itself.
   info.remove(task);
   if (pipeline.fits(info)) return assign(task, info);

@@ -1,3 +1,4 @@
+import { isStoppingFirst, takesNoRoom } from "../../model/replacement-phase.ts";
 import { commonSourcesOf, mayShareData } from "../../model/data/shared-data.ts";
 import { genericAmount, genericKind, reservationOf } from "../../model/reservation.ts";
 import { stateOf } from "../../model/task-state.ts";
@@ -36,7 +37,7 @@ export function sharedKey({ serviceId }: Task, source: string): string {
 
 /** Whether a task uses resources of its node. It does so until it has really ended. */
 export function holdsResources(task: Task): boolean {
-  return stateOf(task) <= TaskState.RUNNING && !task.lacksRoom;
+  return stateOf(task) <= TaskState.RUNNING && !takesNoRoom(task);
 }
 
 /** Whether a task runs, or should run. */
@@ -226,7 +227,7 @@ export class NodeInfo {
     }
     if (!isActive(task)) return;
     // The successor of a task that stops first is placed as if that were gone, so an update keeps the spread.
-    if (task.stopsFirst) return add(this.#stoppingFirst, task.serviceId, sign);
+    if (isStoppingFirst(task)) return add(this.#stoppingFirst, task.serviceId, sign);
     this.total += sign;
     this.#count(task, sign);
   }
@@ -261,7 +262,7 @@ function weighsTheSame(before: Task, after: Task): boolean {
     before.endpoint === after.endpoint &&
     before.assignedGenericResources === after.assignedGenericResources &&
     before.volumes === after.volumes &&
-    before.stopsFirst === after.stopsFirst &&
+    isStoppingFirst(before) === isStoppingFirst(after) &&
     before.desiredState <= TaskState.COMPLETE === after.desiredState <= TaskState.COMPLETE
   );
 }

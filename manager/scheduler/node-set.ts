@@ -15,8 +15,8 @@ export interface Placement {
   readonly place: number;
   readonly genericResources: readonly GenericResource[];
   readonly volumes: readonly VolumeAttachment[];
-  /** See `Task.lacksRoom`. @default false */
-  readonly lacksRoom?: boolean;
+  /** Whether the task is a trial, and is assigned only to be prepared. @default false */
+  readonly takesNoRoom?: boolean;
 }
 
 /** Why a waiting task may now fit on a node: the node itself changed, or it has more room. */

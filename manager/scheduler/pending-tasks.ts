@@ -169,12 +169,12 @@ function isOpen(
   if (!blocked) return true;
   const { pipeline, explanation } = blocked;
   for (const [nodeId, opening] of openings) {
-    if (opening === "room" && !explanation.lacksRoom) continue;
+    if (opening === "room" && !explanation.needsRoom) continue;
     const info = nodes.get(nodeId);
     if (!info) continue;
     const refusal = pipeline.refusalOf(info);
     // If that node now lacks only room, the group must record it, or it would not wake when room is freed.
-    if (!refusal || (refusal.about === "room" && !explanation.lacksRoom)) return true;
+    if (!refusal || (refusal.about === "room" && !explanation.needsRoom)) return true;
   }
   return false;
 }

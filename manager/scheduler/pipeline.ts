@@ -13,7 +13,7 @@ export interface Explanation {
   /** `no suitable node (a on 2 nodes; b on 1 node)`, the most frequent first. */
   readonly text: string;
   /** Whether some node would be suitable if it had more room. */
-  readonly lacksRoom: boolean;
+  readonly needsRoom: boolean;
   /** The name of the filter that refuses most nodes; empty if there are none. */
   readonly filter: string;
 }
@@ -64,8 +64,8 @@ export class Pipeline {
     }
     const ranked = [...refused].sort(([, a], [, b]) => b - a);
     const parts = ranked.map(([filter, count]) => filter.explain(count));
-    const lacksRoom = [...refused.keys()].some((filter) => filter.about === "room");
+    const needsRoom = [...refused.keys()].some((filter) => filter.about === "room");
     const details = parts.length === 0 ? "" : ` (${parts.join("; ")})`;
-    return { text: `no suitable node${details}`, lacksRoom, filter: ranked[0]?.[0].name ?? "" };
+    return { text: `no suitable node${details}`, needsRoom, filter: ranked[0]?.[0].name ?? "" };
   }
 }

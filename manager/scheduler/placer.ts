@@ -1,6 +1,7 @@
+import { isHeld, replacementPhase } from "../../model/replacement-phase.ts";
 import { commonSourcesOf } from "../../model/data/shared-data.ts";
 import { PREEMPTION } from "../../model/wait-reason.ts";
-import { TaskState, type Task } from "../../proto/generated.ts";
+import type { Task } from "../../proto/generated.ts";
 import { NO_FACTS, type ClusterFacts } from "./cluster-facts.ts";
 import { isNews, isPending, schedulerOf, waitingForScheduler, type Decision } from "./decision.ts";
 import { assign, GroupPass, placeOnNode, type PlaceOptions } from "./group-pass.ts";
@@ -81,9 +82,9 @@ export class Placer {
     }
     if (isCounted) info.add(task);
     const there = { ...task, nodeId: info.id };
-    const blockedByPredecessor = needsRoomOfPredecessor(there, pipeline, this.nodes);
+    const isBlocked = needsRoomOfPredecessor(there, pipeline, this.nodes);
     const { text: err, filter } = pipeline.explain([info]);
-    return { task, err, filter, blockedByPredecessor };
+    return { task, err, filter, isBlocked };
   }
 
   /** Whether a decision on the task is being written to the store. */
@@ -112,7 +113,7 @@ export class Placer {
     const pipelines = new Map<string, Pipeline>();
     for (const [id, task] of this.#unlabelled) {
       this.#unlabelled.delete(id);
-      yield { task, err: waitingForScheduler(task), blockedByPredecessor: false };
+      yield { task, err: waitingForScheduler(task), isBlocked: false };
     }
     for (const task of this.#pending.takeGiven()) yield* this.#decideGiven(task, pipelines);
     for (const group of this.#pending.takeReady(this.nodes))
@@ -158,10 +159,10 @@ export class Placer {
       return;
     }
     this.#pending.waitForNode(task);
-    const blockedByPredecessor =
+    const isBlocked =
       needsRoomOfPredecessor(task, pipeline, this.nodes) &&
       !(yield* opensSoon(task, pipeline, this.nodes));
-    yield { task, err: placed.text, filter: placed.filter, blockedByPredecessor };
+    yield { task, err: placed.text, filter: placed.filter, isBlocked };
   }
 
   #decided(placement: Placement): Placement {
@@ -208,33 +209,33 @@ export class Placer {
         yield this.#decided(prepared);
         continue;
       }
-      let blockedByPredecessor = needsRoomOfPredecessor(task, pipeline, this.nodes);
-      const isTrial = isPlacedAsTrial(task, options);
+      let isBlocked = needsRoomOfPredecessor(task, pipeline, this.nodes);
+      const phase = replacementPhase(task, options.canStoreLackOfRoom);
       // A trial need not wait for its dependencies, because it takes no room.
-      if (claimsLeft > 0 && !blockedByPredecessor && (isTrial || !isHeld(task))) {
+      if (claimsLeft > 0 && !isBlocked && (phase === "trial" || !isHeld(task))) {
         const claim = yield* this.#preemptor.claim(task, pass);
         claimsLeft = claim ? claimsLeft - 1 : 0;
         if (claim) {
           group.holdsRoom = true;
           const { victims, info } = claim;
           // A trial displaces nothing. The orchestrator replaces it with a task that does, if the node can prepare it.
-          if (isTrial && victims.length > 0) {
+          if (phase === "trial" && victims.length > 0) {
             group.tasks.delete(task.id);
-            yield this.#decided({ ...assign(task, info), lacksRoom: true });
+            yield this.#decided({ ...assign(task, info), takesNoRoom: true });
             continue;
           }
           const err = `preempting: room is held on node ${nameOf(info)} until tasks there have stopped`;
-          const wait = { task, err, filter: PREEMPTION, blockedByPredecessor, victims };
+          const wait = { task, err, filter: PREEMPTION, isBlocked, victims };
           if (victims.length > 0 || isNews(task, wait)) yield wait;
           continue;
         }
       }
-      if (blockedByPredecessor && (waits ??= yield* opensSoon(task, pipeline, this.nodes))) {
+      if (isBlocked && (waits ??= yield* opensSoon(task, pipeline, this.nodes))) {
         // A node will have room soon. The group is checked again then.
-        blockedByPredecessor = false;
+        isBlocked = false;
         this.#awaitingReason.add(group);
       }
-      const reason = { err: explanation.text, filter: explanation.filter, blockedByPredecessor };
+      const reason = { err: explanation.text, filter: explanation.filter, isBlocked };
       if (!isNews(task, reason)) yield null;
       else if (task.status?.err === "" || isDue) yield { task, ...reason };
       else this.#awaitingReason.add(group);
@@ -242,17 +243,6 @@ export class Placer {
     // The next round gives back the room that the group holds.
     if (!group.holdsRoom) this.#pending.dropIfEmpty(group);
   }
-}
-
-/** A trial that was created before an older manager joined preempts like any other task. */
-function isPlacedAsTrial(task: Task, { canStoreLackOfRoom = true }: PlaceOptions): boolean {
-  const isOnlyPrepared = task.desiredState === TaskState.READY;
-  return canStoreLackOfRoom && isOnlyPrepared && task.origin?.isTrial === true;
-}
-
-/** Whether the task waits for a dependency. */
-export function isHeld({ desiredState, origin }: Task): boolean {
-  return desiredState === TaskState.READY && origin?.held === true;
 }
 
 function isWritten({ nodeId }: Placement, task: Task): boolean {

@@ -1,3 +1,4 @@
+import { isStoppingFirst } from "../../model/replacement-phase.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { isActive, type NodeInfo } from "./node-info.ts";
 import { assign } from "./group-pass.ts";
@@ -30,7 +31,7 @@ export function placeOverPredecessor(
 ): Placement | undefined {
   if (task.desiredState !== TaskState.READY) return undefined;
   const slot = [...nodes.facts.slotOf(task)].filter(({ nodeId }) => nodeId !== "");
-  const predecessor = slot.find((other) => other.stopsFirst && isActive(other));
+  const predecessor = slot.find((other) => isStoppingFirst(other) && isActive(other));
   const info = predecessor && nodes.get(predecessor.nodeId);
   if (!info || (task.nodeId !== "" && task.nodeId !== info.id)) return undefined;
   // A task of a global service is counted on its node from the start.

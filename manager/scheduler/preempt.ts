@@ -1,4 +1,5 @@
 import { yieldsTo } from "../../model/priority.ts";
+import { isStoppingFirst } from "../../model/replacement-phase.ts";
 import { decide, type RuleContext } from "../../model/stop-rule.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
@@ -62,7 +63,7 @@ export class Preemptor {
 
   #afterStops<T>(claimant: Task, info: NodeInfo, ask: () => T): T {
     const isPredecessor = (task: Task): boolean =>
-      task.stopsFirst && task.serviceId === claimant.serviceId && task.slot === claimant.slot;
+      isStoppingFirst(task) && task.serviceId === claimant.serviceId && task.slot === claimant.slot;
     const stopping = info.tasks.filter(
       (task) =>
         !isActive(task) || task.preemption || this.#chosen.has(task.id) || isPredecessor(task),

@@ -1,3 +1,4 @@
+import { isHeld } from "../../model/replacement-phase.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { isOutdated } from "../../model/data/volume-copies.ts";
 import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
@@ -9,7 +10,7 @@ import { DecisionBatch, writeDecisions, type Decision } from "./decision.ts";
 import type { PlacementQueue } from "./external/placement-queue.ts";
 import type { PlaceOptions } from "./group-pass.ts";
 import { Pace } from "./pace.ts";
-import { isHeld, Placer } from "./placer.ts";
+import { Placer } from "./placer.ts";
 import { defaultStrategyOf } from "./strategies/index.ts";
 
 const TRANSACTIONS_IN_FLIGHT_MAX = 8;

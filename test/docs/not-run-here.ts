@@ -76,6 +76,7 @@ export const DEVELOPER_COMMANDS: readonly Blocks[] = [
 
 /** Drawings. */
 export const DIAGRAMS: readonly Blocks[] = [
+  { page: "manager/orchestrator/README.md" },
   { page: "docs/architecture.md", words: "─▶ store.apply ─▶" },
   { page: "worker/network/README.md", words: "─ docker_gwbridge ─" },
   { page: "cli/README.md", words: "─▶ program.ts" },

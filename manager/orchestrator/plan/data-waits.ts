@@ -1,6 +1,7 @@
 import { missingSources } from "../../../model/data/bind-sources.ts";
 import { conditionsOf, refusingConditions } from "../../../model/conditions.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
+import { isBlocked } from "../../../model/replacement-phase.ts";
 import {
   createdAt,
   isSchedulable,
@@ -86,7 +87,7 @@ function refusedUntil(ctx: ServiceContext, slot: Slot, task: Task, host: Node): 
   // A hung engine's containers still run, and one that belongs to a removed service may be writing to the data.
   const isHung = conditionsOf(host).some(({ reason }) => reason === "engine-hung");
   const isPreempting = task.status?.refusingFilter === PREEMPTION;
-  const mayOpen = task.blockedByPredecessor || isPreempting || isOccupied(ctx, slot) || isHung;
+  const mayOpen = isBlocked(task) || isPreempting || isOccupied(ctx, slot) || isHung;
   if (status?.state !== NodeState.READY || !isRefused || mayOpen)
     return ctx.now + DATA_NODE_WAIT_MS;
   const isUnhealthy = refusingConditions(host, task.spec).length > 0;

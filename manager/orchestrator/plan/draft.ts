@@ -1,9 +1,9 @@
 import { assert } from "../../../lib/assert.ts";
+import { asEnded } from "../../../model/replacement-phase.ts";
 import { permits, type Permit } from "../../../model/stop-rule.ts";
 import { isWanted, keepsRunning } from "../../../model/task-state.ts";
-import { storageOf } from "../../../model/data/task-storage.ts";
-import { codec, make } from "../../../proto/codec.ts";
-import { TaskState, type Service, type Task, type TaskSpec } from "../../../proto/generated.ts";
+import { codec } from "../../../proto/codec.ts";
+import type { Service, Task, TaskSpec, TaskState } from "../../../proto/generated.ts";
 import type { Slot } from "./slot.ts";
 
 /**
@@ -142,12 +142,7 @@ export class Draft {
     if (task.desiredState >= desired) return;
     const runs = keepsRunning(task);
     assert(!runs || permits(permit, task), "the stop rule has allowed the task to stop");
-    const wasOnlyPrepared =
-      task.desiredState === TaskState.READY && storageOf(task.spec).isWritable;
-    const origin = wasOnlyPrepared
-      ? make("TaskOrigin", { ...task.origin, wasOnlyPrepared })
-      : task.origin;
-    const ended = { ...task, desiredState: desired, origin };
+    const ended = asEnded(task, desired);
     this.#touch(slot);
     slot.wanted = slot.wanted.filter((other) => other !== task);
     if (this.#creates.delete(task)) return;

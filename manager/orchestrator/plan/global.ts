@@ -1,4 +1,5 @@
 import { nodeFits } from "../../../model/constraint.ts";
+import { isStoppingFirst } from "../../../model/replacement-phase.ts";
 import { endedByItself, isLost, isShuttingDown, isVacated } from "../../../model/task-state.ts";
 import { NodeAvailability, type Node } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -47,7 +48,7 @@ function leave(ctx: ServiceContext, slot: Slot, node: Node, draft: Draft): void 
 /** Finishes what has begun on a paused node, but starts nothing new. */
 function planPaused(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const task = predecessorIn(slot);
-  if (task?.stopsFirst) withdraw(slot, task, draft);
+  if (task && isStoppingFirst(task)) withdraw(slot, task, draft);
   planStarts(ctx, [slot], draft);
   planSucceeded(ctx, slot, draft);
 }

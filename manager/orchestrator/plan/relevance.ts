@@ -1,4 +1,5 @@
 import { isDeepStrictEqual as same } from "node:util";
+import { isBlocked, needsNodeToStart } from "../../../model/replacement-phase.ts";
 import {
   hasEnded,
   isLost,
@@ -25,7 +26,7 @@ export function isTaskChange(
   if (change === ChangeKind.REMOVE) return true;
   if (!old) return false;
   if (old.move?.requestedAtMs !== task.move?.requestedAtMs) return true;
-  if (task.blockedByPredecessor && !old.blockedByPredecessor) return true;
+  if (isBlocked(task) && !isBlocked(old)) return true;
   if (task.preemption && !old.preemption) return true;
   if (hasEnded(task)) return !hasEnded(old);
   if (isUnready(old) !== isUnready(task)) return true;
@@ -43,8 +44,8 @@ export function isTaskChange(
 function isPreparationStep(old: Task, task: Task): boolean {
   const state = stateOf(task);
   if (state === TaskState.NEW) return old.status?.err !== task.status?.err;
-  // Trials, and writers whose predecessor was given up, start when they have a node.
-  const awaitsNode = task.origin?.isTrial || storageOf(task.spec).isWritable;
+  // A writer whose predecessor was given up needs a node to start too.
+  const awaitsNode = needsNodeToStart(task) || storageOf(task.spec).isWritable;
   if (awaitsNode && old.nodeId !== task.nodeId) return true;
   return state === TaskState.READY && stateOf(old) !== state;
 }

@@ -1,4 +1,4 @@
-import { preemptionText } from "../../../model/priority.ts";
+import { originAfterPreemption } from "../../../model/replacement-phase.ts";
 import { isAbandoned } from "../../../model/stop-rule.ts";
 import {
   endedByItself,
@@ -106,8 +106,7 @@ function isDue(ctx: ServiceContext, task: Task, draft: Draft): boolean {
 
 function originAfter(ctx: ServiceContext, task: Task): TaskOrigin {
   const origin = plainOriginAfter(ctx, task);
-  if (!task.preemption || endedByItself(task)) return origin;
-  return { ...origin, afterPreemption: true, reason: `replaced: ${preemptionText(task)}` };
+  return task.preemption && !endedByItself(task) ? originAfterPreemption(origin, task) : origin;
 }
 
 function plainOriginAfter(ctx: ServiceContext, task: Task): TaskOrigin {

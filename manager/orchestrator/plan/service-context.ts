@@ -1,4 +1,5 @@
 import type { Timeline } from "../../../lib/timeline.ts";
+import { heldOrigin, needsNodeToStart, newOrigin } from "../../../model/replacement-phase.ts";
 import { writtenNodesOf } from "../../../model/data/slot-directories.ts";
 import { engineHolds } from "../../../model/conditions.ts";
 import { unmetDependencies, type Unmet } from "../../../model/dependencies.ts";
@@ -17,7 +18,6 @@ import { dirtyTest, type IsDirty, asksTheSame } from "../../../model/up-to-date.
 import { isHalted, updateOptions } from "../../../model/update-options.ts";
 import { hasStarted } from "../../../model/data/volume-use.ts";
 import { Locator } from "../../../model/data/volume-location.ts";
-import { make } from "../../../proto/codec.ts";
 import {
   TaskState,
   UpdateStatusState,
@@ -216,17 +216,16 @@ export function placeTask(
   });
   const standsInFor = originalIn(ctx, slot)?.id ?? "";
   const writtenNodes = writtenNodesOf(ctx, history, slot.slot);
-  const isTrial = mayDisplace(ctx, slot);
-  const notes = { standsInFor, leftVolumes, writtenNodes, isTrial, waitsFor: "" };
-  const isPlain = !given && !leftVolumes && !standsInFor && !isTrial && writtenNodes.length === 0;
-  const origin = isPlain ? null : make("TaskOrigin", { ...given, ...notes });
+  const displaces = mayDisplace(ctx, slot);
+  const notes = { standsInFor, leftVolumes, writtenNodes, waitsFor: "" };
+  const isPlain = !given && !leftVolumes && !standsInFor && !displaces && writtenNodes.length === 0;
+  const origin = isPlain ? null : newOrigin({ ...given, ...notes }, displaces);
   const task = {
-    ...newTask(ctx, slot, TaskState.READY, ctx.held === "" ? origin : heldOrigin(ctx, origin)),
+    ...newTask(ctx, slot, TaskState.READY, ctx.held === "" ? origin : heldOrigin(origin, ctx.held)),
     ...binding,
     traceparent: isRestart ? "" : traceparentOf(ctx.service),
   };
-  // A stand-in and a trial are started only when they have a node.
-  const awaitsNode = standsInFor !== "" || isTrial;
+  const awaitsNode = needsNodeToStart(task);
   draft.create(slot, awaitsNode ? task : startedIfAllowed(ctx, slot, task));
   if (awaitsNode) draft.awaitRunning();
   // No event signals that the node has no room.
@@ -251,11 +250,4 @@ function mayDisplace({ service: { spec } }: ServiceContext, { slot }: Slot): boo
 /** The traceparent of the latest change. Scheduled runs are not part of that trace. */
 function traceparentOf({ spec, traceparent }: Service): string {
   return spec?.schedule ? "" : traceparent;
-}
-
-/** The origin of a task that waits for the dependencies of its service, with them as the reason. */
-export function heldOrigin({ held }: ServiceContext, origin: TaskOrigin | null): TaskOrigin {
-  if (origin?.reason.includes(held)) return { ...origin, held: true };
-  const reason = origin?.reason ? `${origin.reason}; ${held}` : held;
-  return make("TaskOrigin", { ...origin, reason, held: true });
 }

@@ -1,12 +1,19 @@
+import {
+  heldOrigin,
+  isHeld,
+  needsNodeToStart,
+  originAfterTrial,
+  releasedOrigin,
+  replacementPhase,
+} from "../../../model/replacement-phase.ts";
 import { decide } from "../../../model/stop-rule.ts";
 import { createdAt, hasEnded, isStandIn, stateOf } from "../../../model/task-state.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
-import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { newTask } from "./new-task.ts";
 import { mayStartAt } from "./restart-policy.ts";
-import { goalOf, heldOrigin, isOccupied, type ServiceContext } from "./service-context.ts";
+import { goalOf, isOccupied, type ServiceContext } from "./service-context.ts";
 import type { Slot } from "./slot.ts";
 import { noteWait, OLD_TASK_WAIT_MS, predecessorIn } from "./stops.ts";
 
@@ -21,7 +28,7 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
       if (draft.full) return;
       // A task that may be preempting is not marked as held: it would lose its claim, and stay held for lack of a node.
       if (ctx.held !== "" && !mayPreempt(ctx, task) && !isMarkedHeld(ctx, task))
-        draft.replace(slot, task, { ...task, origin: heldOrigin(ctx, task.origin) });
+        draft.replace(slot, task, { ...task, origin: heldOrigin(task.origin, ctx.held) });
       else planStart(ctx, slot, task, draft);
     }
   }
@@ -31,24 +38,20 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
  * A task that was released to preempt keeps its reason, but not `held`. An older manager may be unable to store `held`,
  * so that the task would be marked over and over. With `canPrepareFirst`, all managers are new enough.
  */
-function isMarkedHeld(ctx: ServiceContext, { origin }: Task): boolean {
-  return origin?.reason.includes(ctx.held) === true && (origin.held || !ctx.canPrepareFirst);
-}
-
-/** Whether the scheduler treats the task as a trial. It cannot while a manager is too old to store `lacksRoom`. */
-function isTrial(ctx: ServiceContext, { origin }: Task): boolean {
-  return origin?.isTrial === true && ctx.canPrepareFirst;
+function isMarkedHeld(ctx: ServiceContext, task: Task): boolean {
+  return task.origin?.reason.includes(ctx.held) === true && (isHeld(task) || !ctx.canPrepareFirst);
 }
 
 /** Whether the scheduler would displace other tasks to give this one a node. */
 function mayPreempt(ctx: ServiceContext, task: Task): boolean {
-  return task.nodeId === "" && !isTrial(ctx, task) && Boolean(ctx.service.spec?.priority);
+  const phase = replacementPhase(task, ctx.canPrepareFirst);
+  return phase === "preparing" && task.nodeId === "" && Boolean(ctx.service.spec?.priority);
 }
 
 /** Clears `held` once the dependencies are met. Otherwise a task that needs a node to start would never preempt for one. */
 function releaseToPreempt(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): Task {
-  if (ctx.held !== "" || !task.origin?.held || !mayPreempt(ctx, task)) return task;
-  const released = { ...task, origin: { ...task.origin, held: false } };
+  if (ctx.held !== "" || !isHeld(task) || !mayPreempt(ctx, task)) return task;
+  const released = { ...task, origin: releasedOrigin({ ...task.origin }) };
   draft.replace(slot, task, released);
   return released;
 }
@@ -70,25 +73,24 @@ function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft)
   // No wake-up is needed: the end of that task is an event.
   const { reason } = verdict;
   if (task.origin?.reason === reason) return;
-  const origin = make("TaskOrigin", { ...task.origin, reason, held: false, waitsFor: "" });
+  const origin = releasedOrigin({ ...task.origin, reason, waitsFor: "" });
   draft.replace(slot, task, { ...task, origin });
 }
 
 function start(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
   const origin = task.origin?.waitsFor ? { ...task.origin, waitsFor: "" } : task.origin;
-  // The scheduler may assign a stand-in to the original's node just as that node returns, and a trial to a full node.
-  const awaitsNode = (isStandIn(task) || isTrial(ctx, task)) && task.nodeId === "";
-  if (awaitsNode || (task.lacksRoom && stateOf(task) !== TaskState.READY)) {
+  const isTrying = replacementPhase(task) === "trying";
+  const awaitsNode = task.nodeId === "" && needsNodeToStart(task, ctx.canPrepareFirst);
+  if (awaitsNode || (isTrying && stateOf(task) !== TaskState.READY)) {
     if (origin !== task.origin) draft.replace(slot, task, { ...task, origin });
     return draft.awaitRunning();
   }
-  if (!task.lacksRoom)
-    return draft.replace(slot, task, { ...task, origin, desiredState: goalOf(ctx) });
+  if (!isTrying) return draft.replace(slot, task, { ...task, origin, desiredState: goalOf(ctx) });
   // The trial has its image and may start. Its double displaces other tasks, and gets their room when they have stopped.
   const { volumeNodeId, volumeWait, traceparent } = task;
-  // The double of a stand-in or a writer waits for a node too. It is no longer held, or it would displace nothing.
+  // The double of a stand-in or a writer waits for a node too.
   const state = isStandIn(task) || storageOf(task.spec).isWritable ? TaskState.READY : goalOf(ctx);
-  const double = newTask(ctx, slot, state, origin && { ...origin, isTrial: false, held: false });
+  const double = newTask(ctx, slot, state, originAfterTrial(origin));
   draft.end(slot, task, TaskState.REMOVE);
   draft.create(slot, { ...double, volumeNodeId, volumeWait, traceparent });
 }

@@ -1,4 +1,5 @@
 import { nodeFits } from "../../../model/constraint.ts";
+import { isStoppingFirst } from "../../../model/replacement-phase.ts";
 import {
   indexOf,
   isMoving,
@@ -39,7 +40,7 @@ export function unsorted(slots: readonly Slot[]): SortedSlots {
 /** The properties of a steady slot; undefined if it is not steady. */
 export function steadyOf({ wanted, past }: Slot, node: NodeLookup): Steady | undefined {
   const [task] = wanted;
-  if (!task || wanted.length > 1 || task.preemption || task.stopsFirst) return undefined;
+  if (!task || wanted.length > 1 || task.preemption || isStoppingFirst(task)) return undefined;
   if (task.desiredState !== TaskState.RUNNING || stateOf(task) > TaskState.RUNNING)
     return undefined;
   if (isMoving(task) || isStranded(task) || isStandIn(task) || isUnready(task)) return undefined;

@@ -1,5 +1,11 @@
 /** How plans stop tasks: they ask the stop rule, and record its answer where users see it. */
 import {
+  asStaying,
+  asStoppingFirst,
+  isBlocked,
+  isStoppingFirst,
+} from "../../../model/replacement-phase.ts";
+import {
   CONFIRMATION_MS,
   decide,
   slotIdOf,
@@ -81,7 +87,7 @@ export function beginStopFirst(
 
 /** Lets `task` run on while its successor is prepared, which then waits until it has stopped. */
 export function markStopsFirst(slot: Slot, task: Task, draft: Draft): void {
-  if (!task.stopsFirst) draft.replace(slot, task, { ...task, stopsFirst: true });
+  if (!isStoppingFirst(task)) draft.replace(slot, task, asStoppingFirst(task));
 }
 
 /** The running task of `slot` that has to stop before the other one may start; undefined if there is no such pair. */
@@ -95,7 +101,7 @@ export function predecessorIn({ wanted }: Slot): Task | undefined {
 }
 
 function isPrepared(task: Task): boolean {
-  return task.desiredState === TaskState.READY || task.blockedByPredecessor;
+  return task.desiredState === TaskState.READY || isBlocked(task);
 }
 
 /** Withdraws the successor that waits for `task` to stop. A successor that has failed stays as history. */
@@ -103,5 +109,5 @@ export function withdraw(slot: Slot, task: Task, draft: Draft): void {
   for (const other of slot.wanted)
     if (other !== task)
       draft.end(slot, other, hasEnded(other) ? TaskState.SHUTDOWN : TaskState.REMOVE);
-  if (task.stopsFirst) draft.replace(slot, task, { ...task, stopsFirst: false });
+  if (isStoppingFirst(task)) draft.replace(slot, task, asStaying(task));
 }

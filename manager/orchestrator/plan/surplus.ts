@@ -1,3 +1,4 @@
+import { isBlocked, isStoppingFirst } from "../../../model/replacement-phase.ts";
 import {
   isAvailable,
   isMoving,
@@ -27,14 +28,14 @@ export function planSurplus(ctx: ServiceContext, slots: Iterable<Slot>, draft: D
     if (draft.full) return;
     const successor = successorOf(ctx, slot);
     if (!successor) continue;
-    if (successor.stopsFirst) keep(ctx, slot, successor, draft);
+    if (isStoppingFirst(successor)) keep(ctx, slot, successor, draft);
     else if (slot.wanted.length > 1) endOthers(ctx, slot, successor, draft);
   }
 }
 
 /** A task that was to stop first stays after all: its successor is gone, or the drain or the update was taken back. */
 function keep(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
-  if (slot.wanted.length === 1) draft.replace(slot, task, { ...task, stopsFirst: false });
+  if (slot.wanted.length === 1) withdraw(slot, task, draft);
   else if (predecessorIn(slot) !== task) endOthers(ctx, slot, task, draft);
   // If both are outdated, the running update takes the slot over.
   else if (!isLeaving(ctx, task) || ctx.isDirty(task)) withdraw(slot, task, draft);
@@ -60,8 +61,8 @@ function causeOf(ctx: ServiceContext, task: Task): StopCause {
  */
 function turnStopFirst(ctx: ServiceContext, slot: Slot, successor: Task, draft: Draft): void {
   const task = predecessorIn(slot);
-  const { blockedByPredecessor, origin } = successor;
-  if (!task || task.stopsFirst || !blockedByPredecessor || isStranded(successor)) return;
+  const { origin } = successor;
+  if (!task || isStoppingFirst(task) || !isBlocked(successor) || isStranded(successor)) return;
   // Some manager cannot store the mark, so it was dropped.
   if (origin?.reason.includes(NO_ROOM)) return;
   const why = `${NO_ROOM} ${task.id}`;

@@ -1,3 +1,4 @@
+import { isStoppingFirst } from "../../../model/replacement-phase.ts";
 import { startsFirst } from "../../../model/stop-rule.ts";
 import {
   createdAt,
@@ -140,7 +141,7 @@ function isTakingOver({ wanted, past }: Slot): boolean {
     (task) =>
       (stateOf(task) === TaskState.READY || stateOf(task) === TaskState.STARTING) &&
       past.some(
-        (one) => one.stopsFirst && (one.meta?.updatedAtMs ?? 0) >= createdAt(task, Infinity),
+        (one) => isStoppingFirst(one) && (one.meta?.updatedAtMs ?? 0) >= createdAt(task, Infinity),
       ),
   );
 }

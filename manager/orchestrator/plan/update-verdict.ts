@@ -1,4 +1,5 @@
 import { formatDuration, NS_PER_MS } from "../../../lib/units.ts";
+import { isAfterPreemption, isHeld, isStoppingFirst } from "../../../model/replacement-phase.ts";
 import {
   createdAt,
   endedByItself,
@@ -141,8 +142,7 @@ function judge(
   if (!isWanted(task)) return isOutOfDate(ctx, slot) ? undefined : { doneAt: timeline.at(made) };
   if (isAvailable(task)) return { doneAt: noteRunning(ctx, slot, task, draft) };
   // A task that was prepared ahead has its full time from when its predecessor stops.
-  const stops = slot.past.filter(({ stopsFirst }) => stopsFirst);
-  const stoppedAt = stops.map((one) => one.meta?.updatedAtMs ?? 0);
+  const stoppedAt = slot.past.filter(isStoppingFirst).map((one) => one.meta?.updatedAtMs ?? 0);
   return awaitDeadline(ctx, task, Math.max(made, ...stoppedAt), plan);
 }
 
@@ -180,7 +180,7 @@ export function awaitDeadline(
 ): SlotVerdict {
   // The time without room after a preemption is not the fault of the update.
   const waitedUntil = task.nodeId === "" ? ctx.now : stateSince(task);
-  const start = task.origin?.afterPreemption ? Math.max(since, waitedUntil) : since;
+  const start = isAfterPreemption(task) ? Math.max(since, waitedUntil) : since;
   const deadline = Math.max(
     ctx.timeline.deadline(start, options.deadlineMs),
     turnAt + options.deadlineMs,
@@ -210,9 +210,8 @@ export function earlyEnd(taskId: string, at: number, among: readonly Task[]): Sl
 
 function overdue(task: Task, options: UpdateOptions, at: number): UpdateFailure {
   const limit = formatDuration(options.deadlineMs * NS_PER_MS);
-  const isPrepared = stateOf(task) === TaskState.READY || task.origin?.held;
-  const waits =
-    task.desiredState === TaskState.READY && isPrepared ? (task.origin?.reason ?? "") : "";
+  const isPrepared = stateOf(task) === TaskState.READY && task.desiredState === TaskState.READY;
+  const waits = isPrepared || isHeld(task) ? (task.origin?.reason ?? "") : "";
   const why =
     task.origin?.waitsFor ||
     task.status?.err ||

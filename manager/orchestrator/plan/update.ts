@@ -11,6 +11,7 @@ import {
   releaseOf,
   slotsOf,
 } from "../../../model/release.ts";
+import { isStoppingFirst } from "../../../model/replacement-phase.ts";
 import { startsFirst } from "../../../model/stop-rule.ts";
 import { endedByItself, isAvailable, isRunning } from "../../../model/task-state.ts";
 import { hasStarted } from "../../../model/data/volume-use.ts";
@@ -325,7 +326,7 @@ function beginSlots(
   const isWatching = progress.trial === "due";
   let free = (isWatching ? 1 : parallelism) - progress.busy;
   // The next successors are prepared while the present ones stop and start. Otherwise each pull would lengthen the update.
-  const isPreparing = (slot: Slot): boolean => slot.wanted.some(({ stopsFirst }) => stopsFirst);
+  const isPreparing = (slot: Slot): boolean => slot.wanted.some(isStoppingFirst);
   const preparing = [...progress.preparing].filter(([slot, isBusy]) => isBusy && isPreparing(slot));
   const looksAhead = ctx.canPrepareFirst && !isWatching && !startFirst && delayMs === 0;
   let ahead = looksAhead ? parallelism - preparing.length : 0;

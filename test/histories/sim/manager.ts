@@ -13,9 +13,11 @@ import { leaderOnly } from "../../../manager/leader-link.ts";
 import { Leader } from "../../../manager/leader.ts";
 import { decodeSnapshot, encodeSnapshot } from "../../../manager/store/snapshot.ts";
 import { Store } from "../../../manager/store/store.ts";
+import type { StoreEvent } from "../../../manager/store/tables.ts";
 import type { Call, Caller } from "../../../proto/call.ts";
 import { make } from "../../../proto/codec.ts";
 import {
+  ChangeKind,
   DispatcherService,
   NetworkMapsService,
   ReachBrokerService,
@@ -28,6 +30,7 @@ import { failureLog } from "../../sim/failure-log.ts";
 import { Lane, SimClock, type Process } from "../../sim/raft/lane.ts";
 import type { Scheduler } from "../../sim/scheduler.ts";
 import type { Server } from "../../sim/swarm/wire.ts";
+import { checkTransitions } from "../../sim/transitions.ts";
 import { noteDecision } from "./decisions.ts";
 import { MANAGER, type SimNode } from "./node.ts";
 import { NO_OFFSITE } from "../../fakes/repository.ts";
@@ -127,7 +130,18 @@ export class SimManager implements Process, Server {
   async load(): Promise<void> {
     const { base, log } = this.#world.raft;
     if (base) await this.store.restore(base.index, streamOf(base.chunks));
+    this.store.onCommit(({ events }) => this.#check(events));
     this.store.apply(log);
+  }
+
+  #check(events: readonly StoreEvent[]): void {
+    try {
+      for (const event of events)
+        if (event.kind === "task" && event.change !== ChangeKind.REMOVE)
+          checkTransitions(event.old, event.object);
+    } catch (error) {
+      this.fail(error);
+    }
   }
 
   /** What `swarm restore` writes for a backup of its present state. */

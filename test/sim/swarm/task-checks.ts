@@ -9,6 +9,7 @@ import {
   type Service,
   type Task,
 } from "../../../proto/generated.ts";
+import { checkTransitions } from "../transitions.ts";
 import { demand } from "../violation.ts";
 import { show } from "./describe.ts";
 import { hashOf } from "./digest.ts";
@@ -41,6 +42,7 @@ export function checkTasks(events: readonly StoreEvent[], view: StoreView): void
 function checkTask({ change, object: task, old }: TaskEvent, view: StoreView): void {
   if (change === ChangeKind.REMOVE) return checkRemoved(task, view);
   checkReason(task);
+  checkTransitions(old, task);
   if (!old) return checkCreated(task);
   checkWriters(task, old);
   if (stateOf(task) === TaskState.ORPHANED && stateOf(old) !== TaskState.ORPHANED)

@@ -1,0 +1,176 @@
+/**
+ * Where a task stands in a replacement. It is in one phase, and may have marks beside that. Only this file reads and
+ * writes the seven stored booleans behind them. manager/orchestrator/README.md has a diagram.
+ */
+import { make, type Fields } from "../proto/codec.ts";
+import { TaskState, type Task, type TaskOrigin, type TaskStatus } from "../proto/generated.ts";
+import { preemptionText } from "./priority.ts";
+import { isStandIn, isWanted } from "./task-state.ts";
+import { storageOf } from "./data/task-storage.ts";
+
+/** What the managers have decided for a task. How far its node has come with that is the observed state. */
+export type ReplacementPhase =
+  /** It is only prepared, and has a priority. It displaces nothing, because it may yet fail to be prepared. */
+  | "trial"
+  /** A trial on a node that has no room for it. It never starts: once it is prepared, a double replaces it and preempts. */
+  | "trying"
+  /** It is only prepared, until the stop rule lets it start. */
+  | "preparing"
+  | "started"
+  /** It has writable storage, and was told to stop before it was told to start. So it has not written. */
+  | "withdrawn"
+  /** Any other task that was told to stop. */
+  | "stopped";
+
+/**
+ * Facts that occur in several phases, and together. A successor may be `blocked` or `held`, which are causes of a wait. The
+ * task that it replaces may be `stopping first` or `preempted`. The last two say why a successor exists.
+ */
+export type Mark =
+  | "blocked"
+  | "held"
+  | "stopping first"
+  | "preempted"
+  | "stand-in"
+  | "after preemption";
+
+/** In the phases `from`, a task may enter the phase `to`, or gain (+) or lose (-) that mark. */
+export type Transition = readonly [
+  from: readonly (ReplacementPhase | "new")[],
+  to: ReplacementPhase | `${"+" | "-"}${Mark}`,
+  cause: string,
+];
+
+const UNSTARTED = ["trial", "trying", "preparing"] as const;
+const WITH_ROOM = ["trial", "preparing", "started"] as const;
+
+/**
+ * All that can happen, which the simulations check for every commit. One exception is not listed: while a manager is too
+ * old to store a flag, the store leaves it out.
+ */
+export const TRANSITIONS: readonly Transition[] = [
+  [["new"], "trial", "it has a priority and reserves resources"],
+  [["new"], "preparing", "the stop rule does not let it start yet, or it needs a node first"],
+  [["new"], "started", "nothing delays its start"],
+  [["trial"], "trying", "the scheduler finds room for it only by preemption"],
+  [["trial"], "started", "it has a node with room, and the stop rule lets it start"],
+  [["preparing"], "started", "the stop rule lets it start"],
+  [UNSTARTED, "withdrawn", "a plan ends it, and it has writable storage"],
+  [[...UNSTARTED, "started"], "stopped", "it is ended in any other way"],
+  [WITH_ROOM, "+blocked", "the scheduler finds no node, but would without its predecessor"],
+  [WITH_ROOM, "-blocked", "the scheduler finds a node, or another obstacle"],
+  [["new", ...UNSTARTED], "+held", "its service waits for a dependency or an init step"],
+  [UNSTARTED, "-held", "it starts, ends, may preempt, or waits only for a predecessor that hangs"],
+  [["started"], "+stopping first", "an update or a drain replaces it without an overlap"],
+  [["started"], "-stopping first", "its successor is gone, or is withdrawn"],
+  [WITH_ROOM, "+preempted", "the scheduler needs its room for a task with a higher priority"],
+  [["new"], "+stand-in", "the task that it replaces is on a lost node, which may return"],
+  [[...UNSTARTED, "started"], "-stand-in", "it runs, or the task on the lost node is given up"],
+  [["new"], "+after preemption", "the task that it replaces was preempted"],
+];
+
+/** @param allowsTrials false while a manager cannot store `Task.lacks_room`: a trial then preempts like any other task */
+export function replacementPhase(task: Task, allowsTrials: boolean = true): ReplacementPhase {
+  if (!isWanted(task)) return task.origin?.wasOnlyPrepared ? "withdrawn" : "stopped";
+  if (task.desiredState !== TaskState.READY) return "started";
+  if (task.lacksRoom) return "trying";
+  return allowsTrials && task.origin?.isTrial ? "trial" : "preparing";
+}
+
+/** Whether the task may have been told to start. If not, it has not written, whatever its node reports. */
+export function mayHaveStarted(task: Task): boolean {
+  const phase = replacementPhase(task);
+  return phase === "started" || phase === "stopped";
+}
+
+/** The scheduler may assign a trial to a full node, and a stand-in to the original's node just as that node returns. */
+export function needsNodeToStart(task: Task, allowsTrials: boolean = true): boolean {
+  switch (replacementPhase(task, allowsTrials)) {
+    case "trial":
+    case "trying":
+      return true;
+    case "preparing":
+      return isStandIn(task);
+    case "started":
+    case "withdrawn":
+    case "stopped":
+      return false;
+  }
+}
+
+/** Whether the task is `trying`, or has ended in that phase. */
+export function takesNoRoom(task: Task): boolean {
+  return task.lacksRoom;
+}
+
+/** Whether the task finds no node only because its predecessor has the place, port or memory that it needs. */
+export function isBlocked(task: Task): boolean {
+  return task.blockedByPredecessor;
+}
+
+/** Whether the task waits for a dependency or an init step of its service. It preempts nothing meanwhile. */
+export function isHeld({ desiredState, origin }: Task): boolean {
+  return desiredState === TaskState.READY && origin?.held === true;
+}
+
+/** Whether the task runs only until its successor is prepared, which may have its room. It keeps the mark when it stops. */
+export function isStoppingFirst(task: Task): boolean {
+  return task.stopsFirst;
+}
+
+/** Whether the task replaces one that was preempted. */
+export function isAfterPreemption(task: Task): boolean {
+  return task.origin?.afterPreemption === true;
+}
+
+/** The origin of a new task, which is a trial if it may displace others. */
+export function newOrigin(fields: Fields<TaskOrigin>, mayDisplace: boolean): TaskOrigin {
+  return make("TaskOrigin", { ...fields, isTrial: mayDisplace });
+}
+
+/** The origin of the double of a trial. It is no longer held, or it would displace nothing. */
+export function originAfterTrial(origin: TaskOrigin | null): TaskOrigin | null {
+  return origin && { ...origin, isTrial: false, held: false };
+}
+
+export function originAfterPreemption(origin: TaskOrigin, victim: Task): TaskOrigin {
+  return { ...origin, afterPreemption: true, reason: `replaced: ${preemptionText(victim)}` };
+}
+
+/** The origin of a task that waits for the dependencies of its service, with `why` in its reason. */
+export function heldOrigin(origin: TaskOrigin | null, why: string): TaskOrigin {
+  if (origin?.reason.includes(why)) return { ...origin, held: true };
+  const reason = origin?.reason ? `${origin.reason}; ${why}` : why;
+  return make("TaskOrigin", { ...origin, reason, held: true });
+}
+
+export function releasedOrigin(fields: Fields<TaskOrigin>): TaskOrigin {
+  return make("TaskOrigin", { ...fields, held: false });
+}
+
+/** The task after the scheduler has found no node for it. */
+export function asRefused(task: Task, status: TaskStatus, blockedByPredecessor: boolean): Task {
+  return { ...task, status, blockedByPredecessor };
+}
+
+/** The flags of a task that gets a node. They are constants, because the scheduler writes thousands of tasks at once. */
+export const ASSIGNED_WITH_ROOM = { blockedByPredecessor: false, lacksRoom: false } as const;
+export const ASSIGNED_WITHOUT_ROOM = { blockedByPredecessor: false, lacksRoom: true } as const;
+
+export function asStoppingFirst(task: Task): Task {
+  return { ...task, stopsFirst: true };
+}
+
+/** The task after its stop-first replacement was taken back. */
+export function asStaying(task: Task): Task {
+  return { ...task, stopsFirst: false };
+}
+
+/** The task after a plan has ended it. */
+export function asEnded(task: Task, desiredState: TaskState): Task {
+  const wasOnlyPrepared = task.desiredState === TaskState.READY && storageOf(task.spec).isWritable;
+  const origin = wasOnlyPrepared
+    ? make("TaskOrigin", { ...task.origin, wasOnlyPrepared })
+    : task.origin;
+  return { ...task, desiredState, origin };
+}
