@@ -11,7 +11,7 @@ const SETTLE_MS = 60_000;
 const IDLE_MS = 60_000;
 
 /** A unit's cgroup also has its helper programs, and containerd's has the shims. Containers have their own. */
-const CGROUPS = "/sys/fs/cgroup/system.slice/{docker,containerd,swarmd,skep-*}.service";
+const CGROUPS = "/sys/fs/cgroup/system.slice/{docker,containerd,swarmd,skep-*}.{service,scope}";
 
 interface Sample {
   readonly memoryMb: number;

@@ -10,6 +10,7 @@ import { openLog, type Logger } from "../lib/log.ts";
 import { LOG_FILE_CHECK_MS, rotateLogFile } from "../lib/log-file.ts";
 import { buildVersion } from "../lib/version.ts";
 import { systemRandom } from "../lib/random.ts";
+import { SystemdWatchdog } from "../lib/systemd-watchdog.ts";
 import { Departure } from "../proto/generated.ts";
 import { reportEngineStop, watchForEngineStop } from "./engine-stop.ts";
 import { isMachineStopping } from "./machine-state.ts";
@@ -89,7 +90,8 @@ async function run(options: SwarmdOptions, isValidation: boolean): Promise<void>
   if (options.configFile) log.info({ file: options.configFile }, "read the configuration file");
   const starting = new AbortController();
   const stopped = stopSignal(log);
-  const modules = { clock: systemClock, random: systemRandom, log, version: VERSION };
+  using watchdog = SystemdWatchdog.start(process, { clock: systemClock, log });
+  const modules = { clock: systemClock, random: systemRandom, log, version: VERSION, watchdog };
   const tracer = await openTraces({ ...modules, hostname: options.hostname });
   const swarmd = await Swarmd.open(options, { ...modules, tracer }, (error) => fail(log, error));
   log.info({ addresses: swarmd.addresses, version: VERSION }, "swarmd answers");

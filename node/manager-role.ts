@@ -1,17 +1,21 @@
-import type { BaseModules } from "../lib/base-modules.ts";
 import type { BootstrapObject } from "../manager/control/bootstrap.ts";
 import { Manager, type ManagerModules, type ManagerOptions } from "../manager/manager.ts";
 import { readBackupPassphrase } from "./backup-passphrase.ts";
 import type { Disk } from "./disk.ts";
 import type { SwarmdOptions } from "./options.ts";
-import { leaveRaft, openRaftMember, resignFromRaft } from "./raft-member.ts";
+import {
+  leaveRaft,
+  openRaftMember,
+  resignFromRaft,
+  type RaftMemberModules,
+} from "./raft-member.ts";
 import type { SavedMembership, StateDir } from "./state-dir.ts";
 import { splitHostPort } from "../lib/host-port.ts";
 
 export interface ManagerRoleModules
   extends
-    BaseModules,
-    Pick<ManagerModules, "tls" | "csiPlugins" | "tracer" | "lockCertificate" | "proveBackup"> {
+    RaftMemberModules,
+    Pick<ManagerModules, "csiPlugins" | "tracer" | "lockCertificate" | "proveBackup"> {
   readonly state: StateDir;
   readonly disk: Disk;
   readonly options: Pick<SwarmdOptions, "backups">;

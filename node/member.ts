@@ -44,6 +44,7 @@ export interface MemberModules extends WorkerHalfModules {
   readonly beginAnew: () => void;
   readonly accessPort?: ManagerRoleModules["accessPort"];
   readonly proveBackup?: ManagerRoleModules["proveBackup"];
+  readonly watchdog?: ManagerRoleModules["watchdog"];
   /** Called when the node has heard from the leader, or has become a manager. */
   readonly onNews?: () => void;
 }

@@ -4,6 +4,7 @@ import { sleep } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
 import { messageOf, unavailable } from "../lib/errors.ts";
 import { hostPortText, splitHostPort, PORT_MAX } from "../lib/host-port.ts";
+import type { SystemdWatchdog } from "../lib/systemd-watchdog.ts";
 import type { Manager } from "../manager/manager.ts";
 import { make } from "../proto/codec.ts";
 import { MembershipService } from "../proto/generated.ts";
@@ -48,6 +49,8 @@ export interface RaftMemberOptions {
 
 export interface RaftMemberModules extends BaseModules {
   readonly tls: NodeTls;
+  /** @default a thread that hangs is not noticed */
+  readonly watchdog?: Pick<SystemdWatchdog, "watchThread"> | undefined;
 }
 
 type ConnectModules = Pick<RaftMemberModules, "tls" | "clock">;
@@ -119,6 +122,9 @@ export async function openRaftMember(
     { ...modules, stateMachine },
     signal,
   );
+  // Raft's thread answers this from memory, also without a quorum or a working disk.
+  const unwatch = modules.watchdog?.watchThread(() => raft.latencies(new AbortController().signal));
+  if (unwatch) raft.closed().then(unwatch, unwatch);
   // Admission can take long, and a root rotation does not wait for it.
   if (tls.material !== first) raft.updateTls(tls.material);
   const release = tls.onUpdate((material) => raft.updateTls(material));

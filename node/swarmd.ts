@@ -21,6 +21,7 @@ import type { BackupSchedule, ScheduleModules, ScheduleOptions } from "./backup-
 import { NodeDashboard } from "./dashboard.ts";
 import { Disk } from "./disk.ts";
 import { LateListeners } from "./late-listeners.ts";
+import type { MemberModules } from "./member.ts";
 import { LocalNode } from "./local-node.ts";
 import type { Metrics } from "./metrics/endpoint.ts";
 import { startNotifier } from "./notify/start.ts";
@@ -33,6 +34,7 @@ export interface SwarmdModules extends BaseModules {
   readonly version: string;
   /** @default no traces */
   readonly tracer?: TraceExporter | undefined;
+  readonly watchdog?: MemberModules["watchdog"];
 }
 
 /** How long the start waits for the version of the local engine. */

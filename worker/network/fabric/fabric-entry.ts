@@ -12,6 +12,7 @@ import { LOG_FILE_CHECK_MS, rotateLogFile } from "../../../lib/log-file.ts";
 import { openLog } from "../../../lib/log.ts";
 import { errorsFileOf } from "../keeper.ts";
 import { systemRandom as random } from "../../../lib/random.ts";
+import { SystemdWatchdog } from "../../../lib/systemd-watchdog.ts";
 import { ENGINE_MAX_MS } from "./driver.ts";
 import { openFabricProcess, type FabricProcess } from "./fabric-process.ts";
 import { serveRequest } from "./fabric-server.ts";
@@ -40,6 +41,7 @@ const isActivated = process.env["LISTEN_PID"] === `${process.pid}`;
 const requests = { open: 0, waiting: 0, lastMs: clock.monotonic() };
 let isExiting = false;
 
+SystemdWatchdog.start(process, { clock, log });
 mkdirSync(dir, { recursive: true, mode: 0o700 });
 every(
   clock,
