@@ -42,7 +42,7 @@ watch() {
     set -- \${stat##*) }
     ((used = \${12} + \${13} - cpu, cpu += used, paged = \${10} - faults, faults += paged))
     if ((status == 0)); then hung=0
-    elif grep -qs 'frozen 1' "/sys/fs/cgroup$(sed -n 's/^0:://p' "$proc/cgroup")/cgroup.events"; then :
+    elif grep -qs 'frozen 1' "/sys/fs/cgroup$(sed -n 's/^0:://p' "$proc/cgroup" 2>/dev/null)/cgroup.events"; then :
     elif ((paged > 0)); then :
     elif [[ $1 != [Tt] ]] && grep -qs ') [RD] ' "$proc"/task/*/stat; then
       ((used *= ${CPU_WEIGHT}, hung += used < round ? used : round))
