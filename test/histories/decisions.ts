@@ -5,7 +5,9 @@
 import { createHash } from "node:crypto";
 import { appendFileSync, readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { messageOf } from "../../manager/store/schema.ts";
 import { codec } from "../../proto/codec.ts";
+import { STORABLE, withoutFields } from "../../proto/storable.ts";
 import { explore as exploreShapes } from "../shapes/explore.ts";
 import { Violation } from "../sim/violation.ts";
 import { explore } from "./explore.ts";
@@ -18,6 +20,12 @@ const ENVELOPE_BYTES = 16;
 /** The only thing in a history that does not follow from its seed. */
 const PRIVATE_KEY = /-----BEGIN PRIVATE KEY-----[^-]*/g;
 
+/** Stored fields that were added after the record was made. Each changes every history, because nodes announce it. */
+const NEWER_FIELDS: ReadonlySet<string> = new Set(["Service.1030"]);
+const RECORDED_STORABLE = STORABLE.split(" ")
+  .filter((key) => !NEWER_FIELDS.has(key))
+  .join(" ");
+
 const one = { histories: 1, shrinks: false };
 const KINDS: Record<string, (seed: number) => Promise<void>> = {
   volumes: (seed) => explore(simulated(1, seed), new Tally(), false),
@@ -26,10 +34,30 @@ const KINDS: Record<string, (seed: number) => Promise<void>> = {
   edits: (seed) => exploreShapes({ ...one, seed, shapes: ["project"] }, new Tally()),
 };
 
+function asRecorded({ atMs, content }: Decision): Decision {
+  if (typeof content === "string") return { atMs, content };
+  const kind = codec("StoreTransaction");
+  const whole = kind.decode(content.subarray(ENVELOPE_BYTES));
+  const known = withoutFields("StoreTransaction", whole, NEWER_FIELDS, () => {});
+  for (const change of known.changes) {
+    const { object } = change;
+    if (!object?.object) continue;
+    const isRecorded = (id: number): boolean =>
+      !NEWER_FIELDS.has(`${messageOf(object.object)}.${id}`);
+    Object.assign(change, { fields: change.fields.filter(isRecorded) });
+    if (object.object === "node" && object.node.description?.storable === STORABLE)
+      Object.assign(object.node.description, { storable: RECORDED_STORABLE });
+  }
+  return {
+    atMs,
+    content: Buffer.concat([content.subarray(0, ENVELOPE_BYTES), kind.encode(known)]),
+  };
+}
+
 /** Plays one history, and returns the promise that it has broken, or "ok". */
 async function follow(name: string, onDecision: (decision: Decision) => void): Promise<string> {
   const [kind = "", seed] = name.split(":");
-  const listener = (message: unknown): void => onDecision(message as Decision);
+  const listener = (message: unknown): void => onDecision(asRecorded(message as Decision));
   DECISIONS.subscribe(listener);
   try {
     await KINDS[kind]!(Number(seed));
