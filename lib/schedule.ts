@@ -9,6 +9,8 @@ export interface Timetable {
   readonly rule: Schedule | { readonly everyMs: number };
   /** When the latest run began; undefined if there was none. */
   readonly lastMs: number | undefined;
+  /** When the rule was set or changed. Its times before that were not missed. */
+  readonly setAtMs?: number;
   /** When something happened that calls for a run at once, unless one has begun since. */
   readonly eventsMs?: readonly number[];
 }
@@ -22,9 +24,13 @@ export function isAhead(atMs: number, nowMs: number): boolean {
  * When the next run is or was due; Infinity if never. However many runs were missed, one makes up for them. It is due at
  * once if there is nothing to count from, or if the age of the last run is not known because a clock was ahead.
  */
-export function dueAt({ rule, lastMs, eventsMs = [] }: Timetable, nowMs: number): number {
-  if (lastMs === undefined || isAhead(lastMs, nowMs)) return nowMs;
-  const nextMs = "everyMs" in rule ? lastMs + rule.everyMs : nextRunAt(rule, lastMs);
+export function dueAt(
+  { rule, lastMs = -Infinity, setAtMs = -Infinity, eventsMs = [] }: Timetable,
+  nowMs: number,
+): number {
+  const fromMs = isAhead(setAtMs, nowMs) ? lastMs : Math.max(lastMs, setAtMs);
+  if (fromMs === -Infinity || isAhead(fromMs, nowMs)) return nowMs;
+  const nextMs = "everyMs" in rule ? fromMs + rule.everyMs : nextRunAt(rule, fromMs);
   return Math.min(nextMs, ...eventsMs.filter((atMs) => lastMs <= atMs && atMs <= nowMs));
 }
 

@@ -4884,6 +4884,10 @@ export const descriptor = JSON.parse(`{
         "lastStopTimeoutNs": {
          "type": "OptionalInt64",
          "id": 1012
+        },
+        "backupScheduleSetAtMs": {
+         "type": "int64",
+         "id": 1030
         }
        }
       },

@@ -2408,6 +2408,8 @@ export interface Service {
   readonly starts: number;
   /** `ServiceSpec.stop_timeout_ns` of the stop before the last start, for tasks that have yet to end. Written by control. */
   readonly lastStopTimeoutNs: OptionalInt64 | null;
+  /** When the times of spec.volume_backup were last changed; 0 = not known. Written with the spec. */
+  readonly backupScheduleSetAtMs: number;
 }
 
 /** The progress of the init steps without per_replica. Task specs are identified by their digests. */

@@ -10,6 +10,7 @@ import type { Facts } from "./facts.ts";
 import { serviceName } from "../../client/views/swarm.ts";
 import { humanDuration } from "../../lib/ago.ts";
 import { nextRunAt, type Schedule } from "../../lib/cron.ts";
+import { dueAt, isAhead } from "../../lib/schedule.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { aboutService, CLUSTER, type Check } from "./check.ts";
@@ -35,17 +36,28 @@ function scheduleOf({ Spec: { Labels } }: Service): Schedule | undefined {
     : { cron, timeZone: Labels?.["skep.backup.time-zone"] ?? "" };
 }
 
+function msOf(time: string | undefined): number | undefined {
+  return time === undefined ? undefined : Date.parse(time);
+}
+
 /** Why the next backup should have been made by now; empty if it is not overdue. */
-function lateness(service: Service, schedule: Schedule, nowMs: number): string {
+function lateness(
+  service: Service,
+  schedule: Schedule,
+  open: DataOperation | undefined,
+  nowMs: number,
+): string {
   const { LastSuccessAt, TriedAt } = service.BackupStatus ?? {};
   // One that was created stopped has nothing to back up yet.
   if (!service.BackupStatus && isStopped(service.Spec)) return "";
-  const lastMs = Date.parse(LastSuccessAt ?? TriedAt ?? service.UpdatedAt);
-  if (lastMs > nowMs + GRACE_MS.min)
-    return LastSuccessAt === undefined
-      ? ""
-      : "its time is in the future, so a clock was wrong, and its age is not known";
-  const dueMs = nextRunAt(schedule, lastMs);
+  if (isAhead(msOf(LastSuccessAt) ?? 0, nowMs))
+    return "its time is in the future, so a clock was wrong, and its age is not known";
+  const lastMs = msOf(LastSuccessAt ?? TriedAt);
+  const setAtMs = msOf(service.BackupScheduleSetAt);
+  const begunMs = msOf(open?.CreatedAt) ?? Infinity;
+  // A backup that was begun before the schedule changed is still owed.
+  const eventsMs = begunMs < (setAtMs ?? 0) ? [begunMs] : [];
+  const dueMs = dueAt({ rule: schedule, lastMs, setAtMs, eventsMs }, nowMs);
   if (dueMs >= nowMs) return "";
   const graceMs = Math.min(
     GRACE_MS.max,
@@ -79,7 +91,7 @@ function findingsOf(
     ({ Kind, Phase }) => Kind === "backup" && (Phase === "running" || Phase === "waiting"),
   );
   const state = open ? `. ${operationText(open, nowMs)}` : "";
-  const late = schedule && lateness(service, schedule, nowMs);
+  const late = schedule && lateness(service, schedule, open, nowMs);
   const found = (
     Code: FindingCode,
     Cause: string,

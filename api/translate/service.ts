@@ -1,4 +1,5 @@
 import { stepName } from "../../contract/api/extra-containers.ts";
+import { scheduleSetAtMs } from "../../model/backup-schedule.ts";
 import { importedCompletions } from "../../model/imported.ts";
 import { stepJobName } from "../../model/pre-start.ts";
 import { isWaiting, releaseOf } from "../../model/release.ts";
@@ -140,6 +141,7 @@ function countsJson(counts: ServiceTaskCounts | undefined): Docker.Service["Serv
 /** A service as `GET /services/{id}` prints it. `counts` adds the fields of a list with `status=true`. */
 export function serviceJson(service: Service, counts?: ServiceTaskCounts): Docker.Service {
   const spec = scaledSpec(service);
+  const setAtMs = spec?.volumeBackup ? scheduleSetAtMs(service) : 0;
   return {
     ID: service.id,
     ...metaJson(service.meta),
@@ -151,6 +153,7 @@ export function serviceJson(service: Service, counts?: ServiceTaskCounts): Docke
     JobStatus: jobStatusJson(service),
     PreStart: preStartJson(service),
     StepOf: some(service.stepOf),
+    BackupScheduleSetAt: setAtMs === 0 ? undefined : timeText(setAtMs),
     BackupStatus: backupStatusJson(service),
     DrillStatus: drillStatusJson(service),
     HeldSlots: some(service.holds.map(({ slot }) => slot)),

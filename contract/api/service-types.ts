@@ -50,6 +50,8 @@ export interface Service extends Stored {
   readonly PreStart?: { readonly Step: string; readonly Job: string; readonly Error?: string };
   /** Set on such a job: the ID of the service that it belongs to. */
   readonly StepOf?: string;
+  /** Since when its backup schedule counts. Absent if an earlier version has set it and made a backup. */
+  readonly BackupScheduleSetAt?: string;
   /** Of the scheduled backups of its volumes. */
   readonly BackupStatus?: {
     readonly TriedAt: string;

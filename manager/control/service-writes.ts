@@ -3,6 +3,7 @@ import { assert } from "../../lib/assert.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { readTraceparent } from "../../lib/tracer.ts";
+import { withScheduleNoted } from "../../model/backup-schedule.ts";
 import { plainEndpoint } from "../../model/endpoint.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
@@ -130,8 +131,9 @@ export function updateDraft(view: StoreView, request: UpdateServiceRequest, nowM
 /** Checks a draft, and adds it to the transaction. */
 export function writeDraft(tx: Transaction, draft: Draft, writer: Writer): Service {
   const { modules, call, view } = writer;
-  const { service: wanted, stored, isRollback } = draft;
+  const { stored, isRollback } = draft;
   const timeMs = modules.clock.now();
+  const wanted = withScheduleNoted(draft.service, stored, timeMs);
   const traceparent = traceparentOf(call);
   const spec =
     wanted.spec && checkReferences(view, modules.raft.status(), wanted.spec, stored?.id ?? "");

@@ -1,5 +1,6 @@
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { Limit } from "../../lib/limit.ts";
+import { withScheduleNoted } from "../../model/backup-schedule.ts";
 import { labelOf } from "../../model/owner.ts";
 import type { Call } from "../../proto/call.ts";
 import {
@@ -92,7 +93,7 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action }, call) =
   const written = await store.update((tx) => {
     const stored = tx.view.service.resolve(ref);
     const timeMs = clock.now();
-    const next = steered(stored, action, timeMs);
+    const next = withScheduleNoted(steered(stored, action, timeMs), stored, timeMs);
     const service = action === SteerUpdateRequestAction.CONTINUE ? withStepRetried(tx, next) : next;
     const revisions = withRevision(
       stored,

@@ -1,6 +1,7 @@
 import type { Clock } from "../../lib/clock.ts";
 import { newId } from "../../lib/ids.ts";
 import type { Random } from "../../lib/random.ts";
+import { withScheduleNoted } from "../../model/backup-schedule.ts";
 import { orderOf } from "../../model/newest-task.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { precedesStart } from "../../model/stopped.ts";
@@ -56,7 +57,8 @@ export function applyDraft(
 ): void {
   const nowMs = clock.now();
   for (const service of draft.newServices) tx.create("service", service);
-  for (const service of draft.services) tx.update("service", service);
+  for (const service of draft.services)
+    tx.update("service", withScheduleNoted(service, tx.view.service.get(service.id), nowMs));
   for (const task of draft.updates) tx.update("task", settled(withGrace(task, tx.view), nowMs));
   for (const task of draft.creates)
     tx.create("task", {

@@ -36,7 +36,8 @@ export const HANDOVER_FIELD: FieldKey = "StoreObject.920";
 
 /**
  * Fields that managers write into users' objects: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,
- * `Task.traceparent`, `Service.load_scale`, `Service.volume_access`, `Node.is_drain_forced`. They are left out, never refused.
+ * `Task.traceparent`, `Service.load_scale`, `Service.volume_access`, `Service.backup_schedule_set_at_ms`,
+ * `Node.is_drain_forced`. They are left out, never refused.
  */
 const NOTED: ReadonlySet<FieldKey> = new Set([
   "Service.20",
@@ -45,6 +46,7 @@ const NOTED: ReadonlySet<FieldKey> = new Set([
   "Task.24",
   "Service.140",
   "Service.430",
+  "Service.1030",
   "Node.650",
 ]);
 

@@ -10,6 +10,7 @@ const BERLIN = cron("30 2 * * *", "Europe/Berlin");
 interface Case {
   readonly rule: Timetable["rule"];
   readonly last?: string;
+  readonly set?: string;
   readonly events?: readonly string[];
   readonly now: string;
   readonly due: string;
@@ -78,6 +79,55 @@ const CASES: Readonly<Record<string, Case>> = {
     now: "05-01 12:00",
     due: "never",
   },
+  "waits for its first time when it is new": {
+    rule: NIGHTLY,
+    set: "05-01 12:00",
+    now: "05-01 12:00",
+    due: "05-02 03:00",
+  },
+  "counts from a change": {
+    rule: cron("0 4 * * *"),
+    last: "05-01 03:00",
+    set: "05-01 12:00",
+    now: "05-01 12:01",
+    due: "05-02 04:00",
+  },
+  "counts an interval from a change too": {
+    rule: HOURLY,
+    last: "05-01 03:00",
+    set: "05-01 12:00",
+    now: "05-01 12:01",
+    due: "05-01 13:00",
+  },
+  "makes up for a time that was missed after the change": {
+    rule: NIGHTLY,
+    last: "04-01 03:00",
+    set: "05-01 12:00",
+    now: "05-09 12:00",
+    due: "05-02 03:00",
+  },
+  "counts from a run after the change": {
+    rule: NIGHTLY,
+    last: "05-02 03:00",
+    set: "05-01 12:00",
+    now: "05-02 12:00",
+    due: "05-03 03:00",
+  },
+  "is not delayed by a change whose clock was ahead": {
+    rule: NIGHTLY,
+    last: "05-01 03:00",
+    set: "12-01 12:00",
+    now: "05-01 12:00",
+    due: "05-02 03:00",
+  },
+  "still owes what was called for before a change": {
+    rule: NIGHTLY,
+    last: "04-30 03:00",
+    events: ["05-01 03:00"],
+    set: "05-01 12:00",
+    now: "05-01 12:01",
+    due: "05-01 03:00",
+  },
   "is due since the first event that no run has followed": {
     rule: HOURLY,
     last: "05-01 12:00",
@@ -95,9 +145,14 @@ const CASES: Readonly<Record<string, Case>> = {
 };
 
 describe("a schedule", () => {
-  for (const [title, { rule, last, events, now, due }] of Object.entries(CASES))
+  for (const [title, { rule, last, set, events, now, due }] of Object.entries(CASES))
     it(title, () => {
-      const timetable = { rule, lastMs: last ? ms(last) : undefined, eventsMs: events?.map(ms) };
+      const timetable = {
+        rule,
+        lastMs: last ? ms(last) : undefined,
+        setAtMs: set ? ms(set) : undefined,
+        eventsMs: events?.map(ms),
+      };
       assert.equal(dueAt(timetable, ms(now)), ms(due));
       assert.equal(isDue(timetable, ms(now)), ms(due) <= ms(now));
     });

@@ -1,5 +1,6 @@
 /** Which backups of services are due. */
 import { isDue } from "../../../lib/schedule.ts";
+import { scheduleSetAtMs } from "../../../model/backup-schedule.ts";
 import { nameOf } from "../../../model/owner.ts";
 import {
   DataOperationPhase as Phase,
@@ -19,26 +20,21 @@ export function backupOf(service: Service): Run {
   };
 }
 
-/** Since when each leader has seen each service with its schedule. */
-const seen = new WeakMap<DataModules, ReadonlyMap<string, number>>();
-
-export function* dueBackups(all: readonly DataOperation[], modules: DataModules): Iterable<Run> {
-  const { store, clock } = modules;
-  const scheduled = [...store.view.service.all()].filter(({ spec }) => spec?.volumeBackup);
-  const known = seen.get(modules);
-  const sinceMs = new Map(
-    scheduled.map(({ id, meta }) => [id, known?.get(id) ?? meta?.updatedAtMs ?? clock.now()]),
-  );
-  seen.set(modules, sinceMs);
+export function* dueBackups(
+  all: readonly DataOperation[],
+  { store, clock }: Pick<DataModules, "store" | "clock">,
+): Iterable<Run> {
   const latest = new Map<string, DataOperation>();
   for (const one of all)
     if (one.kind === "backup" && isLater(one, latest.get(one.serviceId)))
       latest.set(one.serviceId, one);
+  const scheduled = [...store.view.service.all()].filter(({ spec }) => spec?.volumeBackup);
   for (const service of scheduled) {
     const rule = service.spec?.volumeBackup;
     const last = latest.get(service.id);
-    const lastMs = last?.dueAtMs ?? service.backupStatus?.triedAtMs ?? sinceMs.get(service.id);
-    if (!rule || last?.phase === Phase.RUNNING || !isDue({ rule, lastMs }, clock.now())) continue;
+    if (!rule || last?.phase === Phase.RUNNING) continue;
+    const lastMs = last?.dueAtMs ?? service.backupStatus?.triedAtMs;
+    if (!isDue({ rule, lastMs, setAtMs: scheduleSetAtMs(service) }, clock.now())) continue;
     // One that was created stopped has no data yet.
     if (service.spec?.stopped && replicaVolumesOf(store.view, service).length === 0) continue;
     yield backupOf(service);

@@ -23,8 +23,24 @@ describe("the findings about scheduled backups", () => {
   });
 
   it("report an overdue backup, even if none was ever tried or the clock was ahead", () => {
-    for (const codes of [madeAgo(3 * HOUR), madeAgo(-HOUR), codesOf({ UpdatedAt: at(3 * HOUR) })])
+    for (const codes of [
+      madeAgo(3 * HOUR),
+      madeAgo(-HOUR),
+      codesOf({ BackupScheduleSetAt: at(3 * HOUR), UpdatedAt: at(0) }),
+    ])
       assert.deepEqual(codes, ["volume-backup-overdue"]);
+  });
+
+  it("count from a change of the schedule, unless an earlier backup has not ended", () => {
+    const BackupStatus = { TriedAt: at(9 * HOUR), LastSuccessAt: at(9 * HOUR) };
+    const db = service("db", { BackupStatus, BackupScheduleSetAt: at(MINUTE) });
+    const Spec = { ...db.Spec, Labels: { "skep.backup.schedule": "0 * * * *" } };
+    const codesDuring = (...operations: readonly DataOperation[]): readonly string[] =>
+      findingsDuring(operations, { ...db, Spec }).map(({ Code }) => Code);
+    assert.deepEqual(codesDuring(), []);
+    assert.deepEqual(codesDuring(operation("backup", "running", { CreatedAt: at(8 * HOUR) })), [
+      "volume-backup-overdue",
+    ]);
   });
 
   it("report failures, warnings, and backups that exist on only one machine", () => {
