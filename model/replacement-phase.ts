@@ -153,9 +153,28 @@ export function asRefused(task: Task, status: TaskStatus, blockedByPredecessor: 
   return { ...task, status, blockedByPredecessor };
 }
 
-/** The flags of a task that gets a node. They are constants, because the scheduler writes thousands of tasks at once. */
-export const ASSIGNED_WITH_ROOM = { blockedByPredecessor: false, lacksRoom: false } as const;
-export const ASSIGNED_WITHOUT_ROOM = { blockedByPredecessor: false, lacksRoom: true } as const;
+/** What the scheduler gives a task. */
+export interface Allotment {
+  readonly nodeId: string;
+  readonly genericResources: Task["assignedGenericResources"];
+  readonly volumes: Task["volumes"];
+  /** Whether the task is a trial, and is assigned only to be prepared. @default false */
+  readonly takesNoRoom?: boolean;
+}
+
+/** The task after the scheduler has found a node for it. A second copy or spread would cost memory for each task. */
+export function asAssigned(task: Task, status: TaskStatus | null, given: Allotment): Task {
+  const { nodeId, genericResources, volumes, takesNoRoom: lacksRoom = false } = given;
+  return {
+    ...task,
+    nodeId,
+    blockedByPredecessor: false,
+    lacksRoom,
+    assignedGenericResources: genericResources,
+    volumes,
+    status,
+  };
+}
 
 export function asStoppingFirst(task: Task): Task {
   return { ...task, stopsFirst: true };

@@ -1,11 +1,5 @@
 import { yieldsTo } from "../../model/priority.ts";
-import {
-  asRefused,
-  ASSIGNED_WITH_ROOM,
-  ASSIGNED_WITHOUT_ROOM,
-  isBlocked,
-  mayHaveStarted,
-} from "../../model/replacement-phase.ts";
+import { asAssigned, asRefused, isBlocked, mayHaveStarted } from "../../model/replacement-phase.ts";
 import { codec } from "../../proto/codec.ts";
 import { TaskState, type Task, type TaskSpec } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -132,24 +126,14 @@ export function isNews(task: Task, refusal: Omit<Refusal, "task">): boolean {
 const ASSIGNED = "scheduler assigned task to node";
 const CONFIRMED = "scheduler confirmed task can run on preassigned node";
 
-function assigned(
-  task: Task,
-  { nodeId, genericResources, volumes, takesNoRoom }: Placement,
-  nowMs: number,
-): Task {
-  return {
-    ...task,
-    nodeId,
-    ...(takesNoRoom ? ASSIGNED_WITHOUT_ROOM : ASSIGNED_WITH_ROOM),
-    assignedGenericResources: genericResources,
-    volumes,
-    status: task.status && {
-      ...task.status,
-      state: TaskState.ASSIGNED,
-      message: task.nodeId === "" ? ASSIGNED : CONFIRMED,
-      err: "",
-      refusingFilter: "",
-      timestampMs: nowMs,
-    },
+function assigned(task: Task, placement: Placement, nowMs: number): Task {
+  const status = task.status && {
+    ...task.status,
+    state: TaskState.ASSIGNED,
+    message: task.nodeId === "" ? ASSIGNED : CONFIRMED,
+    err: "",
+    refusingFilter: "",
+    timestampMs: nowMs,
   };
+  return asAssigned(task, status, placement);
 }

@@ -1,22 +1,17 @@
 import { commonSourcesOf } from "../../model/data/shared-data.ts";
+import type { Allotment } from "../../model/replacement-phase.ts";
 import { Interruption, type Node, type Task } from "../../proto/generated.ts";
 import { versionOf } from "../store/table.ts";
 import { NO_FACTS, VolumeUse, type ClusterFacts } from "./cluster-facts.ts";
 import { FAILURES_MAX } from "./failure-memory.ts";
 import { groupKey, holdsResources, NodeInfo, type LoadChange } from "./node-info.ts";
-import { type GenericResource, type VolumeAttachment } from "../../proto/generated.ts";
 
-export interface Placement {
+export interface Placement extends Allotment {
   readonly task: Task;
-  readonly nodeId: string;
   /** The node that already counts the task, the task as counted there, and its index in the node's tasks. */
   readonly info: NodeInfo;
   readonly counted: Task;
   readonly place: number;
-  readonly genericResources: readonly GenericResource[];
-  readonly volumes: readonly VolumeAttachment[];
-  /** Whether the task is a trial, and is assigned only to be prepared. @default false */
-  readonly takesNoRoom?: boolean;
 }
 
 /** Why a waiting task may now fit on a node: the node itself changed, or it has more room. */
