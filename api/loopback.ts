@@ -5,7 +5,7 @@ import type { Facts } from "./health/facts.ts";
 import { linked } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Health } from "../contract/api/skep-types.ts";
-import type { Person } from "./access/person.ts";
+import { isWholeAdmin, type Person } from "./access/person.ts";
 import { StackThreads, type StackJob } from "./stacks/stack-thread.ts";
 
 /** The name of the node's own API in error messages. */
@@ -19,7 +19,8 @@ export class Loopback {
   readonly #connect: (person: Person) => Duplex;
   readonly #clock: Clock;
   readonly #stacks: StackThreads;
-  #examiner: Examiner | undefined;
+  /** An examiner reuses its probes, so those who see the details of faults have their own. */
+  readonly #examiners = new Map<boolean, Examiner>();
 
   constructor(connect: (person: Person) => Duplex, clock: Clock) {
     this.#connect = connect;
@@ -58,9 +59,10 @@ export class Loopback {
     use: (examiner: Examiner, api: Api, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     const { Examiner: Loaded } = await import("./health/examiner.ts");
-    this.#examiner ??= new Loaded(this.#clock);
+    const examiner = this.#examiners.get(isWholeAdmin(person)) ?? new Loaded(this.#clock);
+    this.#examiners.set(isWholeAdmin(person), examiner);
     // Node warns of many listeners on an ordinary signal.
     using work = linked(signal);
-    return await use(this.#examiner, await this.apiAs(person, work.signal), work.signal);
+    return await use(examiner, await this.apiAs(person, work.signal), work.signal);
   }
 }

@@ -8,6 +8,7 @@ import type { Cancel } from "../lib/clock.ts";
 import { DASHBOARD_PATH, LEADERLESS_HEADER } from "../contract/api/extensions.ts";
 import { duplexPair } from "../lib/duplex-pair.ts";
 import { invalid, SwarmError } from "../lib/errors.ts";
+import { REQUESTS_APART_MS } from "../lib/faults.ts";
 import { AccessFile } from "./access/access-file.ts";
 import { actionText } from "./access/action-text.ts";
 import { Authorizer } from "./access/authorizer.ts";
@@ -356,6 +357,13 @@ export class ApiServer {
       if (reply.kind !== "local") return await responder.reply(reply, cancel);
       cancel();
       await pass();
+    } catch (error) {
+      const isRefusal =
+        abort.signal.aborted || error instanceof RequestError || error instanceof SwarmError;
+      // No success ends such a fault, because it may be that of a request for something else.
+      if (!isRefusal)
+        this.#modules.faults?.caught({ loop: route.key, everyMs: REQUESTS_APART_MS }, error);
+      throw error;
     } finally {
       cancel();
     }

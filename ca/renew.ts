@@ -1,6 +1,7 @@
 import { linked } from "../lib/abort.ts";
 import { lookIn, sleep } from "../lib/clock.ts";
 import { isRetryable, messageOf, unavailable } from "../lib/errors.ts";
+import type { WithFaults } from "../lib/faults.ts";
 import type { Logger } from "../lib/log.ts";
 import type { Random } from "../lib/random.ts";
 import { backoffMs, type Backoff } from "../lib/retry.ts";
@@ -30,7 +31,7 @@ const INVALID_BACKOFF: Backoff = { firstMs: 250, maxMs: 10_000, factor: 1.5 };
 /** Interval between attempts of a renewal that was requested, such as after a change of role. */
 const FORCED_BACKOFF: Backoff = { firstMs: 500, maxMs: 30_000, factor: 2 };
 
-export interface RenewalModules extends WaitModules {
+export interface RenewalModules extends WaitModules, WithFaults {
   /** The certificate of the process. Its connections use the renewed one. */
   readonly tls: NodeTls;
   /** Returns the managers to ask now, `host:port`, best first. */
@@ -144,6 +145,7 @@ export class CertificateRenewal {
           signal.throwIfAborted();
           if (isRemovedNodeError(error)) throw error;
           this.#report(error, order);
+          this.#modules.faults?.caught({ loop: "certificateRenewal" }, error);
           const calm = order.forced ? FORCED_BACKOFF : SCHEDULED_BACKOFF;
           const backoff = this.#invalidity === null ? calm : INVALID_BACKOFF;
           await this.#wait(backoffMs(backoff, failures, random), signal);

@@ -8,6 +8,7 @@ export const CONDITION_TYPES = [
   "Network",
   "Clock",
   "Identity",
+  "Daemon",
 ] as const;
 
 export type ConditionType = (typeof CONDITION_TYPES)[number];
@@ -192,6 +193,13 @@ export const CONDITIONS = {
     type: "Identity",
     effect: "no-tasks",
     text: "this machine is a clone of the node",
+    ...AT_ONCE,
+  },
+  // It has failed several times already. Only workers have it: managers report more when they are asked.
+  "loop-failing": {
+    type: "Daemon",
+    effect: "none",
+    text: "a part of swarmd keeps failing",
     ...AT_ONCE,
   },
 } as const satisfies Record<string, ConditionRule>;

@@ -43,7 +43,7 @@ export interface LockModules extends WithStore<"clock" | "log"> {
  * certificate.
  */
 export async function followLock(
-  { store, raft, lockCertificate, clock, log }: LockModules,
+  { store, raft, lockCertificate, clock, log, faults }: LockModules,
   signal: AbortSignal,
 ): Promise<void> {
   const wakeup = new AutoResetEvent();
@@ -64,9 +64,11 @@ export async function followLock(
         try {
           await lockCertificate(key);
           current = key;
+          faults?.passed({ loop: "autolock" });
         } catch (error) {
           signal.throwIfAborted();
           log.error({ err: error }, "cannot encrypt the key of the node's certificate; retrying");
+          faults?.failed({ loop: "autolock" }, error);
           await sleep(clock, LOCK_RETRY_MS, signal);
           continue;
         }

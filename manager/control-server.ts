@@ -27,6 +27,7 @@ import type { NodeTls } from "../proto/node-tls.ts";
 import type { RpcService, Handler, Method } from "../proto/method.ts";
 import { serve, type Incoming, type ServeHooks, type ServedCall } from "../proto/rpc-server.ts";
 import { messageOf, unavailable } from "../lib/errors.ts";
+import { REQUESTS_APART_MS } from "../lib/faults.ts";
 import { hostPortText } from "../lib/host-port.ts";
 import { NodeStreams } from "./node-streams.ts";
 
@@ -65,7 +66,7 @@ const CHANNEL_OPTIONS = {
   "grpc.max_send_message_length": 16 << 20,
 } as const;
 
-export interface ControlServerModules extends Pick<BaseModules, "clock" | "log"> {
+export interface ControlServerModules extends Pick<BaseModules, "clock" | "log" | "faults"> {
   readonly tls: NodeTls;
   readonly authorize: (incoming: Incoming) => Caller;
 }
@@ -189,10 +190,13 @@ export class ControlServer {
   }
 
   #hooks(): ServeHooks {
-    const { authorize, log } = this.#modules;
+    const { authorize, log, faults } = this.#modules;
     return {
       authorize,
-      onError: (error, path) => log.error({ err: error, path }, "a call failed"),
+      onError: (error, path) => {
+        log.error({ err: error, path }, "a call failed");
+        faults?.caught({ loop: path, everyMs: REQUESTS_APART_MS }, error);
+      },
     };
   }
 }

@@ -36,6 +36,7 @@ import { copyNow } from "./node-storage/offsite/schedule.ts";
 import { setOffsite } from "./node-storage/offsite/settings.ts";
 import { operate } from "./node-work/operation.ts";
 import { neededVolumes, removeVolume, withRemovals } from "./node-storage/remove-volume.ts";
+import { listingOf, salvagedList } from "./node-storage/salvaged-list.ts";
 import { runSpec } from "./one-off/run-spec.ts";
 import { runOnce } from "./one-off/run.ts";
 import { sendImagesAhead } from "./images/send-ahead.ts";
@@ -150,16 +151,19 @@ export class DataWork {
     signal: AbortSignal,
   ): Promise<Inventory> {
     const hasRecords = modules.records.areKept;
-    if (!request.recorded && !request.troubled) {
-      const shown = await shownVolumes(modules, request, signal);
-      return withRemovals(modules, { ...shown, hasRecords });
-    }
     if (request.recorded) modules.records.mustBeKept();
-    const volumes = recordedVolumes(modules, request);
-    return make("Inventory", {
-      hasRecords,
-      volumes: request.troubled ? await this.#sizes.add(volumes, signal) : volumes,
-    });
+    try {
+      let list: Inventory;
+      if (request.recorded || request.troubled) {
+        const recorded = recordedVolumes(modules, request);
+        const volumes = request.troubled ? await this.#sizes.add(recorded, signal) : recorded;
+        list = make("Inventory", { volumes });
+      } else list = withRemovals(modules, await shownVolumes(modules, request, signal));
+      modules.faults?.passed(listingOf(request));
+      return { ...list, hasRecords };
+    } catch (error) {
+      return salvagedList(modules, request, error, signal);
+    }
   }
 
   async #push(request: PushImageWork, { store, team }: DataModules, client: Client): Promise<void> {

@@ -10,6 +10,7 @@ import { upToDate } from "../model/up-to-date.ts";
 import type { Handover, Passage, Service } from "../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "./store/controller.ts";
 import { isPossible } from "./store/handover-lookup.ts";
+import { Isolation } from "./store/isolation.ts";
 import { hostsOf, proxyOf } from "./sites/site-lookup.ts";
 import type { StoreView } from "./store/tables.ts";
 import type { Transaction } from "./store/transaction.ts";
@@ -81,9 +82,13 @@ function nextPassages(view: StoreView, handover: Handover, nowMs: number): reado
 
 export function runHandovers(modules: WithStore<"clock">, signal: AbortSignal): Promise<void> {
   const { store, clock } = modules;
+  const isolation = new Isolation({ loop: "handovers", kind: "service" }, modules);
   const step = (tx: Transaction): void => {
     for (const handover of tx.view.handover.all()) {
-      const passages = nextPassages(tx.view, handover, clock.now());
+      const passages = isolation.attempt(handover.id, () =>
+        nextPassages(tx.view, handover, clock.now()),
+      );
+      if (!passages) continue;
       if (passages.length === 0) tx.remove("handover", handover);
       else if (!isDeepStrictEqual(passages, handover.passages))
         tx.update("handover", { ...handover, passages });
@@ -91,6 +96,7 @@ export function runHandovers(modules: WithStore<"clock">, signal: AbortSignal): 
   };
   const controller: Controller = {
     kinds: ["handover"],
+    isolation,
     async act(inner) {
       if (store.view.handover.size === 0) return undefined;
       try {

@@ -189,7 +189,7 @@ export class Leader implements StandbyApi {
     const autoscaler = new Autoscaler(modules);
     const { usage } = this;
     const nodes = new NodeCalls(store, (...args) => taskAccess.call(...args));
-    const leases = new Leases(store);
+    const leases = new Leases(store, modules);
     const records = new VolumeRecords({ ...modules, nodes, leases }, signal);
     const isColdStart = !this.#hasLed && !this.#hasFollowed;
     // Before any controller runs, because no other manager vouches that this state is the latest.
@@ -225,7 +225,7 @@ export class Leader implements StandbyApi {
       logs: (inner) => logs.run(inner),
       taskAccess: (inner) => taskAccess.run(inner),
       leases: (inner) => runController(data.leases, modules, inner),
-      detachedRuns: (inner) => runController(new DetachedRuns(store), modules, inner),
+      detachedRuns: (inner) => runController(new DetachedRuns(store, modules), modules, inner),
       volumeRecords: (inner) => runController(records, modules, inner),
       dataOperations: (inner) => operations.run(inner),
       volumeBackups: (inner) => runSchedule(dueBackups, operations, data, inner),
@@ -252,6 +252,7 @@ export class Leader implements StandbyApi {
     } finally {
       this.#announce(0);
       this.#serving = undefined;
+      modules.faults?.clear();
     }
   }
 }

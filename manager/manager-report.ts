@@ -1,5 +1,6 @@
 import type { Clock } from "../lib/clock.ts";
 import { failedPrecondition } from "../lib/errors.ts";
+import type { WithFaults } from "../lib/faults.ts";
 import type { Call } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";
 import type {
@@ -24,7 +25,7 @@ export interface OwnNode {
   readonly accessPort?: () => Promise<AccessPortReport | null>;
 }
 
-export interface ManagerReportModules extends OwnNode {
+export interface ManagerReportModules extends OwnNode, WithFaults {
   readonly clock: Clock;
   readonly raft: Pick<RaftNode, "status" | "logEnd">;
   readonly store: Pick<Store, "view" | "version" | "digests">;
@@ -75,6 +76,7 @@ export class ManagerReport implements ManagersApi {
       leaderId: leader?.nodeId ?? "",
       disk,
       accessPort: (await this.#modules.accessPort?.()) ?? null,
+      faults: this.#modules.faults?.list ?? [],
       changedAtMs: this.#changedAtMs(),
       answeredAtMs: clock.now(),
     });

@@ -350,6 +350,7 @@ export class Manager {
       managers: new ManagerReport(this.#options.nodeId, {
         ...this.#modules.own,
         clock: this.#modules.clock,
+        faults: this.#modules.faults,
         raft: this.raft,
         store: this.store,
         streams: this.#server.streams,

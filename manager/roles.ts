@@ -42,14 +42,17 @@ class RoleReconciler implements Controller {
     const nodeIds = [...this.#dirty];
     this.#dirty.clear();
     for (const nodeId of nodeIds) {
+      const work = { loop: "roles", kind: "node", id: nodeId };
       try {
         await this.#reconcile(nodeId, signal);
+        this.#modules.faults?.passed(work);
       } catch (error) {
         if (signal.aborted || isLeadershipLoss(error)) throw error;
         this.#modules.log.warn(
           { nodeId, reason: messageOf(error) },
           "role change failed; retrying",
         );
+        this.#modules.faults?.caught(work, error);
         this.#dirty.add(nodeId);
       }
     }

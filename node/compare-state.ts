@@ -13,7 +13,7 @@ import { agreementAmong } from "../model/state-comparison.ts";
  */
 const PAUSE_MS = { first: 1_000, later: 60_000, outvoted: 500 };
 
-export interface CompareModules extends Pick<BaseModules, "clock" | "log"> {
+export interface CompareModules extends Pick<BaseModules, "clock" | "log" | "faults"> {
   readonly nodeId: () => string;
   readonly manager: () => Manager | undefined;
   /** Asks all managers for the digests of their state. */
@@ -49,6 +49,7 @@ export async function compareState(modules: CompareModules, signal: AbortSignal)
     await compare(manager, modules, signal).catch((error: unknown) => {
       signal.throwIfAborted();
       log.warn({ reason: messageOf(error) }, "the comparison of the managers' states failed");
+      modules.faults?.caught({ loop: "stateComparison" }, error);
     });
   }
 }

@@ -28,12 +28,14 @@ import { askLeader, type ManagerConnection } from "./ask-leader.ts";
 import { askManagers, probeManagers } from "./ask-managers.ts";
 import { compareState } from "./compare-state.ts";
 import type { Disk } from "./disk.ts";
+import { reportFaults } from "./fault-conditions.ts";
 import { hostAddresses } from "./host-facts.ts";
 import { dataPathOf, lostAddresses, transferAddressOf } from "./own-addresses.ts";
 import type { ManagerRole, ManagerRoleModules, ManagerRoleStart } from "./manager-role.ts";
 import { WorkerHalf, type WorkerHalfModules } from "./worker-half.ts";
 import type { SavedMembership } from "./state-dir.ts";
 import type { ManagerAnswer, RemoteManager } from "../api/swarm-node.ts";
+import type { Observation } from "../worker/conditions/damper.ts";
 
 /** Delay before a failed change of role is retried, milliseconds. */
 const ROLE_RETRY_MS = 1_000;
@@ -366,6 +368,11 @@ export class Member {
       },
     );
     this.#scope.run((signal) => worker.run(signal));
+    const { faults } = this.#modules;
+    const isManager = (): boolean => this.manager !== undefined;
+    const observe = (found: readonly Observation[]): void =>
+      worker.conditions.observe("faults", found);
+    if (faults) this.#scope.run((signal) => reportFaults({ faults, isManager, observe }, signal));
   }
 
   /**
@@ -425,6 +432,7 @@ export class Member {
       } catch (error) {
         signal.throwIfAborted();
         this.#modules.log.warn({ reason: messageOf(error) }, "change of role failed; retrying");
+        this.#modules.faults?.caught({ loop: "role" }, error);
         await sleep(this.#modules.clock, ROLE_RETRY_MS, signal);
         this.#wakeup.set();
       }

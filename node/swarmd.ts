@@ -14,6 +14,7 @@ import type { Health } from "../contract/api/skep-types.ts";
 import { cancelled } from "../lib/abort.ts";
 import { deadline } from "../lib/deadline.ts";
 import { failedPrecondition, invalid, messageOf } from "../lib/errors.ts";
+import { Faults } from "../lib/faults.ts";
 import { readInput } from "../lib/read-input.ts";
 import { textOf } from "../lib/text-file.ts";
 import { AccessPortKeeper, type ManagerFacts } from "./access-port.ts";
@@ -134,9 +135,10 @@ export class Swarmd {
    */
   static async open(
     options: SwarmdOptions,
-    modules: SwarmdModules,
+    given: SwarmdModules,
     onFailure: (error: unknown) => void,
   ): Promise<Swarmd> {
+    const modules = { ...given, faults: given.faults ?? new Faults(given.clock) };
     requireEngine(options);
     const state = await StateDir.open(options.stateDir);
     if (state.writeFailure !== "") {

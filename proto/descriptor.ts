@@ -10879,6 +10879,39 @@ export const descriptor = JSON.parse(`{
         "isOutvoted": {
          "type": "bool",
          "id": 679
+        },
+        "faults": {
+         "rule": "repeated",
+         "type": "LoopFault",
+         "id": 930
+        }
+       }
+      },
+      "LoopFault": {
+       "fields": {
+        "loop": {
+         "type": "string",
+         "id": 1
+        },
+        "kind": {
+         "type": "string",
+         "id": 2
+        },
+        "id": {
+         "type": "string",
+         "id": 3
+        },
+        "sinceMs": {
+         "type": "int64",
+         "id": 4
+        },
+        "times": {
+         "type": "uint32",
+         "id": 5
+        },
+        "error": {
+         "type": "string",
+         "id": 6
         }
        }
       },

@@ -4701,6 +4701,20 @@ export interface ReportResponse {
   readonly nodeCount: number;
   /** Whether it has found out that a majority has another state. */
   readonly isOutvoted: boolean;
+  /** What keeps failing in its process. None before 0.6.0. */
+  readonly faults: readonly LoopFault[];
+}
+
+export interface LoopFault {
+  /** The name of a loop, or of a kind of request. */
+  readonly loop: string;
+  /** The one object that it fails for; empty for none. */
+  readonly kind: string;
+  readonly id: string;
+  readonly sinceMs: number;
+  readonly times: number;
+  /** The last one. */
+  readonly error: string;
 }
 
 export interface AccessPortReport {
@@ -6048,6 +6062,7 @@ export interface Messages {
   ReportRequest: ReportRequest;
   StateDigest: StateDigest;
   ReportResponse: ReportResponse;
+  LoopFault: LoopFault;
   AccessPortReport: AccessPortReport;
   BeginAnewRequest: BeginAnewRequest;
   BeginAnewResponse: BeginAnewResponse;

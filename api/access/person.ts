@@ -51,3 +51,8 @@ export function hasRole({ role }: Person, wanted: Role): boolean {
 export function hasRightsOf(person: Person, other: Person): boolean {
   return hasRole(person, other.role) && (person.label === "" || person.label === other.label);
 }
+
+/** Whether `person` is an admin whom no team or label limits. */
+export function isWholeAdmin({ role, label, team, mustChooseTeam }: Person): boolean {
+  return role === "admin" && label === "" && !team && !mustChooseTeam;
+}

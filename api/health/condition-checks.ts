@@ -67,6 +67,7 @@ const ADVICE: Readonly<Record<AdvisedReason, Advice>> = {
   "clock-skew": { level: "warning", command: () => SET_CLOCK },
   "memory-pressure": { level: "warning", command: () => "ps -eo rss,comm --sort=-rss | head" },
   "node-cloned": { level: "broken", command: () => LEAVE, isElsewhere: true },
+  "loop-failing": { level: "broken", command: () => SHOW_LOG },
   "node-is-clone": { level: "broken", command: () => LEAVE },
 };
 

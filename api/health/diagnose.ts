@@ -1,8 +1,8 @@
-import type { Finding, Health } from "../../contract/api/skep-types.ts";
+import type { Finding, Health, KnownFinding } from "../../contract/api/skep-types.ts";
 import { accessPort, knownManagers, ownAddresses } from "./address-checks.ts";
 import { backups } from "./backup-checks.ts";
 import { offsiteCopies } from "./offsite-checks.ts";
-import type { Check } from "./check.ts";
+import { CLUSTER, type Check, type Checked } from "./check.ts";
 import { conditions } from "./condition-checks.ts";
 import { drills } from "./drill-checks.ts";
 import type { Facts } from "./facts.ts";
@@ -20,7 +20,9 @@ import { databaseTwins, stackNotices } from "./stack-checks.ts";
 import { unchecked, whileLed, withoutCondition } from "./unchecked.ts";
 import { volumes } from "./volume-checks.ts";
 import { setAsideFiles, writtenFiles } from "./changed-file-checks.ts";
+import { faults } from "./fault-checks.ts";
 import { volumeOptions } from "./volume-option-checks.ts";
+import { errorText } from "../../lib/error-text.ts";
 
 const CHECKS: readonly Check[] = [
   ownAddresses,
@@ -32,6 +34,7 @@ const CHECKS: readonly Check[] = [
   lag,
   withoutCondition("Clock", clocks),
   state,
+  faults,
   withoutCondition("Disk", disks),
   versions,
   withoutCondition("Runtime", dockerEngine),
@@ -68,10 +71,27 @@ const RANKS: Readonly<Record<Finding["Level"], number>> = {
   mended: 3,
 };
 
+/** A check that throws must neither pass nor hide the others. */
+function resultOf(check: Check, facts: Facts): Checked | undefined {
+  try {
+    return check(facts);
+  } catch (error) {
+    const finding: KnownFinding = {
+      Code: "check-failed",
+      Level: "broken",
+      Subject: CLUSTER,
+      Cause: `a check of the doctor has failed (${check.name}), so its findings are missing`,
+      Evidence: errorText(error),
+      Next: "swarm doctor --bundle report.json, and report this as a bug",
+    };
+    return { well: "", findings: [finding] };
+  }
+}
+
 export function diagnose(facts: Facts): Health {
   // The other checks would report faults of the past.
   const checks = facts.swarm.CatchingUp ? [quorum] : CHECKS;
-  const results = checks.flatMap((check) => check(facts) ?? []);
+  const results = checks.flatMap((check) => resultOf(check, facts) ?? []);
   const Passed = results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []);
   return {
     Findings: results

@@ -20,7 +20,7 @@ const PROBES_KEPT_MS = 15_000;
 /** Reads this manager's own copy, because there may be no leader. */
 const LOCAL = { query: { consistency: "local" } } as const;
 
-/** The facts that need a disk write and a call to every manager. They are the same for every role. */
+/** The facts that need a disk write and a call to every manager. Only the details of faults depend on the role. */
 type Probed = Pick<Facts, "host" | "managers" | "failures">;
 
 /** Sends the requests of one examination, and notes those that fail. */
@@ -102,6 +102,9 @@ async function readVolumes(reader: Reader, nodes: readonly Node[] = []): Promise
   const found = await reader.settled("the records of volumes", "GET /skep/v1/volumes", {
     query: { troubled: true },
   });
+  // No node is asked, so one is skipped only if its records cannot be read.
+  const [skipped] = found?.SkippedNodes ?? [];
+  if (skipped) reader.failures["all records of volumes"] = skipped.Reason;
   return found?.HasRecords ? found.Volumes : undefined;
 }
 

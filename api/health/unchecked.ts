@@ -10,10 +10,12 @@ function isUnled({ managers = [], swarm }: Facts): boolean {
 }
 
 function unless(isInDoubt: (facts: Facts) => boolean, check: Check): Check {
-  return (facts) => {
+  const doubted: Check = (facts) => {
     const result = check(facts);
     return result && isInDoubt(facts) ? { ...result, well: "" } : result;
   };
+  // A finding names the check if it throws.
+  return Object.defineProperty(doubted, "name", { value: check.name });
 }
 
 /** A check of the swarm's state. It passes only while there is a leader; its findings are always reported. */

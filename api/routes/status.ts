@@ -9,6 +9,7 @@ import {
   NodeState,
   type Certificate,
   type DiskReport,
+  type LoopFault,
   type Node,
 } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
@@ -19,6 +20,7 @@ import { empty, json, list, type Handlers } from "../route.ts";
 import type { ManagerAnswer } from "../swarm-node.ts";
 import { some, timeText } from "../translate/common.ts";
 import { lostAddressJson, conditionJson } from "../translate/node.ts";
+import { isWholeAdmin } from "../access/person.ts";
 
 function diskJson(disk: DiskReport | null): Skep.Disk {
   const { freeBytes, neededBytes, syncNs, err } = disk ?? make("DiskReport");
@@ -36,6 +38,21 @@ async function engineJson(request: ApiRequest): Promise<Skep.Host["Engine"]> {
     Required: reply === "silent" || node.hostFacts().runtimes.includes("docker"),
     InSwarm: some(Version !== "" && (await askInDockerSwarm(request))),
   };
+}
+
+function faultJson({ loop, kind, id, sinceMs, times, error }: LoopFault): Skep.LoopFault {
+  const Since = new Date(sinceMs).toISOString();
+  return { Loop: loop, Kind: some(kind), ID: some(id), Since, Times: times, Error: some(error) };
+}
+
+/** The object of a fault may be another team's, and its error may name or quote anything. */
+function withoutDetails(manager: Skep.Manager): Skep.Manager {
+  const { Report: report } = manager;
+  if (!report?.Faults) return manager;
+  const byLoop = new Map(
+    report.Faults.toReversed().map(({ Loop, Since, Times }) => [Loop, { Loop, Since, Times }]),
+  );
+  return { ...manager, Report: { ...report, Faults: [...byLoop.values()] } };
 }
 
 /** One manager of `GET /skep/v1/managers`. */
@@ -69,6 +86,7 @@ export function answerJson(
       Unreachable: report.unreachableNodeIds.length > 0 ? report.unreachableNodeIds : undefined,
       UnreachableFrom: some(report.unconnectedNodeIds),
       AccessPortError: some(report.accessPort?.failure ?? ""),
+      Faults: some(report.faults.map(faultJson)),
       Disk: diskJson(report.disk),
     },
   };
@@ -125,8 +143,10 @@ export const statusRoutes = {
     });
   },
 
-  "GET /skep/v1/managers": async ({ modules, call }) =>
-    json((await modules.node.askManagers(call.signal)).map(answerJson)),
+  "GET /skep/v1/managers": async ({ modules, person, call }) => {
+    const managers = (await modules.node.askManagers(call.signal)).map(answerJson);
+    return json(isWholeAdmin(person) ? managers : managers.map(withoutDetails));
+  },
 
   "GET /skep/v1/nodes/times": async ({ control, consistency, call }) => {
     const all = { filter: null, page: null, consistency };

@@ -18,6 +18,7 @@ export type FindingCode =
   | "disk-slow"
   | "disk-failing"
   | "check-failed"
+  | "loop-failing"
   | "quorum-lost"
   | "no-leader"
   | "quorum-at-risk"

@@ -313,8 +313,22 @@ export interface Manager {
     readonly UnreachableFrom?: readonly string[];
     /** Why its access port does not work. */
     readonly AccessPortError?: string;
+    /** What keeps failing in its `swarmd`. */
+    readonly Faults?: readonly LoopFault[];
     readonly Disk: Disk;
   };
+}
+
+/** A loop, or a kind of request, that keeps failing. Only an admin of the whole swarm gets the object and the error. */
+export interface LoopFault {
+  readonly Loop: string;
+  /** The kind and ID of the one object that it fails for. */
+  readonly Kind?: string;
+  readonly ID?: string;
+  readonly Since: string;
+  readonly Times: number;
+  /** The last one. */
+  readonly Error?: string;
 }
 
 export interface RecoveryPlan {

@@ -12,6 +12,7 @@ import { hasAddresses, isAllocated } from "../../model/endpoint.ts";
 import { openPorts } from "../../model/handover.ts";
 import { isOverlay, usesIngress } from "../../model/overlay.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
+import { Isolation } from "../store/isolation.ts";
 import { heldNetworks } from "../store/schema.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -29,6 +30,8 @@ const TASKS_PER_TRANSACTION_MAX = 500;
 /** Waiting tasks retried at once: usually there is room for only a few. */
 const RETRIES_AT_ONCE = 100;
 
+const FAILING = 'the allocator fails for this service: see "swarm doctor"';
+
 /** How often the address book is compared with the store, milliseconds. */
 export const RECLAIM_PERIOD_MS = 600_000;
 
@@ -43,6 +46,7 @@ export const RECLAIM_PERIOD_MS = 600_000;
 class Allocator implements Controller {
   readonly kinds = ["network", "service", "task", "node", "handover"] as const;
   readonly #modules: WithStore<"clock" | "log">;
+  readonly isolation: Isolation;
   readonly #ports = new PortSpace();
   readonly #ledger: Ledger;
   readonly #subnets: SubnetAllocator;
@@ -59,6 +63,7 @@ class Allocator implements Controller {
 
   constructor(modules: WithStore<"clock" | "log">) {
     this.#modules = modules;
+    this.isolation = new Isolation({ loop: "allocator", kind: "service" }, modules);
     this.#ledger = new Ledger(modules.store);
     this.#subnets = new SubnetAllocator(this.#ledger, modules.log);
     this.#nodes = new NodeAllocator(this.#ledger, modules);
@@ -72,6 +77,16 @@ class Allocator implements Controller {
     for (const task of view.task.all())
       if (this.#isUnallocated(task, view)) this.#tasks.add(task.id);
     this.#reclaimAtMs = this.#modules.clock.monotonic() + RECLAIM_PERIOD_MS;
+  }
+
+  retry(id: string): void {
+    const { view } = this.#modules.store;
+    const service = view.service.get(id);
+    if (service) this.#markService(service);
+    this.#services.add(id);
+    for (const task of view.task.by("service", id))
+      if (task.networks.length === 0 && stateOf(task) <= TaskState.PENDING)
+        this.#tasks.add(task.id);
   }
 
   mark(event: StoreEvent): void {
@@ -120,7 +135,23 @@ class Allocator implements Controller {
     this.#nodes.markAll();
   }
 
+  /** What a failure leaves out of the records is still leased in the store, so no other object can get it. */
   #markService(service: Service): void {
+    try {
+      this.#noteService(service);
+    } catch (error) {
+      this.#setAside(service.id, error);
+      // Its tasks have to wait.
+      this.#services.add(service.id);
+    }
+  }
+
+  #setAside(serviceId: string, error: unknown): void {
+    if (!this.isolation.has(serviceId) || !this.isolation.mayContain(error))
+      this.isolation.setAside(serviceId, error);
+  }
+
+  #noteService(service: Service): void {
     this.#ports.hold(service);
     this.#ledger.book.put(holdingOfService(service, this.#modules.store.view));
     this.#ledger.book.keepFixed(service.id, service);
@@ -217,6 +248,7 @@ class Allocator implements Controller {
 
   /** Assigns an endpoint to the service. Returns the reason if that is not possible. */
   async #allocateService(id: string, signal: AbortSignal): Promise<string | undefined> {
+    if (this.isolation.has(id)) return FAILING;
     try {
       return await this.#ledger.update((tx) => {
         const service = tx.view.service.get(id);
@@ -231,8 +263,9 @@ class Allocator implements Controller {
       }, signal);
     } catch (error) {
       // A concurrent change took the port. The service waits as if the port had been taken before.
-      if (!isSwarmError(error, "exists")) throw error;
-      return error.message;
+      if (isSwarmError(error, "exists")) return error.message;
+      this.isolation.setAside(id, error);
+      return FAILING;
     }
   }
 
@@ -241,9 +274,19 @@ class Allocator implements Controller {
       const slice = ids.slice(from, from + TASKS_PER_TRANSACTION_MAX);
       const reasons = await this.#ledger.update((tx) => {
         const { view } = tx;
-        return slice.map((id) => this.#allocateTask(view.task.get(id), tx));
+        return slice.map((id) => this.#allocateOrSetAside(view.task.get(id), tx));
       }, signal);
       slice.forEach((id, at) => this.#waiting.put(id, reasons[at]));
+    }
+  }
+
+  #allocateOrSetAside(task: Task | undefined, tx: Transaction): string | undefined {
+    try {
+      return this.#allocateTask(task, tx);
+    } catch (error) {
+      if (!task?.serviceId) throw error;
+      this.#setAside(task.serviceId, error);
+      return undefined;
     }
   }
 

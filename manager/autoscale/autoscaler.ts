@@ -12,6 +12,7 @@ import {
 } from "../../proto/generated.ts";
 import type { MetricReader } from "../metric/ask-metric.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
+import { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
@@ -50,6 +51,7 @@ const isScaledByLoad = ({ spec }: Service): boolean =>
 export class Autoscaler implements Controller {
   readonly kinds = ["service"] as const;
   readonly #modules: AutoscalerModules;
+  readonly isolation: Isolation;
   readonly #samples: Samples;
   readonly #connections: Connections;
   readonly #metrics: Metrics;
@@ -66,6 +68,7 @@ export class Autoscaler implements Controller {
 
   constructor(modules: AutoscalerModules) {
     this.#modules = modules;
+    this.isolation = new Isolation({ loop: "autoscaler", kind: "service" }, modules);
     this.#samples = new Samples(modules.clock);
     this.#connections = new Connections(modules.clock);
     this.#metrics = new Metrics(modules);
@@ -139,7 +142,9 @@ export class Autoscaler implements Controller {
 
   async #planAll(ids: readonly string[], signal: AbortSignal): Promise<void> {
     for (let at = 0; at < ids.length; at += SLICE_MAX) {
-      const changed = ids.slice(at, at + SLICE_MAX).filter((id) => this.#plan(id));
+      const changed = ids
+        .slice(at, at + SLICE_MAX)
+        .filter((id) => this.isolation.attempt(id, () => this.#plan(id)));
       if (changed.length > 0)
         await this.#modules.store.update(
           (tx) => changed.forEach((id) => this.#scale(id, tx)),

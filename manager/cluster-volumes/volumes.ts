@@ -2,6 +2,7 @@ import { Scope } from "../../lib/scope.ts";
 import { ChangeKind, type Volume } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
+import { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { callDriver, retryWaitMs, type DriverCallsModules } from "./driver-calls.ts";
@@ -31,6 +32,7 @@ class Volumes implements Controller {
   readonly kinds = ["task", "volume", "node"] as const;
   readonly #modules: VolumesModules;
   readonly #calls: Scope;
+  readonly isolation: Isolation;
   readonly #dirty = new Set<string>();
   readonly #running = new Set<string>();
   readonly #failed = new Map<string, Failed>();
@@ -40,6 +42,11 @@ class Volumes implements Controller {
   constructor(modules: VolumesModules, calls: Scope) {
     this.#modules = modules;
     this.#calls = calls;
+    this.isolation = new Isolation({ loop: "volumes", kind: "volume" }, modules);
+  }
+
+  retry(id: string): void {
+    this.#dirty.add(id);
   }
 
   init(view: StoreView, wake: () => void): void {
@@ -78,7 +85,10 @@ class Volumes implements Controller {
     for (const id of ids) this.#dirty.delete(id);
     const { store } = this.#modules;
     const occasion = decidedBy("volumes", signal);
-    const planned = await store.update((tx) => ids.flatMap((id) => this.#plan(id, tx)), occasion);
+    const planned = await store.update(
+      (tx) => ids.flatMap((id) => this.isolation.attempt(id, () => this.#plan(id, tx)) ?? []),
+      occasion,
+    );
     for (const { id, call } of planned) this.#start(id, call);
   }
 

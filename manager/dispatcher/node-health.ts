@@ -385,6 +385,7 @@ export class NodeHealth implements Controller {
     } catch (error) {
       if (signal.aborted || isLeadershipLoss(error)) return true;
       this.#modules.log.warn({ err: error }, "node states could not be written; trying again");
+      this.#modules.faults?.failed({ loop: "nodeHealth" }, error);
       for (const [nodeId, verdict] of batch)
         if (this.#absences.has(nodeId) && !this.#verdicts.has(nodeId))
           this.#verdicts.set(nodeId, verdict);

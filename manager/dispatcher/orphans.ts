@@ -2,6 +2,7 @@ import { isSilentWriter } from "../../model/stop-rule.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { ChangeKind, NodeRole, NodeState, TaskState, type Node } from "../../proto/generated.ts";
 import type { Controller } from "../store/controller.ts";
+import { Isolation } from "../store/isolation.ts";
 import { retireNode } from "../store/retire-node.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
@@ -24,6 +25,7 @@ const FAILED_JOIN_MS = 5 * 60_000;
 export class Orphans implements Controller {
   readonly kinds = ["node"] as const;
   readonly #modules: DispatcherModules;
+  readonly isolation: Isolation;
   readonly #times: DispatcherTimes;
   /** The nodes that are down, each with the monotonic time at which that was seen, and how long it is left alone. */
   readonly #down = new Map<string, { readonly sinceMs: number; readonly waitMs: number }>();
@@ -31,6 +33,7 @@ export class Orphans implements Controller {
   constructor(times: DispatcherTimes, modules: DispatcherModules) {
     this.#times = times;
     this.#modules = modules;
+    this.isolation = new Isolation({ loop: "orphans", kind: "node" }, modules);
   }
 
   init(view: StoreView): void {
@@ -56,13 +59,19 @@ export class Orphans implements Controller {
     let next: number | undefined;
     for (const [nodeId, { sinceMs, waitMs }] of this.#down) {
       const node = this.#modules.store.view.node.get(nodeId);
-      if (!node) continue;
+      if (!node || this.isolation.has(nodeId)) continue;
       const isFailedJoin = node.role === NodeRole.MANAGER && this.#neverJoined(node);
       const dueMs = isFailedJoin ? Math.min(waitMs, FAILED_JOIN_MS) : waitMs;
       const due = sinceMs + dueMs - clock.monotonic();
-      if (due > 0) next = Math.min(next ?? due, due);
-      else if (this.#neverJoined(node)) await this.#retire(nodeId, now, signal);
-      else await this.#orphanTasks(nodeId, now, signal);
+      try {
+        if (due > 0) next = Math.min(next ?? due, due);
+        else if (this.#neverJoined(node)) await this.#retire(nodeId, now, signal);
+        else await this.#orphanTasks(nodeId, now, signal);
+        this.isolation.passed(nodeId);
+      } catch (error) {
+        signal.throwIfAborted();
+        this.isolation.setAside(nodeId, error);
+      }
     }
     return next;
   }

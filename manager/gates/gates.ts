@@ -8,6 +8,7 @@ import {
 } from "../../proto/generated.ts";
 import type { MetricReader } from "../metric/ask-metric.ts";
 import { runController, type Controller } from "../store/controller.ts";
+import { Isolation, type IsolationModules } from "../store/isolation.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { judgeCommand, type CommandGateModules } from "./command-gate.ts";
@@ -19,7 +20,7 @@ export const GATES_PAUSE_MS = 10_000;
 /** Maximum number of releases whose gates are checked concurrently. The others wait. */
 const GATES_AT_ONCE_MAX = 20;
 
-export interface GateModules extends CommandGateModules {
+export interface GateModules extends CommandGateModules, IsolationModules {
   readonly store: Store;
   readonly readMetric: MetricReader;
 }
@@ -43,6 +44,7 @@ class Gates implements Controller {
   readonly kinds = ["service"] as const;
   readonly #modules: GateModules;
   readonly #scope: Scope;
+  readonly isolation: Isolation;
   /** When the gates of each service with a pending check are checked next. */
   readonly #dueAt = new Map<string, number>();
   readonly #asking = new Set<string>();
@@ -51,6 +53,7 @@ class Gates implements Controller {
   constructor(modules: GateModules, scope: Scope) {
     this.#modules = modules;
     this.#scope = scope;
+    this.isolation = new Isolation({ loop: "gates", kind: "service" }, modules);
   }
 
   init(view: StoreView, wake: () => void): void {
@@ -86,6 +89,10 @@ class Gates implements Controller {
     this.#scope.run(async (signal) => {
       try {
         await this.#answer(id, signal);
+        this.isolation.passed(id);
+      } catch (error) {
+        signal.throwIfAborted();
+        this.isolation.setAside(id, error);
       } finally {
         this.#asking.delete(id);
         if (this.#dueAt.has(id))

@@ -7,6 +7,7 @@ import { hasFeature } from "../../model/node-features.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeRole, type KeptImage, type Node, type NodeImage } from "../../proto/generated.ts";
 import { runController, type Controller } from "../store/controller.ts";
+import { Isolation } from "../store/isolation.ts";
 import type { StoreView } from "../store/tables.ts";
 import { copiesOf, keptFor, lastTagged, sourcesOf } from "./image-sources.ts";
 import type { ImageCopies } from "./images.ts";
@@ -67,9 +68,11 @@ export class ImageKeeper {
   /** By reference: the last copy that failed. */
   readonly #failures = new Map<string, { readonly error: string; readonly atMs: number }>();
   readonly #copying = new Set<string>();
+  readonly #isolation: Isolation;
 
   constructor(modules: KeeperModules) {
     this.#modules = modules;
+    this.#isolation = new Isolation({ loop: "keptImages", kind: "image" }, modules);
   }
 
   run(signal: AbortSignal): Promise<void> {
@@ -78,6 +81,7 @@ export class ImageKeeper {
     let roundAtMs = clock.monotonic() + ROUND_MS;
     const controller: Controller = {
       kinds: ["service"],
+      isolation: this.#isolation,
       // Examined at once, because the next build may delete an image that has only its own name.
       mark: (event) => {
         const task = event.kind === "service" ? event.object.spec?.task : undefined;
@@ -110,7 +114,14 @@ export class ImageKeeper {
     for (const [reference, serviceId] of due
       .toSorted((a, b) => dueMs(a) - dueMs(b))
       .slice(0, EXAMINED_MAX)) {
-      const waitMs = await this.#examine(reference, serviceId, scope);
+      let waitMs = 0;
+      try {
+        waitMs = await this.#examine(reference, serviceId, scope);
+        this.#isolation.passed(reference);
+      } catch (error) {
+        scope.signal.throwIfAborted();
+        this.#isolation.setAside(reference, error);
+      }
       this.#visits.set(reference, { atMs: clock.monotonic(), waitMs });
     }
   }

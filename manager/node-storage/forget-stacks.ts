@@ -6,6 +6,7 @@ import type { Stack } from "../../proto/generated.ts";
 import { leavesData } from "../store/stack-data.ts";
 import { versionOf } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
+import { Isolation } from "../store/isolation.ts";
 import { findBackups } from "./backups/catalog.ts";
 import type { DataModules } from "./modules.ts";
 
@@ -22,10 +23,19 @@ function isAbandoned(view: StoreView, stack: Stack, nowMs: number): boolean {
   );
 }
 
-export async function forgetStacks(modules: DataModules, signal: AbortSignal): Promise<void> {
+function isolationOf(modules: DataModules): Isolation {
+  return new Isolation({ loop: "stackRecords", kind: "stack", everyMs: LOOK_MS }, modules);
+}
+
+export async function forgetStacks(
+  modules: DataModules,
+  signal: AbortSignal,
+  isolation: Isolation = isolationOf(modules),
+): Promise<void> {
   const { store, clock } = modules;
+  isolation.release();
   const abandoned = [...store.view.stack.all()].filter((one) =>
-    isAbandoned(store.view, one, clock.now()),
+    isolation.attempt(one.id, () => isAbandoned(store.view, one, clock.now())),
   );
   if (abandoned.length === 0) return;
   const { backups, unasked } = await findBackups(modules, "", signal);
@@ -51,8 +61,9 @@ export async function forgetStacks(modules: DataModules, signal: AbortSignal): P
 }
 
 export async function runStackExpiry(modules: DataModules, signal: AbortSignal): Promise<void> {
+  const isolation = isolationOf(modules);
   for (;;) {
     await sleep(modules.clock, LOOK_MS, signal);
-    await forgetStacks(modules, signal);
+    await forgetStacks(modules, signal, isolation);
   }
 }

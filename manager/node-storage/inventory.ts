@@ -24,6 +24,21 @@ function nodesOf(view: StoreView, ref: string): readonly Node[] {
   return ref === "" ? [...view.node.all()] : [view.node.resolve(ref)];
 }
 
+/** The volumes as the nodes list them, without their records. */
+export function askForVolumes(
+  modules: DataModules,
+  { name, node, withSizes }: VolumeQuery,
+  signal: AbortSignal,
+  onAnswer?: (nodeId: string, answer: Inventory) => Promise<void>,
+): Promise<Inventory> {
+  const work: NodeWork = {
+    kind: "listVolumes",
+    listVolumes: make("ListVolumesWork", { name, withSizes }),
+  };
+  const waitMs = withSizes ? SIZES_WAIT_MS : LIST_WAIT_MS;
+  return askAll(modules, nodesOf(modules.store.view, node), { work, waitMs, onAnswer }, signal);
+}
+
 /** The volumes of all nodes, or of one. Their records are updated and included. */
 export async function listVolumes(
   modules: DataModules,
@@ -31,24 +46,14 @@ export async function listVolumes(
   signal: AbortSignal,
 ): Promise<Inventory> {
   const { store, records } = modules;
-  const { name, withSizes } = request;
+  const { name } = request;
   const { version } = store;
-  const work: NodeWork = {
-    kind: "listVolumes",
-    listVolumes: make("ListVolumesWork", { name, withSizes }),
-  };
-  const waitMs = withSizes ? SIZES_WAIT_MS : LIST_WAIT_MS;
   const onAnswer = (nodeId: string, answer: Inventory): Promise<void> =>
     records.note(nodeId, answer, { version, name }, signal).catch((error: unknown) => {
       // Listing must still work: the user may be looking for what fills the leader's disk.
       if (!isSwarmError(error, "exhausted")) throw error;
     });
-  const found = await askAll(
-    modules,
-    nodesOf(store.view, request.node),
-    { work, waitMs, onAnswer },
-    signal,
-  );
+  const found = await askForVolumes(modules, request, signal, onAnswer);
   return {
     ...found,
     volumes: visibleVolumes(modules, described(store.view, found.volumes, records.areKept)),

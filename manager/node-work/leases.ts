@@ -4,8 +4,10 @@ import { labelOf } from "../../model/owner.ts";
 import type { Service, SlotHold } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
 import type { Controller } from "../store/controller.ts";
+import { Isolation, type IsolationModules } from "../store/isolation.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
 
 /** The key of a lease on a replica, which covers its hold. */
 export function slotLease(serviceId: string, slot: number): string {
@@ -43,6 +45,7 @@ export class LeaseSet implements Disposable {
  */
 export class Leases implements Controller {
   readonly kinds = ["service", "volumeCopy"] as const;
+  readonly isolation: Isolation;
   readonly #store: Store;
   readonly #taken = new Set<string>();
   /** Services that have holds or are one-off. */
@@ -50,8 +53,9 @@ export class Leases implements Controller {
   readonly #locked = new Set<string>();
   #wake: () => void = () => {};
 
-  constructor(store: Store) {
+  constructor(store: Store, modules: IsolationModules = {}) {
     this.#store = store;
+    this.isolation = new Isolation({ loop: "leases", kind: "service" }, modules);
   }
 
   /**
@@ -93,13 +97,7 @@ export class Leases implements Controller {
     if (this.#watched.size + this.#locked.size === 0) return undefined;
     await this.#store.update(
       (tx) => {
-        for (const id of this.#watched) {
-          const service = tx.view.service.get(id);
-          if (!service) this.#watched.delete(id);
-          else if (needsLease(service) && !this.#taken.has(id)) tx.remove("service", service);
-          else if (service.holds.some((hold) => this.#isLeft(id, hold)))
-            tx.update("service", this.#released(service));
-        }
+        for (const id of this.#watched) this.isolation.attempt(id, () => this.#plan(id, tx));
         for (const id of this.#locked) {
           const copy = tx.view.volumeCopy.get(id);
           if (!copy?.isLocked) this.#locked.delete(id);
@@ -109,6 +107,14 @@ export class Leases implements Controller {
       decidedBy("the end of a command", signal),
     );
     return undefined;
+  }
+
+  #plan(id: string, tx: Transaction): void {
+    const service = tx.view.service.get(id);
+    if (!service) this.#watched.delete(id);
+    else if (needsLease(service) && !this.#taken.has(id)) tx.remove("service", service);
+    else if (service.holds.some((hold) => this.#isLeft(id, hold)))
+      tx.update("service", this.#released(service));
   }
 
   #note(service: Service): void {

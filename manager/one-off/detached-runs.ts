@@ -10,6 +10,7 @@ import type { Call } from "../../proto/call.ts";
 import { TaskState, type ExecAsk, type Service, type Task } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
 import type { Controller } from "../store/controller.ts";
+import { Isolation, type IsolationModules } from "../store/isolation.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { isDetachedRun } from "../node-work/leases.ts";
@@ -69,11 +70,13 @@ function isOver(view: StoreView, service: Service): boolean {
 /** Removes the services of detached runs that are over. */
 export class DetachedRuns implements Controller {
   readonly kinds = ["service", "task"] as const;
+  readonly isolation: Isolation;
   readonly #store: Store;
   readonly #ids = new Set<string>();
 
-  constructor(store: Store) {
+  constructor(store: Store, modules: IsolationModules = {}) {
     this.#store = store;
+    this.isolation = new Isolation({ loop: "detachedRuns", kind: "service" }, modules);
   }
 
   init(view: StoreView): void {
@@ -100,6 +103,6 @@ export class DetachedRuns implements Controller {
   #overIn(view: StoreView): readonly Service[] {
     return [...this.#ids]
       .flatMap((id) => view.service.get(id) ?? [])
-      .filter((service) => isOver(view, service));
+      .filter((service) => this.isolation.attempt(service.id, () => isOver(view, service)));
   }
 }

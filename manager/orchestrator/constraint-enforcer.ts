@@ -1,5 +1,6 @@
 import { ChangeKind, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
+import type { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { TRANSACTION_CHANGES_MAX } from "./plan/draft.ts";
@@ -14,10 +15,19 @@ const ENFORCE_SLICE_NODES_MAX = 50;
 class ConstraintEnforcer implements Controller {
   readonly kinds = ["node", "volume"] as const;
   readonly #modules: WithStore;
-  readonly #dirty = new WorkQueue<"node" | "volume">();
+  readonly #dirty: WorkQueue<"node" | "volume">;
 
   constructor(modules: WithStore) {
     this.#modules = modules;
+    this.#dirty = new WorkQueue("constraint-enforcer", "node or volume", modules);
+  }
+
+  get isolation(): Isolation {
+    return this.#dirty.isolation;
+  }
+
+  retry(key: string): void {
+    this.#dirty.retry(key);
   }
 
   init(view: StoreView): void {

@@ -11,6 +11,7 @@ import { leftDirectoriesOf, storageOf } from "../../model/data/task-storage.ts";
 import { TaskState, type Service, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import { recordDirectory, recordReplicas } from "../store/directory-record.ts";
+import type { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
@@ -79,10 +80,19 @@ function record(tx: Transaction, task: Task, isSpread: boolean): void {
 class DirectoryRecords implements Controller {
   readonly kinds = ["task", "node"] as const;
   readonly #modules: WithStore;
-  readonly #dirty = new WorkQueue<true>();
+  readonly #dirty: WorkQueue<true>;
 
   constructor(modules: WithStore) {
     this.#modules = modules;
+    this.#dirty = new WorkQueue("directory-records", "task", modules);
+  }
+
+  get isolation(): Isolation {
+    return this.#dirty.isolation;
+  }
+
+  retry(key: string): void {
+    this.#dirty.retry(key);
   }
 
   init(view: StoreView): void {

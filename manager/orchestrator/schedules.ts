@@ -3,6 +3,7 @@ import { messageOf } from "../../lib/errors.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import { ChangeKind, type Service } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
+import type { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { TRANSACTION_CHANGES_MAX } from "./plan/draft.ts";
@@ -14,7 +15,7 @@ import { WorkQueue } from "./work-queue.ts";
 class Schedules implements Controller {
   readonly kinds = ["service", "task"] as const;
   readonly #modules: WithStore;
-  readonly #dirty = new WorkQueue<true>();
+  readonly #dirty: WorkQueue<true>;
   /** When each scheduled job has to be checked next. */
   readonly #wakeAt = new Map<string, number>();
   /** The time of the last check. */
@@ -22,6 +23,15 @@ class Schedules implements Controller {
 
   constructor(modules: WithStore) {
     this.#modules = modules;
+    this.#dirty = new WorkQueue("schedules", "service", modules);
+  }
+
+  get isolation(): Isolation {
+    return this.#dirty.isolation;
+  }
+
+  retry(key: string): void {
+    this.#dirty.retry(key);
   }
 
   init(view: StoreView): void {
@@ -69,10 +79,12 @@ class Schedules implements Controller {
   #planOne(service: Service, view: StoreView): SchedulePlan {
     const tasks = view.task.by("service", service.id);
     const rule = service.spec?.mode === "globalJob" ? BY_NODE : BY_NUMBER;
-    const { clock, log } = this.#modules;
+    const { clock, log, faults } = this.#modules;
     try {
       return planSchedule(service, { tasks, rule, now: clock.now() });
     } catch (error) {
+      // The queue sets the job aside, and reports it.
+      if (faults) throw error;
       // An invalid schedule must not stop the other jobs.
       log.warn({ serviceId: service.id, reason: messageOf(error) }, "schedule cannot be read");
       return { begun: undefined, wakeAt: Infinity };

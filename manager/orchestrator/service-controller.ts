@@ -4,6 +4,7 @@ import type { NodeLookup } from "../../model/task-state.ts";
 import { ChangeKind, type Service, type Task, type VolumeCopy } from "../../proto/generated.ts";
 import type { Controller, WithStore } from "../store/controller.ts";
 import { passageOf } from "../store/handover-lookup.ts";
+import type { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { STOPS_FIRST_FIELD } from "../store/unstorable.ts";
@@ -65,7 +66,7 @@ export class ServiceController implements Controller {
   readonly kinds = ["service", "task", "node", "cluster", "volumeCopy", "handover"] as const;
   readonly #mode: ServiceMode;
   readonly #modules: WithStore;
-  readonly #dirty = new WorkQueue<true>();
+  readonly #dirty: WorkQueue<true>;
   readonly #triggers = new Map<string, Triggers>();
   /** When each service's rest ends, on the monotonic clock, and whether it has to be planned then. */
   readonly #rests = new Map<string, { readonly untilMs: number; isDue: boolean }>();
@@ -78,8 +79,17 @@ export class ServiceController implements Controller {
   constructor(mode: ServiceMode, modules: WithStore) {
     this.#mode = mode;
     this.#modules = modules;
+    this.#dirty = new WorkQueue(`${mode.mode} orchestrator`, "service", modules);
     this.#node = (id) => modules.store.view.node.get(id);
     this.#timeline = new Timeline(readClocks(modules.clock));
+  }
+
+  get isolation(): Isolation {
+    return this.#dirty.isolation;
+  }
+
+  retry(key: string): void {
+    this.#dirty.retry(key);
   }
 
   init(view: StoreView): void {
@@ -152,13 +162,19 @@ export class ServiceController implements Controller {
   #plan(tx: Transaction): void {
     const draft = new Draft();
     let visited = 0;
+    let current = "";
     try {
       for (const [id] of this.#dirty) {
         if (draft.full || visited >= SLICE_TASKS_MAX) break;
+        current = id;
         visited += 1 + this.#planOne(id, tx.view, draft);
         if (!draft.full) this.#dirty.take(id);
       }
       applyDraft(draft, tx, this.#modules);
+    } catch (error) {
+      // A plan that was cut short may have left its table half changed.
+      this.#tables.delete(current);
+      throw error;
     } finally {
       draft.restoreSlots();
     }

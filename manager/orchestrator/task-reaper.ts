@@ -1,6 +1,7 @@
 import { hasEnded } from "../../model/task-state.ts";
 import { ChangeKind, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
+import type { Isolation } from "../store/isolation.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -35,7 +36,7 @@ class TaskReaper implements Controller {
   readonly kinds = ["cluster", "service", "task", "node"] as const;
   readonly #modules: WithStore;
   /** One task of each slot to check, by slot; tasks without a service by their id. */
-  readonly #dirty = new WorkQueue<string>();
+  readonly #dirty: WorkQueue<string>;
   #dirtySince = 0;
   /** Whether all tasks have yet to be checked. */
   #sweeps = false;
@@ -44,6 +45,15 @@ class TaskReaper implements Controller {
 
   constructor(modules: WithStore) {
     this.#modules = modules;
+    this.#dirty = new WorkQueue("task-reaper", "slot", modules);
+  }
+
+  get isolation(): Isolation {
+    return this.#dirty.isolation;
+  }
+
+  retry(key: string): void {
+    this.#dirty.retry(key);
   }
 
   init(): void {

@@ -40,8 +40,16 @@ export class Placer {
   /** Blocked groups whose latest reason is not yet written to all their tasks. */
   readonly #awaitingReason = new Set<Group>();
   #recheckAtMs = -Infinity;
+  readonly #isSetAside: (serviceId: string) => boolean;
+  /** The service that {@link decide} is at; empty between two. If it throws, this mirror is of no more use. */
+  currentServiceId = "";
 
-  constructor(facts: ClusterFacts = NO_FACTS) {
+  /** @param isSetAside whether the tasks of a service are left pending */
+  constructor(
+    facts: ClusterFacts = NO_FACTS,
+    isSetAside: (serviceId: string) => boolean = () => false,
+  ) {
+    this.#isSetAside = isSetAside;
     this.nodes = new NodeSet(facts);
     this.#preemptor = new Preemptor(this.nodes);
   }
@@ -66,7 +74,7 @@ export class Placer {
    */
   note(task: Task): void {
     if (this.#deciding.has(task.id)) return;
-    if (!isPending(task)) this.#pending.remove(task);
+    if (!isPending(task) || this.#isSetAside(task.serviceId)) this.#pending.remove(task);
     else if (schedulerOf(task) === "") this.#pending.put(task);
     else if (task.status?.err === "") this.#unlabelled.set(task.id, task);
   }
@@ -115,9 +123,16 @@ export class Placer {
       this.#unlabelled.delete(id);
       yield { task, err: waitingForScheduler(task), isBlocked: false };
     }
-    for (const task of this.#pending.takeGiven()) yield* this.#decideGiven(task, pipelines);
-    for (const group of this.#pending.takeReady(this.nodes))
+    for (const task of this.#pending.takeGiven()) {
+      this.currentServiceId = task.serviceId;
+      yield* this.#decideGiven(task, pipelines);
+    }
+    this.currentServiceId = "";
+    for (const group of this.#pending.takeReady(this.nodes)) {
+      this.currentServiceId = group.serviceId;
       yield* this.#decideGroup(group, options);
+    }
+    this.currentServiceId = "";
   }
 
   /**

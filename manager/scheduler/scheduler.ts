@@ -3,6 +3,7 @@ import { stateOf } from "../../model/task-state.ts";
 import { isOutdated } from "../../model/data/volume-copies.ts";
 import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
+import { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { LACKS_ROOM_FIELD } from "../store/unstorable.ts";
 import { awaitedOn, factsOf } from "./cluster-facts.ts";
@@ -28,12 +29,21 @@ export interface SchedulerModules extends WithStore {
 class Scheduler implements Controller {
   readonly kinds = ["node", "service", "task", "volume", "volumeCopy"] as const;
   readonly #modules: SchedulerModules;
-  readonly #placer: Placer;
+  readonly isolation: Isolation;
+  #placer: Placer;
   #hasScanned = false;
+  /** Whether a failed round may have left the mirror half changed. */
+  #isSpoilt = false;
 
   constructor(modules: SchedulerModules) {
     this.#modules = modules;
-    this.#placer = new Placer(factsOf(modules.store));
+    this.isolation = new Isolation({ loop: "scheduler", kind: "service" }, modules);
+    this.#placer = this.#newPlacer();
+  }
+
+  retry(serviceId: string): void {
+    const { view } = this.#modules.store;
+    for (const task of view.task.by("service", serviceId)) this.#placer.note(task);
   }
 
   /** The first round scans the initial state in slices. */
@@ -91,6 +101,12 @@ class Scheduler implements Controller {
     if (!batch.isEmpty) await flush();
     await Promise.all(writes);
     if (failures.length > 0) throw failures[0];
+    if (this.#isSpoilt) {
+      this.#placer = this.#newPlacer();
+      this.#hasScanned = false;
+      this.#isSpoilt = false;
+      return 0;
+    }
     const explainAtMs = this.#placer.explainAtMs;
     return explainAtMs === undefined ? undefined : explainAtMs - clock.monotonic();
   }
@@ -100,7 +116,18 @@ class Scheduler implements Controller {
     this.#hasScanned = true;
     const { placements, store } = this.#modules;
     if (placements) yield* placements.decide(this.#placer, store);
-    yield* this.#placer.decide(this.#options());
+    try {
+      yield* this.#placer.decide(this.#options());
+    } catch (error) {
+      if (this.#placer.currentServiceId === "") throw error;
+      // The decisions so far are each complete, and are written.
+      this.isolation.setAside(this.#placer.currentServiceId, error);
+      this.#isSpoilt = true;
+    }
+  }
+
+  #newPlacer(): Placer {
+    return new Placer(factsOf(this.#modules.store), (id) => this.isolation.has(id));
   }
 
   /** Reads the initial state. Events for objects that have not been read yet have the same effect as reading them. */

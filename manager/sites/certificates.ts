@@ -9,6 +9,7 @@ import { Scope } from "../../lib/scope.ts";
 import { make } from "../../proto/codec.ts";
 import type { SiteCertificate } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
+import { Isolation } from "../store/isolation.ts";
 import type { StoreView } from "../store/tables.ts";
 import { BusyAuthority, type OpenAuthority } from "./acme.ts";
 import { CHALLENGE_PATH, thumbprintOf } from "./caddy-config.ts";
@@ -43,6 +44,7 @@ class Certificates implements Controller {
   readonly kinds = ["proxy", "siteCertificate"] as const;
   readonly #modules: CertificateModules;
   readonly #scope: Scope;
+  readonly isolation: Isolation;
   readonly #busy = new Set<string>();
   /** When each name was last called, by the monotonic clock. */
   readonly #calledAt = new Map<string, number>();
@@ -52,6 +54,7 @@ class Certificates implements Controller {
   constructor(modules: CertificateModules, scope: Scope) {
     this.#modules = modules;
     this.#scope = scope;
+    this.isolation = new Isolation({ loop: "certificates", kind: "site" }, modules);
   }
 
   init(_: StoreView, wake: () => void): void {
@@ -73,6 +76,7 @@ class Certificates implements Controller {
     const turnOf = ({ name }: Host): number => this.#calledAt.get(name) ?? -1;
     for (const host of hostsOf(store.view, proxy).toSorted((a, b) => turnOf(a) - turnOf(b))) {
       if (!proxy.status?.served[host.name] || this.#busy.has(host.name)) continue;
+      if (this.isolation.has(host.name)) continue;
       const inMs = this.#dueIn(host, proxy);
       if (inMs > 0) waitMs = Math.min(waitMs, inMs);
       else if (this.#busy.size < AT_ONCE_MAX) this.#start(host, proxy);
@@ -95,7 +99,15 @@ class Certificates implements Controller {
   #start(host: Host, proxy: EnabledProxy): void {
     this.#busy.add(host.name);
     this.#scope.run(async (signal) => {
-      await this.#tend(host, proxy, signal);
+      try {
+        await this.#tend(host, proxy, signal);
+        this.isolation.passed(host.name);
+      } catch (error) {
+        signal.throwIfAborted();
+        this.isolation.setAside(host.name, error);
+        // It is due again, whatever has failed.
+        this.#calledAt.delete(host.name);
+      }
       this.#busy.delete(host.name);
       this.#wake();
     });

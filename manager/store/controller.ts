@@ -2,15 +2,21 @@ import { onAbort } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import type { BaseModules } from "../../lib/base-modules.ts";
 import type { Cancel } from "../../lib/clock.ts";
+import type { WithFaults } from "../../lib/faults.ts";
 import type { Kind } from "./schema.ts";
 import type { Store } from "./store.ts";
 import type { StoreEvent, StoreView } from "./tables.ts";
+import type { Isolation } from "./isolation.ts";
+
+/** While an object is set aside, its own timer may be overdue. This keeps the controller from spinning on it. */
+const FAILING_WAIT_MS_MIN = 250;
 
 /** The store, and those of the base modules that a part of the manager uses. */
 export type WithStore<Used extends keyof BaseModules = keyof BaseModules> = Pick<
   BaseModules,
   Used
-> & { readonly store: Store };
+> &
+  WithFaults & { readonly store: Store };
 
 /**
  * A controller reacts to the store in two phases. `mark` runs while a commit is applied and only records what changed.
@@ -19,6 +25,10 @@ export type WithStore<Used extends keyof BaseModules = keyof BaseModules> = Pick
 export interface Controller {
   /** The kinds of objects it watches. Events of other kinds neither mark nor wake it. */
   readonly kinds: readonly Kind[];
+  /** The objects that it fails for. `act` is called again when one of them is due. */
+  readonly isolation?: Isolation;
+  /** Marks such an object again. Without it, `act` has to find the work itself. */
+  retry?(id: string): void;
   /**
    * Marks everything in the initial state that needs work. `wake` triggers another `act`, for controllers that also
    * react to something other than the store.
@@ -44,12 +54,18 @@ export async function runController(
 ): Promise<void> {
   const wakeup = new AutoResetEvent();
   let cancelTimer: Cancel = () => {};
+  let failure: { readonly error: unknown } | undefined;
   const unsubscribe = store.onCommit(({ events }) => {
     let concerns = false;
-    for (const event of events) {
-      if (!controller.kinds.includes(event.kind)) continue;
-      controller.mark?.(event);
-      concerns = true;
+    try {
+      for (const event of events) {
+        if (!controller.kinds.includes(event.kind)) continue;
+        concerns = true;
+        controller.mark?.(event);
+      }
+    } catch (error) {
+      // It ends this controller, whose marks are incomplete now, and not the commit.
+      failure ??= { error };
     }
     if (concerns) wakeup.set();
   });
@@ -60,7 +76,12 @@ export async function runController(
     for (;;) {
       await wakeup.wait();
       if (signal.aborted) return;
-      const wait = await controller.act(signal);
+      if (failure) throw failure.error;
+      for (const id of controller.isolation?.release() ?? []) controller.retry?.(id);
+      let wait = await controller.act(signal);
+      const retryMs = controller.isolation?.waitMs;
+      if (retryMs !== undefined)
+        wait = Math.max(FAILING_WAIT_MS_MIN, Math.min(wait ?? Infinity, retryMs));
       if (wait === undefined) continue;
       cancelTimer();
       // Rounded up: a fraction too small to advance the clock would repeat the call forever.

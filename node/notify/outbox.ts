@@ -30,7 +30,7 @@ export interface Keeper {
   readonly recordsLoss?: () => boolean;
 }
 
-export interface OutboxModules extends Pick<BaseModules, "clock" | "log"> {
+export interface OutboxModules extends Pick<BaseModules, "clock" | "log" | "faults"> {
   /** @default callWebhook */
   readonly call?: typeof callWebhook;
 }
@@ -159,6 +159,10 @@ export class Outbox {
       if (!this.#isSaveFailing)
         this.#modules.log.warn(fields, "the state of notifications cannot be saved; trying again");
       this.#isSaveFailing = true;
+      this.#modules.faults?.caught(
+        { loop: "notifications", kind: "receiver", id: this.receiver.id },
+        error,
+      );
     }
   }
 }

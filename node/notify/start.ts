@@ -11,8 +11,10 @@ const PAUSE_MIN_MS = 1_000;
 /** A longer gap between rounds means that this process stalled, and does not count towards the age of findings. */
 const COUNTED_MS_MAX = 20_000;
 
+const WORK = { loop: "notifications" } as const;
+
 async function run(file: string, modules: NotifierModules, signal: AbortSignal): Promise<void> {
-  const { clock, log, manager } = modules;
+  const { clock, log, faults, manager } = modules;
   let notifier: Notifier | undefined;
   let lastMs = clock.monotonic();
   while (!signal.aborted) {
@@ -26,8 +28,11 @@ async function run(file: string, modules: NotifierModules, signal: AbortSignal):
       // Loaded on demand, because most nodes never need it.
       notifier ??= new (await import("./notifier.ts")).Notifier(file, modules);
       await notifier.round(elapsedMs, signal);
+      faults?.passed(WORK);
     } catch (error) {
-      if (!signal.aborted) log.error({ err: error }, "notifications could not be prepared");
+      if (signal.aborted) return;
+      log.error({ err: error }, "notifications could not be prepared");
+      faults?.failed(WORK, error);
     }
   }
 }

@@ -1,5 +1,6 @@
 import { linked } from "../../lib/abort.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
+import type { WithFaults } from "../../lib/faults.ts";
 import type { Logger } from "../../lib/log.ts";
 import { Scope } from "../../lib/scope.ts";
 import type { Caller } from "../../proto/call.ts";
@@ -18,7 +19,7 @@ const BUSY = new SwarmError(
   `the node answers ${SESSIONS_MAX} requests for access to its tasks already`,
 );
 
-export interface AccessListenerModules extends AnswerModules {
+export interface AccessListenerModules extends AnswerModules, WithFaults {
   readonly broker: ReachBrokerApi;
   readonly log: Logger;
 }
@@ -98,7 +99,7 @@ function failure(error: unknown): ServeAccessRequest {
 async function* replies(
   notice: AccessNotice,
   answer: Answer,
-  { log }: AccessListenerModules,
+  { log, faults }: AccessListenerModules,
   signal: AbortSignal,
 ): AsyncIterable<ServeAccessRequest> {
   yield make("ServeAccessRequest", { id: notice.id });
@@ -107,7 +108,10 @@ async function* replies(
     yield make("ServeAccessRequest", { done: true });
   } catch (error) {
     if (signal.aborted) return;
-    if (!isSwarmError(error)) log.error({ err: error }, "a request for access to a task failed");
+    if (!isSwarmError(error)) {
+      log.error({ err: error }, "a request for access to a task failed");
+      faults?.caught({ loop: "taskAccess" }, error);
+    }
     yield failure(error);
   }
 }

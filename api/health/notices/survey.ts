@@ -113,7 +113,8 @@ function conditionOf({ Code, Subject }: Pick<Finding, "Code" | "Subject">): stri
 
 function checkedIn(facts: Facts, findings: readonly Finding[]): Survey["isChecked"] {
   const { nodes = [], managers = [], swarm, failures } = facts;
-  const isComplete = Object.keys(failures).length === 0;
+  const isComplete =
+    Object.keys(failures).length === 0 && !findings.some(({ Code }) => Code === "check-failed");
   const others = new Set(nodes.map(({ ID }) => ID).filter((id) => id !== swarm.NodeID));
   const silent = new Set([
     ...nodes.filter(({ Status }) => Status.State !== "ready").map(({ ID }) => ID),

@@ -7,6 +7,7 @@ import {
   type Service,
 } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
+import { Isolation } from "../../store/isolation.ts";
 import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { drillStatusOf, isDrillDue, noteDrill } from "./drill-status.ts";
@@ -65,10 +66,14 @@ export async function runDrillSchedules(
 ): Promise<void> {
   const { store, clock } = modules;
   const dueSince = (service: Service): number => drillStatusOf(service).dueSinceMs || clock.now();
+  const isolation = new Isolation({ loop: "drill schedule", kind: "service" }, modules);
   for (;;) {
     await sleep(clock, CLOCK_LOOK_MS, signal);
     await removeLeftScratch(modules, signal);
-    const due = [...store.view.service.all()].filter((one) => isDrillDue(one, clock.now()));
+    isolation.release();
+    const due = [...store.view.service.all()].filter((one) =>
+      isolation.attempt(one.id, () => isDrillDue(one, clock.now())),
+    );
     for (const { id } of due.sort((a, b) => dueSince(a) - dueSince(b))) {
       // Its drill may have ended while those before it were stored.
       const service = store.view.service.get(id);

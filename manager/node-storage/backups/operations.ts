@@ -236,6 +236,7 @@ export class Operations {
         { subject: operation.subject, reason: messageOf(error) },
         "the result of an operation on volumes was not stored",
       );
+      this.#modules.faults?.failed({ loop: "dataOperations", kind: "operation", id }, error);
     } finally {
       this.#running.delete(id);
       if (this.#isUnfinished(id)) this.#notBeforeMs.set(id, clock.monotonic() + AGAIN_MS);

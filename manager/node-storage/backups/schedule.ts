@@ -10,6 +10,7 @@ import {
 import type { DataModules } from "../modules.ts";
 import { replicaVolumesOf } from "./replica-volumes.ts";
 import type { Run } from "./schedule-loop.ts";
+import type { Isolation } from "../../store/isolation.ts";
 
 export function backupOf(service: Service): Run {
   return {
@@ -23,22 +24,24 @@ export function backupOf(service: Service): Run {
 export function* dueBackups(
   all: readonly DataOperation[],
   { store, clock }: Pick<DataModules, "store" | "clock">,
+  isolation: Isolation,
 ): Iterable<Run> {
   const latest = new Map<string, DataOperation>();
   for (const one of all)
     if (one.kind === "backup" && isLater(one, latest.get(one.serviceId)))
       latest.set(one.serviceId, one);
   const scheduled = [...store.view.service.all()].filter(({ spec }) => spec?.volumeBackup);
-  for (const service of scheduled) {
+  const needsBackup = (service: Service): boolean => {
     const rule = service.spec?.volumeBackup;
     const last = latest.get(service.id);
-    if (!rule || last?.phase === Phase.RUNNING) continue;
+    if (!rule || last?.phase === Phase.RUNNING) return false;
     const lastMs = last?.dueAtMs ?? service.backupStatus?.triedAtMs;
-    if (!isDue({ rule, lastMs, setAtMs: scheduleSetAtMs(service) }, clock.now())) continue;
+    if (!isDue({ rule, lastMs, setAtMs: scheduleSetAtMs(service) }, clock.now())) return false;
     // One that was created stopped has no data yet.
-    if (service.spec?.stopped && replicaVolumesOf(store.view, service).length === 0) continue;
-    yield backupOf(service);
-  }
+    return !service.spec?.stopped || replicaVolumesOf(store.view, service).length > 0;
+  };
+  for (const service of scheduled)
+    if (isolation.attempt(service.id, () => needsBackup(service))) yield backupOf(service);
 }
 
 /** By the versions in the store, which no clock affects. Operations that are not stored are listed in their order. */

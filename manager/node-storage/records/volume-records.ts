@@ -15,6 +15,7 @@ import { make } from "../../../proto/codec.ts";
 import { ChangeKind, type Inventory, type Task } from "../../../proto/generated.ts";
 import { decidedBy, type Occasion } from "../../store/asker.ts";
 import type { Controller, WithStore } from "../../store/controller.ts";
+import { Isolation } from "../../store/isolation.ts";
 import { versionOf } from "../../store/table.ts";
 import type { StoreEvent, StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
@@ -44,6 +45,7 @@ interface Modules extends WithStore {
 export class VolumeRecords implements Controller {
   readonly kinds = ["task", "node", "service"] as const;
   readonly #modules: Modules;
+  readonly isolation: Isolation;
   readonly #life: AbortSignal;
   /** Changed tasks in their last seen state, because they may be removed before they are processed. */
   readonly #tasks = new Map<string, Task>();
@@ -58,6 +60,7 @@ export class VolumeRecords implements Controller {
   constructor(modules: Modules, life: AbortSignal) {
     this.#modules = modules;
     this.#life = life;
+    this.isolation = new Isolation({ loop: "volumeRecords", kind: "task" }, modules);
   }
 
   /** False while some manager cannot store records. */
@@ -86,7 +89,7 @@ export class VolumeRecords implements Controller {
     if (!this.#hasScanned)
       await inSlices(store.scan("task"), (task) => this.#markTask(task), clock, signal);
     this.#hasScanned = true;
-    while (this.#tasks.size > 0) {
+    while (this.#hasTasksToNote()) {
       const noted = await this.#write((tx) => this.#noteTasks(tx), signal);
       for (const task of noted ?? [])
         if (this.#tasks.get(task.id) === task) this.#tasks.delete(task.id);
@@ -135,7 +138,7 @@ export class VolumeRecords implements Controller {
   /** Takes the digests of a heartbeat. If they differ from the records, the node is asked for its volumes. */
   onHeartbeat(nodeId: string, volumes: string, generations = ""): void {
     if (this.#listing.has(nodeId) || !this.areKept) return;
-    const { store, log } = this.#modules;
+    const { store, log, faults } = this.#modules;
     const digest = volumes + (store.heldBack.has(GENERATION_FIELD) ? "" : generations);
     // A record that can be confirmed now is compared with a new list, since the last node may just have gone down.
     const mustList =
@@ -151,8 +154,10 @@ export class VolumeRecords implements Controller {
     if (!mustList && this.#digestOf(nodeId) === digest)
       return void this.#agreed.set(nodeId, digest);
     this.#listing.add(nodeId);
+    const work = { loop: "volumeRecords", kind: "node", id: nodeId };
     this.refresh(nodeId, this.#life)
       .then(() => {
+        faults?.passed(work);
         // A restored record keeps its old generation, so it cannot match yet.
         const isOpen = [...store.view.volumeCopy.by("node", nodeId)].some(isRestored);
         if (digest === "" || isOpen) this.#agreed.set(nodeId, digest);
@@ -160,6 +165,7 @@ export class VolumeRecords implements Controller {
       .catch((error: unknown) => {
         if (this.#life.aborted) return;
         this.#restored.noteFailure(nodeId);
+        faults?.caught(work, error);
         log.warn({ nodeId, reason: messageOf(error) }, "the volumes of a node could not be listed");
       })
       .finally(() => this.#listing.delete(nodeId));
@@ -263,16 +269,28 @@ export class VolumeRecords implements Controller {
       .catch(onCode(undefined, "out-of-sequence", "not-found", "exists"));
   }
 
+  #hasTasksToNote(): boolean {
+    for (const id of this.#tasks.keys()) if (!this.isolation.has(id)) return true;
+    return false;
+  }
+
   #noteTasks(tx: Transaction): readonly Task[] {
     const draft = new CopyDraft(tx.view);
     const noted: Task[] = [];
+    const marks: Task[] = [];
     for (const seen of this.#tasks.values()) {
       if (noted.length >= TASKS_PER_TRANSACTION_MAX || draft.size >= RECORD_CHANGES_MAX) break;
+      if (this.isolation.has(seen.id)) continue;
       const stored = tx.view.task.get(seen.id);
-      const marked = noteUse(stored ?? seen, draft, this.#moment());
-      if (stored) tx.update("task", marked);
+      const marked = this.isolation.attempt(seen.id, () =>
+        noteUse(stored ?? seen, draft, this.#moment()),
+      );
+      // The draft may have a part of its changes, so the others are noted in a new one.
+      if (!marked) return [];
+      if (stored) marks.push(marked);
       noted.push(seen);
     }
+    for (const marked of marks) tx.update("task", marked);
     draft.write(tx);
     return noted;
   }

@@ -5,6 +5,7 @@ import { diagnose } from "../../../api/health/diagnose.ts";
 import type { Facts } from "../../../api/health/facts.ts";
 import { dataTools } from "../../../api/health/host-checks.ts";
 import { CUT_OFF_MESSAGE } from "../../../contract/node-conditions.ts";
+import { leaderSurvey } from "../../../api/health/notices/survey.ts";
 
 const NOW = Date.parse("2026-12-24T18:00:00Z");
 const DAY_MS = 24 * 3600 * 1000;
@@ -438,5 +439,34 @@ describe("the check of conditions", () => {
     assert.deepEqual(codes({ host: { ...WELL.host!, Conditions: [down] } }), ["engine-down"]);
     const nodes = ["m1", "m2", "m3"].map((name) => withConditions(name, [down]));
     assert.equal(codes({ nodes })[0], "many-engines-failed");
+  });
+});
+
+describe("the doctor's view of Skep's own faults", () => {
+  const fault = { Loop: "scheduler", Since: new Date(NOW - 300_000).toISOString(), Times: 33 };
+  const Faults = [{ ...fault, Kind: "task", ID: "t1", Error: "TypeError: x is undefined" }];
+  const managers = [manager("m1"), manager("m2", { Faults }), manager("m3")];
+
+  it("shows and notifies what keeps failing on another manager", () => {
+    assert.deepEqual(found({ managers }), {
+      steps: ["broken: on host-m2: journalctl --unit swarmd --lines 50"],
+      text: "on node host-m2, a part of swarmd keeps failing (scheduler) for task t1: 33 times in 5 minutes: TypeError: x is undefined",
+    });
+    const { findings } = leaderSurvey({ ...WELL, managers });
+    assert.deepEqual(
+      findings.map(({ Code }) => Code),
+      ["loop-failing"],
+    );
+  });
+
+  it("reports a check that throws, runs the others, and resolves no earlier finding", () => {
+    const facts = { ...WELL, managers, receivers: [null as never] };
+    const { Findings } = diagnose(facts);
+    assert.deepEqual(
+      Findings.map(({ Code, Level }) => `${Level} ${Code}`),
+      ["broken loop-failing", "broken check-failed"],
+    );
+    assert.match(Findings[1]?.Cause ?? "", /\(receivers\)/);
+    assert.equal(leaderSurvey(facts).isChecked(Findings[0]!), false);
   });
 });

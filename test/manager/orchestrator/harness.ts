@@ -1,5 +1,6 @@
 import { setMaxListeners } from "node:events";
 import { every } from "../../../lib/clock.ts";
+import { Faults } from "../../../lib/faults.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { runController, type WithStore } from "../../../manager/store/controller.ts";
@@ -28,6 +29,8 @@ export interface HarnessOptions {
   readonly commitEveryMs?: number;
   /** Whether `loops` has the real scheduler. */
   readonly hasScheduler?: boolean;
+  /** Whether the loops note their faults and go on. Otherwise an error fails the test. */
+  readonly hasFaults?: boolean;
 }
 
 /** One manager's store in virtual time, with controllers under test and scripted agents. */
@@ -37,11 +40,13 @@ export class Harness {
   readonly store = new Store({ clock: this.clock, random: this.random });
   readonly raft = new LocalRaft(this.store);
   readonly agents: ScriptedAgents;
+  readonly faults: Faults | undefined;
   readonly #loops: readonly Loop[];
   #abort = new AbortController();
   #running: Promise<unknown> = Promise.resolve();
 
-  private constructor({ loops, fate, hasScheduler }: HarnessOptions) {
+  private constructor({ loops, fate, hasScheduler, hasFaults }: HarnessOptions) {
+    this.faults = hasFaults ? new Faults(this.clock) : undefined;
     this.store.attach(this.raft);
     this.agents = new ScriptedAgents(this, fate);
     this.agents.assigns = !hasScheduler;
@@ -70,7 +75,8 @@ export class Harness {
     this.#abort = new AbortController();
     const { signal } = this.#abort;
     setMaxListeners(0, signal);
-    const modules = { store: this.store, clock: this.clock, random: this.random, log: silentLog };
+    const { store, clock, random, faults } = this;
+    const modules = { store, clock, random, faults, log: silentLog };
     this.#running = Promise.all([
       runController(this.agents, this, signal),
       ...this.#loops.map((loop) => loop(modules, signal)),

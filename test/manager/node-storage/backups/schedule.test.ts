@@ -18,6 +18,7 @@ import { STORABLE } from "../../../../proto/storable.ts";
 import { aNode } from "../../../fakes/objects.ts";
 import { SimClock } from "../../../fakes/sim-clock.ts";
 import { aMember, aServiceSpec, ControlHarness } from "../../control/harness.ts";
+import { Isolation } from "../../../../manager/store/isolation.ts";
 
 const AT_THREE = { cron: "0 3 * * *" };
 const AT_FOUR = { cron: "0 4 * * *" };
@@ -51,7 +52,10 @@ describe("the backup schedule of a service", () => {
 
   function isDueAt(day: number, hour: number): boolean {
     goTo(day, hour);
-    return [...dueBackups([], { store: h.store, clock })].length > 0;
+    return (
+      [...dueBackups([], { store: h.store, clock }, new Isolation({ loop: "backups" }, {}))]
+        .length > 0
+    );
   }
 
   beforeEach(async () => {

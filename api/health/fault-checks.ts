@@ -1,0 +1,29 @@
+import type { KnownFinding, LoopFault } from "../../contract/api/skep-types.ts";
+import { humanDuration } from "../../lib/ago.ts";
+import { aboutNode, aboutService, on, SHOW_LOG, type Check } from "./check.ts";
+import type { Facts } from "./facts.ts";
+
+function findingOf(facts: Facts, nodeId: string, fault: LoopFault): KnownFinding {
+  const { Loop, Kind, ID, Since, Times, Error: error = "an admin can see the error" } = fault;
+  const node = aboutNode(facts, nodeId);
+  const service = Kind === "service" ? facts.services?.find((one) => one.ID === ID) : undefined;
+  const Subject = service ? aboutService(service) : node;
+  const object = Kind ? ` for ${Kind} ${service ? Subject.Name : ID}` : "";
+  const lasted = humanDuration(facts.nowMs - Date.parse(Since)).toLowerCase();
+  return {
+    Code: "loop-failing",
+    Level: "broken",
+    Subject,
+    Cause: `on node ${node.Name}, a part of swarmd keeps failing (${Loop})${object}`,
+    Evidence: `${Times} times in ${lasted}: ${error}`,
+    Next: on(facts, node, SHOW_LOG),
+  };
+}
+
+/** Reports what keeps failing in the managers. Workers have conditions for it. */
+export const faults: Check = (facts) => ({
+  well: "",
+  findings: (facts.managers ?? []).flatMap(({ NodeID, Report }) =>
+    (Report?.Faults ?? []).map((fault) => findingOf(facts, NodeID, fault)),
+  ),
+});

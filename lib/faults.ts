@@ -1,0 +1,148 @@
+/** What keeps failing in this process because of a fault of its own. `swarm doctor` shows it. */
+import { AutoResetEvent } from "./auto-reset-event.ts";
+import type { Clock } from "./clock.ts";
+import { isErrnoException } from "./errno.ts";
+import { errorText } from "./error-text.ts";
+import { hasReason, isRetryable, isSwarmError } from "./errors.ts";
+
+export const FAULTS_MAX = 100;
+
+/** Work counts as well again after twice its longest pause between two failures, and this much more. */
+const QUIET_MS = 10_000;
+
+/** Stands for the pause between a user's requests, so that their fault is still shown when the doctor is asked next. */
+export const REQUESTS_APART_MS = 30_000;
+
+/** How many failures without a success make a fault, and how far apart they may be. */
+const STREAKS = {
+  fault: { times: 3, apartMs: 15 * 60_000 },
+  // A busy swarm has conflicts now and then, but not without a break.
+  conflict: { times: 30, apartMs: 10_000 },
+} as const;
+
+export interface Work {
+  /** The name of a loop, or of a kind of request. */
+  readonly loop: string;
+  /** The kind and id of the one object that it fails for. @default none */
+  readonly kind?: string;
+  readonly id?: string;
+  /** The pause between attempts, if that is long. @default as observed */
+  readonly everyMs?: number;
+}
+
+export interface Fault extends Required<Omit<Work, "everyMs">> {
+  /** By the wall clock. */
+  readonly sinceMs: number;
+  readonly times: number;
+  /** The last one. */
+  readonly error: string;
+}
+
+interface Streak extends Fault {
+  readonly isLong: boolean;
+  /** Monotonic. */
+  readonly lastMs: number;
+  readonly pauseMs: number;
+}
+
+/**
+ * Expected errors pass by themselves or have a finding of their own: no leader, a node that does not answer, a full disk.
+ */
+export function natureOf(error: unknown): "expected" | keyof typeof STREAKS {
+  if (hasReason(error, "too-large")) return "fault";
+  if (isSwarmError(error, "out-of-sequence", "not-found")) return "conflict";
+  const isExpected =
+    isRetryable(error) ||
+    isSwarmError(error, "cancelled", "unimplemented") ||
+    hasReason(error, "quota-exceeded") ||
+    isErrnoException(error, "ENOSPC", "EDQUOT", "EROFS", "EIO");
+  return isExpected ? "expected" : "fault";
+}
+
+function keyOf({ loop, kind = "", id = "" }: Work): string {
+  return `${loop} ${kind} ${id}`;
+}
+
+/** Has no timer: a fault that is not repeated, such as that of a removed object, is left out when the list is read. */
+export class Faults {
+  readonly clock: Clock;
+  /** Set whenever a fault is repeated, for the one reader that follows them. */
+  readonly repeated = new AutoResetEvent();
+  readonly #streaks = new Map<string, Streak>();
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  /** The oldest first. */
+  get list(): readonly Fault[] {
+    return [...this.#streaks.values()]
+      .filter((streak) => this.#isShown(streak))
+      .map(({ loop, kind, id, sinceMs, times, error }) => ({
+        loop,
+        kind,
+        id,
+        sinceMs,
+        times,
+        error,
+      }));
+  }
+
+  /** Notes a failure, unless its error is expected. Returns how often the work has failed in a row. */
+  failed(work: Work, error: unknown): number {
+    const nature = natureOf(error);
+    if (nature === "expected") return 0;
+    const { loop, kind = "", id = "", everyMs = 0 } = work;
+    const rule = STREAKS[nature];
+    const lastMs = this.clock.monotonic();
+    const known = this.#streaks.get(keyOf(work));
+    const before = known && lastMs - known.lastMs <= rule.apartMs + everyMs ? known : undefined;
+    const times = (before?.times ?? 0) + 1;
+    const streak: Streak = {
+      loop,
+      kind,
+      id,
+      sinceMs: before?.sinceMs ?? this.clock.now(),
+      times,
+      error: errorText(error),
+      isLong: times >= rule.times || before?.isLong === true,
+      lastMs,
+      pauseMs: Math.max(everyMs, before ? Math.max(before.pauseMs, lastMs - before.lastMs) : 0),
+    };
+    if (known || this.#makeRoom()) this.#streaks.set(keyOf(work), streak);
+    if (streak.isLong) this.repeated.set();
+    return times;
+  }
+
+  /** Like {@link failed}, for work that others may refuse, or that depends on the machine: only bugs count. */
+  caught(work: Work, error: unknown): void {
+    const isBug = isSwarmError(error) ? error.code === "internal" : !isErrnoException(error);
+    if (isBug) this.failed(work, error);
+  }
+
+  passed(work: Work): void {
+    if (this.#streaks.size > 0) this.#streaks.delete(keyOf(work));
+  }
+
+  /** For work that this process no longer does. What it still does is noted again by its next failures. */
+  clear(): void {
+    this.#streaks.clear();
+  }
+
+  #isShown({ isLong, lastMs, pauseMs }: Streak): boolean {
+    return isLong && this.clock.monotonic() - lastMs < 2 * pauseMs + QUIET_MS;
+  }
+
+  /** Streaks that go on keep their place. If many objects took each other's, none would ever get long. */
+  #makeRoom(): boolean {
+    if (this.#streaks.size < FAULTS_MAX) return true;
+    for (const [key, streak] of this.#streaks)
+      if (!this.#isShown({ ...streak, isLong: true })) return this.#streaks.delete(key);
+    return false;
+  }
+}
+
+export interface WithFaults {
+  /** @default nothing is noted, and so the error of one object ends its whole loop */
+  readonly faults?: Faults | undefined;
+}

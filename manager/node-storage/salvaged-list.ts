@@ -1,0 +1,84 @@
+/** The list of volumes for users when the usual one has failed, so that one bad record does not hide the others. */
+import { InvariantError } from "../../lib/assert.ts";
+import { isSwarmError } from "../../lib/errors.ts";
+import { REQUESTS_APART_MS, type Work } from "../../lib/faults.ts";
+import { copyId } from "../../model/data/volume-copies.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  PruneClass,
+  type Inventory,
+  type ListVolumesWork,
+  type NodeVolume,
+} from "../../proto/generated.ts";
+import { askForVolumes } from "./inventory.ts";
+import type { DataModules } from "./modules.ts";
+import { described, unlisted } from "./records/listing.ts";
+import { visibleVolumes } from "./team-scope.ts";
+
+/** The doctor reads the records too. Its success must not end the fault of another kind of list. */
+export function listingOf({ recorded, troubled, name, node }: ListVolumesWork): Work {
+  const source = troubled ? "troubled volumes" : recorded ? "volume records" : "volumes";
+  const part = name === "" && node === "" ? "all" : "some";
+  return { loop: `listing ${part} ${source}`, everyMs: REQUESTS_APART_MS };
+}
+
+function idOf({ nodeId, volume }: NodeVolume): string {
+  return volume ? copyId(nodeId, volume) : "";
+}
+
+/**
+ * Describes each volume alone. The result says that it is incomplete, and protects every volume, because the records may
+ * be outdated. Operations on data never use it.
+ * @throws `error`, which has ended the usual list, unless it is a bug that can be reported
+ */
+export async function salvagedList(
+  modules: DataModules,
+  request: ListVolumesWork,
+  error: unknown,
+  signal: AbortSignal,
+): Promise<Inventory> {
+  const { store, records, faults, log } = modules;
+  if (!faults || signal.aborted || isSwarmError(error) || error instanceof InvariantError)
+    throw error;
+  log.error({ err: error }, "the volumes could not be listed completely");
+  faults.failed(listingOf(request), error);
+  const isAsked = !request.recorded && !request.troubled;
+  const found = isAsked ? await askForVolumes(modules, request, signal) : make("Inventory");
+  const { view } = store;
+  const listed = new Set(found.volumes.map(idOf));
+  const nodeId = request.node === "" ? "" : view.node.resolve(request.node).id;
+  const others = [...view.volumeCopy.all()].filter(
+    (copy) =>
+      !listed.has(copy.id) &&
+      [copy.name, ""].includes(request.name) &&
+      [copy.nodeId, ""].includes(nodeId),
+  );
+  const failedOn = new Set<string>();
+  const volumes = [...found.volumes, ...others.map(unlisted)].flatMap((one) => {
+    try {
+      return described(view, [one], records.areKept);
+    } catch {
+      failedOn.add(one.nodeId);
+      return { ...one, record: view.volumeCopy.get(idOf(one)) ?? null };
+    }
+  });
+  const incomplete = failedOn.size > 0 ? failedOn : new Set(volumes.map((one) => one.nodeId));
+  const reasonFor = (id: string): string =>
+    `the records of some volumes${id && ` on ${modules.nodes.nameOf(id)}`} cannot be read: see "swarm doctor"`;
+  return make("Inventory", {
+    hasRecords: records.areKept,
+    volumes: visibleVolumes(modules, volumes).map((one) => ({
+      ...one,
+      isProtected: true,
+      pruneClass: PruneClass.KEPT,
+    })),
+    unasked: [
+      ...found.unasked,
+      ...(incomplete.size > 0 ? [...incomplete] : [nodeId]).map((id) => ({
+        nodeId: id,
+        reason: reasonFor(id),
+        isOlder: false,
+      })),
+    ],
+  });
+}
