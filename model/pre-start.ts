@@ -10,13 +10,13 @@ import {
   type TaskSpec,
 } from "../proto/generated.ts";
 import { containersOf, type MaybeSpec, stepContainer } from "./containers.ts";
+import { waitsInComposeMode } from "./data/volume-policy.ts";
 import { plainEndpoint } from "./endpoint.ts";
 import { ownerOf } from "./owner.ts";
 import { registryAuthFor } from "./registry-logins.ts";
 import { replicasOf } from "./scale.ts";
 import { specDigest } from "./spec-digest.ts";
 import { essence } from "./up-to-date.ts";
-import { waitsInComposeMode } from "./data/volume-binding.ts";
 
 /** Names of services have at most 63 characters. */
 const NAME_CHARS_MAX = 43;

@@ -34,3 +34,8 @@ export function holdsClients(service: Scaled): boolean {
   const { autoscale } = service.spec ?? {};
   return autoscale?.replicasMin === 0 && !autoscale.dryRun && !isStoppedOrAtZero(service);
 }
+
+export function slotCount(service: Service): number {
+  const { spec } = service;
+  return spec?.mode === "replicatedJob" ? spec.replicatedJob.totalCompletions : replicasOf(service);
+}

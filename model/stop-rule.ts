@@ -13,6 +13,7 @@ import {
 } from "../proto/generated.ts";
 import { storageAt } from "./data/bind-sources.ts";
 import { nodeFits } from "./constraint.ts";
+import type { DataContext } from "./data/volume-policy.ts";
 import { hasPassed } from "./pre-start.ts";
 import { isBlocked, isStoppingFirst, mayHaveStarted, takesNoRoom } from "./replacement-phase.ts";
 import { replicasOf } from "./scale.ts";
@@ -31,7 +32,6 @@ import {
 } from "./task-state.ts";
 import { storageOf } from "./data/task-storage.ts";
 import { updateOptions } from "./update-options.ts";
-import type { DataContext } from "./data/volume-binding.ts";
 import type { VolumeLookup } from "./data/volume-copies.ts";
 import { isPerSlot } from "./data/volume-mounts.ts";
 import { hasImageVolumes } from "./data/image-volumes.ts";

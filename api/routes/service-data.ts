@@ -1,9 +1,9 @@
 /** What the API adds and says when a service is written, so that its data is protected as its user expects. */
 import { COMPOSE_LABEL, DATA_LABEL } from "../../contract/api/labels.ts";
 import { isDeclaredData, isSystemPath, mayHoldData } from "../../contract/bind-mount.ts";
+import { hasWaitPolicy } from "../../model/data/volume-policy.ts";
 import { labelOf } from "../../model/owner.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
-import { hasWaitPolicy } from "../../model/data/volume-binding.ts";
 import { allOf } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import { MountType, type Mount, type ServiceSpec } from "../../proto/generated.ts";

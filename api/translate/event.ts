@@ -1,3 +1,4 @@
+import { leftVolumesOf } from "../../model/data/task-notes.ts";
 import {
   ChangeKind,
   TaskState,
@@ -9,7 +10,6 @@ import {
   type WatchEvent,
 } from "../../proto/generated.ts";
 import { replicasOf } from "../../model/scale.ts";
-import { leftVolumesOf } from "../../model/data/task-storage.ts";
 import { taskName } from "../../model/task-name.ts";
 import { stateOf } from "../../model/task-state.ts";
 import type { ApiVersion } from "../api-version.ts";

@@ -18,7 +18,7 @@ import type { Tree } from "../../lib/json-tree.ts";
 import { isSkepLabel, optionOf, unknownLabel } from "../../contract/options/labels.ts";
 import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../contract/options/table.ts";
 import { refuse } from "../../contract/options/values.ts";
-import { leftDirectoriesOf, leftVolumesOf } from "../../model/data/task-storage.ts";
+import { leftDirectoriesOf, leftVolumesOf } from "../../model/data/task-notes.ts";
 import { make, messageType } from "../../proto/codec.ts";
 import type { Messages, Task } from "../../proto/generated.ts";
 import { typeName } from "../../proto/type-name.ts";

@@ -30,7 +30,7 @@ export function waitsForVolumes(
   return labels?.[VOLUME_POLICY_LABEL] === "wait";
 }
 
-/** Whether Compose mode gives the service the policy `wait`, as the managers decide it in model/data/volume-binding.ts. */
+/** Whether Compose mode gives the service the policy `wait`, as the managers decide it in model/data/volume-policy.ts. */
 export function waitsInComposeMode({ Labels, Mode }: ServiceSpec): boolean {
   const setting = Labels?.[STICKY.key] ?? "";
   if (Labels?.[COMPOSE_LABEL] !== "true" || setting === START_EMPTY) return false;

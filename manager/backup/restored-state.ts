@@ -1,8 +1,8 @@
 import { assert } from "../../lib/assert.ts";
 import { invalid } from "../../lib/errors.ts";
+import { restoredAll } from "../../model/data/copy-state.ts";
 import { isLive, stateOf } from "../../model/task-state.ts";
 import { hasLocalVolume } from "../../model/data/task-storage.ts";
-import { confirmedAmong } from "../../model/data/volume-copies.ts";
 import { make } from "../../proto/codec.ts";
 import {
   DataOperationPhase as Phase,
@@ -96,12 +96,8 @@ function replaceTasks(
 
 /** Replicas may have moved since the backup, and this machine may lack its volumes. See `restored-records.ts`. */
 function doubtRecords({ tables, origin }: Backup): readonly Change[] {
-  const confirmed = new Set(confirmedAmong(tables.view.volumeCopy.all()));
-  return [...tables.view.volumeCopy.all()].map((copy) => {
-    const restoredVersion = confirmed.has(copy) ? origin.index : copy.restoredVersion;
-    const object = { ...copy, restoredVersion, hasGoneBack: true };
-    return { kind: "volumeCopy", action: "update", object, expected: 0 };
-  });
+  const restored = restoredAll([...tables.view.volumeCopy.all()], origin.index);
+  return restored.map((object) => ({ kind: "volumeCopy", action: "update", object, expected: 0 }));
 }
 
 /** The machine has none of the old node's volumes, so it must not pass for it. The policy keeps replicas from starting without theirs. */

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
+import { isOutdated } from "../../model/data/copy-state.ts";
 import { isForeignImage } from "../../model/team-images.ts";
 import {
   foreignVolumeText,
@@ -13,7 +14,7 @@ import {
   NO_TEAM,
   TEAM_ID_LABEL,
 } from "../../model/data/volume-access.ts";
-import { isOutdated, liveClaims, volumeKey } from "../../model/data/volume-copies.ts";
+import { liveClaims, volumeKey } from "../../model/data/volume-copies.ts";
 import { nodeScopeOf, replicaOf, volumeAt } from "../../model/data/volume-mounts.ts";
 import { allOf } from "../../model/workload.ts";
 import type { Caller } from "../../proto/call.ts";

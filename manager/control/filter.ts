@@ -1,8 +1,8 @@
 import type { Labels } from "../../contract/api/base-types.ts";
 import { invalid } from "../../lib/errors.ts";
 import { splitPair } from "../../lib/split-pair.ts";
+import { leftVolumesOf } from "../../model/data/task-notes.ts";
 import type { ListFilter, Node, Service, Task } from "../../proto/generated.ts";
-import { leftVolumesOf } from "../../model/data/task-storage.ts";
 import { taskName } from "../../model/task-name.ts";
 import { SCHEMAS, type Kind, type Objects, type Schema } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";

@@ -3,13 +3,13 @@ import { emptyStartAdvice, recoveryAdvice } from "../../contract/lost-data.ts";
 import { shellWord } from "../../lib/words.ts";
 import { storageAt } from "../../model/data/bind-sources.ts";
 import { nodeFits } from "../../model/constraint.ts";
+import { directoriesBefore } from "../../model/data/task-notes.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { isLost, isWanted } from "../../model/task-state.ts";
-import { claimOf, replicaOfTask } from "../../model/data/volume-copies.ts";
-import { Locator, neededAt } from "../../model/data/volume-location.ts";
+import { isUsedBy, replicaOfTask } from "../../model/data/volume-copies.ts";
 import type { Task } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { dataOf, volumeLookupOf } from "../store/volume-lookup.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 
 /** The advice for a replica whose data is on a lost node, and whose constraints allow no node that is up. */
@@ -18,9 +18,7 @@ function pinnedAdvice(view: StoreView, task: Task): string | undefined {
   const replica = replicaOfTask(task);
   const lost = [...volumeLookupOf(view).claimedBy(replica)].find(
     (copy) =>
-      !isImageVolume(copy.name) &&
-      !claimOf(copy, replica)?.hasLeft &&
-      isLost(view.node.get(copy.nodeId)),
+      !isImageVolume(copy.name) && isUsedBy(copy, replica) && isLost(view.node.get(copy.nodeId)),
   );
   const texts = service?.spec?.task?.placement?.constraints ?? [];
   const [unmet = []] = [...view.node.all()]
@@ -42,18 +40,16 @@ function waitingAdvice(view: StoreView, task: Task): string | undefined {
   if (!service || task.slot === 0 || !isWanted(task)) return undefined;
   const awaitedId = task.nodeId || task.volumeNodeId;
   if (awaitedId !== "" && !isLost(view.node.get(awaitedId))) return undefined;
-  const lookup = volumeLookupOf(view);
-  const copies = new Locator(service, lookup)
-    .locate(task.slot)
-    .flatMap((location) => neededAt(location) ?? [])
+  const copies = dataOf(view, service, task.slot)
+    .volumes.flatMap(({ copy }) => copy ?? [])
     .filter(({ nodeId }) => isLost(view.node.get(nodeId)));
-  const written = task.origin?.writtenNodes.at(-1);
   const nodeId = awaitedId || copies[0]?.nodeId;
   if (!nodeId) return undefined;
-  const { directories } = storageAt({ ...task, nodeId }, lookup);
+  const { directories } = storageAt({ ...task, nodeId }, volumeLookupOf(view));
   if (copies.length + directories.length === 0) return undefined;
   const host = view.node.get(nodeId);
-  const node = host?.description?.hostname || (copies[0] ?? written)?.hostname || nodeId;
+  const node =
+    host?.description?.hostname || (copies[0] ?? directoriesBefore(task))?.hostname || nodeId;
   const data = { node, volumes: copies.map(({ name }) => name), directories };
   const first = host
     ? `bring node ${node} back. If it is lost,`

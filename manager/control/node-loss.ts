@@ -3,6 +3,7 @@ import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { storageAt } from "../../model/data/bind-sources.ts";
 import { asStaying } from "../../model/replacement-phase.ts";
+import { isSticky, mustWait } from "../../model/data/volume-policy.ts";
 import {
   belowMinimumText,
   decide,
@@ -11,7 +12,6 @@ import {
   waitsForEviction,
 } from "../../model/stop-rule.ts";
 import { isRunning, isVacated, serves } from "../../model/task-state.ts";
-import { isSticky, mustWait } from "../../model/data/volume-binding.ts";
 import { make } from "../../proto/codec.ts";
 import type { Service, ServiceFate, Task } from "../../proto/generated.ts";
 import { currentNodes } from "../scheduler/current-nodes.ts";

@@ -10,8 +10,7 @@ import type { StoreView } from "../store/tables.ts";
 import { unmetDependencies } from "../../model/dependencies.ts";
 import { exclusiveShares, waitsForEviction } from "../../model/stop-rule.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
-import { nameOf } from "../../model/owner.ts";
-import { commonSourcesOf, intendedDataOf } from "../../model/data/shared-data.ts";
+import { commonSourcesOf, dividedDirectoriesOf } from "../../model/data/shared-data.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import { importedCompletions } from "../../model/imported.ts";
@@ -107,9 +106,7 @@ export function countTasks(
       completed,
       dependencies,
       unguardedShares: unguardedShares(service, view),
-      dividedDirectories: intendedDataOf(service, volumeLookupOf(view))
-        .flatMap((path) => view.directory.get(path)?.replicas ?? [])
-        .filter((one) => one.service === nameOf(service)),
+      dividedDirectories: dividedDirectoriesOf(service, volumeLookupOf(view)),
       sharedNodeId: sharedNodeOf(service, view),
     });
   });

@@ -3,9 +3,9 @@ import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
 import { DETACHED_LABEL } from "../../contract/api/labels.ts";
 import { inSlices } from "../../lib/in-slices.ts";
 import { addTo } from "../../lib/multimap.ts";
+import { leftDirectoriesOf, leftVolumesOf } from "../../model/data/task-notes.ts";
 import { labelOf } from "../../model/owner.ts";
 import { type SlotId, slotIdOf } from "../../model/stop-rule.ts";
-import { leftDirectoriesOf, leftVolumesOf } from "../../model/data/task-storage.ts";
 import {
   isLive,
   isLost,

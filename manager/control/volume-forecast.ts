@@ -1,23 +1,19 @@
 /** Adds the records of local volumes to a scheduling forecast. */
 import { addTo } from "../../lib/multimap.ts";
 import { storageAt } from "../../model/data/bind-sources.ts";
+import { byImport, byVolumes } from "../../model/data/binding.ts";
+import { holdsData, isOutdated } from "../../model/data/copy-state.ts";
+import { Locator } from "../../model/data/locator.ts";
+import { isSticky, staysWithData, type DataContext } from "../../model/data/volume-policy.ts";
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
-import {
-  bindingTo,
-  importedBinding,
-  isSticky,
-  staysWithData,
-  type DataContext,
-} from "../../model/data/volume-binding.ts";
-import { holdsData, isOutdated, liveClaims } from "../../model/data/volume-copies.ts";
+import { isActive, liveClaims } from "../../model/data/volume-copies.ts";
 import { isWanted } from "../../model/task-state.ts";
 import { withDataTargets } from "../../model/data/task-storage.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
-import { Locator } from "../../model/data/volume-location.ts";
 import type { Service } from "../../proto/generated.ts";
 import type { PlannedService } from "../scheduler/forecast.ts";
 import type { StoreView } from "../store/tables.ts";
-import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { volumeLookupAt, volumeLookupOf } from "../store/volume-lookup.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 
 /** How the orchestrator would bind the tasks of the service to their data. */
@@ -26,35 +22,21 @@ export function dataRulesOf(
   store: { readonly view: StoreView },
 ): Pick<PlannedService, "bindingOf" | "staysWithData" | "keptData"> {
   // A forecast yields between slots, and a view is valid only until then.
-  const view = {
-    get service() {
-      return store.view.service;
-    },
-    get volumeCopy() {
-      return store.view.volumeCopy;
-    },
-    get node() {
-      return store.view.node;
-    },
-    get directory() {
-      return store.view.directory;
-    },
-  };
+  const lookup = volumeLookupAt(store);
   const [cluster] = store.view.cluster.all();
   const graces = gracesOf(cluster);
   const ctx: DataContext = {
     service,
     cluster,
-    node: (id) => view.node.get(id),
-    isGivenUp: (id, spec) => isGivenUp(view.node.get(id), { service, spec }, graces),
+    node: lookup.node,
+    isGivenUp: (id, spec) => isGivenUp(lookup.node(id), { service, spec }, graces),
   };
-  const lookup = volumeLookupOf(view);
   const locator = new Locator(service, lookup);
   const spec = service.spec?.task;
   return {
     bindingOf: (slot) =>
-      (service.meta ? undefined : importedBinding(ctx, slot)) ??
-      bindingTo(ctx, locator.locate(slot), false),
+      (service.meta ? undefined : byImport(ctx, slot)) ??
+      byVolumes(ctx, locator.locate(slot).volumes, false),
     staysWithData: staysWithData(ctx),
     keptData: (task) => {
       if (spec?.placement?.scheduler && !staysWithData(ctx)) return undefined;
@@ -81,9 +63,9 @@ export function dataOn(
   for (const copy of [...nodeIds].flatMap((id) => [...view.volumeCopy.by("node", id)])) {
     if (isOutdated(copy) || !holdsData(copy) || (copy.isEmpty && isImageVolume(copy.name)))
       continue;
-    for (const { service, hasLeft } of liveClaims(copy, lookup)) {
+    for (const { service } of liveClaims(copy, lookup).filter(isActive)) {
       const id = lookup.service(service)?.id;
-      if (id && !hasLeft) addTo(found, id, copy.name);
+      if (id) addTo(found, id, copy.name);
     }
   }
   return found;

@@ -3,13 +3,20 @@ import type { Cancel } from "../../lib/clock.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { firstOf } from "../../lib/first-of.ts";
 import { isAboutRuntime } from "../../model/conditions.ts";
+import { claimantsOf } from "../../model/data/volume-copies.ts";
 import { graceMs, gracesOf, isBootAwaited, type Graces } from "../../model/graces.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
 import { isLost, isOnNode } from "../../model/task-state.ts";
 import type { Call } from "../../proto/call.ts";
 import { codec, make } from "../../proto/codec.ts";
-import { ChangeKind, Departure, NodeState } from "../../proto/generated.ts";
-import type { Node, NodeDescription, NodeStatus } from "../../proto/generated.ts";
+import {
+  ChangeKind,
+  Departure,
+  NodeState,
+  type Node,
+  type NodeDescription,
+  type NodeStatus,
+} from "../../proto/generated.ts";
 import type { Controller } from "../store/controller.ts";
 import { isLeadershipLoss } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
@@ -109,7 +116,8 @@ function hasAwaitedData(view: StoreView, node: Node): boolean {
   const [cluster] = view.cluster.all();
   const countedMs = node.status?.absence?.countedMs ?? Infinity;
   if (isLost(node) && countedMs >= gracesOf(cluster).statefulMs) return false;
-  for (const { claims } of view.volumeCopy.by("node", node.id)) if (claims.length > 0) return true;
+  for (const copy of view.volumeCopy.by("node", node.id))
+    if (claimantsOf(copy).length > 0) return true;
   for (const { spec } of view.task.by("node", node.id))
     if (storageOf(spec).kind === "node") return true;
   return false;

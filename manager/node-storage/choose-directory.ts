@@ -2,14 +2,12 @@
 import { cleanPath } from "../../contract/bind-mount.ts";
 import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { askedPath, parentsOf, reportOn } from "../../model/data/bind-sources.ts";
-import { replicasOf } from "../../model/scale.ts";
+import { holdsData } from "../../model/data/copy-state.ts";
+import { replicasOf, slotCount } from "../../model/scale.ts";
 import { nameOf } from "../../model/owner.ts";
 import { intendedDataOf, separateCopiesOf, sharesData } from "../../model/data/shared-data.ts";
-import { writtenNodesOf } from "../../model/data/slot-directories.ts";
 import { hasEnded, hostnameOf, isLost, isWanted } from "../../model/task-state.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
-import { holdsData } from "../../model/data/volume-copies.ts";
-import { slotCount } from "../../model/data/volume-location.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
 import { isJob } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
@@ -25,7 +23,7 @@ import { decidedBy } from "../store/asker.ts";
 import { recordDirectory, recordReplicas } from "../store/directory-record.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { dataOf, volumeLookupOf } from "../store/volume-lookup.ts";
 import {
   asTask,
   chosenName,
@@ -73,11 +71,10 @@ function isScaledAway(view: StoreView, replica: ChosenReplica): boolean {
 /** Whether the service has one replica, or several that use the directories of one node. */
 function hasOneCopy(view: StoreView, service: Service): boolean {
   if (slotsOf(view, service) <= 1) return true;
-  const volumes = volumeLookupOf(view);
   const homes = replicasIn(view, service).flatMap(
-    (one) => writtenNodesOf({ service, volumes }, tasksOf(view, one)).at(-1)?.nodeId ?? [],
+    ({ slot }) => dataOf(view, service, slot).directories.copy?.nodeId ?? [],
   );
-  return sharesData(service, volumes) && new Set(homes).size <= 1;
+  return sharesData(service, volumeLookupOf(view)) && new Set(homes).size <= 1;
 }
 
 /** The named replica, or otherwise all services that write to the directory. They have to stay together. */
@@ -160,13 +157,6 @@ function mustHaveData(node: Node, path: string, { empty }: ChooseVolumeWork): vo
   );
 }
 
-/** The recorded directories within `path` that are on a node's own disk. */
-function partsOf(view: StoreView, path: string): readonly string[] {
-  return [...view.directory.all()]
-    .filter(({ id, isShared }) => !isShared && id.startsWith(`${path}/`))
-    .map(({ id }) => id);
-}
-
 /** Whether the replica is a job that is writing to the directory on another node, which is up. */
 function isJobElsewhere(view: StoreView, replica: ChosenReplica, nodeId: string): boolean {
   const isThere = ({ nodeId: id }: Task): boolean =>
@@ -193,7 +183,7 @@ function forgetOthers(
         replicas.some((one) => one.service.id === service.id && one.slot === slot),
       ));
   if (replicas.every(isWhole))
-    for (const one of [path, ...partsOf(tx.view, path)])
+    for (const one of [path, ...volumeLookupOf(tx.view).directoriesIn(path)])
       recordDirectory(tx, one, reportOn(node, one)?.isNetwork ? null : chosen);
   for (const replica of replicas) {
     const name = nameOf(replica.service);

@@ -2,12 +2,13 @@
 import { failedPrecondition, invalid, SwarmError, unavailable } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { isIncomingName, isReplacedName } from "../../contract/local-volume.ts";
+import { isOutdated } from "../../model/data/copy-state.ts";
+import { isBound, leftVolumesOf, withoutLeftVolumes } from "../../model/data/task-notes.ts";
 import { nameOf } from "../../model/owner.ts";
 import { separateCopiesOf, servesDatabase } from "../../model/data/shared-data.ts";
-import { slotCount } from "../../model/data/volume-location.ts";
-import { leftVolumesOf } from "../../model/data/task-storage.ts";
+import { slotCount } from "../../model/scale.ts";
 import { hasEnded, isLive, isLost, isWanted } from "../../model/task-state.ts";
-import { isOutdated, volumeKey } from "../../model/data/volume-copies.ts";
+import { volumeKey } from "../../model/data/volume-copies.ts";
 import { replicaOf, volumeRuntime } from "../../model/data/volume-mounts.ts";
 import { isRecorded } from "../../model/data/volume-use.ts";
 import { make } from "../../proto/codec.ts";
@@ -56,7 +57,7 @@ function isElsewhere(view: StoreView, replica: ChosenReplica, nodeId: string): b
   return tasksOf(view, replica).some((task) => {
     if (task.nodeId === nodeId || hasEnded(task)) return false;
     // The orchestrator rebinds a task that waits for its data.
-    if (task.nodeId === "") return isWanted(task) && task.volumeNodeId === "" && !task.volumeWait;
+    if (task.nodeId === "") return isWanted(task) && !isBound(task);
     return isWanted(task) || !isLost(view.node.get(task.nodeId));
   });
 }
@@ -175,14 +176,9 @@ function commit(
       throw failedPrecondition(
         `${chosenName(replica)} has just started on another node: try again`,
       );
-    // Clears the task's note that it has left its data.
     for (const task of tasksOf(tx.view, replica))
       if (task.nodeId === choice.nodeId && isWanted(task) && leftVolumesOf(task))
-        tx.update("task", {
-          ...task,
-          volumeNodeId: task.nodeId,
-          origin: task.origin && { ...task.origin, leftVolumes: null },
-        });
+        tx.update("task", withoutLeftVolumes(task));
   }
   draft.write(tx);
   setHolds(tx, held, choice.nodeId);

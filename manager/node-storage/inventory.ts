@@ -1,17 +1,16 @@
 import { isSwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
-import {
-  VolumeCopyState,
-  type Inventory,
-  type ListVolumesWork,
-  type Node,
-  type NodeVolume,
-  type NodeWork,
+import type {
+  Inventory,
+  ListVolumesWork,
+  Node,
+  NodeVolume,
+  NodeWork,
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { DataModules } from "./modules.ts";
 import { askAll, LIST_WAIT_MS } from "../node-work/ask-all.ts";
-import { described, troubledCopies, unlisted } from "./records/listing.ts";
+import { described, hasExisted, troubledCopies, unlisted } from "./records/listing.ts";
 import { visibleVolumes } from "./team-scope.ts";
 
 /** How long a node may take for a list with the sizes of its volumes. */
@@ -82,13 +81,7 @@ export async function shownVolumes(
   const found = await listVolumes(modules, request, signal);
   const listed = new Set(found.volumes.map(({ record }) => record?.id));
   const others = recordedVolumes(modules, { ...request, troubled: false }).filter(
-    ({ record }) =>
-      record &&
-      !listed.has(record.id) &&
-      (record.isPresent ||
-        record.lastUsedAtMs > 0 ||
-        record.lostAtMs > 0 ||
-        record.state !== VolumeCopyState.CURRENT),
+    ({ record }) => record && !listed.has(record.id) && hasExisted(record),
   );
   return { ...found, volumes: [...found.volumes, ...others] };
 }

@@ -7,11 +7,11 @@ import {
   unavailable,
 } from "../../lib/errors.ts";
 import { isAnonymousName } from "../../contract/local-volume.ts";
-import { copyId, isOutdated } from "../../model/data/volume-copies.ts";
+import { isCurrent, isOnItsNode, isOutdated, roleOf } from "../../model/data/copy-state.ts";
+import { copyId } from "../../model/data/volume-copies.ts";
 import {
   NodeState,
   PruneClass,
-  VolumeCopyState as State,
   VolumeWorkStep,
   type Inventory,
   type NeededVolume,
@@ -36,13 +36,6 @@ import {
 import { replicaName, usersOf } from "./replicas.ts";
 import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
 import { mayBeNeededBy } from "./records/needs.ts";
-
-const STATE_WORDS: Readonly<Record<State, string>> = {
-  [State.CURRENT]: "current",
-  [State.SUPERSEDED]: "superseded",
-  [State.LEFT_BEHIND]: "left behind",
-  [State.INCOMING]: "incoming",
-};
 
 function hasName(listed: NodeVolume): listed is ListedVolume {
   return listed.volume !== null;
@@ -104,8 +97,9 @@ function isNode(view: StoreView, ref: string): boolean {
 function stateText(view: StoreView, { nodeId, record, isUnlisted }: NodeVolume): string {
   if (!view.node.get(nodeId)) return `removed node ${nodeId}`;
   if (!record) return "state unknown";
-  if (isUnlisted && !record.isPresent) return "deleted";
-  return STATE_WORDS[record.state] + (isUnlisted ? ", not reachable" : "");
+  if (isUnlisted && !isOnItsNode(record)) return "deleted";
+  const role = isCurrent(record) ? "current" : roleOf(record).replace("-", " ");
+  return role + (isUnlisted ? ", not reachable" : "");
 }
 
 function ambiguous(modules: DataModules, name: string, all: readonly ListedVolume[]): SwarmError {

@@ -4,45 +4,40 @@ import { failedPrecondition } from "../../lib/errors.ts";
 import { bindSourcesOf, parentsOf } from "../../model/data/bind-sources.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { containersOf } from "../../model/containers.ts";
+import { holdsData, isOutdated, usedBy } from "../../model/data/copy-state.ts";
 import { linkedServices } from "../../model/data/linked-services.ts";
 import { newestOf } from "../../model/newest-task.ts";
 import { labelOf, nameOf } from "../../model/owner.ts";
-import { recordedNodeAt, writtenNodesOf } from "../../model/data/slot-directories.ts";
+import { recordedNodeAt } from "../../model/data/slot-directories.ts";
 import { isOnNode, isSchedulable, isWanted } from "../../model/task-state.ts";
 import { isSharedCopy, storageOf } from "../../model/data/task-storage.ts";
-import { claimOf, holdsData, isOutdated, replicaOfTask } from "../../model/data/volume-copies.ts";
-import { Locator } from "../../model/data/volume-location.ts";
+import { isUsedBy, replicaOfTask } from "../../model/data/volume-copies.ts";
 import { replicaOf, volumesOf } from "../../model/data/volume-mounts.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
 import type { LeftVolumes, Service, Task } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { dataOf, volumeLookupOf } from "../store/volume-lookup.ts";
 import { CopyDraft } from "../node-storage/records/copy-draft.ts";
-import { claimed } from "../node-storage/records/task-use.ts";
 
 /** The slot whose data a run gets. The tasks of a global service have none. */
 export function firstSlotOf({ spec }: Service): number {
   return spec?.mode === "global" || spec?.mode === "globalJob" ? 0 : 1;
 }
 
-function firstTasksOf(service: Service, view: StoreView): readonly Task[] {
-  return [...view.task.by("service", service.id)].filter(
-    ({ slot }) => slot === firstSlotOf(service),
-  );
-}
-
 /** The node on which the service's first replica runs, is about to, or ran last. */
 export function homeOf(service: Service, view: StoreView): string | undefined {
-  const tasks = firstTasksOf(service, view);
+  const tasks = [...view.task.by("service", service.id)].filter(
+    ({ slot }) => slot === firstSlotOf(service),
+  );
   const isPlaced = (task: Task): boolean => isWanted(task) && isOnNode(task);
   return (newestOf(tasks, isPlaced) ?? newestOf(tasks, hasStarted))?.nodeId;
 }
 
 /** The nodes with data of the first replica. A copy that it has claimed counts even while it is empty. */
 function dataNodesOf(service: Service, view: StoreView): readonly string[] {
-  const locations = new Locator(service, volumeLookupOf(view)).locate(firstSlotOf(service));
-  const copies = locations.flatMap(({ own, found }) => own ?? found.filter(holdsData));
+  const { volumes } = dataOf(view, service, firstSlotOf(service));
+  const copies = volumes.flatMap(({ own, found }) => own ?? found.filter(holdsData));
   const local = copies.filter((copy) => !isSharedCopy(copy, service.spec?.task));
   return [...new Set(local.map(({ nodeId }) => nodeId))];
 }
@@ -50,11 +45,13 @@ function dataNodesOf(service: Service, view: StoreView): readonly string[] {
 /** Where others have written to the directories that the service mounts, to a part of one, or to one above. */
 function sharedDirectoryOf(service: Service, view: StoreView): LeftVolumes | undefined {
   const mounted = service.spec?.task?.placement?.sharedDirectories ? [] : bindSourcesOf(service);
-  const parts = mounted.flatMap((path) =>
-    [...view.directory.all()].flatMap(({ id }) => (id.startsWith(`${path}/`) ? id : [])),
-  );
-  const paths = [...mounted, ...mounted.flatMap(parentsOf), ...parts];
-  return recordedNodeAt({ service, volumes: volumeLookupOf(view) }, paths).at(0);
+  const volumes = volumeLookupOf(view);
+  const paths = [
+    ...mounted,
+    ...mounted.flatMap(parentsOf),
+    ...mounted.flatMap(volumes.directoriesIn),
+  ];
+  return recordedNodeAt({ service, volumes }, paths).at(0);
 }
 
 /** On any other node, the command would succeed in an empty or outdated directory. */
@@ -96,8 +93,7 @@ export function nodeForRun(service: Service, view: StoreView): string | undefine
   const withData = dataNodesOf(service, view);
   // Each node has independent data of a global service.
   if (firstSlotOf(service) === 0) return home ?? withData[0] ?? preferredNodeOf(service, view);
-  const subject = { service, volumes: volumeLookupOf(view) };
-  const written = writtenNodesOf(subject, firstTasksOf(service, view)).at(-1);
+  const written = dataOf(view, service, 1).directories.copy;
   const withDirectories = written ? mustBeAvailable(written, service, view) : home;
   const [nodeId, other] = new Set([
     ...withData,
@@ -136,7 +132,7 @@ export function claimForReplica(
       `the current data of ${replica.service} is not on the node of the run, so the command was not started. Try again, or see: swarm volume ls`,
     );
   const owner = labelOf(service.spec, STACK_LABEL) || replica.service;
-  for (const copy of copies.filter((one) => claimOf(one, replica)?.hasLeft !== false))
-    draft.put(claimed({ ...copy, owner: copy.owner || owner }, replica, false));
+  for (const copy of copies.filter((one) => !isUsedBy(one, replica)))
+    draft.put(usedBy({ ...copy, owner: copy.owner || owner }, replica));
   draft.write(tx);
 }

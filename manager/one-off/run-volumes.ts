@@ -1,20 +1,19 @@
 import { failedPrecondition } from "../../lib/errors.ts";
+import { holdsData } from "../../model/data/copy-state.ts";
 import { isLocalMount } from "../../model/data/task-storage.ts";
-import { holdsData } from "../../model/data/volume-copies.ts";
-import { Locator } from "../../model/data/volume-location.ts";
 import { nodeScopeOf, replicaOf, volumeAt } from "../../model/data/volume-mounts.ts";
 import { workloadOf } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import { type Service, type TaskSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { guardOf, mountKey } from "../../model/data/volume-access.ts";
+import { dataOf } from "../store/volume-lookup.ts";
 
 /** The node with the current copies of the slot's local volumes; undefined if it has none. */
 function nodeWithData(service: Service, slot: number, view: StoreView): string | undefined {
-  const locations = new Locator(service, volumeLookupOf(view)).locate(slot);
-  if (locations.length === 0) return undefined;
-  const copies = locations.flatMap(({ own, found }) => own ?? found).filter(holdsData);
+  const { volumes } = dataOf(view, service, slot);
+  if (volumes.length === 0) return undefined;
+  const copies = volumes.flatMap(({ own, found }) => own ?? found).filter(holdsData);
   const [nodeId, other] = new Set(copies.map((copy) => copy.nodeId));
   if (nodeId && !other) return nodeId;
   const name = `${service.spec?.annotations?.name}.${slot}`;

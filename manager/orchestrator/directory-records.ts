@@ -1,13 +1,14 @@
 import { askedPath, reportOn, storageAt } from "../../model/data/bind-sources.ts";
 import { hasOneNode, hasOneTask } from "../../model/data/linked-services.ts";
 import { groupBy } from "../../lib/group-by.ts";
+import { leftDirectoriesOf } from "../../model/data/task-notes.ts";
 import { nameOf } from "../../model/owner.ts";
 import { commonSourcesOf } from "../../model/data/shared-data.ts";
 import { lastWithDirectories } from "../../model/data/slot-directories.ts";
 import { replicaOf } from "../../model/data/volume-mounts.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
 import { hostnameOf, isRunning, isWanted, stateOf } from "../../model/task-state.ts";
-import { leftDirectoriesOf, storageOf } from "../../model/data/task-storage.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
 import { TaskState, type Service, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import { recordDirectory, recordReplicas } from "../store/directory-record.ts";

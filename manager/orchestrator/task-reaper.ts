@@ -1,3 +1,4 @@
+import { wasJustRecorded } from "../../model/data/volume-use.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import { ChangeKind, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
@@ -110,7 +111,7 @@ class TaskReaper implements Controller {
 
   /** Whether a change may make tasks removable. The first task of a slot does not. */
   #mayFree(task: Task, old: Task | undefined): boolean {
-    if (hasEnded(task) && (!old || !hasEnded(old) || old.volumeUse !== task.volumeUse)) return true;
+    if (hasEnded(task) && (!old || !hasEnded(old) || wasJustRecorded(old, task))) return true;
     if (old) return old.desiredState !== task.desiredState;
     return this.#modules.store.view.task.by("slot", slotKey(task)).size > 1;
   }

@@ -2,9 +2,9 @@ import { deleteFrom } from "../../lib/multimap.ts";
 import type { PathLookup } from "../../model/data/bind-sources.ts";
 import { linkedServices } from "../../model/data/linked-services.ts";
 import { sharingOf, type Sharing } from "../../model/data/shared-data.ts";
+import { hasWaitPolicy } from "../../model/data/volume-policy.ts";
 import type { RuleContext } from "../../model/stop-rule.ts";
 import { hasEnded, isCompleted, isWanted } from "../../model/task-state.ts";
-import { hasWaitPolicy } from "../../model/data/volume-binding.ts";
 import {
   VolumeWait,
   type Network,
@@ -19,7 +19,7 @@ import { ruleContextOf } from "../store/rule-context.ts";
 import { slotKey } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
-import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { volumeLookupAt } from "../store/volume-lookup.ts";
 
 /** What filters look up about the cluster, apart from the nodes. */
 export interface ClusterFacts extends PathLookup {
@@ -74,6 +74,7 @@ export const NO_FACTS: ClusterFacts = {
 const GROUP = "group:";
 
 export function factsOf(store: Pick<Store, "view">): ClusterFacts {
+  const data = volumeLookupAt(store);
   return {
     isMember: (nodeId) => store.view.node.get(nodeId) !== undefined,
     serviceSpec: (id) => store.view.service.get(id)?.spec,
@@ -91,15 +92,15 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
     volumeCopy: (id) => store.view.volumeCopy.get(id),
     slotOf: (task) => store.view.task.by("slot", slotKey(task)),
     slotsAwaitedOn: (serviceId, nodeId) => slotsAwaitedOn(store.view, serviceId, nodeId),
-    nodesWith: (path) => store.view.node.by("bindSource", path),
-    directory: (path) => store.view.directory.get(path),
+    nodesWith: data.nodesWith,
+    directory: data.directory,
     tasksOf: (serviceId) => store.view.task.by("service", serviceId),
-    sharing: (task) => sharingOf(task, volumeLookupOf(store.view)),
+    sharing: (task) => sharingOf(task, data),
     node: (id) => store.view.node.get(id),
     nodes: () => store.view.node.all(),
     linkedTo: (serviceId) => {
       const service = store.view.service.get(serviceId);
-      return service ? linkedServices(service, volumeLookupOf(store.view)) : [];
+      return service ? linkedServices(service, data) : [];
     },
     limitOf: (serviceId) => {
       const service = store.view.service.get(serviceId);

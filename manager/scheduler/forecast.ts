@@ -1,7 +1,7 @@
 import { groupBy } from "../../lib/group-by.ts";
 import { nodeFits } from "../../model/constraint.ts";
+import type { Binding } from "../../model/data/binding.ts";
 import { isDrained } from "../../model/task-state.ts";
-import type { Binding } from "../../model/data/volume-binding.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TaskState,
@@ -221,7 +221,7 @@ async function placeAtData(
     const info = nodes.get(volumeNodeId);
     if (!info && volumeWait === VolumeWait.NONE) {
       free.push(slot);
-      if (binding?.leftVolumes) leaving.push(slot);
+      if (binding?.left) leaving.push(slot);
       continue;
     }
     if (task) nodes.forget(task);

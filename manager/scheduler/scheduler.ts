@@ -1,6 +1,6 @@
 import { isHeld } from "../../model/replacement-phase.ts";
+import { isOutdated } from "../../model/data/copy-state.ts";
 import { stateOf } from "../../model/task-state.ts";
-import { isOutdated } from "../../model/data/volume-copies.ts";
 import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import { Isolation } from "../store/isolation.ts";

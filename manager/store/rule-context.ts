@@ -1,4 +1,5 @@
 import { overlappingKeys } from "../../model/data/bind-sources.ts";
+import { roleOf } from "../../model/data/copy-state.ts";
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
 import {
   availableSlots,
@@ -13,7 +14,6 @@ import { volumeLookupOf } from "./volume-lookup.ts";
 import { ownerInName } from "../../contract/image-volume.ts";
 import { imageOwnerOf, imageReplicaOf } from "../../model/data/image-volumes.ts";
 import { isLost } from "../../model/task-state.ts";
-import { activeClaims } from "../../model/data/volume-copies.ts";
 
 export interface StoredRuleContext extends RuleContext {
   /** Counts a slot as unavailable whose task the caller is about to stop. */
@@ -56,7 +56,7 @@ export function ruleContextOf(
     owner !== "" &&
     isLost(node(nodeId)) &&
     [...view.volumeCopy.by("node", nodeId)].some(
-      (copy) => !copy.isEmpty && activeClaims(copy).length > 0 && ownerInName(copy.name) === owner,
+      (copy) => !copy.isEmpty && roleOf(copy) === "in-use" && ownerInName(copy.name) === owner,
     );
   return {
     service,

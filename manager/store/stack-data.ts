@@ -1,5 +1,5 @@
 /** Whether the volumes that a stack's record names still have data. */
-import { holdsData } from "../../model/data/volume-copies.ts";
+import { holdsData } from "../../model/data/copy-state.ts";
 import { mayExpandTo, volumeSources } from "../../model/data/volume-mounts.ts";
 import type { Stack } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";

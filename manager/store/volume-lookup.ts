@@ -1,8 +1,9 @@
 import { reportOn } from "../../model/data/bind-sources.ts";
+import { Locator, type ReplicaData } from "../../model/data/locator.ts";
 import { replicaKey, type VolumeLookup } from "../../model/data/volume-copies.ts";
 import { mayExpandTo, volumeRuntime, volumeSources } from "../../model/data/volume-mounts.ts";
 import { BindSourceState, type Service, type VolumeName } from "../../proto/generated.ts";
-import { TEMPLATED_VOLUME } from "./schema.ts";
+import { slotKey, TEMPLATED_VOLUME } from "./schema.ts";
 import type { StoreView } from "./tables.ts";
 import { ownerInName } from "../../contract/image-volume.ts";
 
@@ -19,24 +20,39 @@ function mounting(view: Tables, { runtime, name }: VolumeName): readonly Service
 }
 
 export function volumeLookupOf(view: Tables): VolumeLookup {
+  return volumeLookupAt({ view });
+}
+
+/** A lookup that may be kept across commits, since it reads the view for each question. */
+export function volumeLookupAt(store: { readonly view: Tables }): VolumeLookup {
   return {
-    copies: (key) => view.volumeCopy.by("volume", key),
-    claimedBy: (replica) => view.volumeCopy.by("replica", replicaKey(replica)),
-    imageCopies: (replica) => view.volumeCopy.by("imageReplica", replica),
-    mounting: (volume) => mounting(view, volume),
-    binding: (path) => view.service.by("bindSource", path),
-    bindingBelow: (path) => view.service.by("bindParent", path),
-    machineGroup: (stack) => view.service.by("machineGroup", stack),
-    directory: (path) => view.directory.get(path),
+    copies: (key) => store.view.volumeCopy.by("volume", key),
+    claimedBy: (replica) => store.view.volumeCopy.by("replica", replicaKey(replica)),
+    imageCopies: (replica) => store.view.volumeCopy.by("imageReplica", replica),
+    mounting: (volume) => mounting(store.view, volume),
+    binding: (path) => store.view.service.by("bindSource", path),
+    bindingBelow: (path) => store.view.service.by("bindParent", path),
+    machineGroup: (stack) => store.view.service.by("machineGroup", stack),
+    directory: (path) => store.view.directory.get(path),
+    directoriesIn: (path) =>
+      [...store.view.directory.all()]
+        .filter(({ id, isShared }) => !isShared && id.startsWith(`${path}/`))
+        .map(({ id }) => id),
     isMissingEverywhere: (path) =>
-      [...view.node.all()].every(
+      [...store.view.node.all()].every(
         (node) => !node.description || reportOn(node, path)?.state === BindSourceState.MISSING,
       ),
-    nodesWith: (path) => view.node.by("bindSource", path),
+    nodesWith: (path) => store.view.node.by("bindSource", path),
     service: (name) => {
-      const [service] = view.service.named(name);
+      const [service] = store.view.service.named(name);
       return service;
     },
-    node: (id) => view.node.get(id),
+    node: (id) => store.view.node.get(id),
   };
+}
+
+/** Where the data of a replica is, with its stored tasks. */
+export function dataOf(view: StoreView, service: Service, slot: number): ReplicaData {
+  const tasks = view.task.by("slot", slotKey({ serviceId: service.id, slot, nodeId: "" }));
+  return new Locator(service, volumeLookupOf(view)).locate(slot, [...tasks]);
 }

@@ -71,6 +71,11 @@ export function reportOn(node: Node | undefined, path: string): BindSource | und
   return byPath.get(path);
 }
 
+/** Whether the node is going to report on one of the paths. One that is too old never does. */
+export function owesReport(node: Node, paths: readonly string[]): boolean {
+  return Boolean(node.description?.binds) && paths.some((path) => !reportOn(node, path));
+}
+
 export function presentPaths({ description }: Node): readonly string[] {
   const { sources = [] } = description?.binds ?? {};
   return sources.filter(({ state }) => state !== BindSourceState.MISSING).map(({ path }) => path);

@@ -1,11 +1,11 @@
 /** Services that have to run on one node, because they mount the same data, directly or through others, or need one machine. */
 import { COMPOSE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Service, TaskSpec } from "../../proto/generated.ts";
+import { slotCount } from "../scale.ts";
 import { bindSourcesOf, parentsOf, storageAt } from "./bind-sources.ts";
 import { labelOf } from "../owner.ts";
 import { sharesData } from "./shared-data.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
-import { slotCount } from "./volume-location.ts";
 import { replicaOf, volumeRuntime } from "./volume-mounts.ts";
 import { taskMounts } from "../workload.ts";
 

@@ -9,9 +9,11 @@ import {
   type Service,
   type Task,
 } from "../../proto/generated.ts";
+import { nameOf } from "../owner.ts";
 import { storageAt } from "./bind-sources.ts";
+import { isOutdated } from "./copy-state.ts";
 import { isSharedCopy, storageOf } from "./task-storage.ts";
-import { isOutdated, replicaOfTask, volumeKey, type VolumeLookup } from "./volume-copies.ts";
+import { replicaOfTask, volumeKey, type VolumeLookup } from "./volume-copies.ts";
 import { replicaOf, volumeRuntime } from "./volume-mounts.ts";
 
 const NONE: readonly string[] = [];
@@ -152,4 +154,14 @@ export function sharesData(service: Service, lookup: VolumeLookup): boolean {
 export function mountsAny({ spec }: Task, sources: readonly string[]): boolean {
   const { volumes, directories } = storageOf(spec);
   return sources.some((source) => volumes.includes(source) || directories.includes(source));
+}
+
+/** Where the service's replicas have the directories that they are meant to share, if that is on several nodes. */
+export function dividedDirectoriesOf(
+  service: Service,
+  lookup: VolumeLookup,
+): readonly ReplicaDirectory[] {
+  return intendedDataOf(service, lookup)
+    .flatMap((path) => lookup.directory(path)?.replicas ?? [])
+    .filter((one) => one.service === nameOf(service));
 }

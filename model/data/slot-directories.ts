@@ -2,11 +2,12 @@
  * Where a slot has written to its bind mounts. Each task hands that list on to its successor (`origin.writtenNodes`). The
  * first task of a service begins it with the node in the directory's record.
  */
-import { reportOn, storageAt } from "./bind-sources.ts";
+import { reportOn, storageAt, type PathLookup } from "./bind-sources.ts";
 import { nodeFits } from "../constraint.ts";
 import { hasOneNode, hasOneTask } from "./linked-services.ts";
 import { newestOf } from "../newest-task.ts";
 import { hostnameOf, isStandIn, isWanted } from "../task-state.ts";
+import { directoriesBefore } from "./task-notes.ts";
 import { storageOf, withDataTargets } from "./task-storage.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
 import { nameOf } from "../owner.ts";
@@ -16,6 +17,7 @@ import {
   BindSourceState,
   TaskState,
   type LeftVolumes,
+  type Node,
   type Service,
   type Task,
 } from "../../proto/generated.ts";
@@ -35,7 +37,8 @@ export function lastWithDirectories(service: Service, tasks: readonly Task[]): T
   const shows = (task: Task): boolean =>
     task.slot !== 0 &&
     // A successor knows only what had happened before it was created, so it counts once it has taken over.
-    (hasStarted(task) || (hasWrittenNodes(task) && !tasks.some((one) => precedes(one, task)))) &&
+    (hasStarted(task) ||
+      (directoriesBefore(task) !== undefined && !tasks.some((one) => precedes(one, task)))) &&
     !(isStandIn(task) && !hasStarted(task)) &&
     storageOf(withDataTargets(task.spec, service.spec?.task)).directories.some((path) =>
       directories.includes(path),
@@ -43,31 +46,19 @@ export function lastWithDirectories(service: Service, tasks: readonly Task[]): T
   return newestOf(tasks, shows);
 }
 
-function hasWrittenNodes({ origin }: Task): boolean {
-  return (origin?.writtenNodes.length ?? 0) > 0;
-}
-
 function precedes(running: Task, successor: Task): boolean {
   return running !== successor && isWanted(running) && hasStarted(running);
 }
 
-/** The nodes on which a slot with `tasks` has written to directories that are not shared. The last has the current data. */
+/**
+ * The nodes on which a slot with `tasks` has written to directories that are not shared. The last has the current data.
+ * @param last see {@link lastWithDirectories}
+ */
 export function writtenNodesOf(
   { service, volumes }: Subject,
+  last: Task,
   tasks: readonly Task[],
-  slot = tasks[0]?.slot,
 ): readonly LeftVolumes[] {
-  const last = lastWithDirectories(service, tasks);
-  if (!last) {
-    const own = storageOf(service.spec?.task)
-      .directories.flatMap((path) => volumes.directory(path)?.replicas ?? [])
-      .find((one) => one.service === nameOf(service) && one.slot === slot);
-    const host = volumes.node(own?.nodeId ?? "");
-    const isExcluded = host && !nodeFits(host, service.spec?.task?.placement?.constraints ?? []);
-    return own && !isExcluded
-      ? [{ nodeId: own.nodeId, hostname: own.hostname }]
-      : recordedNodeOf({ service, volumes });
-  }
   const before = last.origin?.writtenNodes ?? [];
   const hasWritten = hasStarted(last) && !last.hasOutdatedDirectories;
   const nodes = hasWritten ? withNode(before, last.nodeId, volumes) : before;
@@ -77,6 +68,21 @@ export function writtenNodesOf(
   const isAway = tasks.every(({ desiredState }) => desiredState === TaskState.REMOVE);
   const [moved] = isAway && !hasOneTask(service) ? recordedNodeOf({ service, volumes }) : [];
   return (moved ? withNode(nodes, moved.nodeId, volumes) : nodes).filter(isOnNode);
+}
+
+/** The node that the records have for a slot whose tasks do not show one; empty if there is none. */
+export function recordedNodeOfSlot(
+  { service, volumes }: Subject,
+  slot: number,
+): readonly LeftVolumes[] {
+  const own = storageOf(service.spec?.task)
+    .directories.flatMap((path) => volumes.directory(path)?.replicas ?? [])
+    .find((one) => one.service === nameOf(service) && one.slot === slot);
+  const host = volumes.node(own?.nodeId ?? "");
+  const isExcluded = host && !nodeFits(host, service.spec?.task?.placement?.constraints ?? []);
+  return own && !isExcluded
+    ? [{ nodeId: own.nodeId, hostname: own.hostname }]
+    : recordedNodeOf({ service, volumes });
 }
 
 /** The node on which an earlier service or another replica has left the data of a service with one node; empty if there is none. */
@@ -111,7 +117,7 @@ export function recordedNodeAt(
 export function withNode(
   nodes: readonly LeftVolumes[],
   nodeId: string,
-  { node }: VolumeLookup,
+  { node }: Pick<VolumeLookup, "node">,
 ): readonly LeftVolumes[] {
   const known = nodes.find((one) => one.nodeId === nodeId);
   const all = [
@@ -119,4 +125,17 @@ export function withNode(
     known ?? { nodeId, hostname: hostnameOf(nodeId, node) },
   ];
   return all.length > WRITTEN_NODES_MAX ? all.toSpliced(1, 1) : all;
+}
+
+/** The node from whose own disk a user would have to copy `path` for the task, whose service need not be stored. */
+export function nodeToCopyFrom(
+  path: string,
+  task: Task,
+  tasks: readonly Task[],
+  { directory, nodesWith }: PathLookup,
+): Node | undefined {
+  const last = newestOf(tasks, hasStarted) ?? directoriesBefore(task) ?? directory(path)?.node;
+  return [...nodesWith(path)].find(
+    (node) => node.id === last?.nodeId && !reportOn(node, path)?.isNetwork,
+  );
 }

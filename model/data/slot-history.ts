@@ -3,19 +3,11 @@
  * volumes, and for tasks that the volume records do not include yet.
  */
 import { newestOf } from "../newest-task.ts";
-import { hasLocalVolume, leftVolumesOf } from "./task-storage.ts";
-import { isStandIn, type NodeLookup } from "../task-state.ts";
-import { isSticky, UNBOUND, waitsFor, type Binding, type DataContext } from "./volume-binding.ts";
+import { hasLocalVolume } from "./task-storage.ts";
+import { isStandIn } from "../task-state.ts";
+import { isSticky } from "./volume-policy.ts";
 import { hasStarted } from "./volume-use.ts";
 import { TaskState, type Service, type Task } from "../../proto/generated.ts";
-
-/** The next task of a slot. */
-export interface Successor {
-  readonly slot: number;
-  /** Whether it may run away from the node with the data, even though that node is up. */
-  readonly mayLeave: boolean;
-  readonly isRestart: boolean;
-}
 
 /** Whether the slots of the service remember their nodes, also while it is scaled down. */
 export function remembersNodes(service: Service | undefined): boolean {
@@ -36,35 +28,13 @@ function nodeWithData(task: Task, sticky: boolean): string {
   return hasStarted(task) ? nodeId : volumeNodeId || (origin?.leftVolumes?.nodeId ?? "");
 }
 
-/** The latest task of a slot that shows where its data is. */
-export function lastWithData(tasks: readonly Task[], sticky: boolean): Task | undefined {
-  return newestOf(tasks, (task) => nodeWithData(task, sticky) !== "");
-}
-
-/** The node that holds the data of a slot with `tasks`; empty if there is none, or it has left the swarm. */
-export function volumeNodeOf(tasks: readonly Task[], node: NodeLookup, sticky = true): string {
-  const last = lastWithData(tasks, sticky);
-  const nodeId = last ? nodeWithData(last, sticky) : "";
-  return node(nodeId) ? nodeId : "";
-}
-
-/** Binds a task to the node on which the slot ran last, or notes that it leaves its volumes there. */
-export function bindingByTasks(
-  ctx: DataContext,
+/** The latest task of a slot that shows where its data is, and that node. It may have been removed. */
+export function lastWithData(
+  service: Service | undefined,
   tasks: readonly Task[],
-  { mayLeave, isRestart }: Successor,
-): Binding {
-  const spec = ctx.service.spec?.task;
-  const sticky = isSticky(ctx.service);
-  const last = remembersNodes(ctx.service) ? lastWithData(tasks, sticky) : undefined;
-  if (!last) return UNBOUND;
-  const nodeId = nodeWithData(last, sticky);
-  const host = ctx.node(nodeId);
-  if (host && !mayLeave && waitsFor(ctx, host)) {
-    // A task that crashes on its empty volume must not hide where the data is.
-    const before = isRestart ? leftVolumesOf({ ...last, nodeId }) : null;
-    return { ...UNBOUND, volumeNodeId: nodeId, leftVolumes: before };
-  }
-  if (!hasLocalVolume(spec) || !hasLocalVolume(last.spec)) return UNBOUND;
-  return { ...UNBOUND, leftVolumes: { nodeId, hostname: host?.description?.hostname ?? "" } };
+): { readonly task: Task; readonly nodeId: string } | undefined {
+  if (!remembersNodes(service)) return undefined;
+  const sticky = isSticky(service);
+  const task = newestOf(tasks, (one) => nodeWithData(one, sticky) !== "");
+  return task && { task, nodeId: nodeWithData(task, sticky) };
 }

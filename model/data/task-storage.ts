@@ -5,9 +5,7 @@ import {
   BindSourceState,
   MountType,
   type BindSource,
-  type LeftVolumes,
   type Mount,
-  type Task,
   type TaskSpec,
   type VolumeCopy,
 } from "../../proto/generated.ts";
@@ -160,22 +158,4 @@ export function withDataTargets(spec: TaskSpec | null, current: MaybeSpec): Task
 /** Whether the task has a named volume that, by its spec, exists on its node only. */
 export function hasLocalVolume(spec: MaybeSpec): boolean {
   return storageOf(spec).volumes.length > 0;
-}
-
-/** The node with the local volumes of the task's slot, if the task is on another one; otherwise null. */
-export function leftVolumesOf({ nodeId, volumeNodeId, origin, spec }: Task): LeftVolumes | null {
-  if (nodeId === "") return null;
-  // The node was removed while the task waited for it.
-  if (volumeNodeId !== "" && volumeNodeId !== nodeId && hasLocalVolume(spec))
-    return { nodeId: volumeNodeId, hostname: "" };
-  const left = origin?.leftVolumes;
-  return left && left.nodeId !== nodeId ? left : null;
-}
-
-/** The other nodes on which the task's slot has written to its bind mounts, the latest last. */
-export function leftDirectoriesOf(task: Task): readonly LeftVolumes[] {
-  const { nodeId, origin, hasOutdatedDirectories } = task;
-  return nodeId === "" || hasOutdatedDirectories
-    ? []
-    : (origin?.writtenNodes ?? []).filter((one) => one.nodeId !== nodeId);
 }

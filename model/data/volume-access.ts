@@ -1,7 +1,8 @@
 /** Who owns a volume, and who may mount it. The leader applies these rules to its records, and a node to the volume itself. */
 import { originalName } from "../../contract/local-volume.ts";
 import type { Mount, MountGuard, Task, Volume, VolumeCopy } from "../../proto/generated.ts";
-import { isDeleted, namesCopy } from "./volume-copies.ts";
+import { isDeleted } from "./copy-state.ts";
+import { namesCopy } from "./volume-copies.ts";
 import { volumeRuntime } from "./volume-mounts.ts";
 import { isShared, ownerOf } from "../owner.ts";
 
@@ -30,9 +31,13 @@ export function isOwnedBy(copy: VolumeFacts | null | undefined, teamId: string):
   return teamId !== "" && copy?.teamId === teamId && !copy.isBound;
 }
 
-/** Whether the record tells whose the volume is. It does not before the node has reported a new volume. */
+/** Whether the record tells whose the volume is, or was until it was deleted. It does not before the node has reported a new volume. */
+export function hasRecordedOwner({ isPresent, teamId }: VolumeCopy): boolean {
+  return isPresent || teamId !== "";
+}
+
 export function hasKnownOwner(copy: VolumeCopy): boolean {
-  return !isDeleted(copy) && (copy.isPresent || copy.teamId !== "");
+  return !isDeleted(copy) && hasRecordedOwner(copy);
 }
 
 /** The refusal of a volume that is not the team's. It does not tell whose it is. */

@@ -1,7 +1,5 @@
 /** The records of local volumes, one for each copy (docs/decisions/0026-volume-records.md). */
-import { groupBy } from "../../lib/group-by.ts";
 import {
-  VolumeCopyState as State,
   type Directory,
   type Node,
   type Service,
@@ -16,6 +14,7 @@ import { imageOwnerOf } from "./image-volumes.ts";
 
 export type Replica = Pick<VolumeClaim, "service" | "slot">;
 
+/** The tables that the rules about data read. */
 export interface VolumeLookup {
   readonly copies: (key: string) => Iterable<VolumeCopy>;
   readonly claimedBy: (replica: Replica) => Iterable<VolumeCopy>;
@@ -30,6 +29,8 @@ export interface VolumeLookup {
   /** The services of that stack which keep to one machine. */
   readonly machineGroup: (stack: string) => Iterable<Service>;
   readonly directory: (path: string) => Directory | undefined;
+  /** The paths of the recorded directories within this one that are on a node's own disk. */
+  readonly directoriesIn: (path: string) => readonly string[];
   /** Whether every node has said that it lacks the path. One that is down, or too old to say, may have it. */
   readonly isMissingEverywhere: (path: string) => boolean;
   readonly nodesWith: (path: string) => Iterable<Node>;
@@ -64,76 +65,31 @@ export function claimOf({ claims }: VolumeCopy, replica: Replica): VolumeClaim |
   return claims.find((claim) => isSameReplica(claim, replica));
 }
 
+export function isUsedBy(copy: VolumeCopy, replica: Replica): boolean {
+  return claimOf(copy, replica)?.hasLeft === false;
+}
+
+export function isActive({ hasLeft }: VolumeClaim): boolean {
+  return !hasLeft;
+}
+
+/** The replicas that use this copy, and then those that have left it. */
+export function claimantsOf(copy: VolumeCopy): readonly VolumeClaim[] {
+  return [...activeClaims(copy), ...leftClaims(copy)];
+}
+
+export function leftClaims({ claims }: VolumeCopy): readonly VolumeClaim[] {
+  return claims.filter(({ hasLeft }) => hasLeft);
+}
+
 /** The claims of the replicas that still use this copy. */
 export function activeClaims({ claims }: VolumeCopy): readonly VolumeClaim[] {
-  return claims.filter(({ hasLeft }) => !hasLeft);
-}
-
-/** Whether no task may start on the copy, because its data is outdated or incomplete. */
-export function isOutdated({ state }: VolumeCopy): boolean {
-  return state === State.SUPERSEDED || state === State.INCOMING;
-}
-
-/** Whether the copy was deleted, and has not been filled again. */
-export function isDeleted({ lostAtMs, isPresent, isEmpty }: VolumeCopy): boolean {
-  return lostAtMs > 0 && (!isPresent || isEmpty);
-}
-
-/** Whether the copy may have files on its node's disk. A replica may have written some since the node's report. */
-export function holdsData(copy: VolumeCopy): boolean {
-  if (copy.isRemote || isDeleted(copy)) return false;
-  return copy.claims.length > 0 || !copy.isEmpty;
-}
-
-/** Whether the record is from a state that may have gone back in time, and has not been compared with its node's disk. */
-export function isRestored({ restoredVersion }: VolumeCopy): boolean {
-  return restoredVersion > 0;
-}
-
-/** Among the copies of one volume, those whose disks may overrule a restored record. That includes copies made after the backup. */
-export function unconfirmedAmong(copies: readonly VolumeCopy[]): readonly VolumeCopy[] {
-  const isNew = ({ claims, state, isConfirmed }: VolumeCopy): boolean =>
-    claims.length === 0 && state === State.CURRENT && !isConfirmed;
-  return copies.some(isRestored) ? copies.filter((copy) => isRestored(copy) || isNew(copy)) : [];
-}
-
-/** The records to mark as restored. An earlier comparison may still be open for the others, and reaches further back. */
-export function confirmedAmong(copies: Iterable<VolumeCopy>): readonly VolumeCopy[] {
-  const byVolume = groupBy(copies, volumeKey);
-  return [...byVolume.values()].flatMap((all) => {
-    const open = new Set(unconfirmedAmong(all));
-    return all.filter((copy) => !open.has(copy));
-  });
+  return claims.filter(isActive);
 }
 
 /** Whether a global service uses the copy, so that each node has independent data under that name. */
 export function isNodeOwn({ claims }: VolumeCopy): boolean {
   return claims.some(({ slot }) => slot === 0);
-}
-
-/**
- * The copy with these claims, and the state that follows from them. Invariants of the states:
- * - A copy with an active claim is CURRENT. So is one that no replica has claimed, unless it is outdated.
- * - LEFT_BEHIND: its replicas have all gone on elsewhere. It may have the only version of some writes.
- * - SUPERSEDED (another copy has taken its place) and INCOMING (a move is filling it) are outdated: no task starts on
- *   them. Only an active claim ends that here, so an operation that fills or chooses a copy sets CURRENT itself.
- *
- * The flags are independent of the state:
- * - `isPresent`, `isEmpty`: the node's last list, or what has just been done to the volume. A task may have written since.
- * - `lostAtMs`: a report showed that data is gone. It stays when the volume appears again, since that does not bring the
- *   data back. A fill, a move or a choice clears it.
- * - `isLocked`: no task is placed on the copy. It is set under a lease, and cleared once no operation has that lease.
- * - `restoredVersion`: the record may be older than the disk. A comparison with the disk, a fill or a choice clears it.
- * - `hasGoneBack`: the disk or the record is back at an earlier time, so another copy may be newer than it seems.
- */
-export function withClaims(copy: VolumeCopy, claims: readonly VolumeClaim[]): VolumeCopy {
-  const isUsed = claims.some(({ hasLeft }) => !hasLeft);
-  const unused = claims.length > 0 ? State.LEFT_BEHIND : State.CURRENT;
-  return {
-    ...copy,
-    claims,
-    state: isUsed ? State.CURRENT : isOutdated(copy) ? copy.state : unused,
-  };
 }
 
 /** Whether `source` resolves to the copy when the task runs on the copy's node. */
@@ -158,4 +114,8 @@ export function liveClaims(copy: VolumeCopy, lookup: VolumeLookup): readonly Vol
       return volumeSources(task.spec).some((source) => namesCopy(source, task, copy, lookup));
     });
   });
+}
+
+export function lastUsed(copies: readonly VolumeCopy[]): VolumeCopy | undefined {
+  return copies.toSorted((a, b) => b.lastUsedAtMs - a.lastUsedAtMs || (a.id < b.id ? -1 : 1))[0];
 }

@@ -5,17 +5,10 @@ import {
   type Task,
   type VolumeCopy,
 } from "../../proto/generated.ts";
-import { hasWaitPolicy } from "./volume-binding.ts";
-import {
-  claimOf,
-  copyId,
-  isDeleted,
-  isRestored,
-  replicaOfTask,
-  volumeKey,
-  type VolumeLookup,
-} from "./volume-copies.ts";
+import { trustOf } from "./copy-state.ts";
+import { claimOf, isUsedBy, replicaOfTask, volumeKey, type VolumeLookup } from "./volume-copies.ts";
 import { volumesOf } from "./volume-mounts.ts";
+import { hasWaitPolicy } from "./volume-policy.ts";
 
 /** No disk has it. */
 const UNREACHABLE = Number.MAX_SAFE_INTEGER;
@@ -25,9 +18,40 @@ export function highestOf(generations: NodeVolume["generations"]): number {
   return Math.max(0, ...Object.values(generations));
 }
 
+/** What the node is to do about a volume before it prepares a task. */
+type Check = "refuse" | "compare" | "none";
+
+/** @param waits whether the policy `wait` applies */
+function checkOf(copy: VolumeCopy, task: Task, lookup: VolumeLookup, waits: boolean): Check {
+  const replica = replicaOfTask(task);
+  // The task may have been sent here because of a record that has since turned out to be wrong.
+  const isStale = (task.meta?.createdAtMs ?? 0) < (copy.meta?.updatedAtMs ?? 0);
+  // Without another copy, the default policy starts the replica on whatever is there.
+  const takesAny = !waits && [...lookup.copies(volumeKey(copy))].length === 1;
+  switch (trustOf(copy)) {
+    case "restored":
+    case "unconfirmed":
+      return "refuse";
+    case "missing": {
+      const mayStartEmpty = !waits && lookup.service(replica.service)?.spec?.needsNoBackup;
+      return isStale || !mayStartEmpty ? "refuse" : "compare";
+    }
+    case "deleted":
+      if (takesAny) return "none";
+      return isStale || waits ? "refuse" : "compare";
+    case "gone-back":
+      return isStale && !isUsedBy(copy, replica) ? "refuse" : "compare";
+    case "refilled":
+    case "confirmed":
+      return takesAny ? "none" : "compare";
+  }
+}
+
 /**
- * By name, the generations that the records expect of the task's volumes. The node checks them, because it may be asked
- * to start the task before the leader has learned that its disk was put back to a snapshot.
+ * By name, the generation that each volume of the task must have, or its node does not prepare it. The leader learns only
+ * with a heartbeat that a disk was put back to a snapshot, and may have sent a task by then. So it sends the generation of
+ * each copy that the replica has claimed. If the record itself says that the task should not start there, it sends one
+ * that no disk has, since nodes know no other way to refuse. The task's successor is then bound by the corrected records.
  */
 export function expectedGenerations(
   task: Task,
@@ -35,27 +59,17 @@ export function expectedGenerations(
   cluster: Cluster | undefined,
 ): Task["volumeGenerations"] {
   const node = lookup.node(task.nodeId);
-  const waits = hasWaitPolicy(lookup.service(replicaOfTask(task).service)?.spec, cluster);
+  const service = lookup.service(replicaOfTask(task).service);
   const expected: Record<string, number> = {};
   for (const volume of node && task.slot > 0 ? volumesOf(task, node) : []) {
-    const copies = [...lookup.copies(volumeKey(volume))];
-    const copy = copies.find(({ id }) => id === copyId(task.nodeId, volume));
-    const claim = copy && claimOf(copy, replicaOfTask(task));
-    // Without another copy, this policy starts the replica on whatever is there.
-    const startsAnyway = copies.length === 1 && !waits;
-    if (!claim || (startsAnyway && !copy.hasGoneBack && !isRestored(copy))) continue;
-    const service = lookup.service(claim.service);
-    // The task was sent here because of a record that has since turned out to be wrong.
-    const isWrong = isDeleted(copy) || (copy.hasGoneBack && claim.hasLeft);
-    // A later task may have been planned before that was stored. Only one that may start without its data is let through.
-    const needsData = waits || (copy.hasGoneBack && !service?.spec?.needsNoBackup);
-    const wasBoundEarlier = (task.meta?.createdAtMs ?? 0) < (copy.meta?.updatedAtMs ?? 0);
-    const isRefused = isWrong && (wasBoundEarlier || (needsData && isDeleted(copy)));
+    const copy = [...lookup.copies(volumeKey(volume))].find(({ nodeId }) => nodeId === task.nodeId);
+    if (!copy || !claimOf(copy, replicaOfTask(task))) continue;
+    const check = checkOf(copy, task, lookup, hasWaitPolicy(service?.spec, cluster));
     // A user may have deleted the volume together with the service, and then created the service again.
     const knownAtMs = Math.max(copy.lastUsedAtMs, copy.meta?.createdAtMs ?? 0);
-    const isOfService = knownAtMs >= (service?.meta?.createdAtMs ?? 0);
-    if (isRestored(copy) || isRefused) expected[copy.name] = UNREACHABLE;
-    else if (isOfService && copy.generation > 0) expected[copy.name] = copy.generation;
+    const isKnown = copy.generation > 0 && knownAtMs >= (service?.meta?.createdAtMs ?? 0);
+    if (check === "refuse") expected[copy.name] = UNREACHABLE;
+    else if (check === "compare" && isKnown) expected[copy.name] = copy.generation;
   }
   return expected;
 }

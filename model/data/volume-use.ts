@@ -1,6 +1,6 @@
 /** A task's progress in using its local volumes, and how much of it the volume records include. */
 import { TaskState, VolumeUse, type Task } from "../../proto/generated.ts";
-import { leftVolumesOf } from "./task-storage.ts";
+import { leftVolumesOf } from "./task-notes.ts";
 import { hasEnded, isStandIn, isWanted, stateOf } from "../task-state.ts";
 import { volumeSources } from "./volume-mounts.ts";
 import { unrecordedImageVolumes } from "./image-volumes.ts";
@@ -26,6 +26,11 @@ export function volumeUseOf(task: Task): VolumeUse {
   if (stateOf(task) < TaskState.ASSIGNED || (isStandIn(task) && isWanted(task)))
     return VolumeUse.NONE;
   return hasStarted(task) ? VolumeUse.STARTED : VolumeUse.ASSIGNED;
+}
+
+/** Whether the change of a task is that the records include more of it. */
+export function wasJustRecorded(old: Task, task: Task): boolean {
+  return old.volumeUse !== task.volumeUse;
 }
 
 /**

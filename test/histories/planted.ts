@@ -40,18 +40,18 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         "a service that is deployed again after a move starts on the old copy",
       ],
       [
-        "orchestrator/plan/slot-data.ts",
-        "  if (slot === 0) return UNBOUND;",
-        `  if (slot === 0) return UNBOUND;
+        "../model/data/binding.ts",
+        "  const home = directories.copy;",
+        `  const home = directories.copy;
   const [name] = volumeSources(ctx.service.spec?.task);
   const copies = [...ctx.volumes.copies("docker/" + name)];
   const old = copies.find((one) => one.state === 1 && copies.some((now) => now.state === 0 && now.dataId === one.dataId));
-  if (old && !tasks.some(hasStarted)) return { ...UNBOUND, volumeNodeId: old.nodeId };`,
+  if (old && !tasks.some(hasStarted)) return boundTo(old.nodeId);`,
       ],
       [
-        "orchestrator/plan/slot-data.ts",
-        "import { hasLocalVolume }",
-        'import { volumeSources } from "../../../model/volume-mounts.ts";\nimport { hasLocalVolume }',
+        "../model/data/binding.ts",
+        "import { hasStarted }",
+        'import { volumeSources } from "./volume-mounts.ts";\nimport { hasStarted }',
       ],
       ["scheduler/filters/index.ts", "  outdatedCopyFilter,\n  locked", "  locked"],
     ),

@@ -20,11 +20,7 @@ export const PLANTED_BUGS: readonly (PlantedBug & { readonly shape: string })[] 
     invariants: ["rows-hidden"],
     mutant: managerMutant(
       ["directory-forgotten", "a database starts on another node's empty ./data"],
-      [
-        "orchestrator/plan/slot-data.ts",
-        "  if (home !== undefined) return directoryBinding(ctx, home, mayLeave);",
-        "",
-      ],
+      ["../model/data/binding.ts", "  if (home) {", "  if (false) {"],
     ),
   },
   {
@@ -111,7 +107,7 @@ export const PLANTED_BUGS: readonly (PlantedBug & { readonly shape: string })[] 
 
 const PLANNER = "../client/stack/planner/planner.ts";
 const SETTINGS = "../client/stack/planner/settings.ts";
-const BINDING = "../model/data/volume-binding.ts";
+const POLICY = "../model/data/volume-policy.ts";
 
 /** Faults that Skep 0.5.0 had when a project was edited. The histories with edits must find each. */
 export const PLANTED_IN_EDITS: readonly PlantedBug[] = [
@@ -158,14 +154,14 @@ export const PLANTED_IN_EDITS: readonly PlantedBug[] = [
     invariants: ["rows-hidden"],
     mutant: managerMutant(
       ["migration-starts-empty", "a migration gets a second, empty copy of a shared volume"],
-      [BINDING, " : !startsEmpty;", " : false;"],
+      [POLICY, " : !startsEmpty;", " : false;"],
     ),
   },
   {
     invariants: ["rows-hidden"],
     mutant: managerMutant(
       ["empty-after-node-rm", "a service starts empty after its node was removed"],
-      [BINDING, "? Boolean(stickyVolumes || sharedDirectories) :", "? false :"],
+      [POLICY, "? Boolean(stickyVolumes || sharedDirectories) :", "? false :"],
     ),
   },
 ];

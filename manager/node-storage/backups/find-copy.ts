@@ -1,13 +1,9 @@
 /** Finds the copy of a volume that a backup or restore refers to. */
 import { invalid, SwarmError, unavailable } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
+import { isCurrent, roleOf, type Role } from "../../../model/data/copy-state.ts";
 import { activeClaims, replicaKey, volumeKey } from "../../../model/data/volume-copies.ts";
-import {
-  VolumeCopyState as State,
-  type NodeVolume,
-  type UserVolumeWork,
-  type VolumeCopy,
-} from "../../../proto/generated.ts";
+import type { NodeVolume, UserVolumeWork, VolumeCopy } from "../../../proto/generated.ts";
 import { listVolumes } from "../inventory.ts";
 import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
@@ -16,11 +12,12 @@ import { isVisible } from "../team-scope.ts";
 const RUNTIMES = ["docker", "process"];
 /** Maximum number of copies named in an error; the rest are counted. */
 const NAMED_MAX = 10;
-const STATE_TEXTS: Readonly<Record<State, string>> = {
-  [State.CURRENT]: "unused",
-  [State.SUPERSEDED]: "superseded",
-  [State.LEFT_BEHIND]: "left behind",
-  [State.INCOMING]: "incomplete",
+const ROLE_TEXTS: Readonly<Record<Role, string>> = {
+  unclaimed: "unused",
+  "in-use": "in use",
+  superseded: "superseded",
+  "left-behind": "left behind",
+  incoming: "incomplete",
 };
 
 export type FoundVolume = PlacedVolume & NodeVolume;
@@ -44,16 +41,17 @@ export function currentAmong(
   copies: readonly VolumeCopy[],
   namesUsers = true,
 ): VolumeCopy | undefined {
-  const used = copies.filter((copy) => activeClaims(copy).length > 0);
-  const current = copies.filter(({ state }) => state === State.CURRENT);
+  const used = copies.filter((copy) => roleOf(copy) === "in-use");
+  const current = copies.filter(isCurrent);
   const [found, other] = [used, current, copies].find(({ length }) => length > 0) ?? [];
   if (!found || !other) return found;
   const useOf = (copy: VolumeCopy): string => {
     const users = activeClaims(copy).map((claim) =>
       claim.slot ? replicaKey(claim) : claim.service,
     );
-    if (users.length > 0 && !namesUsers) return "in use";
-    return users.length > 0 ? `used by ${users.join(", ")}` : STATE_TEXTS[copy.state];
+    return users.length > 0 && namesUsers
+      ? `used by ${users.join(", ")}`
+      : ROLE_TEXTS[roleOf(copy)];
   };
   throw ambiguous(
     found.name,

@@ -1,22 +1,25 @@
 /** Plans which volumes are recovered after a node is lost, and where. Changes nothing. */
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
-import { hasFeature } from "../../../model/node-features.ts";
-import { hasEnded, isLost } from "../../../model/task-state.ts";
 import {
-  activeClaims,
-  claimOf,
-  copyId,
+  awaitsComparison,
+  hasLostData,
   holdsData,
   isDeleted,
   isOutdated,
-  isRestored,
+  roleOf,
+} from "../../../model/data/copy-state.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { hasEnded, isLost } from "../../../model/task-state.ts";
+import {
+  copyId,
+  isUsedBy,
+  lastUsed,
   namesCopy,
   replicaKey,
   replicaOfTask,
   volumeKey,
   type Replica,
 } from "../../../model/data/volume-copies.ts";
-import { lastUsed } from "../../../model/data/volume-location.ts";
 import {
   nodeScopeOf,
   replicaOf,
@@ -27,7 +30,6 @@ import { taskMounts } from "../../../model/workload.ts";
 import {
   NodeState,
   TaskState,
-  VolumeCopyState,
   type Node,
   type Task,
   type VolumeCopy,
@@ -40,7 +42,8 @@ import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { hostnameOf } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
-import { neededBy } from "../records/needs.ts";
+import { inUseBy, neededBy } from "../records/needs.ts";
+import { sameVolumesAs } from "../records/node-report.ts";
 import { obstacleIn } from "../replicas.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
 
@@ -64,24 +67,21 @@ export interface RecoveryPlan {
 export function replicasLackingOn(view: StoreView, nodeId: string): readonly Replica[] {
   if (isLost(view.node.get(nodeId))) return [];
   const lacking = [...view.volumeCopy.by("node", nodeId)].filter(isDeleted);
-  const open = lacking.find(isRestored);
+  const open = lacking.find(awaitsComparison);
   if (open)
     throw failedPrecondition(
       `a node that has not returned yet may have newer data of volume ${open.name}. Bring back the nodes that "swarm node ls" does not show as Ready, or remove those that are lost: swarm node rm --force NODE`,
     );
   return lacking
     .filter((copy) => whySkipped(view, copy) === "")
-    .flatMap((copy) => neededBy(view, copy).filter(({ hasLeft }) => !hasLeft));
+    .flatMap((copy) => inUseBy(view, copy));
 }
 
 /** Throws if the replica still has data on the node, which its set would replace too. */
 export function mustLackAll(view: StoreView, nodeId: string, replica: Replica): void {
   const intact = [...view.volumeCopy.by("node", nodeId)].find(
     (copy) =>
-      claimOf(copy, replica)?.hasLeft === false &&
-      holdsData(copy) &&
-      !copy.isEmpty &&
-      !isImageVolume(copy.name),
+      isUsedBy(copy, replica) && holdsData(copy) && !copy.isEmpty && !isImageVolume(copy.name),
   );
   if (intact)
     throw failedPrecondition(
@@ -93,10 +93,8 @@ export function mustLackAll(view: StoreView, nodeId: string, replica: Replica): 
 export function mustNotHaveRejoined(view: StoreView, nodeId: string): void {
   if (!isLost(view.node.get(nodeId))) return;
   for (const copy of view.volumeCopy.by("node", nodeId)) {
-    const same = [...view.volumeCopy.by("volume", volumeKey(copy))].find(
-      (other) => other.instanceId === copy.instanceId && !isLost(view.node.get(other.nodeId)),
-    );
-    if (same?.instanceId)
+    const same = sameVolumesAs(copy, view).find((other) => !isLost(view.node.get(other.nodeId)));
+    if (same)
       throw failedPrecondition(
         `that machine has joined again as node ${same.hostname}, with volume ${copy.name}. Its replicas return there once you remove the old entry: swarm node rm --force ${nodeId}`,
       );
@@ -165,10 +163,9 @@ function whySkipped(view: StoreView, copy: VolumeCopy): string {
   if (tasksNeeding(view, copy).every(needsNone))
     return "its service has the label skep.backup.none";
   const successor = [...view.volumeCopy.all()].find(
-    (other) =>
-      other.dataId === copy.dataId && other.id !== copy.id && activeClaims(other).length > 0,
+    (other) => other.dataId === copy.dataId && other.id !== copy.id && roleOf(other) === "in-use",
   );
-  const isDone = successor && activeClaims(copy).length === 0;
+  const isDone = successor && roleOf(copy) !== "in-use";
   return isDone ? `it was recovered to ${successor.hostname} already` : "";
 }
 
@@ -176,7 +173,7 @@ function whySkipped(view: StoreView, copy: VolumeCopy): string {
 export function predecessorOf(view: StoreView, copy: VolumeCopy): VolumeCopy | undefined {
   const earlier = [...view.volumeCopy.by("volume", volumeKey(copy))].filter(
     (other) =>
-      other.state === VolumeCopyState.SUPERSEDED &&
+      roleOf(other) === "superseded" &&
       other.dataId === copy.dataId &&
       holdsData(other) &&
       view.node.get(other.nodeId)?.status?.state === NodeState.READY,
@@ -187,7 +184,7 @@ export function predecessorOf(view: StoreView, copy: VolumeCopy): VolumeCopy | u
 export function planRecovery(view: StoreView, nodeId: string): RecoveryPlan {
   // A deleted copy is included: its data may now exist only in a backup.
   const all = [...view.volumeCopy.by("node", nodeId)]
-    .filter((copy) => !isOutdated(copy) && !copy.isRemote && (holdsData(copy) || copy.lostAtMs > 0))
+    .filter((copy) => !isOutdated(copy) && !copy.isRemote && (holdsData(copy) || hasLostData(copy)))
     .toSorted((a, b) => (volumeKey(a) < volumeKey(b) ? -1 : 1))
     .map((copy) => ({ copy, why: whySkipped(view, copy) }));
   const keyOf = (task: Task): string => replicaKey(replicaOfTask(task));
@@ -282,7 +279,7 @@ export function targetsFor(store: Store, group: Group, only: string): readonly N
   const rankOf = (node: Node): number => {
     const there = replacedOn(view, group, node);
     const isUsed = (copy: VolumeCopy): boolean =>
-      group.tasks.some((task) => claimOf(copy, replicaOfTask(task))?.hasLeft === false);
+      group.tasks.some((task) => isUsedBy(copy, replicaOfTask(task)));
     return there.some(isUsed)
       ? 0
       : there.some((copy) => !isOutdated(copy) && holdsData(copy))

@@ -1,18 +1,8 @@
 /** Switches replicas over to their recovered volumes. */
 import { SwarmError } from "../../../lib/errors.ts";
 import { hasEnded, isLost, isWanted } from "../../../model/task-state.ts";
-import {
-  claimOf,
-  namesCopy,
-  replicaOfTask,
-  withClaims,
-} from "../../../model/data/volume-copies.ts";
-import {
-  TaskState,
-  VolumeCopyState,
-  type Task,
-  type VolumeCopy,
-} from "../../../proto/generated.ts";
+import { isUsedBy, namesCopy, replicaOfTask } from "../../../model/data/volume-copies.ts";
+import { TaskState, type Task, type VolumeCopy } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
@@ -21,8 +11,8 @@ import { putHolds, releaseHolds } from "../holds.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
 import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
-import { CopyDraft, type PlacedVolume, placeOf } from "../records/copy-draft.ts";
-import { handOver } from "../records/handover.ts";
+import { type PlacedVolume, placeOf } from "../records/copy-draft.ts";
+import { handOver, noteGivenUp, noteWithdrawn } from "../records/handover.ts";
 import { leaseReplica, replicaName, tasksInSlot, untilMoved } from "../replicas.ts";
 import { untilStored } from "../../node-work/until-stored.ts";
 import { isIn, mustBeLost, sourceOf, type Group } from "./recover-plan.ts";
@@ -48,7 +38,6 @@ function orphanLost(tx: Transaction, replica: Task, nowMs: number): void {
 
 /** Removes the group's claims from the copies that its replicas started on meanwhile. Returns the copies now unused. */
 function supersede(tx: Transaction, group: Group, { copy, to }: Refilled): readonly VolumeCopy[] {
-  const draft = new CopyDraft(tx.view);
   const lookup = volumeLookupOf(tx.view);
   const used = new Set(
     group.tasks.flatMap((task) => {
@@ -57,21 +46,13 @@ function supersede(tx: Transaction, group: Group, { copy, to }: Refilled): reado
       return [...lookup.claimedBy(replica)].filter(
         (other) =>
           ![copy.nodeId, to.nodeId].includes(other.nodeId) &&
-          claimOf(other, replica)?.hasLeft === false &&
+          isUsedBy(other, replica) &&
           source !== undefined &&
           namesCopy(source, task, other, lookup),
       );
     }),
   );
-  const changed = [...used].map((other) => {
-    const claims = other.claims.filter((claim) => !isIn(group, claim));
-    return claims.length > 0
-      ? withClaims(other, claims)
-      : { ...other, claims, state: VolumeCopyState.SUPERSEDED };
-  });
-  for (const other of changed) draft.put(other);
-  draft.write(tx);
-  return changed.filter(({ claims }) => claims.length === 0);
+  return noteGivenUp(tx, [...used], (replica) => isIn(group, replica));
 }
 
 /** The switchover of one group. Unless {@link Switch.handOver} succeeds, disposal resumes the replicas as before. */
@@ -131,12 +112,7 @@ export class Switch implements Disposable {
   async withdraw(all: readonly Refilled[]): Promise<void> {
     await this.#modules.store.update(
       (tx) => {
-        const draft = new CopyDraft(tx.view);
-        for (const { copy, to } of all) {
-          const target = draft.getOrMake(to, () => copy.dataId);
-          draft.put({ ...target, claims: [], state: VolumeCopyState.SUPERSEDED, isLocked: true });
-        }
-        draft.write(tx);
+        for (const { copy, to } of all) noteWithdrawn(tx, to, copy.dataId);
       },
       decidedBy(OCCASION, this.#client.signal),
     );
@@ -148,7 +124,7 @@ export class Switch implements Disposable {
    */
   async handOver(all: readonly Refilled[]): Promise<void> {
     const { store, clock } = this.#modules;
-    const superseded = await store.update(
+    const replaced = await store.update(
       (tx) => {
         for (const { copy, to } of all) {
           if (!tx.view.volumeCopy.get(copy.id))
@@ -162,7 +138,7 @@ export class Switch implements Disposable {
       },
       decidedBy(OCCASION, this.#client.signal),
     );
-    for (const { name, hostname } of superseded)
+    for (const { name, hostname } of replaced)
       this.#client.report({ step: "replaced", subject: name, node: hostname });
   }
 

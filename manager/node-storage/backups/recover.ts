@@ -2,6 +2,7 @@
 import { humanDuration } from "../../../lib/ago.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
+import { claimantsOf } from "../../../model/data/volume-copies.ts";
 import type {
   DataOperation,
   Node,
@@ -110,7 +111,9 @@ class Recovery {
 
   #filesOf(copy: VolumeCopy): readonly StoredBackup[] {
     const { store, clock } = this.#modules;
-    const claimants = copy.claims.flatMap(({ service }) => [...store.view.service.named(service)]);
+    const claimants = claimantsOf(copy).flatMap(({ service }) => [
+      ...store.view.service.named(service),
+    ]);
     return backupsOf(copy, this.#backups, latestPlausibleMs(claimants, clock.now()));
   }
 

@@ -20,7 +20,7 @@ import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
 import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
-import { neededBy } from "../records/needs.ts";
+import { inUseBy } from "../records/needs.ts";
 import {
   leaseReplica,
   mustBeHoldable,
@@ -124,9 +124,9 @@ function idleOn(
   const idle = new Map<string, Task>();
   for (const { nodeId, volume } of volumes) {
     const copy = view.volumeCopy.get(copyId(nodeId, volume));
-    for (const claim of copy ? neededBy(view, copy) : []) {
+    for (const claim of copy ? inUseBy(view, copy) : []) {
       const [service] = view.service.named(claim.service);
-      if (claim.hasLeft || service?.spec?.mode !== "replicated") continue;
+      if (service?.spec?.mode !== "replicated") continue;
       if (held.some((one) => one.serviceId === service.id && one.slot === claim.slot)) continue;
       const replica = replicaOf(service, claim.slot);
       const isStopped = service.holds.some(

@@ -5,13 +5,17 @@ import { originalName } from "../../../contract/local-volume.ts";
 import { plainFiles } from "../../../contract/volume-archive/plain-files.ts";
 import { verified, type Manifest } from "../../../contract/volume-archive/archive.ts";
 import { shellWord } from "../../../lib/words.ts";
+import { isCurrent, roleOf } from "../../../model/data/copy-state.ts";
 import { hasFeature } from "../../../model/node-features.ts";
-import { hasKnownOwner, TEAM_ID_LABEL } from "../../../model/data/volume-access.ts";
-import { activeClaims, copyId, volumeKey } from "../../../model/data/volume-copies.ts";
+import {
+  hasKnownOwner,
+  hasRecordedOwner,
+  TEAM_ID_LABEL,
+} from "../../../model/data/volume-access.ts";
+import { copyId, volumeKey } from "../../../model/data/volume-copies.ts";
 import { generationAbove } from "../../../model/data/volume-generations.ts";
 import type { Fields } from "../../../proto/codec.ts";
 import {
-  VolumeCopyState,
   VolumeWorkStep as Step,
   type UserVolumeWork,
   type VolumeCopy,
@@ -96,13 +100,13 @@ function newPlace(request: UserVolumeWork, { store }: DataModules): PlacedVolume
 
 function otherCopies(view: StoreView, { nodeId, volume }: PlacedVolume): readonly VolumeCopy[] {
   const all = [...view.volumeCopy.by("volume", volumeKey(volume))];
-  return all.filter((copy) => copy.nodeId !== nodeId && copy.state === VolumeCopyState.CURRENT);
+  return all.filter((copy) => copy.nodeId !== nodeId && isCurrent(copy));
 }
 
 /** A volume keeps its team. A new one gets that of all other copies, or else of all services that mount it. */
 function teamAfter(view: StoreView, placed: PlacedVolume): string {
   const copy = view.volumeCopy.get(copyId(placed.nodeId, placed.volume));
-  if (copy && (copy.isPresent || copy.teamId !== "")) return copy.teamId;
+  if (copy && hasRecordedOwner(copy)) return copy.teamId;
   const others = otherCopies(view, placed);
   const users = [...view.service.by("volume", placed.volume.name)].map(
     ({ volumeAccess }) => volumeAccess,
@@ -133,8 +137,8 @@ export async function noteRestore(
 
 function warnIfUnused(placed: PlacedVolume, { store }: DataModules, client: Client): void {
   const copy = store.view.volumeCopy.get(copyId(placed.nodeId, placed.volume));
-  const used = otherCopies(store.view, placed).find((other) => activeClaims(other).length > 0);
-  if (!copy || !used || activeClaims(copy).length > 0) return;
+  const used = otherCopies(store.view, placed).find((other) => roleOf(other) === "in-use");
+  if (!copy || !used || roleOf(copy) === "in-use") return;
   const message = `Replicas go on with the copy on ${used.hostname}. To use the restored one: swarm volume choose ${shellWord(copy.name)} --node ${shellWord(copy.hostname)}`;
   client.report({ step: "warning", message });
 }

@@ -2,8 +2,14 @@
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { completeAmong, setOf, volumeOf } from "../../../model/backup-sets.ts";
+import { hasLostData } from "../../../model/data/copy-state.ts";
 import { newestOf } from "../../../model/newest-task.ts";
-import { volumeKey } from "../../../model/data/volume-copies.ts";
+import {
+  claimantsOf,
+  leftClaims,
+  volumeKey,
+  type Replica,
+} from "../../../model/data/volume-copies.ts";
 import {
   NodeAvailability,
   NodeRole,
@@ -115,9 +121,7 @@ export function retentionOf(
       "volume",
       volumeKey({ runtime: file.runtime, name: volumeOf(file) }),
     );
-    const lost = [...copies].filter(
-      ({ lostAtMs, claims }) => lostAtMs > 0 || claims.some(({ hasLeft }) => hasLeft),
-    );
+    const lost = [...copies].filter((copy) => hasLostData(copy) || leftClaims(copy).length > 0);
     return new Set(lost.map(({ nodeId }) => nodeId));
   };
   const isKept = (file: StoredBackup): boolean => mayBeLastSound(view, file, nowMs);
@@ -202,9 +206,9 @@ export function backupsOf(
   const sorted = newestFirst(all, nowMs);
   const isNamed = ({ id }: StoredBackup): boolean => {
     const name = parseBackupId(id);
-    const isOwn = ({ service, slot }: VolumeCopy["claims"][number]): boolean =>
+    const isOwn = ({ service, slot }: Replica): boolean =>
       service === name?.service && String(slot) === name.slot;
-    return name?.volume === copy.name && copy.claims.some(isOwn);
+    return name?.volume === copy.name && claimantsOf(copy).some(isOwn);
   };
   const known = sorted.filter((one) =>
     one.dataId === ""

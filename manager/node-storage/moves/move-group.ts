@@ -1,11 +1,12 @@
 /** Which replicas have data on a node, which of them must move together, and what of their data cannot be copied. */
 import { isOnDisk } from "../../../contract/local-volume.ts";
 import { storageAt } from "../../../model/data/bind-sources.ts";
+import { isOutdated } from "../../../model/data/copy-state.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { isLocalMount } from "../../../model/data/task-storage.ts";
 import { hasEnded } from "../../../model/task-state.ts";
-import { isOutdated, replicaKey, volumeKey } from "../../../model/data/volume-copies.ts";
+import { replicaKey, volumeKey } from "../../../model/data/volume-copies.ts";
 import { replicaOf, volumesOf } from "../../../model/data/volume-mounts.ts";
 import { taskMounts } from "../../../model/workload.ts";
 import { make } from "../../../proto/codec.ts";
@@ -23,11 +24,11 @@ import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf } from "../records/copy-draft.ts";
-import { neededBy } from "../records/needs.ts";
 import { hasOneTask, machineGroupOf } from "../../../model/data/linked-services.ts";
 import { sharesData } from "../../../model/data/shared-data.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
 import { allVolumesOf } from "../../../model/data/image-volumes.ts";
+import { inUseBy } from "../records/needs.ts";
 
 /** A replica that runs on the node, or has its data there. */
 export interface Resident {
@@ -95,9 +96,9 @@ export function residentsOf(view: StoreView, node: Node, hasRecords: boolean): r
     else if (isLatest(view, task)) add(service, task.slot, hasRecords ? [] : volumesOf(task, node));
   }
   for (const copy of view.volumeCopy.by("node", node.id))
-    for (const claim of isOutdated(copy) ? [] : neededBy(view, copy)) {
+    for (const claim of isOutdated(copy) ? [] : inUseBy(view, copy)) {
       const [service] = view.service.named(claim.service);
-      if (service && !claim.hasLeft) add(service, claim.slot, [placeOf(copy).volume]);
+      if (service) add(service, claim.slot, [placeOf(copy).volume]);
     }
   const lookup = volumeLookupOf(view);
   return [...all.values()].map((one) => {

@@ -1,11 +1,12 @@
 /** The checks before replicas are moved. Changes nothing. */
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { hasFiles, isOutdated } from "../../../model/data/copy-state.ts";
+import { directoriesBefore } from "../../../model/data/task-notes.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { sharesData } from "../../../model/data/shared-data.ts";
 import { hasEnded, isLive, isWanted } from "../../../model/task-state.ts";
-import { activeClaims, copyId, isOutdated, volumeKey } from "../../../model/data/volume-copies.ts";
-import { lastUsed, Locator, neededAt } from "../../../model/data/volume-location.ts";
+import { claimantsOf, copyId, lastUsed, volumeKey } from "../../../model/data/volume-copies.ts";
 import {
   nodeScopeOf,
   replicaOf,
@@ -23,11 +24,11 @@ import {
 } from "../../../proto/generated.ts";
 import type { Store } from "../../store/store.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { dataOf, volumeLookupOf } from "../../store/volume-lookup.ts";
 import type { DataModules } from "../modules.ts";
+import { inUseBy } from "../records/needs.ts";
 import type { Group, Resident } from "./move-group.ts";
 import { hostnameOf } from "../../node-work/node-calls.ts";
-import { neededBy } from "../records/needs.ts";
 import {
   mustBeHoldable,
   mustStayAvailable,
@@ -55,13 +56,9 @@ function placesOf(view: StoreView, service: Service): readonly Map<number, strin
   for (const task of view.task.by("service", service.id))
     if (isLive(task) && task.nodeId !== "") running.set(task.slot, task.nodeId);
   for (const copy of view.volumeCopy.by("service", name))
-    for (const claim of copy.isRemote || isOutdated(copy) ? [] : neededBy(view, copy))
+    for (const claim of copy.isRemote || isOutdated(copy) ? [] : inUseBy(view, copy))
       // A replica follows the volumes of its spec before those of its image.
-      if (
-        claim.service === name &&
-        !claim.hasLeft &&
-        !(isImageVolume(copy.name) && stopped.has(claim.slot))
-      )
+      if (claim.service === name && !(isImageVolume(copy.name) && stopped.has(claim.slot)))
         stopped.set(claim.slot, copy.nodeId);
   return [running, stopped];
 }
@@ -80,10 +77,8 @@ function reunionOf(
     (one) => one.slot === slot && isWanted(one) && one.volumeWait === VolumeWait.SPLIT,
   );
   if (!task) return undefined;
-  const copies = new Locator(service, volumeLookupOf(view))
-    .locate(task.slot)
-    .flatMap((location) => neededAt(location) ?? []);
-  const targetId = asked?.id ?? (task.origin?.writtenNodes.at(-1) ?? lastUsed(copies))?.nodeId;
+  const copies = dataOf(view, service, task.slot).volumes.flatMap(({ copy }) => copy ?? []);
+  const targetId = asked?.id ?? (directoriesBefore(task) ?? lastUsed(copies))?.nodeId;
   const apart = copies.find(({ nodeId }) => nodeId !== targetId);
   return apart && targetId ? { sourceId: apart.nodeId, targetId } : undefined;
 }
@@ -184,7 +179,7 @@ export function nameOnTarget({ group, source, target }: MovePlan, from: VolumeNa
 /** Whether the copy has data that only `--overwrite` may replace. An older node does not say if it is empty, but checks. */
 function isInTheWay(copy: VolumeCopy | undefined, node: Node): boolean {
   if (!copy || isOutdated(copy) || !hasFeature(node, "keeps-replaced")) return false;
-  return copy.isPresent && !copy.isEmpty;
+  return hasFiles(copy);
 }
 
 /** Throws unless the target's volume for `from` may be replaced. */
@@ -201,7 +196,7 @@ export function mustBeFree(view: StoreView, plan: MovePlan, from: VolumeName): v
     );
   const copy = view.volumeCopy.get(copyId(target.id, to));
   if (overwrite || !copy || !isInTheWay(copy, target)) return;
-  const [claim] = [...activeClaims(copy), ...copy.claims];
+  const [claim] = claimantsOf(copy);
   const whose = claim ? ` of ${claim.service}.${claim.slot}` : "";
   throw new SwarmError(
     "exists",

@@ -1,20 +1,19 @@
 /** What a move writes to the store, besides the holds of its replicas. */
 import { failedPrecondition } from "../../../lib/errors.ts";
+import { isOutdated, leftBy, usedBy } from "../../../model/data/copy-state.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { hasEnded } from "../../../model/task-state.ts";
-import { claimOf, copyId, isOutdated, volumeKey } from "../../../model/data/volume-copies.ts";
+import { claimOf, copyId, volumeKey } from "../../../model/data/volume-copies.ts";
 import { volumesOf } from "../../../model/data/volume-mounts.ts";
 import { isRecorded } from "../../../model/data/volume-use.ts";
-import { VolumeCopyState, type Task, type VolumeName } from "../../../proto/generated.ts";
+import type { Task, VolumeName } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { mustBeFree, nameOnTarget, type MovePlan } from "./move-plan.ts";
 import { CopyDraft, type Moment } from "../records/copy-draft.ts";
-import { handOver } from "../records/handover.ts";
-import { claimed } from "../records/task-use.ts";
+import { handOver, noteIncoming } from "../records/handover.ts";
 import { replicaName } from "../replicas.ts";
-import { NO_TEAM } from "../../../model/data/volume-access.ts";
 import { mayMountImageVolume } from "../../../model/data/image-volumes.ts";
 
 /** How a node may treat the existing data of the target's volume. */
@@ -37,10 +36,7 @@ export function replacementOf(view: StoreView, plan: MovePlan, from: VolumeName)
   };
 }
 
-/**
- * Records the target's volume as incoming before it gets the new data, so that it does not look current if the move
- * fails. It gets the moved data's id only if it has no other data, which a later attempt would have to keep.
- */
+/** Records the target's volume as incoming before it gets the new data, so that it does not look current if the move fails. */
 export function markIncoming(
   tx: Transaction,
   plan: MovePlan,
@@ -49,15 +45,8 @@ export function markIncoming(
 ): Replacement {
   mustBeFree(tx.view, plan, from);
   const replacement = replacementOf(tx.view, plan, from);
-  const draft = new CopyDraft(tx.view);
-  const placed = { nodeId: plan.target.id, volume: nameOnTarget(plan, from) };
-  const copy = draft.getOrMake(placed, () => newId);
-  const isOwn = replacement.dropReplaced || !copy.isPresent || copy.isEmpty;
-  const moved = draft.get({ nodeId: plan.source.id, volume: from });
-  const dataId = isOwn && moved ? moved.dataId : newId;
-  const teamId = moved?.teamId || (copy.teamId && NO_TEAM);
-  draft.put({ ...copy, teamId, state: VolumeCopyState.INCOMING, claims: [], dataId });
-  draft.write(tx);
+  const to = { nodeId: plan.target.id, volume: nameOnTarget(plan, from) };
+  noteIncoming(tx, { nodeId: plan.source.id, volume: from }, to, replacement.dropReplaced, newId);
   return replacement;
 }
 
@@ -98,12 +87,12 @@ export function handOverAll(tx: Transaction, plan: MovePlan, { nowMs, newId }: M
       const replica = { service: nameOf(service), slot };
       const copy = draft.get({ nodeId: source.id, volume });
       if (!copy || !claimOf(copy, replica)) continue;
-      draft.put(claimed(copy, replica, true));
+      draft.put(leftBy(copy, replica));
       const fresh = draft.getOrMake(
         { nodeId: target.id, volume: nameOnTarget(plan, volume) },
         newId,
       );
-      if (!isOutdated(fresh)) draft.put(claimed(fresh, replica, false));
+      if (!isOutdated(fresh)) draft.put(usedBy(fresh, replica));
     }
   draft.write(tx);
 }

@@ -2,10 +2,11 @@
 import { failedPrecondition, isSwarmError, unavailable } from "../../../lib/errors.ts";
 import { isAnonymousName, isIncomingName, isReplacedName } from "../../../contract/local-volume.ts";
 import { storageAt } from "../../../model/data/bind-sources.ts";
+import { isOutdated } from "../../../model/data/copy-state.ts";
+import { staysWithData } from "../../../model/data/volume-policy.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { isLive } from "../../../model/task-state.ts";
-import { staysWithData } from "../../../model/data/volume-binding.ts";
-import { copyId, isOutdated, volumeKey } from "../../../model/data/volume-copies.ts";
+import { copyId, leftClaims, volumeKey } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   NodeState,
@@ -144,7 +145,7 @@ function strayOf(view: StoreView, nodeId: string, found: NodeVolume): readonly L
   const { name } = volume;
   const copy = isAnonymousName(name) ? undefined : view.volumeCopy.get(copyId(nodeId, volume));
   if (copy ? isOutdated(copy) : isIncomingName(name) || isReplacedName(name)) return [];
-  const claim = copy?.claims.find(({ hasLeft }) => hasLeft);
+  const [claim] = copy ? leftClaims(copy) : [];
   if (!claim) {
     const [service] = copy ? volumeLookupOf(view).mounting(copy) : [];
     return [

@@ -3,9 +3,9 @@ import { failedPrecondition, isSwarmError, messageOf } from "../../../lib/errors
 import { newId } from "../../../lib/ids.ts";
 import { leftDataText } from "../../../contract/left-data.ts";
 import { isAnonymousName } from "../../../contract/local-volume.ts";
+import { mustWait } from "../../../model/data/volume-policy.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { hasEnded } from "../../../model/task-state.ts";
-import { mustWait } from "../../../model/data/volume-binding.ts";
 import { volumeKey } from "../../../model/data/volume-copies.ts";
 import type { LeftData, MoveWork } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";

@@ -1,23 +1,29 @@
 /** What changes in the records when a user makes one copy of a volume the current one. */
 import { failedPrecondition } from "../../../lib/errors.ts";
+import {
+  holdsData,
+  isDeleted,
+  isOutdated,
+  roleOf,
+  superseded,
+  unclaimed,
+  usedBy,
+  withClaims,
+} from "../../../model/data/copy-state.ts";
+import { Locator } from "../../../model/data/locator.ts";
 import { sharesData } from "../../../model/data/shared-data.ts";
 import { isLive, isWanted } from "../../../model/task-state.ts";
 import {
   claimOf,
-  holdsData,
-  isDeleted,
   isNodeOwn,
-  isOutdated,
   liveClaims,
   namesCopy,
   replicaKey,
   replicaOfTask,
   volumeKey,
-  withClaims,
   type Replica,
   type VolumeLookup,
 } from "../../../model/data/volume-copies.ts";
-import { Locator, neededAt } from "../../../model/data/volume-location.ts";
 import {
   nodeScopeOf,
   replicaOf,
@@ -35,7 +41,6 @@ import { slotKey } from "../../store/schema.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf, type CopyDraft, type PlacedVolume } from "./copy-draft.ts";
 import { noteRewound } from "./handover.ts";
-import { claimed, unclaimed } from "./task-use.ts";
 import { isImageVolume, replicaInName } from "../../../contract/image-volume.ts";
 import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
 
@@ -115,7 +120,7 @@ class Chooser {
   #take(place: PlacedVolume, mustExist: boolean): VolumeCopy {
     const copy = this.#draft.getOrMake(place, this.#newId);
     const where = `volume ${copy.name} on node ${copy.hostname}`;
-    if (copy.state === State.INCOMING && copy.isPresent)
+    if (roleOf(copy) === "incoming" && copy.isPresent)
       throw failedPrecondition(
         `${where} is left from a move or restore that did not finish: run that again`,
       );
@@ -200,7 +205,7 @@ class Chooser {
       const old = [...used, ...inherited.filter(isRival)];
       const volume = volumeAt(source, task, nodeScopeOf(this.#lookup.node(nodeId)));
       this.#mustNotGoBack(replica, { nodeId, volume }, old);
-      draft.put(claimed(this.#take({ nodeId, volume }, old.some(holdsData)), replica, false));
+      draft.put(usedBy(this.#take({ nodeId, volume }, old.some(holdsData)), replica));
       // A replica that is named takes nobody along from a copy that it has never used.
       return (this.#choice.replica ? used : old).flatMap((copy) => {
         this.#others.set(copy.id, placeOf(copy));
@@ -218,7 +223,7 @@ class Chooser {
   #inheritedBy(replica: Replica, service: Service): readonly VolumeCopy[] {
     return new Locator(service, this.#lookup)
       .locate(replica.slot)
-      .flatMap((location) => neededAt(location) ?? [])
+      .volumes.flatMap(({ copy }) => copy ?? [])
       .filter((copy) => !claimOf(copy, replica))
       .flatMap((copy) => this.#draft.get(placeOf(copy)) ?? []);
   }
@@ -227,7 +232,7 @@ class Chooser {
   #mustNotGoBack(replica: Replica, place: PlacedVolume, old: readonly VolumeCopy[]): void {
     const copy = this.#draft.get(place);
     const newer = old.find((one) => holdsData(one) && this.#lookup.node(one.nodeId));
-    if (this.#acceptsLoss || !newer || copy?.state !== State.SUPERSEDED || !copy.isPresent) return;
+    if (this.#acceptsLoss || !newer || !copy?.isPresent || roleOf(copy) !== "superseded") return;
     const name = replicaKey(replica);
     throw failedPrecondition(
       `${name} also mounts volume ${copy.name}, whose copy on node ${copy.hostname} is outdated. ` +
@@ -253,7 +258,7 @@ class Chooser {
       this.#draft.remove(copy);
       return [];
     }
-    const next = { ...copy, claims: [], state: State.SUPERSEDED, lostAtMs: 0 };
+    const next = { ...superseded(copy), lostAtMs: 0 };
     this.#draft.put(next);
     return [next];
   }

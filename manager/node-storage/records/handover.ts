@@ -1,11 +1,12 @@
 /** The record changes of volume operations. Each is part of the transaction that restarts the replicas. */
 import { assert } from "../../../lib/assert.ts";
+import { hasFiles, isOutdated, superseded, withClaims } from "../../../model/data/copy-state.ts";
 import {
   activeClaims,
   claimOf,
-  isOutdated,
+  isUsedBy,
   volumeKey,
-  withClaims,
+  type Replica,
 } from "../../../model/data/volume-copies.ts";
 import { VolumeCopyState as State, type VolumeCopy } from "../../../proto/generated.ts";
 import type { Transaction } from "../../store/transaction.ts";
@@ -37,6 +38,50 @@ export function noteRewound(draft: CopyDraft, current: VolumeCopy): void {
 }
 
 /**
+ * A move is about to fill `to`. That gets the moved data's id only if it has no other data, which a later attempt would
+ * have to keep.
+ * @param isEarlier whether it has an earlier state of the moved data
+ */
+export function noteIncoming(
+  tx: Transaction,
+  from: PlacedVolume,
+  to: PlacedVolume,
+  isEarlier: boolean,
+  newId: string,
+): void {
+  const draft = new CopyDraft(tx.view);
+  const copy = draft.getOrMake(to, () => newId);
+  const moved = draft.get(from);
+  const dataId = moved && (isEarlier || !hasFiles(copy)) ? moved.dataId : newId;
+  const teamId = moved?.teamId || (copy.teamId && NO_TEAM);
+  draft.put({ ...copy, teamId, state: State.INCOMING, claims: [], dataId });
+  draft.write(tx);
+}
+
+/** A recovery is about to replace the volume. No replica may take it until the whole set is there. */
+export function noteWithdrawn(tx: Transaction, placed: PlacedVolume, dataId: string): void {
+  const draft = new CopyDraft(tx.view);
+  draft.put({ ...superseded(draft.getOrMake(placed, () => dataId)), isLocked: true });
+  draft.write(tx);
+}
+
+/** The recovered replicas give up the copies that they have started on meanwhile. Returns those that nobody claims any more. */
+export function noteGivenUp(
+  tx: Transaction,
+  copies: readonly VolumeCopy[],
+  isRecovered: (replica: Replica) => boolean,
+): readonly VolumeCopy[] {
+  const draft = new CopyDraft(tx.view);
+  const changed = copies.map((copy) => {
+    const claims = copy.claims.filter((claim) => !isRecovered(claim));
+    return claims.length > 0 ? withClaims(copy, claims) : superseded(copy);
+  });
+  for (const copy of changed) draft.put(copy);
+  draft.write(tx);
+  return changed.filter(({ claims }) => claims.length === 0);
+}
+
+/**
  * The data of `from` has replaced that of `to`. The replicas of `from` continue there.
  * @param isLeftBehind whether `to` has an older version, so that `from` is not superseded
  */
@@ -54,7 +99,7 @@ export function handOver(
   // Replicas that had left the source return to its data only if it was recovered for them, or replaces their data.
   const taken = source.claims.map((claim) => ({
     ...claim,
-    hasLeft: claim.hasLeft && !isLeftBehind && claimOf(target, claim)?.hasLeft !== false,
+    hasLeft: claim.hasLeft && !isLeftBehind && !isUsedBy(target, claim),
   }));
   const kept = activeClaims(target).filter((claim) => !claimOf(source, claim));
   const claims = [...kept, ...taken];
@@ -68,7 +113,7 @@ export function handOver(
   // After a move the target has everything, so the source is superseded. After a recovery the source may have writes
   // that the backup lacks: it keeps its claims, which protect it.
   if (isLeftBehind) draft.put({ ...withClaims(source, left), state: State.LEFT_BEHIND });
-  else draft.put({ ...source, claims: [], state: State.SUPERSEDED, lostAtMs: 0 });
+  else draft.put({ ...superseded(source), lostAtMs: 0 });
   if (isLeftBehind) noteRewound(draft, source);
   draft.write(tx);
 }

@@ -1,16 +1,11 @@
 /** How tasks change the records of the volumes that only their images declare, and when such a copy is left behind. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { replicaInName } from "../../../contract/image-volume.ts";
+import { isOutdated, roleOf, withClaims } from "../../../model/data/copy-state.ts";
 import { mayMountImageVolume, unrecordedImageVolumes } from "../../../model/data/image-volumes.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
-import {
-  activeClaims,
-  isOutdated,
-  replicaOfTask,
-  volumeKey,
-  withClaims,
-} from "../../../model/data/volume-copies.ts";
+import { replicaOfTask, volumeKey } from "../../../model/data/volume-copies.ts";
 import { hasStarted } from "../../../model/data/volume-use.ts";
 import {
   TaskState,
@@ -89,6 +84,6 @@ export function runsWithout(
 /** Whether to report an image volume that has no files: only if its replica has returned to older ones. */
 export function wasLeftForOlder(view: StoreView, copy: VolumeCopy): boolean {
   return [...view.volumeCopy.by("volume", volumeKey(copy))].some(
-    (one) => one.id !== copy.id && one.hasGoneBack && activeClaims(one).length > 0,
+    (one) => one.id !== copy.id && one.hasGoneBack && roleOf(one) === "in-use",
   );
 }

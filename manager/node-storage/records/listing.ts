@@ -1,4 +1,5 @@
 /** Joins what nodes have listed with what the store knows about each volume. */
+import { hasLostData, isCurrent } from "../../../model/data/copy-state.ts";
 import { hasEnded, isLost } from "../../../model/task-state.ts";
 import {
   claimOf,
@@ -30,6 +31,11 @@ export function unlisted({ runtime, name, nodeId, isEmpty, isRemote }: VolumeCop
     sizeBytes: -1,
     isUnlisted: true,
   });
+}
+
+/** Whether the record says more than that a task is about to create the volume. */
+export function hasExisted(copy: VolumeCopy): boolean {
+  return copy.isPresent || copy.lastUsedAtMs > 0 || hasLostData(copy) || !isCurrent(copy);
 }
 
 /** All copies of the volumes that have a trouble, or whose data a replica needs from a node that is down. */

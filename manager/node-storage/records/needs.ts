@@ -1,8 +1,9 @@
 /** Which services need the data in a copy of a volume. */
+import { holdsData, isOutdated } from "../../../model/data/copy-state.ts";
+import { Locator, type VolumeLocation } from "../../../model/data/locator.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { isLost, isWanted } from "../../../model/task-state.ts";
-import { holdsData, isOutdated, liveClaims } from "../../../model/data/volume-copies.ts";
-import { Locator, type Location } from "../../../model/data/volume-location.ts";
+import { isActive, liveClaims } from "../../../model/data/volume-copies.ts";
 import {
   VolumeWait,
   type Service,
@@ -19,7 +20,7 @@ import { volumeLookupOf } from "../../store/volume-lookup.ts";
 function newcomersTo(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] {
   const isAway = isLost(view.node.get(copy.nodeId));
   const lookup = volumeLookupOf(view);
-  const isIt = ({ own, found }: Location): boolean =>
+  const isIt = ({ own, found }: VolumeLocation): boolean =>
     !own && found.some(({ id }) => id === copy.id);
   return lookup.mounting(copy).flatMap((service) => {
     if (copy.claims.some((claim) => claim.service === nameOf(service))) return [];
@@ -30,7 +31,7 @@ function newcomersTo(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] 
     );
     // A recovery holds them, and the next leader has to find them too.
     return [...new Set([...unplaced, ...(isAway ? service.holds : [])].map(({ slot }) => slot))]
-      .filter((slot) => locator.locate(slot).some(isIt))
+      .filter((slot) => locator.locate(slot).volumes.some(isIt))
       .map((slot) => ({ service: nameOf(service), slot, hasLeft: false }));
   });
 }
@@ -38,6 +39,11 @@ function newcomersTo(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] 
 /** The replicas of existing services whose data is in the copy, including stopped ones and those that have left it. */
 export function neededBy(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] {
   return [...liveClaims(copy, volumeLookupOf(view)), ...newcomersTo(view, copy)];
+}
+
+/** The same without those that have left it. */
+export function inUseBy(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] {
+  return neededBy(view, copy).filter(isActive);
 }
 
 /** The existing services that mount a volume of that name, and so may be meant to start on the copy. */

@@ -1,20 +1,29 @@
 /** Reconciles the records of a node with the volumes that it has listed. */
 import { STACK_LABEL, SHARED_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { isAnonymousName, isIncomingName, isReplacedName } from "../../../contract/local-volume.ts";
+import {
+  awaitsComparison,
+  hasFiles,
+  hasLostData,
+  holdsData,
+  isDeleted,
+  isOutdated,
+  isUntouched,
+  leftInDoubt,
+  roleOf,
+  usedBy,
+  withClaims,
+} from "../../../model/data/copy-state.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import {
   activeClaims,
   claimOf,
   copyId,
-  holdsData,
-  isDeleted,
-  isOutdated,
-  isRestored,
+  isActive,
   liveClaims,
   replicaKey,
   replicaOfTask,
   volumeKey,
-  withClaims,
 } from "../../../model/data/volume-copies.ts";
 import { highestOf } from "../../../model/data/volume-generations.ts";
 import { nodeScopeOf } from "../../../model/data/volume-mounts.ts";
@@ -30,7 +39,6 @@ import { versionOf } from "../../store/table.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import type { CopyDraft, Moment } from "./copy-draft.ts";
-import { claimed, leave } from "./task-use.ts";
 import { TEAM_ID_LABEL } from "../../../model/data/volume-access.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
 
@@ -67,7 +75,7 @@ function found(copy: VolumeCopy, listed: NodeVolume, { newId }: Moment): VolumeC
 /** The superseded copies with earlier states of the copy's data, the latest first. */
 function predecessorsOf(copy: VolumeCopy, { view }: CopyDraft): readonly VolumeCopy[] {
   return [...view.volumeCopy.by("volume", volumeKey(copy))]
-    .filter((other) => other.state === State.SUPERSEDED && other.dataId === copy.dataId)
+    .filter((other) => roleOf(other) === "superseded" && other.dataId === copy.dataId)
     .filter((other) => other.isPresent && view.node.get(other.nodeId))
     .toSorted((a, b) => b.generation - a.generation);
 }
@@ -77,15 +85,15 @@ function missing(copy: VolumeCopy, draft: CopyDraft, nowMs: number): VolumeCopy 
   const claims = liveClaims(copy, volumeLookupOf(draft.view));
   if (claims.length === 0 || isOutdated(copy) || copy.isRemote) return undefined;
   // Many images declare a volume that they never fill.
-  if (isImageVolume(copy.name) && copy.isEmpty && copy.lostAtMs === 0) return undefined;
-  const hadData = copy.lastUsedAtMs > 0 || (copy.isPresent && !copy.isEmpty);
+  if (isImageVolume(copy.name) && copy.isEmpty && !hasLostData(copy)) return undefined;
+  const hadData = copy.lastUsedAtMs > 0 || hasFiles(copy);
   const absent = { ...copy, isPresent: false, generation: 0 };
   // The machine may be back at a snapshot from before the volume was moved there.
   const hasGoneBack = copy.hasGoneBack || predecessorsOf(copy, draft).some(holdsData);
-  if (hadData || copy.lostAtMs > 0)
+  if (hadData || hasLostData(copy))
     return { ...absent, hasGoneBack, lostAtMs: copy.lostAtMs || nowMs };
   // A task is about to create it.
-  return claims.some(({ hasLeft }) => !hasLeft) ? absent : undefined;
+  return claims.some(isActive) ? absent : undefined;
 }
 
 /**
@@ -100,30 +108,35 @@ function withGeneration(
 ): VolumeCopy {
   const generation = highestOf(generations);
   // A restored record keeps what it has known until it is confirmed.
-  if (generation >= copy.generation) return isRestored(copy) ? copy : { ...copy, generation };
+  if (generation >= copy.generation) return awaitsComparison(copy) ? copy : { ...copy, generation };
   // A fall is no return to a snapshot if the volume was created anew, and needs no action if no replica uses it.
   const isAnother = generation === 0 && instanceId !== copy.instanceId;
-  if (isAnother || activeClaims(copy).length === 0) return { ...copy, generation };
+  if (isAnother || roleOf(copy) !== "in-use") return { ...copy, generation };
   let older = { ...copy, generation, instanceId, hasGoneBack: true };
   let [newer] = predecessorsOf(copy, draft);
   if (!newer || newer.generation <= generation) return { ...older, lostAtMs: nowMs };
   // The two copies change places. An active claim makes the superseded one current again.
   for (const replica of activeClaims(copy)) {
-    newer = claimed(newer, replica, false);
-    older = leave(older, replica);
+    newer = usedBy(newer, replica);
+    older = leftInDoubt(older, replica);
   }
   draft.put(newer);
   return older;
 }
 
-/** The record of the same volume from before its machine has left the swarm and joined again. */
-export function earlierSelf(copy: VolumeCopy, view: StoreView): VolumeCopy | undefined {
-  if (copy.instanceId === "" || !view.node.get(copy.nodeId)) return undefined;
-  return [...view.volumeCopy.by("volume", volumeKey(copy))].find(
+/** The other records of the very same volume, as after its machine has left the swarm and joined again. */
+export function sameVolumesAs(copy: VolumeCopy, view: StoreView): readonly VolumeCopy[] {
+  return [...view.volumeCopy.by("volume", volumeKey(copy))].filter(
     ({ instanceId, nodeId }) =>
-      instanceId === copy.instanceId &&
-      nodeId !== copy.nodeId &&
-      view.node.get(nodeId)?.status?.state !== NodeState.READY,
+      instanceId !== "" && instanceId === copy.instanceId && nodeId !== copy.nodeId,
+  );
+}
+
+/** The record of the same volume from before its machine has joined again. */
+export function earlierSelf(copy: VolumeCopy, view: StoreView): VolumeCopy | undefined {
+  if (!view.node.get(copy.nodeId)) return undefined;
+  return sameVolumesAs(copy, view).find(
+    ({ nodeId }) => view.node.get(nodeId)?.status?.state !== NodeState.READY,
   );
 }
 
@@ -135,8 +148,9 @@ export function rejoined(copy: VolumeCopy, draft: CopyDraft): VolumeCopy {
   const earlier = earlierSelf(copy, draft.view);
   if (!earlier) return copy;
   const { state, owner, teamId, dataId, restoredVersion, generation, hasGoneBack } = earlier;
-  const isUsed = copy.claims.length > 0 || copy.state !== State.CURRENT;
-  const known = isUsed ? copy : { ...copy, state, restoredVersion, generation, hasGoneBack };
+  const known = isUntouched(copy)
+    ? { ...copy, state, restoredVersion, generation, hasGoneBack }
+    : copy;
   if (draft.view.node.get(earlier.nodeId)) return isOutdated(earlier) ? { ...known, dataId } : copy;
   draft.remove(earlier);
   const lastUsedAtMs = Math.max(earlier.lastUsedAtMs, copy.lastUsedAtMs);
@@ -153,8 +167,7 @@ export function leftByFormerUsers(
   notes: NodeVolume["generations"],
   { view }: CopyDraft,
 ): VolumeCopy {
-  if (copy.claims.length > 0 || copy.state !== State.CURRENT || copy.isEmpty) return copy;
-  if (earlierSelf(copy, view)) return copy;
+  if (!isUntouched(copy) || copy.isEmpty || earlierSelf(copy, view)) return copy;
   // The start of a task that is there now may not have been recorded yet.
   const open = [...view.task.by("node", copy.nodeId)].filter(
     (task) => task.volumeUse < VolumeUse.ENDED,
@@ -163,7 +176,7 @@ export function leftByFormerUsers(
   return [...view.volumeCopy.by("volume", volumeKey(copy))]
     .flatMap(activeClaims)
     .filter((replica) => replicaKey(replica) in notes && !here.has(replicaKey(replica)))
-    .reduce(leave, copy);
+    .reduce(leftInDoubt, copy);
 }
 
 /** The record that belongs to the listed volume, which may not be the one that `copy` was made for. */
@@ -221,7 +234,8 @@ export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment)
     const next = { ...found(identified(dated, one, draft, moment), one, moment), hostname };
     // While records are restored, the copy may be a newer one, which the comparison finds out.
     const isUnknown =
-      !known.meta && ![...draft.view.volumeCopy.by("volume", volumeKey(next))].some(isRestored);
+      !known.meta &&
+      ![...draft.view.volumeCopy.by("volume", volumeKey(next))].some(awaitsComparison);
     draft.put(isUnknown ? leftByFormerUsers(next, one.generations, draft) : next);
     if (draft.size >= RECORD_CHANGES_MAX) return false;
   }

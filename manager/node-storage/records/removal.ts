@@ -1,11 +1,17 @@
 /** Which copies of volumes may be removed without an explicit flag, and which are pruned. */
 import { isAnonymousName, originalName } from "../../../contract/local-volume.ts";
+import {
+  awaitsComparison,
+  hasLostData,
+  holdsData,
+  isOutdated,
+  roleOf,
+} from "../../../model/data/copy-state.ts";
 import { nameOf } from "../../../model/owner.ts";
-import { holdsData, isOutdated, volumeKey } from "../../../model/data/volume-copies.ts";
+import { volumeKey } from "../../../model/data/volume-copies.ts";
 import {
   NodeState,
   PruneClass,
-  VolumeCopyState,
   type NodeVolume,
   type VolumeCopy,
   type VolumeName,
@@ -27,14 +33,18 @@ export function successorsOf(view: StoreView, volume: VolumeName): readonly Volu
   return [...copies].filter((copy) => !isOutdated(copy));
 }
 
-function isIntact(view: StoreView, { nodeId, isPresent, lostAtMs }: VolumeCopy): boolean {
-  return isPresent && lostAtMs === 0 && view.node.get(nodeId)?.status?.state === NodeState.READY;
+function isIntact(view: StoreView, copy: VolumeCopy): boolean {
+  return (
+    copy.isPresent &&
+    !hasLostData(copy) &&
+    view.node.get(copy.nodeId)?.status?.state === NodeState.READY
+  );
 }
 
 /** Whether an outdated copy may be the last of its data: a newer one is deleted, empty or unreachable, or its record may be wrong. */
 function mayBeLastCopy(view: StoreView, copy: VolumeCopy): boolean {
   if (!isOutdated(copy) || !holdsData(copy)) return false;
-  if (copy.restoredVersion > 0) return true;
+  if (awaitsComparison(copy)) return true;
   const successors = successorsOf(view, copy);
   return (
     !successors.some((one) => isIntact(view, one) && !one.isEmpty) ||
@@ -73,7 +83,7 @@ export function pruneClassOf(view: StoreView, listed: ListedVolume): PruneClass 
   if (isUsed || !isLocal || isUnlisted || protectorsOf(view, listed).length > 0)
     return PruneClass.KEPT;
   if (record && isOutdated(record))
-    return mayBeLastCopy(view, record) && record.state !== VolumeCopyState.INCOMING
+    return mayBeLastCopy(view, record) && roleOf(record) === "superseded"
       ? PruneClass.UNUSED
       : PruneClass.OUTDATED;
   const isMountable = !isAnonymousName(volume.name) && servicesMounting(view, volume).length > 0;

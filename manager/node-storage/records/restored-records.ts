@@ -1,23 +1,30 @@
-/** If the swarm's state may have gone back in time, the disks overrule its records of volumes. Such records are called *restored*. */
-import { hasWaitPolicy, waitsInComposeMode } from "../../../model/data/volume-binding.ts";
+/** If the swarm's state may have gone back in time, the disks overrule its records of volumes. Until then they are `restored` or `unconfirmed`. */
+import {
+  awaitsComparison,
+  holdsData,
+  isDeleted,
+  isMissing,
+  leftInDoubt,
+  roleOf,
+  trustOf,
+  unconfirmedAmong,
+  usedBy,
+} from "../../../model/data/copy-state.ts";
+import { canListVolumes } from "../../../model/data/locator.ts";
+import { hasWaitPolicy, waitsInComposeMode } from "../../../model/data/volume-policy.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { isLost, keepsRunning } from "../../../model/task-state.ts";
 import {
   activeClaims,
-  claimOf,
   copyId,
-  holdsData,
-  isDeleted,
-  isRestored,
   isSameReplica,
+  isUsedBy,
   replicaKey,
   replicaOfTask,
-  unconfirmedAmong,
   volumeKey,
   type Replica,
 } from "../../../model/data/volume-copies.ts";
 import { highestOf } from "../../../model/data/volume-generations.ts";
-import { canListVolumes } from "../../../model/data/volume-location.ts";
 import {
   VolumeCopyState as State,
   type Node,
@@ -28,7 +35,6 @@ import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf, type CopyDraft } from "./copy-draft.ts";
 import { leftByFormerUsers, RECORD_CHANGES_MAX } from "./node-report.ts";
-import { claimed, leave } from "./task-use.ts";
 import { mayBeNeededBy } from "./needs.ts";
 
 /** After this many failed lists, a node is treated like one that is down. */
@@ -95,7 +101,7 @@ export class RestoredRecords {
       hasWaitPolicy(null, cluster) ||
       mayBeNeededBy(view, copy).some(({ spec }) => waitsInComposeMode(spec));
     const needsAll = [...view.volumeCopy.by("node", nodeId)].some(
-      (copy) => isRestored(copy) && copy.hasGoneBack && holdsData(copy) && waits(copy),
+      (copy) => trustOf(copy) === "restored" && holdsData(copy) && waits(copy),
     );
     const isAwaited = (node: Node | undefined): boolean => {
       if (!node || this.#listed.has(node.id)) return false;
@@ -118,7 +124,7 @@ export class RestoredRecords {
   confirm(nodeId: string, draft: CopyDraft): void {
     for (const all of openOn(draft.view, nodeId)) {
       if (draft.size >= RECORD_CHANGES_MAX) return;
-      const version = Math.min(...all.filter(isRestored).map((copy) => copy.restoredVersion));
+      const version = Math.min(...all.filter(awaitsComparison).map((copy) => copy.restoredVersion));
       const listed = unconfirmedAmong(all).filter((copy) => this.#listed.has(copy.nodeId));
       // 1. The disks know of starts that the restored state lacks. Each replica follows the latest of them.
       for (const key of new Set(listed.flatMap((copy) => Object.keys(this.#notesOf(copy))))) {
@@ -132,12 +138,12 @@ export class RestoredRecords {
         const generation = Math.max(copy.generation, highestOf(this.#notesOf(copy)));
         // A node older than 0.5.0 has no notes, and a note may be of a service that this state does not have.
         // Nothing starts on a superseded copy, so any start that its record lacks is from another course of events.
-        const known = copy.generation > 0 && isRestored(copy) ? copy.generation : version;
+        const known = copy.generation > 0 && awaitsComparison(copy) ? copy.generation : version;
         const mayBeNewer = generation === 0 ? copy.hasGoneBack : generation > known;
         if (mayBeNewer) protect(current(copy, draft), all, draft);
-        if (!isRestored(copy))
+        if (!awaitsComparison(copy))
           draft.put(leftByFormerUsers(current(copy, draft), this.#notesOf(copy), draft));
-        const hasGoneBack = copy.hasGoneBack && isDeleted(copy);
+        const hasGoneBack = isMissing(copy);
         const confirmed = { restoredVersion: 0, isConfirmed: true, generation, hasGoneBack };
         draft.put({ ...current(copy, draft), ...confirmed });
       }
@@ -145,7 +151,7 @@ export class RestoredRecords {
   }
 
   #hasUnconfirmed(view: StoreView): boolean {
-    this.#isOpen ??= [...view.volumeCopy.all()].some(isRestored);
+    this.#isOpen ??= [...view.volumeCopy.all()].some(awaitsComparison);
     return this.#isOpen;
   }
 
@@ -181,29 +187,30 @@ export class RestoredRecords {
     const replica = { service: key.slice(0, dot), slot: Number(key.slice(dot + 1)) };
     const [newest] = used;
     if (!newest || !volumeLookupOf(draft.view).service(replica.service)) return;
-    const own = all.find((copy) => claimOf(copy, replica)?.hasLeft === false);
+    const own = all.find((copy) => isUsedBy(copy, replica));
     // It goes on with its own copy if that was confirmed before the other node returned, or if it has never stopped there.
-    const goesOn = own && !isDeleted(own) && (!isRestored(own) || runsOn(own, replica, draft.view));
+    const goesOn =
+      own && !isDeleted(own) && (!awaitsComparison(own) || runsOn(own, replica, draft.view));
     const chosen = goesOn ? own : newest;
-    draft.put(claimed(current(chosen, draft), replica, false));
+    draft.put(usedBy(current(chosen, draft), replica));
     for (const copy of own ? [own, ...used] : used)
-      if (copy !== chosen) draft.put(leave(current(copy, draft), replica));
+      if (copy !== chosen) draft.put(leftInDoubt(current(copy, draft), replica));
   }
 }
 
 /** The highest generation that the state of `version` knows. It is ahead of the versions if the state has gone back before. */
 function knownUpTo(copy: VolumeCopy, version: number): number {
-  return Math.max(version, isRestored(copy) ? copy.generation : 0);
+  return Math.max(version, awaitsComparison(copy) ? copy.generation : 0);
 }
 
 /** Keeps a superseded copy from being pruned. */
 function protect(copy: VolumeCopy, all: readonly VolumeCopy[], draft: CopyDraft): void {
-  if (copy.state !== State.SUPERSEDED || !holdsData(copy)) return;
+  if (roleOf(copy) !== "superseded" || !holdsData(copy)) return;
   const related = all.filter(({ dataId }) => copy.dataId === "" || dataId === copy.dataId);
   const replicas = related.flatMap(activeClaims);
   // Without a claim it is one more current copy, which no plain prune removes either.
   const kept: VolumeCopy = replicas.length > 0 ? copy : { ...copy, state: State.CURRENT };
-  draft.put(replicas.reduce(leave, kept));
+  draft.put(replicas.reduce(leftInDoubt, kept));
 }
 
 function runsOn({ nodeId }: VolumeCopy, replica: Replica, view: StoreView): boolean {

@@ -1,62 +1,30 @@
 /** How a task's life cycle changes the records of its local volumes. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
-import { newestOf } from "../../../model/newest-task.ts";
-import { leftVolumesOf } from "../../../model/data/task-storage.ts";
-import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
 import {
-  activeClaims,
-  claimOf,
   isDeleted,
   isOutdated,
-  isSameReplica,
+  leftBy,
+  roleOf,
+  unclaimed,
+  usedBy,
+} from "../../../model/data/copy-state.ts";
+import { leftVolumesOf } from "../../../model/data/task-notes.ts";
+import { newestOf } from "../../../model/newest-task.ts";
+import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
+import {
+  claimOf,
+  isUsedBy,
   namesCopy,
   replicaOfTask,
-  withClaims,
   type Replica,
 } from "../../../model/data/volume-copies.ts";
 import { nodeScopeOf, volumeAt, volumeSources } from "../../../model/data/volume-mounts.ts";
 import { hasLeftInVain, hasStarted, volumeUseOf } from "../../../model/data/volume-use.ts";
-import {
-  TaskState,
-  VolumeCopyState,
-  VolumeUse,
-  type Task,
-  type VolumeCopy,
-} from "../../../proto/generated.ts";
+import { TaskState, VolumeUse, type Task, type VolumeCopy } from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { CopyDraft, Moment, PlacedVolume } from "./copy-draft.ts";
 import { unrecordedImageVolumes } from "../../../model/data/image-volumes.ts";
 import { noteImageVolumes } from "./image-volume-use.ts";
-
-/** Maximum number of claims on one copy. The oldest is dropped first; its replica is then placed like a new one. */
-const CLAIMS_MAX = 1_000;
-
-/** The copy with the replica's claim added or changed. */
-export function claimed(
-  copy: VolumeCopy,
-  { service, slot }: Replica,
-  hasLeft: boolean,
-): VolumeCopy {
-  const claim = { service, slot, hasLeft };
-  if (claimOf(copy, claim)?.hasLeft === hasLeft) return withClaims(copy, copy.claims);
-  return withClaims(copy, [...unclaimed(copy, claim).claims, claim].slice(-CLAIMS_MAX));
-}
-
-export function unclaimed(copy: VolumeCopy, replica: Replica): VolumeCopy {
-  return withClaims(
-    copy,
-    copy.claims.filter((claim) => !isSameReplica(claim, replica)),
-  );
-}
-
-/** The copy, left behind by the replica after something went back in time. That is a finding, and nothing removes it until a user has chosen. */
-export function leave(copy: VolumeCopy, replica: Replica): VolumeCopy {
-  const next = claimed(copy, replica, true);
-  if (activeClaims(next).length > 0) return next;
-  // Nobody knows how its data relates to that of the current copy. The doctor says so for a copy without a lineage.
-  const dataId = copy.state === VolumeCopyState.LEFT_BEHIND ? next.dataId : "";
-  return { ...next, state: VolumeCopyState.LEFT_BEHIND, dataId };
-}
 
 class MountUse {
   readonly #task: Task;
@@ -126,13 +94,13 @@ class MountUse {
     const copy = this.#copy();
     const isFirst = this.#elsewhere().length === 0 && leftVolumesOf(this.#task) === null;
     if (isFirst && !isOutdated(copy) && !claimOf(copy, this.#replica))
-      this.#draft.put(claimed(copy, this.#replica, false));
+      this.#draft.put(usedBy(copy, this.#replica));
   }
 
   #noteUnused(): void {
     const copy = this.#draft.get(this.#placed);
     if (!copy || copy.lastUsedAtMs > 0 || this.#task.volumeNodeId === copy.nodeId) return;
-    if (claimOf(copy, this.#replica)?.hasLeft !== false) return;
+    if (!isUsedBy(copy, this.#replica)) return;
     const rest = unclaimed(copy, this.#replica);
     if (rest.isPresent || rest.claims.length > 0) this.#draft.put(rest);
     else this.#draft.remove(rest);
@@ -143,7 +111,7 @@ class MountUse {
     const replica = this.#replica;
     const { nowMs, newId } = this.#moment;
     const others = this.#elsewhere();
-    const used = others.filter((other) => claimOf(other, replica)?.hasLeft === false);
+    const used = others.filter((other) => isUsedBy(other, replica));
     const copy = this.#copy();
     const isOvertaken = this.#isOvertaken();
     // The task predates the records. Its data may have been moved or left behind, so the copy gets no claim.
@@ -151,7 +119,7 @@ class MountUse {
     // A start that is seen late, or is in doubt, must not take the replica away from the copy that it uses now.
     if (isOvertaken || (used.length > 0 && this.#isDoubtful)) return this.#noteSide(copy);
     // Invariant: a replica has one active claim for each mount. So it leaves the others in the write that claims this copy.
-    for (const other of used) draft.put(claimed(other, replica, true));
+    for (const other of used) draft.put(leftBy(other, replica));
     if (others.length === 0 && !claimOf(copy, replica)) this.#noteLeft();
     // The runtime has created a deleted volume again.
     const fresh = isDeleted(copy)
@@ -163,7 +131,7 @@ class MountUse {
           teamId: this.#task.volumeAccess?.teamId ?? "",
         }
       : {};
-    draft.put({ ...claimed(copy, replica, false), ...fresh, lastUsedAtMs: nowMs });
+    draft.put({ ...usedBy(copy, replica), ...fresh, lastUsedAtMs: nowMs });
   }
 
   /** The recorded start has failed, so the replica's data is still where it was. */
@@ -174,12 +142,12 @@ class MountUse {
     const copy = draft.get(this.#placed);
     const left = this.#elsewhere().find(({ nodeId }) => nodeId === leftVolumesOf(task)?.nodeId);
     // A user's choice or a later task may have decided since.
-    if (!copy || claimOf(copy, replica)?.hasLeft !== false || this.#hasStartedSince()) return;
-    if (!left || left.state === VolumeCopyState.SUPERSEDED) return;
-    draft.put(claimed(left, replica, false));
+    if (!copy || !isUsedBy(copy, replica) || this.#hasStartedSince()) return;
+    if (!left || roleOf(left) === "superseded") return;
+    draft.put(usedBy(left, replica));
     const isNew = (copy.meta?.createdAtMs ?? 0) >= (task.meta?.createdAtMs ?? 0);
     const rest = unclaimed(copy, replica);
-    if (!isNew && !copy.isEmpty) draft.put(claimed(copy, replica, true));
+    if (!isNew && !copy.isEmpty) draft.put(leftBy(copy, replica));
     else if (rest.claims.length > 0) draft.put(rest);
     else if (rest.isPresent) draft.put({ ...rest, lastUsedAtMs: 0 });
     else draft.remove(rest);
@@ -214,7 +182,7 @@ class MountUse {
   #noteSide(copy: VolumeCopy): void {
     const isKnown = copy.meta !== null || this.#draft.view.node.get(copy.nodeId) !== undefined;
     if (isKnown && !isOutdated(copy) && !claimOf(copy, this.#replica))
-      this.#draft.put(claimed(copy, this.#replica, true));
+      this.#draft.put(leftBy(copy, this.#replica));
   }
 
   /** The replica's first task was meant for data on another node, and has started without it. */
@@ -224,7 +192,7 @@ class MountUse {
     const placed = this.#placeOn(left.nodeId, left.hostname);
     const copy = this.#draft.getOrMake(placed, this.#moment.newId);
     const hostname = (copy.meta ? "" : left.hostname) || copy.hostname;
-    if (!isOutdated(copy)) this.#draft.put({ ...claimed(copy, this.#replica, true), hostname });
+    if (!isOutdated(copy)) this.#draft.put({ ...leftBy(copy, this.#replica), hostname });
   }
 }
 

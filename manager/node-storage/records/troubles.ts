@@ -1,13 +1,12 @@
 /** Finds the copies of volumes that need a user's attention. */
+import { hasLostData, holdsData, isOutdated, roleOf } from "../../../model/data/copy-state.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { intendedDataOf } from "../../../model/data/shared-data.ts";
+import { slotCount } from "../../../model/scale.ts";
 import { isWanted } from "../../../model/task-state.ts";
-import { slotCount } from "../../../model/data/volume-location.ts";
 import {
   activeClaims,
-  holdsData,
   isNodeOwn,
-  isOutdated,
   namesCopy,
   volumeKey,
 } from "../../../model/data/volume-copies.ts";
@@ -49,10 +48,10 @@ function unclearAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly 
   if (isAwaited(view, first)) return filled;
   // A left-behind copy is not forgotten with its service while another service mounts the volume.
   const unclaimed = filled
-    .filter((copy) => activeClaims(copy).length === 0 && neededBy(view, copy).length === 0)
+    .filter((copy) => roleOf(copy) !== "in-use" && neededBy(view, copy).length === 0)
     // A machine that has joined again has the same copy, and the doctor asks to remove its old node.
     .filter((copy) => !earlierSelf(copy, view));
-  const [used, other] = filled.filter((copy) => activeClaims(copy).length > 0);
+  const [used, other] = filled.filter((copy) => roleOf(copy) === "in-use");
   if (unclaimed.length === 0 || other || mayBeNeededBy(view, first).length === 0) return [];
   return used ? [used, ...unclaimed] : unclaimed;
 }
@@ -87,13 +86,13 @@ function troublesAmong(view: StoreView, key: string): ReadonlyMap<VolumeCopy, Vo
 function ownTrouble(view: StoreView, copy: VolumeCopy): VolumeTrouble {
   const isRemoved = !view.node.get(copy.nodeId);
   const isOfImage = isImageVolume(copy.name);
-  if (isOfImage && copy.isEmpty && copy.lostAtMs === 0 && !wasLeftForOlder(view, copy))
+  if (isOfImage && copy.isEmpty && !hasLostData(copy) && !wasLeftForOlder(view, copy))
     return VolumeTrouble.NONE;
   const hasLeft = (claim: VolumeClaim): boolean => claim.hasLeft || runsWithout(view, copy, claim);
-  const mayHaveOne = copy.lostAtMs > 0 || isRemoved || copy.claims.some(hasLeft);
+  const mayHaveOne = hasLostData(copy) || isRemoved || copy.claims.some(hasLeft);
   const claims = mayHaveOne && !copy.isRemote ? neededBy(view, copy) : [];
   if (claims.length === 0) return VolumeTrouble.NONE;
-  if (copy.lostAtMs > 0) return VolumeTrouble.DELETED;
+  if (hasLostData(copy)) return VolumeTrouble.DELETED;
   if (claims.some(hasLeft)) return VolumeTrouble.LEFT;
   // The data of a global service is discarded with its node.
   return isRemoved && !isNodeOwn(copy) ? VolumeTrouble.NODE_REMOVED : VolumeTrouble.NONE;

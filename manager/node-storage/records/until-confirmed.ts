@@ -1,7 +1,7 @@
 import { deadline } from "../../../lib/deadline.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
+import { awaitsComparison } from "../../../model/data/copy-state.ts";
 import { isLost } from "../../../model/task-state.ts";
-import { isRestored } from "../../../model/data/volume-copies.ts";
 import type { Service } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { DataModules } from "../modules.ts";
@@ -18,13 +18,12 @@ export async function untilConfirmed(
 ): Promise<void> {
   const name = spec?.annotations?.name;
   const open = [...store.view.volumeCopy.all()].filter(
-    (copy) => isRestored(copy) && copy.claims.some(({ service }) => service === name),
+    (copy) => awaitsComparison(copy) && copy.claims.some(({ service }) => service === name),
   );
   const areConfirmed = (view: StoreView): true | undefined =>
-    open.every(
-      ({ id, nodeId }) =>
-        !view.volumeCopy.get(id)?.restoredVersion || isLost(view.node.get(nodeId)),
-    ) || undefined;
+    open
+      .flatMap(({ id }) => view.volumeCopy.get(id) ?? [])
+      .every((copy) => !awaitsComparison(copy) || isLost(view.node.get(copy.nodeId))) || undefined;
   using limit = deadline(clock, WAIT_MS, signal);
   await untilStored(store, areConfirmed, limit.signal).catch(() => {
     signal.throwIfAborted();

@@ -2,14 +2,15 @@ import { deadline } from "../../../lib/deadline.ts";
 import { failedPrecondition, isSwarmError, messageOf, onCode } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import { inSlices } from "../../../lib/in-slices.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import {
+  awaitsComparison,
   confirmedAmong,
+  doubted,
   isDeleted,
-  isNodeOwn,
-  isRestored,
-} from "../../../model/data/volume-copies.ts";
-import { canListVolumes } from "../../../model/data/volume-location.ts";
+} from "../../../model/data/copy-state.ts";
+import { canListVolumes } from "../../../model/data/locator.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { isNodeOwn } from "../../../model/data/volume-copies.ts";
 import { generationsDigest, volumesDigest } from "../../../proto/volumes-digest.ts";
 import { make } from "../../../proto/codec.ts";
 import { ChangeKind, type Inventory, type Task } from "../../../proto/generated.ts";
@@ -111,18 +112,18 @@ export class VolumeRecords implements Controller {
     const { store, log } = this.#modules;
     const { version } = store;
     if (store.view.node.size < 2 || store.heldBack.has(GENERATION_FIELD)) return;
-    const doubted = confirmedAmong(store.view.volumeCopy.all()).filter(
+    const trusted = confirmedAmong(store.view.volumeCopy.all()).filter(
       (copy) =>
         hasFeature(store.view.node.get(copy.nodeId), "volume-generations") &&
         !isNodeOwn(copy) &&
         !copy.isRemote,
     );
     try {
-      for (let at = 0; at < doubted.length; at += RECORD_CHANGES_MAX)
+      for (let at = 0; at < trusted.length; at += RECORD_CHANGES_MAX)
         await store.update(
           (tx) => {
-            for (const copy of doubted.slice(at, at + RECORD_CHANGES_MAX))
-              tx.update("volumeCopy", { ...copy, restoredVersion: version });
+            for (const copy of trusted.slice(at, at + RECORD_CHANGES_MAX))
+              tx.update("volumeCopy", doubted(copy, version));
           },
           decidedBy("the start of the managers", signal),
         );
@@ -159,7 +160,7 @@ export class VolumeRecords implements Controller {
       .then(() => {
         faults?.passed(work);
         // A restored record keeps its old generation, so it cannot match yet.
-        const isOpen = [...store.view.volumeCopy.by("node", nodeId)].some(isRestored);
+        const isOpen = [...store.view.volumeCopy.by("node", nodeId)].some(awaitsComparison);
         if (digest === "" || isOpen) this.#agreed.set(nodeId, digest);
       })
       .catch((error: unknown) => {

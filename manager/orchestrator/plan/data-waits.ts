@@ -1,5 +1,9 @@
 import { missingSources } from "../../../model/data/bind-sources.ts";
 import { conditionsOf, refusingConditions } from "../../../model/conditions.ts";
+import { bindTask, type BoundTask } from "../../../model/data/binding.ts";
+import { goesByRecords } from "../../../model/data/locator.ts";
+import { dataNodeBefore, directoriesBefore, isBound } from "../../../model/data/task-notes.ts";
+import { staysWithData, waitsFor } from "../../../model/data/volume-policy.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
 import { isBlocked } from "../../../model/replacement-phase.ts";
 import {
@@ -10,22 +14,20 @@ import {
   stateSince,
 } from "../../../model/task-state.ts";
 import { hasLocalVolume, storageOf } from "../../../model/data/task-storage.ts";
-import { staysWithData, waitsFor } from "../../../model/data/volume-binding.ts";
 import { PREEMPTION } from "../../../model/wait-reason.ts";
-import {
-  NodeState,
-  TaskState,
-  VolumeWait,
-  type Node,
-  type Task,
-} from "../../../proto/generated.ts";
+import { NodeState, TaskState, type Node, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
-import { historyOf, isOccupied, placeTask, type ServiceContext } from "./service-context.ts";
-import { bindingOf, DATA_NODE_WAIT_MS, goesByRecords } from "./slot-data.ts";
+import {
+  DATA_NODE_WAIT_MS,
+  historyOf,
+  isOccupied,
+  placeTask,
+  type ServiceContext,
+} from "./service-context.ts";
 import type { Slot } from "./slot.ts";
 
-function awaitsData({ nodeId, volumeNodeId, volumeWait }: Task): boolean {
-  return nodeId === "" && (volumeNodeId !== "" || volumeWait !== VolumeWait.NONE);
+function bindingNow(ctx: ServiceContext, slot: Slot): BoundTask {
+  return bindTask(ctx, historyOf(ctx, slot), { slot: slot.slot, mayLeave: false, isRestart: true });
 }
 
 /**
@@ -33,7 +35,7 @@ function awaitsData({ nodeId, volumeNodeId, volumeWait }: Task): boolean {
  * unreachable for too long, or has no room.
  */
 export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void {
-  const task = slot.wanted.find(awaitsData);
+  const task = slot.wanted.find((one) => one.nodeId === "" && isBound(one));
   if (!task) return;
   const replace = (mayLeave: boolean): void => {
     draft.end(slot, task, TaskState.REMOVE);
@@ -41,12 +43,8 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
   };
   const tasks = historyOf(ctx, slot);
   const hasDirectories = storageOf(ctx.service.spec?.task).directories.length > 0;
-  if (goesByRecords(ctx, tasks) || (hasDirectories && !hasLocalVolume(task.spec))) {
-    const { volumeNodeId, volumeWait } = bindingOf(ctx, tasks, {
-      slot: slot.slot,
-      mayLeave: false,
-      isRestart: true,
-    });
+  if (goesByRecords(ctx.service, tasks) || (hasDirectories && !hasLocalVolume(task.spec))) {
+    const { volumeNodeId, volumeWait } = bindingNow(ctx, slot);
     if (volumeNodeId !== task.volumeNodeId || volumeWait !== task.volumeWait) return replace(false);
   }
   const host = ctx.node(task.volumeNodeId);
@@ -57,25 +55,19 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
   replace(true);
 }
 
-/** The node with the volumes that a task may leave behind, or with its directories; empty if there is none. */
-function dataNodeOf(task: Task | undefined): string {
-  return (task?.origin?.leftVolumes ?? task?.origin?.writtenNodes.at(-1))?.nodeId ?? "";
-}
-
 /**
  * Replaces a task that was going to start without its data and has not started yet, if the node with the data has
  * changed since and can take it again.
  */
 export function returnToData(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const task = slot.wanted.find(
-    (one) => one.desiredState === TaskState.READY && dataNodeOf(one) && !isStandIn(one),
+    (one) => one.desiredState === TaskState.READY && dataNodeBefore(one) && !isStandIn(one),
   );
-  const host = ctx.node(dataNodeOf(task));
+  const host = task && ctx.node(dataNodeBefore(task));
   if (!task || !host || task.volumeNodeId !== "" || task.nodeId === host.id) return;
   if (!isSchedulable(host) || refusingConditions(host, task.spec).length > 0) return;
   if ((host.meta?.updatedAtMs ?? 0) <= createdAt(task, ctx.now)) return;
-  const successor = { slot: slot.slot, mayLeave: false, isRestart: true };
-  if (bindingOf(ctx, historyOf(ctx, slot), successor).volumeNodeId !== host.id) return;
+  if (bindingNow(ctx, slot).volumeNodeId !== host.id) return;
   draft.end(slot, task, TaskState.REMOVE);
   placeTask(ctx, slot, draft, task.origin);
 }
@@ -93,7 +85,7 @@ function refusedUntil(ctx: ServiceContext, slot: Slot, task: Task, host: Node): 
   const isUnhealthy = refusingConditions(host, task.spec).length > 0;
   // A directory is left only if its node fails. No data is left for a file that a user has forgotten to copy.
   const isKept =
-    (task.origin?.writtenNodes.length ?? 0) > 0 ||
+    directoriesBefore(task) !== undefined ||
     missingSources(task.spec, host, ctx.volumes).some(({ isUnmounted }) => !isUnmounted);
   if (isKept && !isUnhealthy) return ctx.now + DATA_NODE_WAIT_MS;
   const changes = [createdAt(task, ctx.now), status.sinceMs, ...slot.past.map(stateSince)];

@@ -1,17 +1,21 @@
-import { withNode, writtenNodesOf } from "../../../model/data/slot-directories.ts";
-import { bindingTo, UNBOUND } from "../../../model/data/volume-binding.ts";
+import { bindReleased } from "../../../model/data/binding.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { newTask } from "./new-task.ts";
-import { contextAt, historyOf, startedIfAllowed, type ServiceContext } from "./service-context.ts";
-import { DATA_NODE_WAIT_MS, goesByRecords } from "./slot-data.ts";
+import {
+  contextAt,
+  DATA_NODE_WAIT_MS,
+  historyOf,
+  startedIfAllowed,
+  type ServiceContext,
+} from "./service-context.ts";
 import { stop } from "./stops.ts";
 import { BY_NUMBER, slotAt, type Slots } from "./slot.ts";
 
 /**
  * Stops the replicas that are held, and starts those that were released on the node with their data, whatever the
- * restart policy says. That node comes from the volume records, or otherwise from the hold.
+ * restart policy says.
  * @returns whether the service's holds have changed, so that nothing else may write it in this step
  */
 export function planHolds(ctx: ServiceContext, slots: Slots, draft: Draft): boolean {
@@ -24,19 +28,9 @@ export function planHolds(ctx: ServiceContext, slots: Slots, draft: Draft): bool
     // A hold may be released before its task was ever stopped.
     if (!isReleased || slot.wanted.length > 0) continue;
     const at = contextAt(ctx, slot);
-    const history = historyOf(at, slot);
-    const locations = goesByRecords(at, history) ? at.locator.locate(number) : [];
-    const written = writtenNodesOf(at, history);
-    const { leftVolumes, ...binding } = bindingTo(at, locations, false) ?? {
-      ...UNBOUND,
-      volumeNodeId: nodeId || (written.at(-1)?.nodeId ?? ""),
-    };
-    const hasDirectories = written.length > 0 && binding.volumeNodeId !== "";
-    const origin = make("TaskOrigin", {
-      reason: "started again after an operation on its volumes or a restore of the swarm",
-      leftVolumes,
-      writtenNodes: hasDirectories ? withNode(written, binding.volumeNodeId, at.volumes) : written,
-    });
+    const { notes, ...binding } = bindReleased(at, historyOf(at, slot), { slot: number, nodeId });
+    const reason = "started again after an operation on its volumes or a restore of the swarm";
+    const origin = make("TaskOrigin", { reason, ...notes });
     const task = { ...newTask(at, slot, TaskState.READY, origin), ...binding };
     // It ran a moment ago, so it does not wait for its dependencies. Those that share its volumes may be held too.
     const started = startedIfAllowed({ ...at, held: "" }, slot, task);

@@ -1,7 +1,7 @@
 import { assert } from "../../../lib/assert.ts";
+import { mustWait } from "../../../model/data/volume-policy.ts";
 import { importedCompletions } from "../../../model/imported.ts";
 import { endedByItself, indexOf, isCompleted, isSchedulable } from "../../../model/task-state.ts";
-import { mustWait } from "../../../model/data/volume-binding.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { endDataWait } from "./data-waits.ts";
 import type { Draft } from "./draft.ts";

@@ -1,5 +1,6 @@
 import { assert } from "../../../lib/assert.ts";
 import { confinementOf } from "../../../model/confinement.ts";
+import { withCreatablePaths } from "../../../model/data/creatable-paths.ts";
 import { DOCKER_TEXTS } from "../../../model/docker-texts.ts";
 import { hasAddresses, isAllocated } from "../../../model/endpoint.ts";
 import type { VolumeLookup } from "../../../model/data/volume-copies.ts";
@@ -14,7 +15,7 @@ import {
   type TaskOrigin,
   type TaskStatus,
 } from "../../../proto/generated.ts";
-import { withCreatablePaths } from "./creatable-paths.ts";
+import { isForSpec } from "./update-origin.ts";
 
 /** The place of a task: a slot of its service, or for global services a node (slot 0). */
 export interface Place {
@@ -72,7 +73,12 @@ export function newTask(
     nodeId: place.nodeId,
     volumeAccess: service.volumeAccess,
     confinement: confinementOf(service, cluster),
-    serviceAnnotations: withCreatablePaths(service, place.slot, origin, volumes),
+    serviceAnnotations: withCreatablePaths(
+      service,
+      place.slot,
+      { origin, isForSpec: isForSpec(origin) },
+      volumes,
+    ),
     status: firstStatus(isReady, now),
     desiredState,
     endpoint: isReady ? service.endpoint : spec.endpoint && endpointOf(spec.endpoint),

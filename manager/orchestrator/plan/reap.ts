@@ -1,14 +1,14 @@
 import { lastWithDirectories } from "../../../model/data/slot-directories.ts";
+import { isSticky } from "../../../model/data/volume-policy.ts";
 import { newestOf, orderOf } from "../../../model/newest-task.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { hasEnded, isLive, isWanted, stateOf } from "../../../model/task-state.ts";
-import { isSticky } from "../../../model/data/volume-binding.ts";
 import { hasStarted, isRecorded } from "../../../model/data/volume-use.ts";
 import { TaskState, type Cluster, type Service, type Task } from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
-import { lastWithData, remembersNodes, volumeNodeOf } from "../../../model/data/slot-history.ts";
+import { lastWithData } from "../../../model/data/slot-history.ts";
 
 /**
  * Removes tasks from the store. `tasks` are those of one slot, or one task without a service. It removes stopped tasks
@@ -57,10 +57,9 @@ function volumeRecordOf(
   service: Service | undefined,
   view: StoreView,
 ): Task | undefined {
-  if (slot[0]?.slot === 0) return undefined;
-  if (!remembersNodes(service) || (!isSticky(service) && slot.every(isRecorded))) return undefined;
-  const isKnown = volumeNodeOf(slot, (id) => view.node.get(id), isSticky(service)) !== "";
-  return isKnown ? lastWithData(slot, isSticky(service)) : undefined;
+  if (slot[0]?.slot === 0 || (!isSticky(service) && slot.every(isRecorded))) return undefined;
+  const last = lastWithData(service, slot);
+  return last && view.node.get(last.nodeId) ? last.task : undefined;
 }
 
 /** Whether the task has stopped, or never started, and its record is not needed. */

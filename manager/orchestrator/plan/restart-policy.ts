@@ -1,4 +1,5 @@
 import { DEFAULTS } from "../../../contract/defaults.ts";
+import type { Timeline } from "../../../lib/timeline.ts";
 import { formatDuration, NS_PER_MS } from "../../../lib/units.ts";
 import {
   createdAt,
@@ -19,7 +20,6 @@ import {
   type Task,
   type TaskOrigin,
 } from "../../../proto/generated.ts";
-import type { VolumeContext } from "./slot-data.ts";
 import { mayComplete } from "../../../model/completion.ts";
 import { precedesStart } from "../../../model/stopped.ts";
 
@@ -100,7 +100,11 @@ function windowAfter(
 /** When the task may start: at once, or after the delay that it was created with. */
 export function mayStartAt(
   task: Task,
-  { service, now, timeline }: Pick<VolumeContext, "service" | "now" | "timeline">,
+  {
+    service,
+    now,
+    timeline,
+  }: { readonly service: Service; readonly now: number; readonly timeline: Timeline },
 ): number {
   if (!task.origin?.notBeforeMs) return 0;
   const madeMs = createdAt(task, now);

@@ -1,7 +1,9 @@
 import type { Timeline } from "../../../lib/timeline.ts";
 import { heldOrigin, needsNodeToStart, newOrigin } from "../../../model/replacement-phase.ts";
-import { writtenNodesOf } from "../../../model/data/slot-directories.ts";
+import { bindTask, NO_NOTES, type BindingContext } from "../../../model/data/binding.ts";
+import { Locator } from "../../../model/data/locator.ts";
 import { engineHolds } from "../../../model/conditions.ts";
+import { isBound } from "../../../model/data/task-notes.ts";
 import { unmetDependencies, type Unmet } from "../../../model/dependencies.ts";
 import { awaitsSteps, hasPassed } from "../../../model/pre-start.ts";
 import { reservationOf } from "../../../model/reservation.ts";
@@ -17,11 +19,9 @@ import {
 import { dirtyTest, type IsDirty, asksTheSame } from "../../../model/up-to-date.ts";
 import { isHalted, updateOptions } from "../../../model/update-options.ts";
 import { hasStarted } from "../../../model/data/volume-use.ts";
-import { Locator } from "../../../model/data/volume-location.ts";
 import {
   TaskState,
   UpdateStatusState,
-  VolumeWait,
   type Service,
   type Task,
   type TaskOrigin,
@@ -36,12 +36,16 @@ import { isJob } from "../../../model/workload.ts";
 import { lastGood, withPreviousSpec } from "./release.ts";
 import { mayStartAt } from "./restart-policy.ts";
 import { newestTask, type Slot } from "./slot.ts";
-import { bindingOf, DATA_NODE_WAIT_MS, type VolumeContext } from "./slot-data.ts";
 import { isForSpec } from "./update-origin.ts";
 import { precedesStart } from "../../../model/stopped.ts";
 
+/** How long a task waits for room on the node with its data, while that node is up. */
+export const DATA_NODE_WAIT_MS = 30_000;
+
 /** The inputs of a plan for one service, apart from its tasks. */
-export interface ServiceContext extends TaskSource, VolumeContext, StoredRuleContext {
+export interface ServiceContext extends TaskSource, BindingContext, StoredRuleContext {
+  /** Stored times must be compared with `now` through this timeline. */
+  readonly timeline: Timeline;
   /** The stored tasks of a slot by its number, from all runs of a job. */
   readonly storedIn: (slot: number) => Iterable<Task>;
   readonly isDirty: IsDirty;
@@ -208,18 +212,13 @@ export function placeTask(
   mayLeave = false,
 ): void {
   const isRestart = !isForSpec(given);
-  const history = historyOf(ctx, slot);
-  const { leftVolumes, ...binding } = bindingOf(ctx, history, {
-    slot: slot.slot,
-    mayLeave,
-    isRestart,
-  });
+  const successor = { slot: slot.slot, mayLeave, isRestart };
+  const { notes, ...binding } = bindTask(ctx, historyOf(ctx, slot), successor);
   const standsInFor = originalIn(ctx, slot)?.id ?? "";
-  const writtenNodes = writtenNodesOf(ctx, history, slot.slot);
   const displaces = mayDisplace(ctx, slot);
-  const notes = { standsInFor, leftVolumes, writtenNodes, waitsFor: "" };
-  const isPlain = !given && !leftVolumes && !standsInFor && !displaces && writtenNodes.length === 0;
-  const origin = isPlain ? null : newOrigin({ ...given, ...notes }, displaces);
+  const isPlain = !given && notes === NO_NOTES && !standsInFor && !displaces;
+  const fields = { ...given, ...notes, standsInFor, waitsFor: "" };
+  const origin = isPlain ? null : newOrigin(fields, displaces);
   const task = {
     ...newTask(ctx, slot, TaskState.READY, ctx.held === "" ? origin : heldOrigin(origin, ctx.held)),
     ...binding,
@@ -229,8 +228,7 @@ export function placeTask(
   draft.create(slot, awaitsNode ? task : startedIfAllowed(ctx, slot, task));
   if (awaitsNode) draft.awaitRunning();
   // No event signals that the node has no room.
-  if (binding.volumeNodeId !== "" || binding.volumeWait !== VolumeWait.NONE)
-    draft.wake(ctx.now + DATA_NODE_WAIT_MS);
+  if (isBound(task)) draft.wake(ctx.now + DATA_NODE_WAIT_MS);
 }
 
 /** A new task for `slot`, with the desired state that starts it if the rule allows that already. */

@@ -1,5 +1,6 @@
 import { nodeFits } from "../../../model/constraint.ts";
 import { isStoppingFirst } from "../../../model/replacement-phase.ts";
+import { isBound } from "../../../model/data/task-notes.ts";
 import {
   indexOf,
   isMoving,
@@ -11,7 +12,7 @@ import {
   stateOf,
   type NodeLookup,
 } from "../../../model/task-state.ts";
-import { TaskState, VolumeWait } from "../../../proto/generated.ts";
+import { TaskState } from "../../../proto/generated.ts";
 import type { Slot, Slots, Steady, SteadyGroup } from "./slot.ts";
 
 /** Slots of a service, with the steady ones grouped, so that a plan checks each group only once. */
@@ -49,7 +50,7 @@ export function steadyOf({ wanted, past }: Slot, node: NodeLookup): Steady | und
     if (!host || isSilent(host) || isVacated(host)) return undefined;
     const constraints = task.spec?.placement?.constraints;
     if (constraints?.length && !nodeFits(host, constraints)) return undefined;
-  } else if (task.volumeNodeId !== "" || task.volumeWait !== VolumeWait.NONE) return undefined;
+  } else if (isBound(task)) return undefined;
   const { origin } = task;
   return {
     version: indexOf(task.specVersion),

@@ -1,11 +1,10 @@
-import { missingSources, reportOn, type MissingSource } from "../../../model/data/bind-sources.ts";
+import { missingSources, type MissingSource } from "../../../model/data/bind-sources.ts";
 import { nodeFits } from "../../../model/constraint.ts";
+import { nodeToCopyFrom } from "../../../model/data/slot-directories.ts";
 import { missingDevices } from "../../../model/devices.ts";
 import { mayBeLinked } from "../../../model/data/linked-services.ts";
-import { newestOf } from "../../../model/newest-task.ts";
 import { isSchedulable } from "../../../model/task-state.ts";
 import { hostPathOf, storageOf } from "../../../model/data/task-storage.ts";
-import { hasStarted } from "../../../model/data/volume-use.ts";
 import { taskMounts } from "../../../model/workload.ts";
 import type { Node, Task, TaskSpec } from "../../../proto/generated.ts";
 import type { ClusterFacts } from "../cluster-facts.ts";
@@ -42,13 +41,8 @@ function provision(task: Task, path: string, info: NodeInfo): string {
       hostPathOf(one).startsWith(path) &&
       (directories.includes(hostPathOf(one)) || volumes.includes(one.source)),
   );
-  const last =
-    newestOf([...info.facts.slotOf(task)], hasStarted) ??
-    task.origin?.writtenNodes.at(-1) ??
-    info.facts.directory(path)?.node;
-  const home = [...info.facts.nodesWith(path)].find(({ id }) => id === last?.nodeId);
-  if (!isData || !home || reportOn(home, path)?.isNetwork)
-    return `create ${path} on node ${nameOf(info)}`;
+  const home = nodeToCopyFrom(path, task, [...info.facts.slotOf(task)], info.facts);
+  if (!isData || !home) return `create ${path} on node ${nameOf(info)}`;
   const from = home.description?.hostname || home.id;
   return `stop the service, copy ${path} from node ${from} to node ${nameOf(info)}, and choose that node (swarm volume choose)`;
 }

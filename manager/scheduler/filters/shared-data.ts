@@ -4,18 +4,19 @@
  * copies are kept off each other's instead.
  */
 import { nodeFits } from "../../../model/constraint.ts";
+import { isBound } from "../../../model/data/task-notes.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { mayShareData, mountsAny, type Sharing } from "../../../model/data/shared-data.ts";
 import { hasEnded, isLost, isVacated, isWanted } from "../../../model/task-state.ts";
 import { hasStarted } from "../../../model/data/volume-use.ts";
-import { VolumeWait, type Task } from "../../../proto/generated.ts";
+import type { Task } from "../../../proto/generated.ts";
 import { isPending } from "../decision.ts";
 import { sharedKey, type NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
 /** Whether the filter may apply. Moves and choices ask about tasks that are not pending, and take all replicas along. */
 export function mayFollowReplicas(task: Task): boolean {
-  const isFree = task.nodeId === "" && task.volumeNodeId === "" && !task.volumeWait;
+  const isFree = task.nodeId === "" && !isBound(task);
   return isFree && isPending(task) && mayShareData(task);
 }
 
@@ -24,7 +25,7 @@ function witnessOf(task: Task, sources: readonly string[], { facts }: NodeInfo):
   const sinceMs = task.meta?.createdAtMs ?? Infinity;
   const shows = (other: Task): boolean =>
     isWanted(other) && !hasEnded(other)
-      ? other.nodeId !== "" || other.volumeNodeId !== "" || other.volumeWait !== VolumeWait.NONE
+      ? other.nodeId !== "" || isBound(other)
       : hasStarted(other) && (other.meta?.createdAtMs ?? 0) >= sinceMs;
   return newestOf(
     [...facts.tasksOf(task.serviceId)],

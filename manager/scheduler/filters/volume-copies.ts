@@ -1,4 +1,5 @@
-import { copyId, isOutdated } from "../../../model/data/volume-copies.ts";
+import { isOutdated } from "../../../model/data/copy-state.ts";
+import { copyId } from "../../../model/data/volume-copies.ts";
 import {
   volumeSources,
   volumesOf,

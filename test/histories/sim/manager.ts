@@ -26,6 +26,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { RpcService } from "../../../proto/method.ts";
 import type { CommittedEntry, Proposed, RaftStatus } from "../../../raft/index.ts";
+import { checkCopyChange } from "../../sim/copy-transitions.ts";
 import { failureLog } from "../../sim/failure-log.ts";
 import { Lane, SimClock, type Process } from "../../sim/raft/lane.ts";
 import type { Scheduler } from "../../sim/scheduler.ts";
@@ -139,6 +140,8 @@ export class SimManager implements Process, Server {
       for (const event of events)
         if (event.kind === "task" && event.change !== ChangeKind.REMOVE)
           checkTransitions(event.old, event.object);
+        else if (event.kind === "volumeCopy" && event.change !== ChangeKind.REMOVE)
+          checkCopyChange(event.old, event.object);
     } catch (error) {
       this.fail(error);
     }

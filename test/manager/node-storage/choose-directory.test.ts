@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { chooseDirectory } from "../../../manager/node-storage/choose-directory.ts";
 import { putHolds } from "../../../manager/node-storage/holds.ts";
 import { recordDirectory } from "../../../manager/store/directory-record.ts";
-import { leftDirectoriesOf } from "../../../model/data/task-storage.ts";
+import { leftDirectoriesOf } from "../../../model/data/task-notes.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   BindSourceState,

@@ -5,8 +5,8 @@ import { dataOn, dataRulesOf } from "../../../manager/control/volume-forecast.ts
 import { mustNotHaveRejoined } from "../../../manager/node-storage/backups/recover-plan.ts";
 import { handOver } from "../../../manager/node-storage/records/handover.ts";
 import { withVolumesOf } from "../../../manager/one-off/run-volumes.ts";
-import { leftVolumesOf } from "../../../model/data/task-storage.ts";
-import { isRestored } from "../../../model/data/volume-copies.ts";
+import { leftVolumesOf } from "../../../model/data/task-notes.ts";
+import { awaitsComparison } from "../../../model/data/copy-state.ts";
 import { expectedGenerations } from "../../../model/data/volume-generations.ts";
 import { replicaOf } from "../../../model/data/volume-mounts.ts";
 import { volumeLookupOf } from "../../../manager/store/volume-lookup.ts";
@@ -664,7 +664,7 @@ describe("the records of local volumes", () => {
     it("stay as they are after a doubt without cause, and cause no further lists", async () => {
       const before = cluster.copies();
       await cluster.modules.records.doubt(new AbortController().signal);
-      const isOpen = () => [...cluster.harness.store.view.volumeCopy.all()].some(isRestored);
+      const isOpen = () => [...cluster.harness.store.view.volumeCopy.all()].some(awaitsComparison);
       assert.ok(isOpen());
       for (let round = 0; round < 3; round++) await cluster.settle();
       const { lists } = cluster;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { ORCHESTRATORS } from "../../../manager/orchestrator/orchestrators.ts";
-import { DATA_NODE_WAIT_MS } from "../../../manager/orchestrator/plan/slot-data.ts";
+import { DATA_NODE_WAIT_MS } from "../../../manager/orchestrator/plan/service-context.ts";
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";
-import { leftVolumesOf } from "../../../model/data/task-storage.ts";
+import { leftVolumesOf } from "../../../model/data/task-notes.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   Departure,
@@ -11,8 +11,11 @@ import {
   NodeState,
   RestartPolicyCondition,
   TaskState,
+  type Mount,
+  type ServiceSpec,
+  type Task,
+  type TaskSpec,
 } from "../../../proto/generated.ts";
-import type { Mount, ServiceSpec, Task, TaskSpec } from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";
 import type { Fate } from "../../fakes/scripted-agents.ts";
 import { Harness } from "./harness.ts";

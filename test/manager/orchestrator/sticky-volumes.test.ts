@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { runReplicated } from "../../../manager/orchestrator/service-modes.ts";
-import { volumeNodeOf } from "../../../model/data/slot-history.ts";
+import { lastWithData } from "../../../model/data/slot-history.ts";
 import { runTaskReaper } from "../../../manager/orchestrator/task-reaper.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeAvailability, NodeState, TaskState, type Task } from "../../../proto/generated.ts";
-import { aNode, aService, aTask } from "../../fakes/objects.ts";
+import { aService, aTask } from "../../fakes/objects.ts";
 import { Harness } from "./harness.ts";
 
 const task = (stickyVolumes: boolean) =>
@@ -106,15 +106,10 @@ describe("replicas with sticky volumes", () => {
           container: container && make("ContainerStatus", container),
         }),
       });
-    const node = (id: string) => (id === "" ? undefined : aNode(id));
-    assert.equal(volumeNodeOf([refused(null)], node), "");
-    assert.equal(volumeNodeOf([refused(null, "n2")], node), "n2");
-    assert.equal(volumeNodeOf([refused({ pid: 7 })], node), "n1");
-    assert.equal(
-      volumeNodeOf([refused({ pid: 7 })], () => undefined),
-      "",
-      "the node is gone",
-    );
+    const service = make("Service", { spec: make("ServiceSpec", { task: task(true) }) });
+    assert.equal(lastWithData(service, [refused(null)]), undefined);
+    assert.equal(lastWithData(service, [refused(null, "n2")])?.nodeId, "n2");
+    assert.equal(lastWithData(service, [refused({ pid: 7 })])?.nodeId, "n1");
   });
 
   it("are not pinned unless the service enables it", async () => {

@@ -7,7 +7,8 @@ import {
   STACK_LABEL,
 } from "../../../contract/api/labels.ts";
 import { obstacleOn } from "../../../manager/node-storage/replicas.ts";
-import { leftDirectoriesOf, storageOf } from "../../../model/data/task-storage.ts";
+import { leftDirectoriesOf } from "../../../model/data/task-notes.ts";
+import { storageOf } from "../../../model/data/task-storage.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeAvailability, NodeState, type Mount } from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";

@@ -28,8 +28,9 @@ import type { DataModules } from "../../../../manager/node-storage/modules.ts";
 import { NodeCalls, type OpenSession } from "../../../../manager/node-work/node-calls.ts";
 import { VolumeRecords } from "../../../../manager/node-storage/records/volume-records.ts";
 import { Store } from "../../../../manager/store/store.ts";
+import { withClaims } from "../../../../model/data/copy-state.ts";
 import { NODE_FEATURES } from "../../../../model/node-features.ts";
-import { copyId, withClaims } from "../../../../model/data/volume-copies.ts";
+import { copyId } from "../../../../model/data/volume-copies.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
   MountType,

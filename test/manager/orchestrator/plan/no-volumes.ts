@@ -1,5 +1,5 @@
+import { Locator } from "../../../../model/data/locator.ts";
 import type { VolumeLookup } from "../../../../model/data/volume-copies.ts";
-import { Locator } from "../../../../model/data/volume-location.ts";
 import type { Service } from "../../../../proto/generated.ts";
 
 const volumes: VolumeLookup = {
@@ -13,6 +13,7 @@ const volumes: VolumeLookup = {
   machineGroup: () => [],
   isMissingEverywhere: () => false,
   directory: () => undefined,
+  directoriesIn: () => [],
   service: () => undefined,
   node: () => undefined,
 };

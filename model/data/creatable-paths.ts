@@ -2,17 +2,20 @@
  * Which missing directories a new task may create. One that has ever had data must not be created: the replica would start
  * empty, as after a mount that has failed. In doubt, the node rejects the task and names the path.
  */
-import { cleanPath } from "../../../contract/bind-mount.ts";
-import { createdPaths, MAY_CREATE_LABEL } from "../../../contract/api/labels.ts";
-import type { VolumeLookup } from "../../../model/data/volume-copies.ts";
-import type { Annotations, Service, TaskOrigin } from "../../../proto/generated.ts";
-import { isForSpec } from "./update-origin.ts";
+import { cleanPath } from "../../contract/bind-mount.ts";
+import { createdPaths, MAY_CREATE_LABEL } from "../../contract/api/labels.ts";
+import { directoriesBefore } from "./task-notes.ts";
+import type { VolumeLookup } from "./volume-copies.ts";
+import type { Annotations, Service, TaskOrigin } from "../../proto/generated.ts";
 
-/** The service's annotations for a new task in `slot`, which is 0 for a global service. */
+/**
+ * The service's annotations for a new task in `slot`, which is 0 for a global service.
+ * @param isForSpec whether the task is created for the service's spec, and not to replace one that has failed or moved
+ */
 export function withCreatablePaths(
   { spec, previousSpec }: Service,
   slot: number,
-  origin: TaskOrigin | null,
+  { origin, isForSpec }: { readonly origin: TaskOrigin | null; readonly isForSpec: boolean },
   { isMissingEverywhere, directory }: VolumeLookup,
 ): Annotations | null {
   const { annotations = null } = spec ?? {};
@@ -20,8 +23,8 @@ export function withCreatablePaths(
   if (!annotations || listed.length === 0) return annotations;
   // Nodes do not report on the paths of global services, and those keep no list of where they have written.
   const isGlobal = slot === 0;
-  const hasRun = isGlobal ? origin !== null : Boolean(origin?.writtenNodes.length);
-  const earlier = isForSpec(origin) ? createdPaths(previousSpec?.annotations?.labels) : listed;
+  const hasRun = isGlobal ? origin !== null : directoriesBefore({ origin }) !== undefined;
+  const earlier = isForSpec ? createdPaths(previousSpec?.annotations?.labels) : listed;
   const paths = listed
     .filter((path) => !hasRun || !earlier.includes(path))
     .filter((path) => !directory(cleanPath(path)))

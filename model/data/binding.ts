@@ -1,0 +1,192 @@
+/** What starts where: whether a replica's next task must run on the node with its data, may run elsewhere, or has to wait. */
+import { VolumeWait, type LeftVolumes, type Task, type TaskOrigin } from "../../proto/generated.ts";
+import { importedNode } from "../imported.ts";
+import { slotCount } from "../scale.ts";
+import { isWanted } from "../task-state.ts";
+import { isDeleted, isMissing } from "./copy-state.ts";
+import { firstNodeOf, type PlacementContext } from "./first-node.ts";
+import { goesByRecords, type Locator, type ReplicaData, type VolumeLocation } from "./locator.ts";
+import { mountsAny, sharedDataOf } from "./shared-data.ts";
+import { withNode } from "./slot-directories.ts";
+import { lastUsed } from "./volume-copies.ts";
+import { isSticky, mustWait, waitsFor, type DataContext } from "./volume-policy.ts";
+import { hasStarted } from "./volume-use.ts";
+
+export interface BindingContext extends PlacementContext {
+  readonly locator: Locator;
+}
+
+/** The next task of a slot. */
+export interface Successor {
+  readonly slot: number;
+  /** Whether it has given up waiting for room on the node with its data. */
+  readonly mayLeave: boolean;
+  readonly isRestart: boolean;
+}
+
+/** The fields of a new task that concern its slot's data. */
+export interface BoundTask extends Pick<Task, "volumeNodeId" | "volumeWait"> {
+  /** For its origin. */
+  readonly notes: Pick<TaskOrigin, "leftVolumes" | "writtenNodes">;
+}
+
+export interface Binding {
+  /** The only node that may run the task; empty = any. */
+  readonly volumeNodeId: string;
+  readonly volumeWait: VolumeWait;
+  /** The node with volumes that the task may start without. */
+  readonly left: LeftVolumes | null;
+}
+
+export const NO_NOTES: BoundTask["notes"] = { leftVolumes: null, writtenNodes: [] };
+
+const UNBOUND: Binding = { volumeNodeId: "", volumeWait: VolumeWait.NONE, left: null };
+
+function boundTo(volumeNodeId: string, left: Binding["left"] = null): Binding {
+  return { ...UNBOUND, volumeNodeId, left };
+}
+
+function waiting(volumeWait: VolumeWait): Binding {
+  return { ...UNBOUND, volumeWait };
+}
+
+/** Whether the copy is on a node that is worth waiting for. */
+function isAwaited(ctx: DataContext, copy: LeftVolumes, mayLeave: boolean): boolean {
+  const host = ctx.node(copy.nodeId);
+  return host !== undefined && !mayLeave && waitsFor(ctx, host);
+}
+
+/** Binds the successor of `tasks` to the node with their data, or notes that it leaves the data behind. */
+export function bindTask(
+  ctx: BindingContext,
+  tasks: readonly Task[],
+  successor: Successor,
+): BoundTask {
+  // The task of a global service has its node.
+  if (successor.slot === 0) return withNotes(UNBOUND, []);
+  const data = ctx.locator.locate(successor.slot, tasks);
+  return withNotes(bindingOf(ctx, data, tasks, successor), writtenNodesIn(data));
+}
+
+/** The same after an operation has stopped the replica. Where the volumes have no records, the hold names the node. */
+export function bindReleased(
+  ctx: BindingContext,
+  tasks: readonly Task[],
+  { slot, nodeId }: { readonly slot: number; readonly nodeId: string },
+): BoundTask {
+  const data = ctx.locator.locate(slot, tasks);
+  const binding =
+    byVolumes(ctx, data.volumes, false) ?? boundTo(nodeId || (data.directories.copy?.nodeId ?? ""));
+  const before = writtenNodesIn(data);
+  const hasMoved = before.length > 0 && binding.volumeNodeId !== "";
+  return withNotes(binding, hasMoved ? withNode(before, binding.volumeNodeId, ctx) : before);
+}
+
+function writtenNodesIn({ directories: { copy, left } }: ReplicaData): readonly LeftVolumes[] {
+  return copy ? [...left, copy] : left;
+}
+
+function withNotes({ left, ...fields }: Binding, writtenNodes: readonly LeftVolumes[]): BoundTask {
+  const hasNotes = left !== null || writtenNodes.length > 0;
+  return { ...fields, notes: hasNotes ? { leftVolumes: left, writtenNodes } : NO_NOTES };
+}
+
+/** The first step that knows a node decides. */
+function bindingOf(
+  ctx: BindingContext,
+  { volumes, directories, imageVolumes, lastNode }: ReplicaData,
+  tasks: readonly Task[],
+  { slot, mayLeave, isRestart }: Successor,
+): Binding {
+  const hasRecords = goesByRecords(ctx.service, tasks);
+  const hasOwnCopy = hasRecords && volumes.some(({ why }) => why === "claim");
+  const home = directories.copy;
+  // 1. A replica that has never run here goes where it was in the swarm that it was imported from.
+  const isFirst = !hasOwnCopy && !mayLeave && !tasks.some(hasStarted);
+  const imported = isFirst ? byImport(ctx, slot) : undefined;
+  if (imported) return imported;
+  // 2. Its named volumes. One that the service mounts from now on must not take it away from its directories.
+  const recorded = byVolumes(ctx, volumes, mayLeave);
+  const isSplit = home && !hasOwnCopy && recorded?.volumeNodeId !== home.nodeId;
+  if (recorded) return isSplit && mustWait(ctx) ? waiting(VolumeWait.SPLIT) : recorded;
+  // 3. The node of its last task. Once the records cover the slot, that matters only for a sticky or waiting task.
+  const isHeld =
+    isSticky(ctx.service) || tasks.some((task) => isWanted(task) && task.volumeNodeId !== "");
+  if (lastNode.copy && (!hasRecords || isHeld) && !followsReplicas(ctx, tasks, home)) {
+    // A task that crashes on its empty volume must not hide where the data is.
+    const before = isRestart && !hasRecords ? lastNode.left[0] : null;
+    if (isAwaited(ctx, lastNode.copy, mayLeave)) return boundTo(lastNode.copy.nodeId, before);
+    if (lastNode.hasVolumes && !hasRecords) return boundTo("", lastNode.copy);
+  }
+  // 4. Its directories. Under the policy `wait`, it stays bound even to a node that was removed, until a user chooses another.
+  if (home) {
+    const stays = ctx.node(home.nodeId) ? isAwaited(ctx, home, mayLeave) : mustWait(ctx);
+    return stays ? boundTo(home.nodeId) : UNBOUND;
+  }
+  if (mayLeave) return UNBOUND;
+  // 5. The services that it is linked with, and last the volumes of its image.
+  const { copy } = imageVolumes;
+  return boundTo(firstNodeOf(ctx)?.id ?? (copy && isAwaited(ctx, copy, false) ? copy.nodeId : ""));
+}
+
+/** Whether the slot's last node does not count: the directory that it shares with other replicas has one, or it has yet to use their data. */
+function followsReplicas(
+  { service, volumes }: BindingContext,
+  tasks: readonly Task[],
+  home: LeftVolumes | undefined,
+): boolean {
+  const shared = slotCount(service) > 1 ? sharedDataOf(service, volumes) : [];
+  if (shared.length === 0) return false;
+  return home !== undefined || !tasks.some((task) => hasStarted(task) && mountsAny(task, shared));
+}
+
+/** The binding of an imported slot to its original node, if the slot waits for that node. */
+export function byImport(ctx: DataContext, slot: number): Binding | undefined {
+  const node = ctx.node(importedNode(ctx.service, slot));
+  return node && waitsFor(ctx, node) ? boundTo(node.id) : undefined;
+}
+
+/** The binding of a replica with these named volumes; undefined if none of them has a copy yet, or their records lag. */
+export function byVolumes(
+  ctx: DataContext,
+  volumes: readonly VolumeLocation[],
+  mayLeave: boolean,
+): Binding | undefined {
+  // 1. Never guess, because a start on the wrong copy makes that one current.
+  const doubts = volumes.map(({ trust }) => trust);
+  if (doubts.includes("lagging")) return undefined;
+  if (doubts.includes("awaited")) return waiting(VolumeWait.UNCONFIRMED);
+  if (doubts.includes("ambiguous")) return waiting(VolumeWait.UNCLEAR);
+  // 2. A task has one node, so one volume decides for all: the one whose own copy was used last, or else the first
+  // that has a copy.
+  const owned = volumes.flatMap((one) => one.own ?? []);
+  const own = lastUsed(owned);
+  const main = volumes.find((one) => (own ? one.own === own : one.copy));
+  if (!main) return undefined;
+  const other = main.found.length === 1 ? main.found[0] : undefined;
+  // The default policy accepts the loss of a node, but not that of data which may still be somewhere.
+  const lacksCopy = owned.some(isMissing);
+  const needsData = mustWait(ctx) || (lacksCopy && !ctx.service.spec?.needsNoBackup);
+  // A copy that was left behind is older, and after something has gone back in time, any other may be.
+  const spare = (other === main.left[0] || lacksCopy) && own && needsData ? undefined : other;
+  // 3. The own copy comes before the spare one. Either must exist, on a node that is worth waiting for.
+  const choices = [own, spare].flatMap((copy) =>
+    copy && isAwaited(ctx, copy, mayLeave) ? copy : [],
+  );
+  const target = choices.find((copy) => !isDeleted(copy));
+  const isIncomplete = owned.some((copy) => isDeleted(copy) && copy.nodeId === target?.nodeId);
+  if ((!target || isIncomplete) && needsData) return waiting(VolumeWait.LOST);
+  // 4. Without a target, even a deleted copy keeps the replica on its node. Data on any other node is noted as left, so
+  // that a start without it is reported.
+  const nodeId = (target ?? choices[0])?.nodeId ?? "";
+  const elsewhere = volumes
+    .flatMap((one) => one.own ?? one.found)
+    .find((copy) => copy.nodeId !== nodeId && !isDeleted(copy));
+  if (elsewhere && elsewhere !== own && mustWait(ctx)) return waiting(VolumeWait.SPLIT);
+  // A recovered copy has the lineage of the one that it replaces. One that was left for a newer copy has none.
+  const before = volumes
+    .flatMap((one) => one.left.filter(({ dataId }) => ![one.own?.dataId, ""].includes(dataId)))
+    .find((copy) => copy.nodeId !== nodeId);
+  const left = elsewhere ?? before;
+  return boundTo(nodeId, left && { nodeId: left.nodeId, hostname: left.hostname });
+}

@@ -1,0 +1,181 @@
+/**
+ * The states of a volume's copy, derived from its stored flags. Its *role* says what the copy is to the replicas, and its
+ * *trust* whether the record and the data are what they seem. `copy-transitions.ts` says when they change.
+ */
+import { groupBy } from "../../lib/group-by.ts";
+import {
+  VolumeCopyState as State,
+  type VolumeClaim,
+  type VolumeCopy,
+} from "../../proto/generated.ts";
+import { claimOf, isSameReplica, volumeKey, type Replica } from "./volume-copies.ts";
+
+export type Role =
+  /** No replica has claimed it, as a volume that a user has filled. A replica without a copy may take it. */
+  | "unclaimed"
+  /** It has the current data of the replicas that claim it. */
+  | "in-use"
+  /** Its replicas have all gone on elsewhere. It may have the only version of some writes. */
+  | "left-behind"
+  /** Another copy has taken its place. No task starts on it. */
+  | "superseded"
+  /** A move or a restore is filling it, or has failed to. No task starts on it. */
+  | "incoming";
+
+/** The first of these that applies. */
+export type Trust =
+  /** The record is from a backup of the swarm's state, or its disk had gone back, and the disks have not been compared with it. */
+  | "restored"
+  /** The same after a start of all managers, which has most likely lost nothing. */
+  | "unconfirmed"
+  /** The data is gone after something went back in time, so it may still be on another node. */
+  | "missing"
+  /** The data is gone. */
+  | "deleted"
+  /** It has files, but older ones than its replicas have written. */
+  | "gone-back"
+  /** It was deleted, and has new files. Those do not bring the data back. */
+  | "refilled"
+  | "confirmed";
+
+export function roleOf({ state, claims }: VolumeCopy): Role {
+  if (state === State.INCOMING) return "incoming";
+  if (state === State.SUPERSEDED) return "superseded";
+  if (state === State.LEFT_BEHIND) return "left-behind";
+  return claims.some(({ hasLeft }) => !hasLeft) ? "in-use" : "unclaimed";
+}
+
+export function trustOf(copy: VolumeCopy): Trust {
+  if (awaitsComparison(copy)) return copy.hasGoneBack ? "restored" : "unconfirmed";
+  if (isDeleted(copy)) return copy.hasGoneBack ? "missing" : "deleted";
+  if (copy.hasGoneBack) return "gone-back";
+  return hasLostData(copy) ? "refilled" : "confirmed";
+}
+
+/** `in-use` or `unclaimed`: no newer version of its data is known. Several copies are current if their data is independent. */
+export function isCurrent({ state }: VolumeCopy): boolean {
+  return state === State.CURRENT;
+}
+
+/** Whether it is `unclaimed`, and not even a replica that has left it is known. */
+export function isUntouched(copy: VolumeCopy): boolean {
+  return isCurrent(copy) && copy.claims.length === 0;
+}
+
+/** `superseded` or `incoming`: no task may start on it. */
+export function isOutdated({ state }: VolumeCopy): boolean {
+  return state === State.SUPERSEDED || state === State.INCOMING;
+}
+
+/** `restored` or `unconfirmed`: the record may be older than the disk. The three tests below look past that. */
+export function awaitsComparison({ restoredVersion }: VolumeCopy): boolean {
+  return restoredVersion > 0;
+}
+
+/** Whether a report has shown that data is gone, and no user has accepted that. The copy may have files again. */
+export function hasLostData({ lostAtMs }: VolumeCopy): boolean {
+  return lostAtMs > 0;
+}
+
+/** `deleted` or `missing`. */
+export function isDeleted(copy: VolumeCopy): boolean {
+  return hasLostData(copy) && !hasFiles(copy);
+}
+
+export function isMissing(copy: VolumeCopy): boolean {
+  return isDeleted(copy) && copy.hasGoneBack;
+}
+
+/** By its node's last list, or by what has just been done to it. A copy that a task is about to create is not there yet. */
+export function isOnItsNode({ isPresent }: VolumeCopy): boolean {
+  return isPresent;
+}
+
+export function hasFiles({ isPresent, isEmpty }: VolumeCopy): boolean {
+  return isPresent && !isEmpty;
+}
+
+/** Whether the copy may have files on its node's disk. A replica may have written some since the node's list. */
+export function holdsData(copy: VolumeCopy): boolean {
+  if (copy.isRemote || isDeleted(copy)) return false;
+  return copy.claims.length > 0 || !copy.isEmpty;
+}
+
+/** Among the copies of one volume, those whose disks may overrule an unconfirmed record. That includes copies made after the backup. */
+export function unconfirmedAmong(copies: readonly VolumeCopy[]): readonly VolumeCopy[] {
+  if (!copies.some(awaitsComparison)) return [];
+  return copies.filter(
+    (copy) => awaitsComparison(copy) || (isUntouched(copy) && !copy.isConfirmed),
+  );
+}
+
+/** The records to mark as unconfirmed. An earlier comparison may still be open for the others, and reaches further back. */
+export function confirmedAmong(copies: Iterable<VolumeCopy>): readonly VolumeCopy[] {
+  return [...groupBy(copies, volumeKey).values()].flatMap((all) => {
+    const open = new Set(unconfirmedAmong(all));
+    return all.filter((copy) => !open.has(copy));
+  });
+}
+
+/** The record of a state that may have gone back in time, and is at `version`. */
+export function doubted(copy: VolumeCopy, version: number): VolumeCopy {
+  return { ...copy, restoredVersion: version };
+}
+
+/** The records as a restore of the state of `version` leaves them. Replicas may have moved since, and the machine may lack its volumes. */
+export function restoredAll(copies: readonly VolumeCopy[], version: number): readonly VolumeCopy[] {
+  const confirmed = new Set(confirmedAmong(copies));
+  return copies.map((copy) => ({
+    ...(confirmed.has(copy) ? doubted(copy, version) : copy),
+    hasGoneBack: true,
+  }));
+}
+
+/** Maximum number of claims on one copy. The oldest is dropped first; its replica is then placed like a new one. */
+const CLAIMS_MAX = 1_000;
+
+/** The copy with these claims, and the role that follows from them. An outdated one stays so until a replica uses it. */
+export function withClaims(copy: VolumeCopy, claims: readonly VolumeClaim[]): VolumeCopy {
+  const isUsed = claims.some(({ hasLeft }) => !hasLeft);
+  const unused = claims.length > 0 ? State.LEFT_BEHIND : State.CURRENT;
+  return {
+    ...copy,
+    claims,
+    state: isUsed ? State.CURRENT : isOutdated(copy) ? copy.state : unused,
+  };
+}
+
+function withClaim(copy: VolumeCopy, { service, slot }: Replica, hasLeft: boolean): VolumeCopy {
+  const claim = { service, slot, hasLeft };
+  if (claimOf(copy, claim)?.hasLeft === hasLeft) return withClaims(copy, copy.claims);
+  return withClaims(copy, [...unclaimed(copy, claim).claims, claim].slice(-CLAIMS_MAX));
+}
+
+export function usedBy(copy: VolumeCopy, replica: Replica): VolumeCopy {
+  return withClaim(copy, replica, false);
+}
+
+/** The replica goes on with another copy. Its claim stays, so that this one is reported and not pruned. */
+export function leftBy(copy: VolumeCopy, replica: Replica): VolumeCopy {
+  return withClaim(copy, replica, true);
+}
+
+/** {@link leftBy} after something went back in time. Even a superseded copy is then left behind, until a user has chosen. */
+export function leftInDoubt(copy: VolumeCopy, replica: Replica): VolumeCopy {
+  const next = leftBy(copy, replica);
+  if (roleOf(next) === "in-use") return next;
+  // Nobody knows how its data relates to that of the current copy. The doctor says so for a copy without a lineage.
+  const dataId = roleOf(copy) === "left-behind" ? next.dataId : "";
+  return { ...next, state: State.LEFT_BEHIND, dataId };
+}
+
+export function unclaimed(copy: VolumeCopy, replica: Replica): VolumeCopy {
+  return withClaims(
+    copy,
+    copy.claims.filter((claim) => !isSameReplica(claim, replica)),
+  );
+}
+
+export function superseded(copy: VolumeCopy): VolumeCopy {
+  return { ...copy, claims: [], state: State.SUPERSEDED };
+}

@@ -1,0 +1,320 @@
+/** The one lookup that says where the data of a replica is, how far that is trusted, and why (README.md). */
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import type { LeftVolumes, Node, Service, Task, VolumeCopy } from "../../proto/generated.ts";
+import { hasEngineFailed } from "../conditions.ts";
+import { nodeFits } from "../constraint.ts";
+import { newestOf } from "../newest-task.ts";
+import { hasFeature } from "../node-features.ts";
+import { labelOf } from "../owner.ts";
+import { slotCount } from "../scale.ts";
+import {
+  awaitsComparison,
+  holdsData,
+  isDeleted,
+  isOutdated,
+  roleOf,
+  trustOf,
+  unconfirmedAmong,
+  type Trust,
+} from "./copy-state.ts";
+import { imageOwnerOf, unrecordedImageVolumes } from "./image-volumes.ts";
+import { sharedDataOf } from "./shared-data.ts";
+import { isLost, isStandIn } from "../task-state.ts";
+import { lastWithDirectories, recordedNodeOfSlot, writtenNodesOf } from "./slot-directories.ts";
+import { lastWithData } from "./slot-history.ts";
+import { leftVolumesOf } from "./task-notes.ts";
+import { hasLocalVolume, isSharedCopy } from "./task-storage.ts";
+import {
+  activeClaims,
+  claimOf,
+  isNodeOwn,
+  isUsedBy,
+  lastUsed,
+  liveClaims,
+  namesCopy,
+  replicaOfTask,
+  volumeKey,
+  type Replica,
+  type VolumeLookup,
+} from "./volume-copies.ts";
+import {
+  isPerNode,
+  isPerSlot,
+  nodeScopeOf,
+  replicaOf,
+  volumeAt,
+  volumeSources,
+} from "./volume-mounts.ts";
+import { hasStarted, isRecorded } from "./volume-use.ts";
+
+/** What shows that a copy is the replica's. */
+export type Evidence =
+  /** The replica has claimed it, and has not left it. */
+  | "claim"
+  /** The replica has no copy, and this is the only one with the volume's name that it may take. */
+  | "name"
+  /** The replica has left it, and has no other. */
+  | "left"
+  /** A task of the replica has run on that node, or was bound to it. */
+  | "task"
+  /** The directory's record names that node. */
+  | "record"
+  | "none";
+
+/** Why a location is not simply as trusted as its copy. */
+export type Doubt =
+  /** A task has done something that the records do not include yet, so `ReplicaData.lastNode` knows better. */
+  | "lagging"
+  /** A node that is up is about to confirm or correct the records. */
+  | "awaited"
+  /** Several copies may be the replica's. */
+  | "ambiguous"
+  /** No disk notes whether it is the same data, as for a directory. */
+  | "unchecked";
+
+/** Where one kind of a replica's data is. A copy that is no volume is known only by its node. */
+export interface Location<Copy extends LeftVolumes = LeftVolumes> {
+  /** The copy that the replica needs; undefined if there is none yet, or several. */
+  readonly copy: Copy | undefined;
+  readonly why: Evidence;
+  readonly trust: Trust | Doubt;
+  /** Earlier copies that the replica has left behind, the latest last. */
+  readonly left: readonly Copy[];
+}
+
+export interface VolumeLocation extends Location<VolumeCopy> {
+  /** `copy`, if the replica has claimed it. */
+  readonly own: VolumeCopy | undefined;
+  /** The copies that it could start on if it has none, or cannot reach its own. */
+  readonly found: readonly VolumeCopy[];
+}
+
+export interface ReplicaData {
+  /** One for each named volume on a node's own disk. */
+  readonly volumes: readonly VolumeLocation[];
+  /** Its bind mounts with data. They cannot be moved, so they are together. */
+  readonly directories: Location;
+  /** The volumes that only its image declares. */
+  readonly imageVolumes: Location;
+  /** Whatever its last task has left on its node: for a sticky service, and while the records lag. */
+  readonly lastNode: Location & { readonly hasVolumes: boolean };
+}
+
+/** The location that the last of `copies` has. */
+function latestOf(copies: readonly LeftVolumes[], why: Evidence): Location {
+  const copy = copies.at(-1);
+  return { copy, why: copy ? why : "none", trust: "unchecked", left: copies.slice(0, -1) };
+}
+
+/** Whether the volume records determine where the data of a slot with `tasks` is. */
+export function goesByRecords({ spec }: Service, tasks: readonly Task[]): boolean {
+  return hasLocalVolume(spec?.task) && tasks.every(isRecorded);
+}
+
+/** Whether the leader will get a list of the node's volumes soon, if it asks. */
+export function canListVolumes(node: Node | undefined): boolean {
+  return !isLost(node) && !hasEngineFailed(node) && hasFeature(node, "volume-reports");
+}
+
+/** The `copies` that pass the test, or all of them if none does. */
+function preferring(
+  copies: readonly VolumeCopy[],
+  test: (copy: VolumeCopy) => boolean,
+): readonly VolumeCopy[] {
+  return copies.some(test) ? copies.filter(test) : copies;
+}
+
+/** Finds the data of the replicas of one service, in one state of the store. */
+export class Locator {
+  readonly #service: Service;
+  readonly #lookup: VolumeLookup;
+  /** By source: the copies available to the replicas that share that name, one for each. */
+  readonly #free = new Map<string, readonly VolumeCopy[]>();
+  /** By {@link volumeKey}, since many replicas may share a name. */
+  readonly #unconfirmed = new Map<string, boolean>();
+
+  /** By source: the copy that new replicas join. */
+  readonly #joined = new Map<string, VolumeCopy | undefined>();
+
+  #sharedData: readonly string[] | undefined;
+
+  constructor(service: Service, lookup: VolumeLookup) {
+    this.#service = service;
+    this.#lookup = lookup;
+  }
+
+  /** @param tasks those of the slot. Without them, only the records answer */
+  locate(slot: number, tasks: readonly Task[] = []): ReplicaData {
+    const [service, volumes] = [this.#service, this.#lookup];
+    const isLagging = !goesByRecords(service, tasks);
+    const last = lastWithDirectories(service, tasks);
+    return {
+      volumes: volumeSources(service.spec?.task).map((source) =>
+        this.#volume(source, replicaOf(service, slot), isLagging),
+      ),
+      directories: last
+        ? latestOf(writtenNodesOf({ service, volumes }, last, tasks), "task")
+        : latestOf(recordedNodeOfSlot({ service, volumes }, slot), "record"),
+      imageVolumes: this.#imageVolumes(slot, tasks),
+      lastNode: this.#lastNode(tasks),
+    };
+  }
+
+  #lastNode(tasks: readonly Task[]): ReplicaData["lastNode"] {
+    const service = this.#service;
+    const { task, nodeId = "" } = lastWithData(service, tasks) ?? {};
+    if (!task) return { ...latestOf([], "none"), hasVolumes: false };
+    const hostname = this.#lookup.node(nodeId)?.description?.hostname ?? "";
+    const left = leftVolumesOf({ ...task, nodeId });
+    const hasVolumes = hasLocalVolume(service.spec?.task) && hasLocalVolume(task.spec);
+    return { ...latestOf([...(left ? [left] : []), { nodeId, hostname }], "task"), hasVolumes };
+  }
+
+  #imageVolumes(slot: number, tasks: readonly Task[]): Location {
+    const owner = imageOwnerOf(this.#service);
+    if (owner === "") return latestOf([], "none");
+    const last = newestOf(tasks, (task) => hasStarted(task) && !isStandIn(task));
+    if (last && unrecordedImageVolumes(last).length > 0)
+      return latestOf([{ nodeId: last.nodeId, hostname: "" }], "task");
+    const stack = labelOf(this.#service.spec, STACK_LABEL);
+    const copy = lastUsed(
+      [...this.#lookup.imageCopies(`${owner}.${slot}`)].filter(
+        (one) => one.owner === stack && roleOf(one) === "in-use" && !isDeleted(one),
+      ),
+    );
+    return copy ? { copy, why: "claim", trust: trustOf(copy), left: [] } : latestOf([], "none");
+  }
+
+  #copiesOf(source: string, task: Task): readonly VolumeCopy[] {
+    return [...this.#lookup.copies(volumeKey(volumeAt(source, task, nodeScopeOf(undefined))))];
+  }
+
+  #claimed(source: string, task: Task): readonly VolumeCopy[] {
+    return [...this.#lookup.claimedBy(replicaOfTask(task))].filter(
+      (copy) =>
+        !isSharedCopy(copy, task.spec) &&
+        !isOutdated(copy) &&
+        namesCopy(source, task, copy, this.#lookup),
+    );
+  }
+
+  #volume(source: string, task: Task, isLagging: boolean): VolumeLocation {
+    const replica = replicaOfTask(task);
+    const claimed = this.#claimed(source, task);
+    const own = claimed.find((copy) => isUsedBy(copy, replica));
+    const left = lastUsed(claimed.filter((copy) => copy !== own && holdsData(copy)));
+    const isCommon = (this.#sharedData ??= sharedDataOf(this.#service, this.#lookup)).includes(
+      source,
+    );
+    // Other replicas that share one name have independent data under it. One that has a copy, or has left one, must
+    // not be offered another.
+    const isShared = !isCommon && !isPerSlot(source) && slotCount(this.#service) > 1;
+    const joined = isCommon && !own ? this.#ofFirstReplica(source, task) : undefined;
+    let found: readonly VolumeCopy[] = [];
+    if (isShared) found = own || left ? [] : this.#oneOfFree(source, task);
+    else if (own) found = this.#inPlaceOf(own, this.#filled(source, task));
+    else if (joined) found = [joined];
+    else found = this.#forNewReplica(this.#filled(source, task), replica);
+    // A copy that the replica has left has missed the writes since, so it is the last resort.
+    const why = own ? "claim" : found.length > 0 ? "name" : "left";
+    if (found.length === 0 && left) found = [left];
+    const copy = own ?? (found.length === 1 ? found[0] : undefined);
+    let trust: Trust | Doubt = copy ? trustOf(copy) : "unchecked";
+    if (isLagging) trust = "lagging";
+    else if (this.#isAwaited(source, task, own)) trust = "awaited";
+    else if (!own && found.length > 1) trust = "ambiguous";
+    return { copy, why: copy ? why : "none", trust, left: left ? [left] : [], own, found };
+  }
+
+  /** Whether a node is about to confirm the records. One that is down confirms nothing, and is waited for or left like any other. */
+  #isAwaited(source: string, task: Task, own: VolumeCopy | undefined): boolean {
+    const { node } = this.#lookup;
+    const host = own && node(own.nodeId);
+    if (own && trustOf(own) === "restored" && !isLost(host)) return true;
+    if (own && trustOf(own) === "unconfirmed" && canListVolumes(host)) return true;
+    const key = volumeKey(volumeAt(source, task, nodeScopeOf(undefined)));
+    const isOpen =
+      this.#unconfirmed.get(key) ??
+      unconfirmedAmong(this.#copiesOf(source, task)).some((one) =>
+        canListVolumes(node(one.nodeId)),
+      );
+    this.#unconfirmed.set(key, isOpen);
+    // A copy that was confirmed, chosen or filled since the restore is not given up for one that is found later.
+    return isOpen && (!own || awaitsComparison(own));
+  }
+
+  /** The copy of the service's lowest slot that has one. It may be deleted: a new replica then waits as that one does. */
+  #ofFirstReplica(name: string, task: Task): VolumeCopy | undefined {
+    if (this.#joined.has(name)) return this.#joined.get(name);
+    const { service } = replicaOfTask(task);
+    const first = this.#copiesOf(name, task)
+      .filter((copy) => !isOutdated(copy))
+      .flatMap((copy) => activeClaims(copy).map((claim) => ({ copy, claim })))
+      .filter(({ claim }) => claim.service === service && claim.slot > 0)
+      .toSorted((a, b) => a.claim.slot - b.claim.slot)[0]?.copy;
+    this.#joined.set(name, first);
+    return first;
+  }
+
+  /** The current copies of the volume that have data. */
+  #filled(source: string, task: Task): readonly VolumeCopy[] {
+    if (isPerNode(source)) return [];
+    const usable = this.#copiesOf(source, task).filter(
+      (copy) =>
+        !isOutdated(copy) && holdsData(copy) && !isNodeOwn(copy) && !isSharedCopy(copy, task.spec),
+    );
+    return preferring(usable, (copy) => copy.claims.length === 0 || roleOf(copy) === "in-use");
+  }
+
+  #fits({ nodeId }: VolumeCopy): boolean {
+    const node = this.#lookup.node(nodeId);
+    return (
+      node !== undefined && nodeFits(node, this.#service.spec?.task?.placement?.constraints ?? [])
+    );
+  }
+
+  /** A replacement for `own`: a copy that a user has put there, or that the services sharing `own` have moved to. */
+  #inPlaceOf(own: VolumeCopy, filled: readonly VolumeCopy[]): readonly VolumeCopy[] {
+    const isRelated = (copy: VolumeCopy): boolean =>
+      copy.claims.length === 0 || activeClaims(copy).some((claim) => claimOf(own, claim));
+    return filled.filter((copy) => copy !== own && isRelated(copy) && this.#fits(copy));
+  }
+
+  #forNewReplica(filled: readonly VolumeCopy[], { service }: Replica): readonly VolumeCopy[] {
+    // Services that constraints keep apart have independent data under one name.
+    const isOthers = (copy: VolumeCopy): boolean =>
+      liveClaims(copy, this.#lookup).some((claim) => claim.service !== service);
+    // It is unknown whether the constraints would allow a node that was removed.
+    const isApart = (copy: VolumeCopy): boolean =>
+      this.#lookup.node(copy.nodeId) !== undefined && !this.#fits(copy) && isOthers(copy);
+    const meant = filled.filter((copy) => !isApart(copy));
+    const found = preferring(meant, (copy) => this.#fits(copy));
+    // The replicas of one service also have independent data, and their copies are interchangeable.
+    const isOfReplicas = (found[0]?.claims ?? []).some((first) =>
+      found.every((copy) => activeClaims(copy).some((claim) => claim.service === first.service)),
+    );
+    const last = lastUsed(found);
+    return isOfReplicas && last ? [last] : found;
+  }
+
+  /** Slots without a copy take, in order, the copies that no replica of the service uses. */
+  #oneOfFree(source: string, task: Task): readonly VolumeCopy[] {
+    const { service } = replicaOfTask(task);
+    // A copy on a node that was removed comes last. Its slot then waits for it, or reports that it has left it.
+    const isRemoved = ({ nodeId }: VolumeCopy): boolean => !this.#lookup.node(nodeId);
+    const free =
+      this.#free.get(source) ??
+      this.#filled(source, task)
+        .filter(
+          (copy) =>
+            (this.#fits(copy) || isRemoved(copy)) &&
+            copy.claims.every((claim) => claim.service !== service),
+        )
+        .toSorted((a, b) => Number(isRemoved(a)) - Number(isRemoved(b)) || (a.id < b.id ? -1 : 1));
+    this.#free.set(source, free);
+    let rank = 0;
+    for (let slot = 1; slot < task.slot && rank < free.length; slot++)
+      if (this.#claimed(source, { ...task, slot }).length === 0) rank++;
+    return free.slice(rank, rank + 1);
+  }
+}
