@@ -13,8 +13,8 @@ import { Busy } from "../../node-work/leases.ts";
 import type { DataModules } from "../modules.ts";
 import { untilConfirmed } from "../records/until-confirmed.ts";
 import { TEXT_CHARS_MAX, withWarning, type Attempt } from "./attempt.ts";
+import type { Scheduled } from "./back-up.ts";
 import { readCatalog } from "./catalog.ts";
-import type { Exec } from "./command.ts";
 import { hasEnded } from "./operation-table.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
 import { ScheduledSet } from "./store-set.ts";
@@ -33,9 +33,9 @@ export interface LeaderParts {
   readonly state: SwarmState;
 }
 
-function execFor(service: Service, { nodeId, taskAccess }: LeaderParts, signal: AbortSignal): Exec {
+function execFor(service: Service, { nodeId, taskAccess }: LeaderParts): Scheduled["exec"] {
   const caller = { nodeId, role: "manager", clusterId: "", addr: "" } as const;
-  return (_, ask) => {
+  return (ask, signal) => {
     async function* inputs(): AsyncIterable<AccessInput> {
       yield { kind: "ask", ask: { ...ask, client: `backup schedule of ${nameOf(service)}` } };
     }
@@ -90,8 +90,7 @@ export async function backUpService(
   for (const own of replicas.filter(({ place }) => !doneBefore.includes(place))) {
     const scheduled = {
       replica: { serviceId: service.id, slot: own.slot },
-      exec: (signal: AbortSignal): Exec => execFor(service, modules, signal),
-      timeoutNs: rule.timeoutNs,
+      exec: execFor(service, modules),
     };
     const set = new ScheduledSet(
       { service: nameOf(service), own, rule, scheduled, catalog, leaderId: modules.nodeId },

@@ -8,6 +8,8 @@ import { stateOf } from "../../../model/task-state.ts";
 import {
   TaskState,
   VolumeWorkStep,
+  type AccessOutput,
+  type AccessRequest,
   type Task,
   type UserVolumeWork,
   type VolumeBackup,
@@ -36,16 +38,14 @@ import { storageOf } from "../../../model/data/task-storage.ts";
 /** The schedule that requests a backup. It has rights only over its own service. */
 export interface Scheduled {
   readonly replica: ServiceSlot;
-  /** Records the command in the audit log. */
-  readonly exec: (signal: AbortSignal) => Exec;
-  /** How long the command may take; 0 = the default. */
-  readonly timeoutNs: number;
+  /** Runs the command, and records it in the audit log. */
+  readonly exec: (ask: AccessRequest, signal: AbortSignal) => AsyncIterable<AccessOutput>;
 }
 
 export interface BackupOptions
   extends
     Pick<UserVolumeWork, "command" | "stop">,
-    Partial<Pick<VolumeBackup, "pause" | "pauseLimitNs">> {
+    Partial<Pick<VolumeBackup, "pause" | "pauseLimitNs" | "timeoutNs">> {
   readonly scheduled?: Scheduled;
   readonly commandTaskIds?: UserVolumeWork["commandTaskIds"];
 }
@@ -171,7 +171,7 @@ export class Backup {
 
   /** Returns whether there was a task to run it in. */
   async #runCommand(): Promise<boolean> {
-    const { command, scheduled, commandTaskIds } = this.#options;
+    const { command, scheduled, commandTaskIds, timeoutNs } = this.#options;
     const { nodes, store, clock, team } = this.#modules;
     const client = this.#client;
     const names = namesOf(this.#volumes);
@@ -192,16 +192,13 @@ export class Backup {
     const container = containerForCommand(task, store.view.node.get(task.nodeId), names);
     if (!scheduled) {
       // Outside teams, only admins may name a command.
-      const exec: Exec = (nodeId, ask) =>
-        nodes.ask(
-          nodeId,
-          withConfinement(store.view, ask, team ? "operator" : "admin"),
-          client.signal,
-        );
+      const role = team ? "operator" : "admin";
+      const exec: Exec = (ask) =>
+        nodes.ask(task.nodeId, withConfinement(store.view, ask, role), client.signal);
       await runBackupCommand(command, task, exec, container);
       return true;
     }
-    const limitNs = scheduled.timeoutNs || DEFAULTS.backupCommandMs * NS_PER_MS;
+    const limitNs = timeoutNs || DEFAULTS.backupCommandMs * NS_PER_MS;
     const late = `the command in ${replicaName(task)} has not ended within ${briefDuration(limitNs)} (skep.backup.timeout), so no backup was made`;
     using limit = deadline(
       clock,
@@ -209,8 +206,8 @@ export class Backup {
       client.signal,
       new SwarmError("deadline", late),
     );
-    const exec: Exec = (nodeId, ask) =>
-      scheduled.exec(limit.signal)(nodeId, withConfinement(store.view, ask, "service"));
+    const exec: Exec = (ask) =>
+      scheduled.exec(withConfinement(store.view, ask, "service"), limit.signal);
     await runBackupCommand(command, task, exec, container).catch((error: unknown) => {
       limit.signal.throwIfAborted();
       throw error;

@@ -20,7 +20,8 @@ const NOT_STARTED: readonly number[] = [126, 127];
 /** How engines report that `sh` is missing. */
 const NO_SHELL = /exec: "sh":/;
 
-export type Exec = (nodeId: string, ask: AccessRequest) => AsyncIterable<AccessOutput>;
+/** Sends a request to the node of the task that it names. */
+export type Exec = (ask: AccessRequest) => AsyncIterable<AccessOutput>;
 
 /** The replica whose schedule has asked for a backup. */
 export type ServiceSlot = Pick<Task, "serviceId" | "slot">;
@@ -89,7 +90,7 @@ export async function runBackupCommand(
   });
   const printed = { stdout: "", stderr: "" };
   let exit: number | undefined;
-  for await (const next of exec(task.nodeId, ask))
+  for await (const next of exec(ask))
     if (next.kind === "exit") exit = next.exit;
     else if (next.kind === "stdout" || next.kind === "stderr") {
       const text = Buffer.from(next.kind === "stdout" ? next.stdout : next.stderr).toString();

@@ -275,7 +275,6 @@ export class BackupWorld {
     const scheduled = {
       replica: { serviceId: service, slot: 1 },
       exec: () => assert.fail("no command is set"),
-      timeoutNs: 0,
     };
     const due = {
       service,

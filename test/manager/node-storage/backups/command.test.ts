@@ -16,7 +16,7 @@ describe("the command before a backup", () => {
 
   async function run(command: string, ...outputs: AccessOutput[]): Promise<readonly string[]> {
     let words: readonly string[] = [];
-    await runBackupCommand(command, web1, async function* (_, ask) {
+    await runBackupCommand(command, web1, async function* (ask) {
       assert.ok(ask.kind === "exec");
       words = ask.exec.command;
       yield* outputs;

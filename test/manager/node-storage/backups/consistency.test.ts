@@ -90,7 +90,7 @@ describe("the consistency of a set", () => {
     async function* exec(): AsyncIterable<AccessOutput> {
       yield { kind: "exit", exit: 0 };
     }
-    const scheduled = { replica: { serviceId: "db", slot: 1 }, exec: () => exec, timeoutNs: 0 };
+    const scheduled = { replica: { serviceId: "db", slot: 1 }, exec };
     const client = world.client();
     const request = { volume: { runtime: "", name: "data" }, node: "w1" };
     const found = await existingCopy(request, world.modules, client.signal);
