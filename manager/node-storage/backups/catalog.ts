@@ -84,6 +84,14 @@ async function listNode(
   return { backups, keepers: [{ node, hasBackupDir }] };
 }
 
+function joined(parts: readonly Partial<Catalog>[]): Catalog {
+  return {
+    backups: parts.flatMap(({ backups = [] }) => backups),
+    keepers: parts.flatMap(({ keepers = [] }) => keepers),
+    unasked: parts.flatMap(({ unasked = [] }) => unasked),
+  };
+}
+
 /** Asks all nodes for their backups of one service; empty = all services. */
 export async function readCatalog(
   modules: DataModules,
@@ -96,11 +104,7 @@ export async function readCatalog(
       limit.run(() => listNode(modules, node, service, signal), signal),
     ),
   );
-  return {
-    backups: all.flatMap(({ backups = [] }) => backups),
-    keepers: all.flatMap(({ keepers = [] }) => keepers),
-    unasked: all.flatMap(({ unasked = [] }) => unasked),
-  };
+  return joined(all);
 }
 
 async function listOffsite(
@@ -130,15 +134,8 @@ export async function findBackups(
   service: string,
   signal: AbortSignal,
 ): Promise<Catalog> {
-  const [onNodes, { backups = [], unasked = [] }] = await Promise.all([
-    readCatalog(modules, service, signal),
-    listOffsite(modules, service, signal),
-  ]);
-  return {
-    ...onNodes,
-    backups: [...onNodes.backups, ...backups],
-    unasked: [...onNodes.unasked, ...unasked],
-  };
+  const parts = [readCatalog(modules, service, signal), listOffsite(modules, service, signal)];
+  return joined(await Promise.all(parts));
 }
 
 /** Reads the file of a backup. Throws at the end if it has changed. */

@@ -37,10 +37,7 @@ function ambiguous(name: string, places: readonly (readonly [string, string])[])
  * The only copy in use, or else the only current copy, or else the only copy. Undefined if there is none.
  * @throws SwarmError `invalid` with the users of each copy, if the choice is ambiguous
  */
-export function currentAmong(
-  copies: readonly VolumeCopy[],
-  namesUsers = true,
-): VolumeCopy | undefined {
+function currentAmong(copies: readonly VolumeCopy[], namesUsers: boolean): VolumeCopy | undefined {
   const used = copies.filter((copy) => roleOf(copy) === "in-use");
   const current = copies.filter(isCurrent);
   const [found, other] = [used, current, copies].find(({ length }) => length > 0) ?? [];

@@ -2,7 +2,7 @@
  * Runs the operations on data (docs/decisions/0034-operations-on-data.md). Each is stored before it has any effect, and
  * made in attempts. An attempt starts from the beginning, so a new leader continues an operation by making another one.
  */
-import { abortable, linked, onAbort } from "../../../lib/abort.ts";
+import { abortable, onAbort } from "../../../lib/abort.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { deferred } from "../../../lib/deferred.ts";
 import {
@@ -254,8 +254,7 @@ export class Operations {
     const { clock, store, backupPassphrase } = this.#modules;
     const limitMs = ATTEMPT_HOURS_MAX * 60 * MINUTE_MS;
     const late = new SwarmError("deadline", `it has taken more than ${ATTEMPT_HOURS_MAX} hours`);
-    using limit = deadline(clock, limitMs, life, late);
-    using link = linked(limit.signal);
+    using link = deadline(clock, limitMs, life, late);
     const client = follower?.client;
     const forget = client && onAbort(client.signal, () => link.abort(client.signal.reason));
     try {

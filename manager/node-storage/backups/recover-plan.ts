@@ -133,6 +133,8 @@ export function lostNodeId(view: StoreView, ref: string): string {
   }
 }
 
+const keyOf = (task: Task): string => replicaKey(replicaOfTask(task));
+
 /** The source of the task's mount that resolves to the copy. */
 export function sourceOf(view: StoreView, task: Task, copy: VolumeCopy): string | undefined {
   const lookup = volumeLookupOf(view);
@@ -149,19 +151,15 @@ function tasksNeeding(view: StoreView, copy: VolumeCopy): readonly Task[] {
 
 function whySkipped(view: StoreView, copy: VolumeCopy): string {
   if (neededBy(view, copy).length === 0) return "no service uses it";
-  if (tasksNeeding(view, copy).length === 0)
-    return "it is that node's own data of a global service";
-  if (
-    isImageVolume(copy.name) &&
-    !tasksNeeding(view, copy).some((task) => sourceOf(view, task, copy))
-  )
+  const tasks = tasksNeeding(view, copy);
+  if (tasks.length === 0) return "it is that node's own data of a global service";
+  if (isImageVolume(copy.name) && !tasks.some((task) => sourceOf(view, task, copy)))
     return "only an image declares it, so it has no scheduled backup";
   const needsNone = ({ serviceId }: Task): boolean => {
     const spec = view.service.get(serviceId)?.spec;
     return spec?.needsNoBackup === true && !spec.volumeBackup;
   };
-  if (tasksNeeding(view, copy).every(needsNone))
-    return "its service has the label skep.backup.none";
+  if (tasks.every(needsNone)) return "its service has the label skep.backup.none";
   const successor = [...view.volumeCopy.all()].find(
     (other) => other.dataId === copy.dataId && other.id !== copy.id && roleOf(other) === "in-use",
   );
@@ -187,7 +185,6 @@ export function planRecovery(view: StoreView, nodeId: string): RecoveryPlan {
     .filter((copy) => !isOutdated(copy) && !copy.isRemote && (holdsData(copy) || hasLostData(copy)))
     .toSorted((a, b) => (volumeKey(a) < volumeKey(b) ? -1 : 1))
     .map((copy) => ({ copy, why: whySkipped(view, copy) }));
-  const keyOf = (task: Task): string => replicaKey(replicaOfTask(task));
   // Invariant: no replica is in two groups, since it needs all its volumes on one node. So a copy merges all the groups
   // that share a replica with it.
   let groups: readonly Group[] = [];
@@ -233,7 +230,7 @@ export function labelsOf(
 }
 
 export function isIn({ tasks }: Group, replica: Replica): boolean {
-  return tasks.some((task) => replicaKey(replicaOfTask(task)) === replicaKey(replica));
+  return tasks.some((task) => keyOf(task) === replicaKey(replica));
 }
 
 /** The copies on `node` that the group's data would replace. */
@@ -260,7 +257,7 @@ export function obstacleFor(store: Store, group: Group, node: Node): string {
     if (!isIn(group, replicaOfTask(task))) info.add(task);
   for (const replica of group.tasks) {
     const endpoint = view.service.get(replica.serviceId)?.endpoint ?? null;
-    const task = { ...replica, id: replicaKey(replicaOfTask(replica)), endpoint };
+    const task = { ...replica, id: keyOf(replica), endpoint };
     const obstacle = obstacleIn(info, task, [outdatedCopyFilter]);
     if (obstacle !== "") return obstacle;
     info.add({ ...task, nodeId: node.id, desiredState: TaskState.RUNNING });
@@ -297,7 +294,7 @@ export function targetsFor(store: Store, group: Group, only: string): readonly N
     .toSorted((a, b) => a.rank - b.rank || a.load - b.load || (a.node.id < b.node.id ? -1 : 1));
   const fitting = judged.filter(({ obstacle }) => obstacle === "");
   if (fitting.length > 0) return fitting.map(({ node }) => node);
-  const names = group.tasks.map((task) => replicaKey(replicaOfTask(task))).join(", ");
+  const names = group.tasks.map(keyOf).join(", ");
   const first = judged[0]?.obstacle ?? "add a node";
   const mayBePinned =
     only === "" && group.tasks.some(({ spec }) => spec?.placement?.constraints.length);

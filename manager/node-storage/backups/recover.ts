@@ -45,19 +45,17 @@ function noBackup({ name }: VolumeCopy): string {
 /** One run of `swarm volume recover`. */
 class Recovery {
   readonly #request: RecoveryOperation;
-  readonly #lostId: string;
   readonly #backups: readonly StoredBackup[];
   readonly #modules: DataModules;
   readonly #client: Client;
 
   constructor(
     request: RecoveryOperation,
-    { lostId, backups }: { readonly lostId: string; readonly backups: readonly StoredBackup[] },
+    backups: readonly StoredBackup[],
     modules: DataModules,
     client: Client,
   ) {
     this.#request = request;
-    this.#lostId = lostId;
     this.#backups = backups;
     this.#modules = modules;
     this.#client = client;
@@ -130,7 +128,7 @@ class Recovery {
     let used: ReadonlyMap<PlacedVolume, StoredBackup>;
     try {
       for (const one of all) {
-        leases.add(leaseVolume(modules, { nodeId: this.#lostId, volume: one.copy }));
+        leases.add(leaseVolume(modules, { nodeId: this.#request.nodeId, volume: one.copy }));
         leases.add(leaseVolume(modules, one.to));
         leased.push(one);
       }
@@ -170,7 +168,7 @@ class Recovery {
         );
       // 3. The order matters: stop, withdraw the copies that are replaced, exchange the volumes, and only then hand over.
       // If the leader is lost in between, the records do not offer a partial set as the replicas' data.
-      await change.stop(this.#lostId);
+      await change.stop(this.#request.nodeId);
       await change.withdraw(all);
       for (const { copy, to } of all) {
         const labels = labelsOf(modules.store.view, group, copy);
@@ -219,12 +217,7 @@ export async function recoverNode(
   const { backups, unasked } = await findBackups(modules, "", client.signal);
   for (const { nodeId, reason } of unasked)
     if (nodeId !== lostId) warn(`There may be newer backups, but ${reason}.`);
-  const recovery = new Recovery(
-    request,
-    { lostId, backups: completeAmong(backups) },
-    modules,
-    client,
-  );
+  const recovery = new Recovery(request, completeAmong(backups), modules, client);
   const failures: string[] = [];
   for (const group of groups)
     await recovery.recover(group).catch((error: unknown) => {

@@ -128,7 +128,8 @@ export function retentionOf(
   return { made, keep: keep || DEFAULTS.volumeBackupsKept, lostOn, isKept, nowMs };
 }
 
-const directoryOf = ({ id }: StoredBackup): string => id.slice(0, id.lastIndexOf("/"));
+/** The replica and the volume of a backup. */
+export const directoryOf = ({ id }: StoredBackup): string => id.slice(0, id.lastIndexOf("/"));
 
 /** Without records, copies can be distinguished only by their node. */
 function isSameLineage(a: StoredBackup, b: StoredBackup): boolean {

@@ -4,7 +4,13 @@ import { groupBy } from "../../../lib/group-by.ts";
 import { completeAmong, setOf } from "../../../model/backup-sets.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { expired, latestPlausibleMs, newestFirst, retentionOf } from "../backups/retention.ts";
+import {
+  directoryOf,
+  expired,
+  latestPlausibleMs,
+  newestFirst,
+  retentionOf,
+} from "../backups/retention.ts";
 import { OFFSITE } from "./copies.ts";
 
 /**
@@ -23,10 +29,8 @@ export function expiredCopies(
     if (!rule) return [];
     // Unlike on nodes, no set has just been made. A clock that is behind must not take the latest one for the oldest.
     const latestMs = latestPlausibleMs([service], nowMs);
-    const byVolume = groupBy(newestFirst(completeAmong(files), latestMs), ({ id }) =>
-      id.slice(0, id.lastIndexOf("/")),
-    );
-    const made = [...byVolume.values()].flatMap((all) => all.slice(0, 1));
+    const byVolume = groupBy(newestFirst(completeAmong(files), latestMs), directoryOf);
+    const made = [...byVolume.values()].map(([newest]) => newest);
     return expired(files, { ...retentionOf(view, rule, made, nowMs), nowMs: latestMs });
   });
 }
