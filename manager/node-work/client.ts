@@ -14,6 +14,10 @@ export interface Client {
 
 export type Reporter = Pick<Client, "signal" | "report">;
 
+export function warn({ report }: Pick<Client, "report">, message: string): void {
+  report({ step: "warning", message });
+}
+
 /** Passes the chunks on, and reports after each how many bytes have passed. */
 export async function* withProgress(
   chunks: AsyncIterable<Uint8Array>,

@@ -10,6 +10,7 @@ import type { AccessInput, DataOperation, ReachApi, Service } from "../../../pro
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { Busy } from "../../node-work/leases.ts";
+import { warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { untilConfirmed } from "../records/until-confirmed.ts";
 import { TEXT_CHARS_MAX, withWarning, type Attempt } from "./attempt.ts";
@@ -109,7 +110,7 @@ export async function backUpService(
         failures.push(set.startError);
         // Unlike the error, this outlasts the next attempt, which has nothing left to do.
         const message = `${nameOf(service)}.${own.place} did not start again, so its set may hold damaged data`;
-        attempt.report({ step: "warning", message });
+        warn(attempt, message);
       }
     } catch (error) {
       attempt.signal.throwIfAborted();

@@ -16,7 +16,7 @@ import {
 } from "../../../proto/generated.ts";
 import { leaseVolume } from "../incoming.ts";
 import { Busy, LeaseSet } from "../../node-work/leases.ts";
-import type { Client } from "../../node-work/client.ts";
+import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { volumeWork } from "../../node-work/node-calls.ts";
 import { replicaName } from "../replicas.ts";
@@ -155,10 +155,7 @@ export class Backup {
   }
 
   #warn(volumes: readonly FoundVolume[], what: string): void {
-    this.#client.report({
-      step: "warning",
-      message: `volume ${namesOf(volumes).join(", ")}: ${what}`,
-    });
+    warn(this.#client, `volume ${namesOf(volumes).join(", ")}: ${what}`);
   }
 
   /** Starts reading the volume, so that any error of its node is known before a replica is stopped. */
@@ -231,7 +228,7 @@ export async function backUpVolume(
   );
   if (stopper && !request.stop) {
     const message = `${replicaName(stopper)} keeps running, because skep.backup.stop applies only to the service's own backups. The backup of a database may be unusable. Use --stop`;
-    client.report({ step: "warning", message });
+    warn(client, message);
   }
   await new Backup([found], request, modules, client).make(async (source) => {
     for await (const stdout of archiveOf(source, modules, client))

@@ -15,7 +15,7 @@ import {
   type StoredBackupWork,
   type UnaskedNode,
 } from "../../../proto/generated.ts";
-import type { Client } from "../../node-work/client.ts";
+import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { hostnameOf, type End } from "../../node-work/node-calls.ts";
 import {
@@ -203,8 +203,7 @@ async function filesOf(
 export function warnOfDrill(file: StoredBackup, { store }: DataModules, client: Client): void {
   const [service] = store.view.service.named(parseBackupId(file.id)?.service ?? "");
   const message = `${setOf(file)} has failed its drill. For other sets: swarm volume backups`;
-  if (service?.drillStatus?.failedSets.includes(setOf(file)))
-    client.report({ step: "warning", message });
+  if (service?.drillStatus?.failedSets.includes(setOf(file))) warn(client, message);
 }
 
 export async function sendBackup(
@@ -216,10 +215,7 @@ export async function sendBackup(
     throw invalid(`${request.id} is a set: name one of its backups. Next: swarm volume backups`);
   const [file, other] = (await filesOf(request, modules, client)).files;
   if (file.nodeId === OFFSITE && parseBackupId(file.id)?.isEncrypted)
-    client.report({
-      step: "warning",
-      message: "This archive comes from the off-site repository, so it is not encrypted.",
-    });
+    warn(client, "This archive comes from the off-site repository, so it is not encrypted.");
   warnOfDrill(file, modules, client);
   try {
     for await (const stdout of readFile(modules, file, client.signal))

@@ -1,6 +1,6 @@
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
-import type { Client } from "../../node-work/client.ts";
+import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { warnOfDrill } from "./catalog.ts";
@@ -18,7 +18,6 @@ export async function fillFromSets(
   modules: DataModules,
   client: Client,
 ): Promise<ReadonlyMap<PlacedVolume, StoredBackup>> {
-  const warn = (message: string): void => client.report({ step: "warning", message });
   const sound = new Map(candidates);
   const filled = new Map<PlacedVolume, StoredBackup>();
   for (;;) {
@@ -39,7 +38,7 @@ export async function fillFromSets(
       filled.set(to, file);
     } catch (error) {
       if (!isSwarmError(error, "invalid")) throw error;
-      warn(`Backup ${file.id} on ${file.hostname} cannot be used: ${error.message}`);
+      warn(client, `Backup ${file.id} on ${file.hostname} cannot be used: ${error.message}`);
       sound.set(
         to,
         (sound.get(to) ?? []).filter((other) => other !== file),
@@ -48,6 +47,7 @@ export async function fillFromSets(
   }
   for (const { id } of [...filled.values()].filter(hasUnknownOrigin))
     warn(
+      client,
       `Backup ${id} is from Skep 0.3.0, which did not note its node or checksums: check the data.`,
     );
   return filled;

@@ -6,7 +6,7 @@ import { NS_PER_MS } from "../../../lib/units.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { serves } from "../../../model/task-state.ts";
 import type { AccessOutput, Task } from "../../../proto/generated.ts";
-import type { Client } from "../../node-work/client.ts";
+import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { Feed } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
@@ -87,8 +87,7 @@ export class PausedReplicas implements Disposable {
       while (!(await this.#outputs.next()).done);
     } catch (error) {
       this.#client.signal.throwIfAborted();
-      const message = `the end of the pause was not confirmed: ${messageOf(error)}`;
-      this.#client.report({ step: "warning", message });
+      warn(this.#client, `the end of the pause was not confirmed: ${messageOf(error)}`);
     } finally {
       cancel();
     }

@@ -12,7 +12,7 @@ import type {
 } from "../../../proto/generated.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
-import type { Client } from "../../node-work/client.ts";
+import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { hostnameOf } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
@@ -80,7 +80,7 @@ class Recovery {
         break;
       } catch (error) {
         if (!isSwarmError(error, "exhausted") || target === targets.at(-1)) throw error;
-        this.#warn(error.message);
+        warn(this.#client, error.message);
       }
     if (lack !== "") throw new SwarmError("not-found", lack);
   }
@@ -101,10 +101,6 @@ class Recovery {
         `${earlier.lastUsedAtMs > 0 ? `, last used ${age(earlier.lastUsedAtMs)} ago` : ""}. ` +
         `To go on with that: swarm volume choose ${shellWord(copy.name)} --node ${shellWord(earlier.hostname)}`,
     );
-  }
-
-  #warn(message: string): void {
-    this.#client.report({ step: "warning", message });
   }
 
   #filesOf(copy: VolumeCopy): readonly StoredBackup[] {
@@ -141,7 +137,8 @@ class Recovery {
       for (const { copy, to } of all) {
         const [newest] = this.#filesOf(copy);
         if (newest && newest.id !== used.get(to)?.id)
-          this.#warn(
+          warn(
+            client,
             `Volume ${copy.name} has the newer backup ${newest.id}, which is not from a sound set of all these volumes. To use it: swarm volume backups save, and swarm volume restore`,
           );
       }
@@ -153,7 +150,7 @@ class Recovery {
           replicaName(task),
           own.flatMap(({ to }) => used.get(to) ?? []),
         );
-        if (misfit !== "") this.#warn(misfit);
+        if (misfit !== "") warn(client, misfit);
       }
       // 2. Unpacking can take long, so the node is judged again.
       const obstacle = obstacleFor(
@@ -192,7 +189,8 @@ class Recovery {
     await refreshRecords(modules, target.id, client);
     await change.untilRunning();
     for (const { copy, to } of all)
-      this.#warn(
+      warn(
+        client,
         `The copy on ${copy.hostname} may be newer, and stays protected. To give it up: swarm volume choose ${shellWord(to.volume.name)} --node ${shellWord(hostnameOf(target))}`,
       );
   }
@@ -206,17 +204,18 @@ export async function recoverNode(
   client: Client,
 ): Promise<void> {
   const { store, records } = modules;
-  const warn = (message: string): void => client.report({ step: "warning", message });
   records.mustBeKept();
   if (request.to !== "") store.view.node.resolve(request.to);
   const lostId = request.nodeId;
   mustBeLost(store.view, lostId);
   const { groups, skipped } = planRecovery(store.view, lostId);
-  for (const { copy, why } of skipped) warn(`Volume ${copy.name} is left out, because ${why}.`);
-  if (groups.length === 0) return warn(`Node ${subject} has no volumes that need to be recovered.`);
+  for (const { copy, why } of skipped)
+    warn(client, `Volume ${copy.name} is left out, because ${why}.`);
+  if (groups.length === 0)
+    return warn(client, `Node ${subject} has no volumes that need to be recovered.`);
   const { backups, unasked } = await findBackups(modules, "", client.signal);
   for (const { nodeId, reason } of unasked)
-    if (nodeId !== lostId) warn(`There may be newer backups, but ${reason}.`);
+    if (nodeId !== lostId) warn(client, `There may be newer backups, but ${reason}.`);
   const recovery = new Recovery(request, completeAmong(backups), modules, client);
   const failures: string[] = [];
   for (const group of groups)

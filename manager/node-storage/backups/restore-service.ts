@@ -18,6 +18,7 @@ import type { StoreView } from "../../store/tables.ts";
 import { putHolds, releaseHolds } from "../holds.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
+import { warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { inUseBy } from "../records/needs.ts";
@@ -189,7 +190,6 @@ export async function restoreService(
   client: Attempt,
 ): Promise<void> {
   const { store, clock, nodes } = modules;
-  const warn = (message: string): void => client.report({ step: "warning", message });
   if (which.isDone) return;
   const service = store.view.service.get(serviceId);
   if (!service) throw new SwarmError("cancelled", `service ${subject} was removed`);
@@ -204,7 +204,7 @@ export async function restoreService(
   const { backups, unasked } = await underAllNames(modules, service, (name) =>
     findBackups(modules, name, client.signal),
   );
-  for (const { reason } of unasked) warn(`There may be other backups, but ${reason}.`);
+  for (const { reason } of unasked) warn(client, `There may be other backups, but ${reason}.`);
   const all = newestFirst(completeAmong(backups), clock.now());
   const sets = replicas.map((own) => ({
     own,
@@ -231,7 +231,7 @@ export async function restoreService(
         const filled = await fillFromSets(files, modules, client);
         for (const [to, file] of filled) restored.set(to, file);
         const misfit = misfitOf(`${subject}.${own.slot}`, [...filled.values()]);
-        if (misfit !== "") warn(misfit);
+        if (misfit !== "") warn(client, misfit);
       }
       for (const to of volumes) mustOwnAlone(modules, to);
       // 3. Stop and exchange. Idle replicas are held too, or one could start between two volumes.
@@ -276,6 +276,7 @@ export async function restoreService(
     await untilRunsAgain(modules, { task, nodeId: task.nodeId }, client).catch((error: unknown) => {
       if (!client.signal.aborted)
         warn(
+          client,
           "If the set holds damaged data, restore an earlier one with --set: swarm volume backups",
         );
       throw error;

@@ -25,7 +25,7 @@ import { decidedBy } from "../../store/asker.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
-import { type Client, withProgress } from "../../node-work/client.ts";
+import { type Client, warn, withProgress } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { volumeWork } from "../../node-work/node-calls.ts";
 import { type PlacedVolume, placeOf } from "../records/copy-draft.ts";
@@ -140,7 +140,7 @@ function warnIfUnused(placed: PlacedVolume, { store }: DataModules, client: Clie
   const used = otherCopies(store.view, placed).find((other) => roleOf(other) === "in-use");
   if (!copy || !used || roleOf(copy) === "in-use") return;
   const message = `Replicas go on with the copy on ${used.hostname}. To use the restored one: swarm volume choose ${shellWord(copy.name)} --node ${shellWord(copy.hostname)}`;
-  client.report({ step: "warning", message });
+  warn(client, message);
 }
 
 async function* sentBy({ inputs }: Client): AsyncIterable<Uint8Array> {
@@ -193,7 +193,7 @@ export async function restoreVolume(
     !hasFeature(modules.store.view.node.get(found.nodeId), "keeps-replaced")
   ) {
     const message = `The replaced data will not be kept, because swarmd on ${node} is too old for that.`;
-    client.report({ step: "warning", message });
+    warn(client, message);
   }
   using stopped = new StoppedReplicas(modules, client);
   {

@@ -7,7 +7,7 @@ import { originalName } from "../../../contract/local-volume.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
 import { NodeState, VolumeWorkStep as Step, type StoredBackup } from "../../../proto/generated.ts";
-import type { Client } from "../../node-work/client.ts";
+import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { type PlacedVolume, placeOf } from "../records/copy-draft.ts";
 import { fillFromFile } from "./transfer.ts";
@@ -99,8 +99,7 @@ export class ScratchVolumes implements AsyncDisposable {
       for (const nodeId of new Set(this.#made.map((placed) => placed.nodeId)))
         await records.refresh(nodeId, limit.signal);
     } catch (error) {
-      const message = `The scratch volumes will be removed later: ${messageOf(error)}`;
-      this.#client.report({ step: "warning", message });
+      warn(this.#client, `The scratch volumes will be removed later: ${messageOf(error)}`);
     }
   }
 
@@ -137,7 +136,7 @@ export class ScratchVolumes implements AsyncDisposable {
         if (!isSwarmError(cause, "invalid")) throw cause;
         const message = `backup ${file.id} on ${file.hostname} is damaged: ${cause.message}`;
         if (file === copies.at(-1)) throw invalid(message, { cause });
-        this.#client.report({ step: "warning", message });
+        warn(this.#client, message);
       }
     }
   }

@@ -10,7 +10,7 @@ import {
   type VolumeBackup,
 } from "../../../proto/generated.ts";
 import { mustNotBeHalfRestored } from "../holds.ts";
-import type { Client } from "../../node-work/client.ts";
+import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { Backup, type Scheduled } from "./back-up.ts";
 import { onFiles, removeFile, type Catalog, type BackupNode } from "./catalog.ts";
@@ -157,7 +157,7 @@ export class ScheduledSet {
         if (this.#client.signal.aborted || !isSwarmError(error) || error.code === "invalid")
           throw error;
         this.#refusals.push(error.message);
-        if (isTrusted(keeper)) this.#client.report({ step: "warning", message: error.message });
+        if (isTrusted(keeper)) warn(this.#client, error.message);
       }
     return undefined;
   }
@@ -180,10 +180,7 @@ export class ScheduledSet {
   async #remove(file: StoredBackup, what: string): Promise<void> {
     await removeFile(this.#modules, file, this.#client.signal).catch((error: unknown) => {
       if (this.#client.signal.aborted || !isSwarmError(error)) throw error;
-      this.#client.report({
-        step: "warning",
-        message: `${what} was not removed: ${error.message}`,
-      });
+      warn(this.#client, `${what} was not removed: ${error.message}`);
     });
   }
 }

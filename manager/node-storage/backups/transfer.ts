@@ -15,7 +15,7 @@ import {
   type WorkProgress,
 } from "../../../proto/generated.ts";
 import { transferDirectly, type Transfer } from "../../node-work/direct-transfer.ts";
-import { type Client, type Reporter, withProgress } from "../../node-work/client.ts";
+import { type Client, type Reporter, warn, withProgress } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { volumeWork, type End } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
@@ -44,7 +44,7 @@ function dataIdOf({ nodeId, volume }: Source, { store }: DataModules): string {
 
 function warnOfChanges({ volume }: Source, tarMessage: string, client: Reporter): void {
   const message = `volume ${volume.name}: files have changed while they were read, so a database may not start from this backup. Stop or pause it for backups: ${tarMessage}`;
-  client.report({ step: "warning", message });
+  warn(client, message);
 }
 
 function backupProgress(source: Source, { nodes }: DataModules): Fields<WorkProgress> {

@@ -5,7 +5,7 @@ import { newId } from "../../../lib/ids.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeRole, type Offsite, type OffsiteSpec } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
-import type { Client } from "../../node-work/client.ts";
+import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 
 /** `StoreObject.offsite`; see `Store.heldBack`. */
@@ -48,9 +48,10 @@ export async function setOffsite(
   spec: OffsiteSpec | null,
   modules: DataModules,
   leaderId: string,
-  { signal, report }: Client,
+  client: Client,
 ): Promise<void> {
   const { store, clock, random, openRepository, nodes } = modules;
+  const { signal } = client;
   if (store.heldBack.has(OFFSITE_FIELD))
     throw failedPrecondition("off-site copies need Skep 0.5.0 on all managers. Next: swarm info");
   let warning = "";
@@ -60,7 +61,7 @@ export async function setOffsite(
       await repository.open(signal).catch(async (error: unknown) => {
         if (!isSwarmError(error, "not-found")) throw error;
         await repository.create(signal);
-        report({ step: "offsite-created", subject: spec.repository });
+        client.report({ step: "offsite-created", subject: spec.repository });
       });
     } catch (cause) {
       if (signal.aborted || !isSwarmError(cause)) throw cause;
@@ -69,11 +70,7 @@ export async function setOffsite(
       });
     }
     warning = await tryOnManagers(spec, modules, leaderId, signal);
-    if (warning !== "")
-      report({
-        step: "warning",
-        message: `The copies will stop if another manager leads: ${warning}`,
-      });
+    if (warning !== "") warn(client, `The copies will stop if another manager leads: ${warning}`);
   }
   const id = newId(random);
   await store.update(
