@@ -8,7 +8,6 @@ import { nameOf } from "../../model/owner.ts";
 import { separateCopiesOf, servesDatabase } from "../../model/data/shared-data.ts";
 import { slotCount } from "../../model/scale.ts";
 import { hasEnded, isLive, isLost, isWanted } from "../../model/task-state.ts";
-import { volumeKey } from "../../model/data/volume-copies.ts";
 import { replicaOf, volumeRuntime } from "../../model/data/volume-mounts.ts";
 import { isRecorded } from "../../model/data/volume-use.ts";
 import { make } from "../../proto/codec.ts";
@@ -17,10 +16,9 @@ import { factsOf } from "../scheduler/cluster-facts.ts";
 import { outdatedCopyFilter } from "../scheduler/filters/volume-copies.ts";
 import { NodeInfo } from "../scheduler/node-info.ts";
 import { decidedBy } from "../store/asker.ts";
-import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { copiesOf, tasksInSlot, volumeLookupOf } from "../store/volume-lookup.ts";
 import { putHolds } from "./holds.ts";
 import { leaseVolume } from "./incoming.ts";
 import { LeaseSet } from "../node-work/leases.ts";
@@ -49,7 +47,7 @@ export function chosenName(replica: ChosenReplica): string {
 }
 
 export function tasksOf(view: StoreView, { service, slot }: ChosenReplica): readonly Task[] {
-  return [...view.task.by("slot", slotKey({ serviceId: service.id, slot, nodeId: "" }))];
+  return tasksInSlot(view, { serviceId: service.id, slot, nodeId: "" });
 }
 
 /** Whether the replica has a running or starting task on another node. A task on a down node does not stop. */
@@ -148,8 +146,7 @@ export function setHolds(
 /** {@link noteChoice}, if it concerns only what the caller owns. Its errors name replicas, so some checks come first. */
 function ownChoice(choice: Choice, draft: CopyDraft, modules: DataModules): Outcome {
   const { view } = draft;
-  for (const copy of view.volumeCopy.by("volume", volumeKey(choice.volume)))
-    mustOwnAlone(modules, placeOf(copy));
+  for (const copy of copiesOf(view, choice.volume)) mustOwnAlone(modules, placeOf(copy));
   mustOwnServices(modules, [...view.service.by("volume", choice.volume.name)]);
   if (modules.team && choice.replica)
     mustOwnServices(modules, [view.service.resolve(choice.replica.service)]);

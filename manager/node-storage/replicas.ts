@@ -14,9 +14,9 @@ import { NodeInfo } from "../scheduler/node-info.ts";
 import { judge } from "../scheduler/verdict.ts";
 import { decidedBy } from "../store/asker.ts";
 import { ruleContextOf, type StoredRuleContext } from "../store/rule-context.ts";
-import { slotKey } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
+import { tasksInSlot } from "../store/volume-lookup.ts";
 import { putHolds } from "./holds.ts";
 import { slotLease } from "../node-work/leases.ts";
 import type { Client } from "../node-work/client.ts";
@@ -166,10 +166,6 @@ export async function hold(modules: DataModules, task: Task, client: Client): Pr
     return undefined;
   };
   await untilStored(store, hasStopped, client.signal);
-}
-
-export function tasksInSlot(view: StoreView, replica: Task): readonly Task[] {
-  return [...view.task.by("slot", slotKey(replica))];
 }
 
 /**

@@ -1,13 +1,31 @@
 import { reportOn } from "../../model/data/bind-sources.ts";
 import { Locator, type ReplicaData } from "../../model/data/locator.ts";
-import { replicaKey, type VolumeLookup } from "../../model/data/volume-copies.ts";
+import { replicaKey, volumeKey, type VolumeLookup } from "../../model/data/volume-copies.ts";
 import { mayExpandTo, volumeRuntime, volumeSources } from "../../model/data/volume-mounts.ts";
-import { BindSourceState, type Service, type VolumeName } from "../../proto/generated.ts";
+import {
+  BindSourceState,
+  type Service,
+  type Task,
+  type VolumeCopy,
+  type VolumeName,
+} from "../../proto/generated.ts";
 import { slotKey, TEMPLATED_VOLUME } from "./schema.ts";
 import type { StoreView } from "./tables.ts";
 import { ownerInName } from "../../contract/image-volume.ts";
 
 type Tables = Pick<StoreView, "service" | "volumeCopy" | "node" | "directory">;
+
+export function copiesOf(view: Tables, volume: VolumeName): readonly VolumeCopy[] {
+  return [...view.volumeCopy.by("volume", volumeKey(volume))];
+}
+
+/** The stored tasks of a slot. Its node matters only for a global service. */
+export function tasksInSlot(
+  view: StoreView,
+  slot: Pick<Task, "serviceId" | "slot" | "nodeId">,
+): readonly Task[] {
+  return [...view.task.by("slot", slotKey(slot))];
+}
 
 function mounting(view: Tables, { runtime, name }: VolumeName): readonly Service[] {
   const templated = [...view.service.by("volume", TEMPLATED_VOLUME)].filter(({ spec }) =>
@@ -26,7 +44,7 @@ export function volumeLookupOf(view: Tables): VolumeLookup {
 /** A lookup that may be kept across commits, since it reads the view for each question. */
 export function volumeLookupAt(store: { readonly view: Tables }): VolumeLookup {
   return {
-    copies: (key) => store.view.volumeCopy.by("volume", key),
+    copies: (volume) => copiesOf(store.view, volume),
     claimedBy: (replica) => store.view.volumeCopy.by("replica", replicaKey(replica)),
     imageCopies: (replica) => store.view.volumeCopy.by("imageReplica", replica),
     mounting: (volume) => mounting(store.view, volume),
@@ -53,6 +71,6 @@ export function volumeLookupAt(store: { readonly view: Tables }): VolumeLookup {
 
 /** Where the data of a replica is, with its stored tasks. */
 export function dataOf(view: StoreView, service: Service, slot: number): ReplicaData {
-  const tasks = view.task.by("slot", slotKey({ serviceId: service.id, slot, nodeId: "" }));
-  return new Locator(service, volumeLookupOf(view)).locate(slot, [...tasks]);
+  const tasks = tasksInSlot(view, { serviceId: service.id, slot, nodeId: "" });
+  return new Locator(service, volumeLookupOf(view)).locate(slot, tasks);
 }

@@ -9,7 +9,7 @@ import {
   type TaskSpec,
 } from "../../proto/generated.ts";
 import { hostPathOf, storageOf, type Site, type Storage } from "./task-storage.ts";
-import { volumeKey, type VolumeLookup } from "./volume-copies.ts";
+import type { VolumeLookup } from "./volume-copies.ts";
 import { nodeScopeOf, volumeAt } from "./volume-mounts.ts";
 import { taskMounts } from "../workload.ts";
 
@@ -110,9 +110,9 @@ export function storageAt(task: Task, lookup: VolumeLookup, spec = task.spec): S
       return (isBare(node, path, lookup) && onNetwork(path, lookup)) || reportOn(node, path);
     },
     copy: (source) =>
-      [...lookup.copies(volumeKey(volumeAt(source, task, nodeScopeOf(node))))].find(
-        ({ nodeId }) => nodeId === task.nodeId,
-      ),
+      lookup
+        .copies(volumeAt(source, task, nodeScopeOf(node)))
+        .find(({ nodeId }) => nodeId === task.nodeId),
   };
   return storageOf(spec, site);
 }

@@ -8,7 +8,7 @@ import { reportOn, storageAt } from "./bind-sources.ts";
 import { isOutdated } from "./copy-state.ts";
 import { hasOneNode, hasOneTask, linkedServices, mayBeLinked } from "./linked-services.ts";
 import { storageOf } from "./task-storage.ts";
-import { volumeKey, type VolumeLookup } from "./volume-copies.ts";
+import type { VolumeLookup } from "./volume-copies.ts";
 import { replicaOf, volumeRuntime } from "./volume-mounts.ts";
 import { waitsFor, type DataContext } from "./volume-policy.ts";
 import { hasStarted } from "./volume-use.ts";
@@ -49,10 +49,8 @@ export function firstNodeOf(ctx: PlacementContext): Node | undefined {
   // Volumes may be older than their services, as after `docker compose down`. `up SERVICE` creates an empty one to choose the node.
   for (const member of [service, ...linked])
     for (const name of storageOf(member.spec?.task).volumes) {
-      const key = volumeKey({ runtime: volumeRuntime(member.spec?.task), name });
-      const [only, other] = [...volumes.copies(key)].filter(
-        (copy) => copy.isPresent && !isOutdated(copy),
-      );
+      const copies = volumes.copies({ runtime: volumeRuntime(member.spec?.task), name });
+      const [only, other] = copies.filter((copy) => copy.isPresent && !isOutdated(copy));
       const node = only && !other ? ctx.node(only.nodeId) : undefined;
       if (node && suits(ctx, node) && isSchedulable(node)) return node;
     }

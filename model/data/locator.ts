@@ -186,7 +186,7 @@ export class Locator {
   }
 
   #copiesOf(source: string, task: Task): readonly VolumeCopy[] {
-    return [...this.#lookup.copies(volumeKey(volumeAt(source, task, nodeScopeOf(undefined))))];
+    return this.#lookup.copies(volumeAt(source, task, nodeScopeOf(undefined)));
   }
 
   #claimed(source: string, task: Task): readonly VolumeCopy[] {

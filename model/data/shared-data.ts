@@ -13,7 +13,7 @@ import { nameOf } from "../owner.ts";
 import { storageAt } from "./bind-sources.ts";
 import { isOutdated } from "./copy-state.ts";
 import { isSharedCopy, storageOf } from "./task-storage.ts";
-import { replicaOfTask, volumeKey, type VolumeLookup } from "./volume-copies.ts";
+import { replicaOfTask, type VolumeLookup } from "./volume-copies.ts";
 import { replicaOf, volumeRuntime } from "./volume-mounts.ts";
 
 const NONE: readonly string[] = [];
@@ -63,9 +63,9 @@ function intendedSourcesOf(
   if (common.length === 0 || asksToSpread(task, endpoint)) return NONE;
   const { volumes, directories } = storageAt(task, lookup);
   const isRemote = (name: string): boolean =>
-    [...lookup.copies(volumeKey({ runtime: volumeRuntime(task.spec), name }))].some((copy) =>
-      isSharedCopy(copy, task.spec),
-    );
+    lookup
+      .copies({ runtime: volumeRuntime(task.spec), name })
+      .some((copy) => isSharedCopy(copy, task.spec));
   return common.filter(
     (source) => directories.includes(source) || (volumes.includes(source) && !isRemote(source)),
   );
@@ -91,7 +91,7 @@ function separateCopiesIn(
   const isOwn = (one: { readonly service: string }): boolean => one.service === service;
   return sources.flatMap((name): readonly ReplicaCopy[] => {
     if (name.startsWith("/")) return lookup.directory(name)?.replicas.filter(isOwn) ?? [];
-    const all = [...lookup.copies(volumeKey({ runtime: volumeRuntime(task.spec), name }))];
+    const all = lookup.copies({ runtime: volumeRuntime(task.spec), name });
     const used = (all.length > 1 ? all : [])
       .filter((copy) => !isOutdated(copy))
       .map(({ nodeId, claims }) =>

@@ -16,7 +16,7 @@ export type Replica = Pick<VolumeClaim, "service" | "slot">;
 
 /** The tables that the rules about data read. */
 export interface VolumeLookup {
-  readonly copies: (key: string) => Iterable<VolumeCopy>;
+  readonly copies: (volume: VolumeName) => readonly VolumeCopy[];
   readonly claimedBy: (replica: Replica) => Iterable<VolumeCopy>;
   /** The copies of the image volumes of `OWNER.SLOT`. */
   readonly imageCopies: (replica: string) => Iterable<VolumeCopy>;

@@ -6,7 +6,7 @@ import {
   type VolumeCopy,
 } from "../../proto/generated.ts";
 import { trustOf } from "./copy-state.ts";
-import { claimOf, isUsedBy, replicaOfTask, volumeKey, type VolumeLookup } from "./volume-copies.ts";
+import { claimOf, isUsedBy, replicaOfTask, type VolumeLookup } from "./volume-copies.ts";
 import { volumesOf } from "./volume-mounts.ts";
 import { hasWaitPolicy } from "./volume-policy.ts";
 
@@ -27,7 +27,7 @@ function checkOf(copy: VolumeCopy, task: Task, lookup: VolumeLookup, waits: bool
   // The task may have been sent here because of a record that has since turned out to be wrong.
   const isStale = (task.meta?.createdAtMs ?? 0) < (copy.meta?.updatedAtMs ?? 0);
   // Without another copy, the default policy starts the replica on whatever is there.
-  const takesAny = !waits && [...lookup.copies(volumeKey(copy))].length === 1;
+  const takesAny = !waits && lookup.copies(copy).length === 1;
   switch (trustOf(copy)) {
     case "restored":
     case "unconfirmed":
@@ -62,7 +62,7 @@ export function expectedGenerations(
   const service = lookup.service(replicaOfTask(task).service);
   const expected: Record<string, number> = {};
   for (const volume of node && task.slot > 0 ? volumesOf(task, node) : []) {
-    const copy = [...lookup.copies(volumeKey(volume))].find(({ nodeId }) => nodeId === task.nodeId);
+    const copy = lookup.copies(volume).find(({ nodeId }) => nodeId === task.nodeId);
     if (!copy || !claimOf(copy, replicaOfTask(task))) continue;
     const check = checkOf(copy, task, lookup, hasWaitPolicy(service?.spec, cluster));
     // A user may have deleted the volume together with the service, and then created the service again.

@@ -44,7 +44,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         "  const home = directories.copy;",
         `  const home = directories.copy;
   const [name] = volumeSources(ctx.service.spec?.task);
-  const copies = [...ctx.volumes.copies("docker/" + name)];
+  const copies = ctx.volumes.copies({ runtime: "docker", name });
   const old = copies.find((one) => one.state === 1 && copies.some((now) => now.state === 0 && now.dataId === one.dataId));
   if (old && !tasks.some(hasStarted)) return boundTo(old.nodeId);`,
       ],

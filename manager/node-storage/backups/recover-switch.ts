@@ -6,14 +6,14 @@ import { TaskState, type Task, type VolumeCopy } from "../../../proto/generated.
 import { decidedBy } from "../../store/asker.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
-import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { tasksInSlot, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { putHolds, releaseHolds } from "../holds.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
 import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { type PlacedVolume, placeOf } from "../records/copy-draft.ts";
 import { handOver, noteGivenUp, noteWithdrawn } from "../records/handover.ts";
-import { leaseReplica, replicaName, tasksInSlot, untilMoved } from "../replicas.ts";
+import { leaseReplica, replicaName, untilMoved } from "../replicas.ts";
 import { untilStored } from "../../node-work/until-stored.ts";
 import { isIn, mustBeLost, sourceOf, type Group } from "./recover-plan.ts";
 

@@ -15,6 +15,7 @@ import type {
   VolumeName,
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
+import { tasksInSlot } from "../../store/volume-lookup.ts";
 import { putHolds, releaseHolds } from "../holds.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
@@ -22,13 +23,7 @@ import { warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { inUseBy } from "../records/needs.ts";
-import {
-  leaseReplica,
-  mustBeHoldable,
-  mustStayAvailable,
-  tasksInSlot,
-  untilRunsAgain,
-} from "../replicas.ts";
+import { leaseReplica, mustBeHoldable, mustStayAvailable, untilRunsAgain } from "../replicas.ts";
 import { mustOwnAlone } from "../team-scope.ts";
 import type { Attempt } from "./attempt.ts";
 import { findBackups } from "./catalog.ts";

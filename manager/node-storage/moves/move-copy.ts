@@ -14,6 +14,7 @@ import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import type { Replacement } from "./move-records.ts";
 import { volumeWork } from "../../node-work/node-calls.ts";
+import { copiesOf } from "../../store/volume-lookup.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 
 /** A volume is copied again while its task runs, as long as the last pass took longer than this, to shrink the rest. */
@@ -87,10 +88,7 @@ export class VolumeTransfer {
   /** Commits the data to the target's volume. Returns the volumes that keep its previous data. */
   async commit(replacement: Replacement): Promise<readonly VolumeName[]> {
     const { view, version } = this.#modules.store;
-    const generation = generationAbove(
-      view.volumeCopy.by("volume", volumeKey(this.to.volume)),
-      version,
-    );
+    const generation = generationAbove(copiesOf(view, this.to.volume), version);
     const { volumes } = await this.#onTarget({ step: Step.COMMIT, generation, ...replacement });
     return volumes.flatMap(({ volume }) => volume ?? []);
   }

@@ -20,9 +20,8 @@ import {
   type Task,
   type VolumeName,
 } from "../../../proto/generated.ts";
-import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { tasksInSlot, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf } from "../records/copy-draft.ts";
 import { hasOneTask, machineGroupOf } from "../../../model/data/linked-services.ts";
 import { sharesData } from "../../../model/data/shared-data.ts";
@@ -65,7 +64,7 @@ export interface Group {
 }
 
 export function isLatest(view: StoreView, task: Task): boolean {
-  return newestOf([...view.task.by("slot", slotKey(task))])?.id === task.id;
+  return newestOf(tasksInSlot(view, task))?.id === task.id;
 }
 
 /** The replicas on `node`. Without records, a replica that does not run is known only from its last task. */

@@ -20,7 +20,6 @@ import {
   namesCopy,
   replicaKey,
   replicaOfTask,
-  volumeKey,
   type Replica,
   type VolumeLookup,
 } from "../../../model/data/volume-copies.ts";
@@ -37,8 +36,7 @@ import {
   type Task,
   type VolumeCopy,
 } from "../../../proto/generated.ts";
-import { slotKey } from "../../store/schema.ts";
-import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { tasksInSlot, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf, type CopyDraft, type PlacedVolume } from "./copy-draft.ts";
 import { noteRewound } from "./handover.ts";
 import { isImageVolume, replicaInName } from "../../../contract/image-volume.ts";
@@ -87,7 +85,7 @@ class Chooser {
     // 1. A replica needs all its volumes on one node. So the choice spreads to its other volumes, and from those to the
     // replicas that share them.
     const chosen = this.#take(this.#choice, true);
-    const rivals = [...this.#lookup.copies(volumeKey(chosen))].filter(({ id }) => id !== chosen.id);
+    const rivals = this.#lookup.copies(chosen).filter(({ id }) => id !== chosen.id);
     const replicas = new Map<string, ChosenReplica>();
     // The loop also visits the replicas that it adds.
     const queue = [...this.#seeds(chosen, rivals)];
@@ -99,7 +97,7 @@ class Chooser {
     }
     // 2. Copies with data that no replica claims lose as well, or they would remain candidates for the next start.
     for (const { volume } of this.#current.values())
-      for (const rival of this.#lookup.copies(volumeKey(volume))) {
+      for (const rival of this.#lookup.copies(volume)) {
         const isUnused = holdsData(rival) && !isNodeOwn(rival) && this.#live(rival).length === 0;
         if (isUnused && !this.#current.has(rival.id)) this.#others.set(rival.id, placeOf(rival));
       }
@@ -244,11 +242,8 @@ class Chooser {
   /** A replica that runs on the old copy stays there. */
   #follows(replica: Replica, old: VolumeCopy): boolean {
     const serviceId = this.#lookup.service(replica.service)?.id ?? "";
-    const tasks = this.#draft.view.task.by(
-      "slot",
-      slotKey({ serviceId, slot: replica.slot, nodeId: "" }),
-    );
-    const runsThere = [...tasks].some((task) => task.nodeId === old.nodeId && isLive(task));
+    const tasks = tasksInSlot(this.#draft.view, { serviceId, slot: replica.slot, nodeId: "" });
+    const runsThere = tasks.some((task) => task.nodeId === old.nodeId && isLive(task));
     return replica.slot > 0 && (!runsThere || claimOf(old, replica)?.hasLeft === true);
   }
 

@@ -5,11 +5,11 @@ import {
   activeClaims,
   claimOf,
   isUsedBy,
-  volumeKey,
   type Replica,
 } from "../../../model/data/volume-copies.ts";
 import { VolumeCopyState as State, type VolumeCopy } from "../../../proto/generated.ts";
 import type { Transaction } from "../../store/transaction.ts";
+import { copiesOf } from "../../store/volume-lookup.ts";
 import { CopyDraft, placeOf, type PlacedVolume } from "./copy-draft.ts";
 import { NO_TEAM } from "../../../model/data/volume-access.ts";
 
@@ -30,7 +30,7 @@ const FILLED = {
  * move deletes an outdated copy with the same id, and keeps any other.
  */
 export function noteRewound(draft: CopyDraft, current: VolumeCopy): void {
-  for (const stored of draft.view.volumeCopy.by("volume", volumeKey(current))) {
+  for (const stored of copiesOf(draft.view, current)) {
     const copy = draft.get(placeOf(stored));
     if (copy && isOutdated(copy) && copy.dataId === current.dataId)
       draft.put({ ...copy, dataId: "" });

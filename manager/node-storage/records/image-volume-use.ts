@@ -5,7 +5,7 @@ import { isOutdated, roleOf, withClaims } from "../../../model/data/copy-state.t
 import { mayMountImageVolume, unrecordedImageVolumes } from "../../../model/data/image-volumes.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
-import { replicaOfTask, volumeKey } from "../../../model/data/volume-copies.ts";
+import { replicaOfTask } from "../../../model/data/volume-copies.ts";
 import { hasStarted } from "../../../model/data/volume-use.ts";
 import {
   TaskState,
@@ -13,17 +13,15 @@ import {
   type VolumeClaim,
   type VolumeCopy,
 } from "../../../proto/generated.ts";
-import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
+import { copiesOf, tasksInSlot } from "../../store/volume-lookup.ts";
 import { placeOf, type CopyDraft, type Moment } from "./copy-draft.ts";
 
 /** Whether the replica goes on elsewhere, as when the report comes from a node that was away. */
 function isOvertaken(task: Task, view: StoreView): boolean {
   if (isStandIn(task)) return true;
   if (isWanted(task)) return false;
-  const started = [...view.task.by("slot", slotKey(task))].filter(
-    (one) => hasStarted(one) && !isStandIn(one),
-  );
+  const started = tasksInSlot(view, task).filter((one) => hasStarted(one) && !isStandIn(one));
   return newestOf([task, ...started])?.nodeId !== task.nodeId;
 }
 
@@ -41,7 +39,7 @@ function noteStart(task: Task, name: string, draft: CopyDraft, { nowMs, newId }:
     return;
   }
   // The copies of a global service on other nodes belong to other replicas.
-  const stored = [...draft.view.volumeCopy.by("volume", volumeKey(volume))];
+  const stored = copiesOf(draft.view, volume);
   const others = [
     ...stored.flatMap((one) => draft.get(placeOf(one)) ?? []),
     ...draft.claimedBy(replica),
@@ -74,7 +72,7 @@ export function runsWithout(
 ): boolean {
   if (replicaInName(copy.name) === "") return false;
   const [{ id: serviceId = "" } = {}] = view.service.named(service);
-  const tasks = [...view.task.by("slot", slotKey({ serviceId, slot, nodeId: copy.nodeId }))];
+  const tasks = tasksInSlot(view, { serviceId, slot, nodeId: copy.nodeId });
   const running = tasks.filter((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING);
   const mounts = (task: Task): boolean =>
     task.nodeId === copy.nodeId && mayMountImageVolume(task, copy.name);
@@ -83,7 +81,7 @@ export function runsWithout(
 
 /** Whether to report an image volume that has no files: only if its replica has returned to older ones. */
 export function wasLeftForOlder(view: StoreView, copy: VolumeCopy): boolean {
-  return [...view.volumeCopy.by("volume", volumeKey(copy))].some(
+  return copiesOf(view, copy).some(
     (one) => one.id !== copy.id && one.hasGoneBack && roleOf(one) === "in-use",
   );
 }

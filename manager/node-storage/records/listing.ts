@@ -17,7 +17,9 @@ import {
   type VolumeCopy,
   type VolumeUser,
 } from "../../../proto/generated.ts";
+import { groupBy } from "../../../lib/group-by.ts";
 import type { StoreView } from "../../store/tables.ts";
+import { copiesOf } from "../../store/volume-lookup.ts";
 import { isProtected, neededBy } from "./needs.ts";
 import { troublesIn } from "./troubles.ts";
 import { runsWithout } from "./image-volume-use.ts";
@@ -48,9 +50,7 @@ export function troubledCopies(view: StoreView): readonly VolumeCopy[] {
   const troubled = [...view.volumeCopy.all()].filter(
     (copy) => troubleOf(copy) !== VolumeTrouble.NONE || isStranded(copy),
   );
-  return [...new Set(troubled.map(volumeKey))].flatMap((key) => [
-    ...view.volumeCopy.by("volume", key),
-  ]);
+  return [...groupBy(troubled, volumeKey).values()].flatMap(([one]) => copiesOf(view, one));
 }
 
 /** The tasks on those nodes that pass `counts`, by the id of each copy that they mount. */

@@ -23,7 +23,6 @@ import {
   liveClaims,
   replicaKey,
   replicaOfTask,
-  volumeKey,
 } from "../../../model/data/volume-copies.ts";
 import { highestOf } from "../../../model/data/volume-generations.ts";
 import { nodeScopeOf } from "../../../model/data/volume-mounts.ts";
@@ -37,7 +36,7 @@ import {
 } from "../../../proto/generated.ts";
 import { versionOf } from "../../store/table.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
 import type { CopyDraft, Moment } from "./copy-draft.ts";
 import { TEAM_ID_LABEL } from "../../../model/data/volume-access.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
@@ -74,7 +73,7 @@ function found(copy: VolumeCopy, listed: NodeVolume, { newId }: Moment): VolumeC
 
 /** The superseded copies with earlier states of the copy's data, the latest first. */
 function predecessorsOf(copy: VolumeCopy, { view }: CopyDraft): readonly VolumeCopy[] {
-  return [...view.volumeCopy.by("volume", volumeKey(copy))]
+  return copiesOf(view, copy)
     .filter((other) => roleOf(other) === "superseded" && other.dataId === copy.dataId)
     .filter((other) => other.isPresent && view.node.get(other.nodeId))
     .toSorted((a, b) => b.generation - a.generation);
@@ -126,7 +125,7 @@ function withGeneration(
 
 /** The other records of the very same volume, as after its machine has left the swarm and joined again. */
 export function sameVolumesAs(copy: VolumeCopy, view: StoreView): readonly VolumeCopy[] {
-  return [...view.volumeCopy.by("volume", volumeKey(copy))].filter(
+  return copiesOf(view, copy).filter(
     ({ instanceId, nodeId }) =>
       instanceId !== "" && instanceId === copy.instanceId && nodeId !== copy.nodeId,
   );
@@ -173,7 +172,7 @@ export function leftByFormerUsers(
     (task) => task.volumeUse < VolumeUse.ENDED,
   );
   const here = new Set(open.map((task) => replicaKey(replicaOfTask(task))));
-  return [...view.volumeCopy.by("volume", volumeKey(copy))]
+  return copiesOf(view, copy)
     .flatMap(activeClaims)
     .filter((replica) => replicaKey(replica) in notes && !here.has(replicaKey(replica)))
     .reduce(leftInDoubt, copy);
@@ -233,9 +232,7 @@ export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment)
       : { ...copy, generation: 0 };
     const next = { ...found(identified(dated, one, draft, moment), one, moment), hostname };
     // While records are restored, the copy may be a newer one, which the comparison finds out.
-    const isUnknown =
-      !known.meta &&
-      ![...draft.view.volumeCopy.by("volume", volumeKey(next))].some(awaitsComparison);
+    const isUnknown = !known.meta && !copiesOf(draft.view, next).some(awaitsComparison);
     draft.put(isUnknown ? leftByFormerUsers(next, one.generations, draft) : next);
     if (draft.size >= RECORD_CHANGES_MAX) return false;
   }

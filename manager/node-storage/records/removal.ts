@@ -8,7 +8,6 @@ import {
   roleOf,
 } from "../../../model/data/copy-state.ts";
 import { nameOf } from "../../../model/owner.ts";
-import { volumeKey } from "../../../model/data/volume-copies.ts";
 import {
   NodeState,
   PruneClass,
@@ -17,7 +16,7 @@ import {
   type VolumeName,
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { neededBy } from "./needs.ts";
 
 export type ListedVolume = NodeVolume & { readonly volume: VolumeName };
@@ -29,8 +28,7 @@ export function originalOf({ runtime, name }: VolumeName): VolumeName {
 
 /** The copies that the replicas use instead of an outdated one. */
 export function successorsOf(view: StoreView, volume: VolumeName): readonly VolumeCopy[] {
-  const copies = view.volumeCopy.by("volume", volumeKey(originalOf(volume)));
-  return [...copies].filter((copy) => !isOutdated(copy));
+  return copiesOf(view, originalOf(volume)).filter((copy) => !isOutdated(copy));
 }
 
 function isIntact(view: StoreView, copy: VolumeCopy): boolean {

@@ -21,7 +21,6 @@ import {
   isUsedBy,
   replicaKey,
   replicaOfTask,
-  volumeKey,
   type Replica,
 } from "../../../model/data/volume-copies.ts";
 import { highestOf } from "../../../model/data/volume-generations.ts";
@@ -32,7 +31,7 @@ import {
   type VolumeCopy,
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf, type CopyDraft } from "./copy-draft.ts";
 import { leftByFormerUsers, RECORD_CHANGES_MAX } from "./node-report.ts";
 import { mayBeNeededBy } from "./needs.ts";
@@ -43,7 +42,7 @@ const FAILED_LISTS_MAX = 2;
 /** The copies of each volume of which the node has an unconfirmed one. */
 function* openOn(view: StoreView, nodeId: string): Iterable<readonly VolumeCopy[]> {
   for (const copy of view.volumeCopy.by("node", nodeId)) {
-    const all = [...view.volumeCopy.by("volume", volumeKey(copy))];
+    const all = copiesOf(view, copy);
     if (unconfirmedAmong(all).includes(copy)) yield all;
   }
 }

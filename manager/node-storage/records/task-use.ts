@@ -21,7 +21,7 @@ import {
 import { nodeScopeOf, volumeAt, volumeSources } from "../../../model/data/volume-mounts.ts";
 import { hasLeftInVain, hasStarted, volumeUseOf } from "../../../model/data/volume-use.ts";
 import { TaskState, VolumeUse, type Task, type VolumeCopy } from "../../../proto/generated.ts";
-import { slotKey } from "../../store/schema.ts";
+import { tasksInSlot } from "../../store/volume-lookup.ts";
 import type { CopyDraft, Moment, PlacedVolume } from "./copy-draft.ts";
 import { unrecordedImageVolumes } from "../../../model/data/image-volumes.ts";
 import { noteImageVolumes } from "./image-volume-use.ts";
@@ -156,7 +156,7 @@ class MountUse {
   /** Whether a later task of the replica has started on any node. */
   #hasStartedSince(): boolean {
     const task = this.#task;
-    const started = [...this.#draft.view.task.by("slot", slotKey(task))].filter(hasStarted);
+    const started = tasksInSlot(this.#draft.view, task).filter(hasStarted);
     return newestOf([task, ...started])?.id !== task.id;
   }
 
@@ -172,7 +172,7 @@ class MountUse {
   #isOvertaken(): boolean {
     const task = this.#task;
     if (task.slot === 0 || isWanted(task)) return false;
-    const started = [...this.#draft.view.task.by("slot", slotKey(task))].filter(
+    const started = tasksInSlot(this.#draft.view, task).filter(
       (one) => hasStarted(one) && !isStandIn(one) && volumeSources(one.spec).includes(this.#source),
     );
     return (newestOf([task, ...started])?.nodeId ?? task.nodeId) !== task.nodeId;

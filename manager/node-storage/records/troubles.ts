@@ -18,7 +18,7 @@ import {
   type VolumeCopy,
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { mayBeNeededBy, neededBy } from "./needs.ts";
 import { earlierSelf } from "./node-report.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
@@ -75,8 +75,11 @@ function dividedAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly 
 }
 
 /** The troubles that the copies of one volume have with each other. */
-function troublesAmong(view: StoreView, key: string): ReadonlyMap<VolumeCopy, VolumeTrouble> {
-  const copies = [...view.volumeCopy.by("volume", key)];
+function troublesAmong(
+  view: StoreView,
+  volume: VolumeCopy,
+): ReadonlyMap<VolumeCopy, VolumeTrouble> {
+  const copies = copiesOf(view, volume);
   return new Map<VolumeCopy, VolumeTrouble>([
     ...dividedAmong(view, copies).map((copy) => [copy, VolumeTrouble.DIVIDED] as const),
     ...unclearAmong(view, copies).map((copy) => [copy, VolumeTrouble.UNCLEAR] as const),
@@ -103,7 +106,7 @@ export function troublesIn(view: StoreView): (copy: VolumeCopy) => VolumeTrouble
   const byVolume = new Map<string, ReadonlyMap<VolumeCopy, VolumeTrouble>>();
   return (copy) => {
     const key = volumeKey(copy);
-    const known = byVolume.get(key) ?? troublesAmong(view, key);
+    const known = byVolume.get(key) ?? troublesAmong(view, copy);
     byVolume.set(key, known);
     return ownTrouble(view, copy) || (known.get(copy) ?? VolumeTrouble.NONE);
   };
