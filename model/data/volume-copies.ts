@@ -103,16 +103,20 @@ export function namesCopy(
   return runtime === copy.runtime && name === copy.name;
 }
 
+/** Whether one of the volumes in the task's spec is the copy, when the task runs on the copy's node. */
+export function mountsCopy(task: Task, copy: VolumeCopy, lookup: VolumeLookup): boolean {
+  return volumeSources(task.spec).some((source) => namesCopy(source, task, copy, lookup));
+}
+
 /** The claims of services that exist and mount the volume, now or after a rollback. */
 export function liveClaims(copy: VolumeCopy, lookup: VolumeLookup): readonly VolumeClaim[] {
   return copy.claims.filter(({ service: name, slot }) => {
     const service = lookup.service(name);
     if (!service) return false;
     if (isImageVolume(copy.name) && imageOwnerOf(service) === ownerInName(copy.name)) return true;
-    return [service.spec, service.previousSpec].some((spec) => {
-      const task = replicaOf(service, slot, spec);
-      return volumeSources(task.spec).some((source) => namesCopy(source, task, copy, lookup));
-    });
+    return [service.spec, service.previousSpec].some((spec) =>
+      mountsCopy(replicaOf(service, slot, spec), copy, lookup),
+    );
   });
 }
 

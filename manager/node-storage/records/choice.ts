@@ -12,7 +12,7 @@ import {
 } from "../../../model/data/copy-state.ts";
 import { Locator } from "../../../model/data/locator.ts";
 import { sharesData } from "../../../model/data/shared-data.ts";
-import { isLive, isWanted } from "../../../model/task-state.ts";
+import { isLive } from "../../../model/task-state.ts";
 import {
   claimOf,
   isNodeOwn,
@@ -31,7 +31,6 @@ import {
 } from "../../../model/data/volume-mounts.ts";
 import {
   VolumeCopyState as State,
-  VolumeWait,
   type Service,
   type Task,
   type VolumeCopy,
@@ -39,6 +38,7 @@ import {
 import { tasksInSlot, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf, type CopyDraft, type PlacedVolume } from "./copy-draft.ts";
 import { noteRewound } from "./handover.ts";
+import { tasksWaitingFor } from "./needs.ts";
 import { isImageVolume, replicaInName } from "../../../contract/image-volume.ts";
 import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
 
@@ -141,7 +141,8 @@ class Chooser {
   #seeds(chosen: VolumeCopy, rivals: readonly VolumeCopy[]): readonly Replica[] {
     const { replica } = this.#choice;
     if (replica) return [this.#mustMount(replica, chosen)];
-    const known = [...this.#live(chosen).filter(({ slot }) => slot > 0), ...this.#waiting(chosen)];
+    const waiting = tasksWaitingFor(this.#draft.view, chosen).map(replicaOfTask);
+    const known = [...this.#live(chosen).filter(({ slot }) => slot > 0), ...waiting];
     if (known.length > 0 || isNodeOwn(chosen)) return known;
     const used = rivals
       .map((rival) => this.#live(rival).filter(({ slot, hasLeft }) => slot > 0 && !hasLeft))
@@ -175,18 +176,6 @@ class Chooser {
       .map(({ name }) => name);
     const isOwn = isImageVolume(volume.name) && replicaInName(volume.name) === imageReplicaOf(task);
     return [...new Set([...volumeSources(task.spec), ...left, ...(isOwn ? [volume.name] : [])])];
-  }
-
-  #waiting(chosen: VolumeCopy): readonly Replica[] {
-    const tasks = this.#lookup
-      .mounting(chosen)
-      .flatMap(({ id }) => [...this.#draft.view.task.by("service", id)]);
-    return tasks
-      .filter((task) => isWanted(task) && task.volumeWait !== VolumeWait.NONE)
-      .filter((task) =>
-        volumeSources(task.spec).some((source) => namesCopy(source, task, chosen, this.#lookup)),
-      )
-      .map(replicaOfTask);
   }
 
   /** Gives the replica the node's copy of each of its volumes. Returns the sharers of the old copies that follow it. */
@@ -268,7 +257,7 @@ export function noteChoice(choice: Choice, draft: CopyDraft, newId: () => string
   const outcome = new Chooser(choice, draft, newId).run();
   for (const copy of outcome.current) {
     noteRewound(draft, copy);
-    draft.put({ ...(draft.get(placeOf(copy)) ?? copy), restoredVersion: 0, hasGoneBack: false });
+    draft.put({ ...draft.latest(copy), restoredVersion: 0, hasGoneBack: false });
   }
   return outcome;
 }

@@ -5,7 +5,7 @@ import { make } from "../../../proto/codec.ts";
 import type { VolumeCopy, VolumeName } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
-import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
 
 export interface PlacedVolume {
   readonly nodeId: string;
@@ -34,6 +34,16 @@ export class CopyDraft {
 
   get({ nodeId, volume }: PlacedVolume): VolumeCopy | undefined {
     return this.#get(copyId(nodeId, volume));
+  }
+
+  /** The copy with the changes so far; as it is given, if the draft has removed it. */
+  latest(copy: VolumeCopy): VolumeCopy {
+    return this.get(placeOf(copy)) ?? copy;
+  }
+
+  /** The stored copies of a volume, with the changes so far. */
+  copiesOf(volume: VolumeName): readonly VolumeCopy[] {
+    return copiesOf(this.view, volume).flatMap((copy) => this.get(placeOf(copy)) ?? []);
   }
 
   /** The record, or a new one that is not part of the draft yet. */

@@ -4,13 +4,13 @@ import { hasFiles, isOutdated, superseded, withClaims } from "../../../model/dat
 import {
   activeClaims,
   claimOf,
+  copyId,
   isUsedBy,
   type Replica,
 } from "../../../model/data/volume-copies.ts";
 import { VolumeCopyState as State, type VolumeCopy } from "../../../proto/generated.ts";
 import type { Transaction } from "../../store/transaction.ts";
-import { copiesOf } from "../../store/volume-lookup.ts";
-import { CopyDraft, placeOf, type PlacedVolume } from "./copy-draft.ts";
+import { CopyDraft, type PlacedVolume } from "./copy-draft.ts";
 import { NO_TEAM } from "../../../model/data/volume-access.ts";
 
 /** A copy that an operation has just filled, and perhaps created again. */
@@ -30,11 +30,8 @@ const FILLED = {
  * move deletes an outdated copy with the same id, and keeps any other.
  */
 export function noteRewound(draft: CopyDraft, current: VolumeCopy): void {
-  for (const stored of copiesOf(draft.view, current)) {
-    const copy = draft.get(placeOf(stored));
-    if (copy && isOutdated(copy) && copy.dataId === current.dataId)
-      draft.put({ ...copy, dataId: "" });
-  }
+  for (const copy of draft.copiesOf(current))
+    if (isOutdated(copy) && copy.dataId === current.dataId) draft.put({ ...copy, dataId: "" });
 }
 
 /**
@@ -136,8 +133,6 @@ export function noteRestored(
 
 /** The volume was removed at a user's request. */
 export function forget(tx: Transaction, placed: PlacedVolume): void {
-  const draft = new CopyDraft(tx.view);
-  const copy = draft.get(placed);
-  if (copy) draft.remove(copy);
-  draft.write(tx);
+  const copy = tx.view.volumeCopy.get(copyId(placed.nodeId, placed.volume));
+  if (copy) tx.remove("volumeCopy", copy);
 }

@@ -15,7 +15,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { copiesOf, tasksInSlot } from "../../store/volume-lookup.ts";
-import { placeOf, type CopyDraft, type Moment } from "./copy-draft.ts";
+import type { CopyDraft, Moment } from "./copy-draft.ts";
 
 /** Whether the replica goes on elsewhere, as when the report comes from a node that was away. */
 function isOvertaken(task: Task, view: StoreView): boolean {
@@ -39,11 +39,7 @@ function noteStart(task: Task, name: string, draft: CopyDraft, { nowMs, newId }:
     return;
   }
   // The copies of a global service on other nodes belong to other replicas.
-  const stored = copiesOf(draft.view, volume);
-  const others = [
-    ...stored.flatMap((one) => draft.get(placeOf(one)) ?? []),
-    ...draft.claimedBy(replica),
-  ]
+  const others = [...draft.copiesOf(volume), ...draft.claimedBy(replica)]
     .filter((one) => task.slot > 0 && one.name === name && one.id !== copy.id)
     // A copy with that name may belong to another stack, whose name begins like this one's.
     .filter((one) => one.owner === owner && one.claims.length > 0);

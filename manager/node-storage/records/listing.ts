@@ -1,4 +1,6 @@
 /** Joins what nodes have listed with what the store knows about each volume. */
+import { groupBy } from "../../../lib/group-by.ts";
+import { addTo } from "../../../lib/multimap.ts";
 import { hasLostData, isCurrent } from "../../../model/data/copy-state.ts";
 import { hasEnded, isLost } from "../../../model/task-state.ts";
 import {
@@ -17,7 +19,6 @@ import {
   type VolumeCopy,
   type VolumeUser,
 } from "../../../proto/generated.ts";
-import { groupBy } from "../../../lib/group-by.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { copiesOf } from "../../store/volume-lookup.ts";
 import { isProtected, neededBy } from "./needs.ts";
@@ -58,21 +59,19 @@ function tasksByCopy(
   view: StoreView,
   nodeIds: ReadonlySet<string>,
   counts: (task: Task) => boolean,
-): ReadonlyMap<string, readonly Task[]> {
-  const found = new Map<string, Task[]>();
+): ReadonlyMap<string, ReadonlySet<Task>> {
+  const found = new Map<string, Set<Task>>();
   for (const node of [...nodeIds].flatMap((id) => view.node.get(id) ?? []))
     for (const task of view.task.by("node", node.id))
-      for (const id of counts(task)
-        ? allVolumesOf(task, node).map((one) => copyId(node.id, one))
-        : [])
-        if (found.get(id)?.push(task) === undefined) found.set(id, [task]);
+      if (counts(task))
+        for (const one of allVolumesOf(task, node)) addTo(found, copyId(node.id, one), task);
   return found;
 }
 
 function usersOf(
   view: StoreView,
   record: VolumeCopy | null,
-  tasks: readonly Task[],
+  tasks: Iterable<Task>,
 ): readonly VolumeUser[] {
   const users = new Map<string, VolumeUser>();
   for (const claim of record ? neededBy(view, record) : []) {

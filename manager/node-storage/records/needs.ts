@@ -3,10 +3,11 @@ import { holdsData, isOutdated } from "../../../model/data/copy-state.ts";
 import { Locator, type VolumeLocation } from "../../../model/data/locator.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { isLost, isWanted } from "../../../model/task-state.ts";
-import { isActive, liveClaims } from "../../../model/data/volume-copies.ts";
+import { isActive, liveClaims, mountsCopy } from "../../../model/data/volume-copies.ts";
 import {
   VolumeWait,
   type Service,
+  type Task,
   type VolumeClaim,
   type VolumeCopy,
 } from "../../../proto/generated.ts";
@@ -49,6 +50,15 @@ export function inUseBy(view: StoreView, copy: VolumeCopy): readonly VolumeClaim
 /** The existing services that mount a volume of that name, and so may be meant to start on the copy. */
 export function mayBeNeededBy(view: StoreView, copy: VolumeCopy): readonly Service[] {
   return volumeLookupOf(view).mounting(copy);
+}
+
+/** The tasks that mount the copy's volume, and wait until it is clear where their data is. */
+export function tasksWaitingFor(view: StoreView, copy: VolumeCopy): readonly Task[] {
+  const lookup = volumeLookupOf(view);
+  return mayBeNeededBy(view, copy)
+    .flatMap(({ id }) => [...view.task.by("service", id)])
+    .filter((task) => isWanted(task) && task.volumeWait !== VolumeWait.NONE)
+    .filter((task) => mountsCopy(task, copy, lookup));
 }
 
 /** Whether the copy has data that an existing service needs or may need, so that deleting it takes an explicit flag. */

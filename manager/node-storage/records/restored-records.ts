@@ -32,7 +32,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
-import { placeOf, type CopyDraft } from "./copy-draft.ts";
+import type { CopyDraft } from "./copy-draft.ts";
 import { leftByFormerUsers, RECORD_CHANGES_MAX } from "./node-report.ts";
 import { mayBeNeededBy } from "./needs.ts";
 
@@ -139,12 +139,12 @@ export class RestoredRecords {
         // Nothing starts on a superseded copy, so any start that its record lacks is from another course of events.
         const known = copy.generation > 0 && awaitsComparison(copy) ? copy.generation : version;
         const mayBeNewer = generation === 0 ? copy.hasGoneBack : generation > known;
-        if (mayBeNewer) protect(current(copy, draft), all, draft);
+        if (mayBeNewer) protect(draft.latest(copy), all, draft);
         if (!awaitsComparison(copy))
-          draft.put(leftByFormerUsers(current(copy, draft), this.#notesOf(copy), draft));
+          draft.put(leftByFormerUsers(draft.latest(copy), this.#notesOf(copy), draft));
         const hasGoneBack = isMissing(copy);
         const confirmed = { restoredVersion: 0, isConfirmed: true, generation, hasGoneBack };
-        draft.put({ ...current(copy, draft), ...confirmed });
+        draft.put({ ...draft.latest(copy), ...confirmed });
       }
     }
   }
@@ -191,9 +191,9 @@ export class RestoredRecords {
     const goesOn =
       own && !isDeleted(own) && (!awaitsComparison(own) || runsOn(own, replica, draft.view));
     const chosen = goesOn ? own : newest;
-    draft.put(usedBy(current(chosen, draft), replica));
+    draft.put(usedBy(draft.latest(chosen), replica));
     for (const copy of own ? [own, ...used] : used)
-      if (copy !== chosen) draft.put(leftInDoubt(current(copy, draft), replica));
+      if (copy !== chosen) draft.put(leftInDoubt(draft.latest(copy), replica));
   }
 }
 
@@ -217,8 +217,4 @@ function runsOn({ nodeId }: VolumeCopy, replica: Replica, view: StoreView): bool
   return [...view.task.by("node", nodeId)].some(
     (task) => keepsRunning(task) && isSameReplica(replicaOfTask(task), replica),
   );
-}
-
-function current(copy: VolumeCopy, draft: CopyDraft): VolumeCopy {
-  return draft.get(placeOf(copy)) ?? copy;
 }

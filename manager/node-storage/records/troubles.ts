@@ -3,14 +3,7 @@ import { hasLostData, holdsData, isOutdated, roleOf } from "../../../model/data/
 import { nameOf } from "../../../model/owner.ts";
 import { intendedDataOf } from "../../../model/data/shared-data.ts";
 import { slotCount } from "../../../model/scale.ts";
-import { isWanted } from "../../../model/task-state.ts";
-import {
-  activeClaims,
-  isNodeOwn,
-  namesCopy,
-  volumeKey,
-} from "../../../model/data/volume-copies.ts";
-import { volumeSources } from "../../../model/data/volume-mounts.ts";
+import { activeClaims, isNodeOwn, volumeKey } from "../../../model/data/volume-copies.ts";
 import {
   VolumeTrouble,
   VolumeWait,
@@ -19,30 +12,21 @@ import {
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
-import { mayBeNeededBy, neededBy } from "./needs.ts";
+import { mayBeNeededBy, neededBy, tasksWaitingFor } from "./needs.ts";
 import { earlierSelf } from "./node-report.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
 import { runsWithout, wasLeftForOlder } from "./image-volume-use.ts";
 
 /** Whether a task waits because it cannot choose among the copies of this volume. */
 function isAwaited(view: StoreView, copy: VolumeCopy): boolean {
-  const lookup = volumeLookupOf(view);
-  return mayBeNeededBy(view, copy).some(({ id }) =>
-    [...view.task.by("service", id)].some(
-      (task) =>
-        task.volumeWait === VolumeWait.UNCLEAR &&
-        isWanted(task) &&
-        volumeSources(task.spec).some((source) => namesCopy(source, task, copy, lookup)),
-    ),
-  );
+  return tasksWaitingFor(view, copy).some(({ volumeWait }) => volumeWait === VolumeWait.UNCLEAR);
 }
 
 /**
  * The copies of one volume that may each be the current one: those that a task waits for, or those that no replica is
  * known to have used, beside the only one in use. Several copies in use are independent data.
  */
-function unclearAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly VolumeCopy[] {
-  const filled = copies.filter((copy) => !isOutdated(copy) && holdsData(copy));
+function unclearAmong(view: StoreView, filled: readonly VolumeCopy[]): readonly VolumeCopy[] {
   const [first] = filled;
   if (!first || filled.length < 2 || filled.some(isNodeOwn)) return [];
   if (isAwaited(view, first)) return filled;
@@ -57,14 +41,13 @@ function unclearAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly 
 }
 
 /** The copies of one volume, if replicas that should share one use several. That of one that was scaled away counts if it has files. */
-function dividedAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly VolumeCopy[] {
-  const current = copies.filter((copy) => !isOutdated(copy) && holdsData(copy));
-  const [first] = current;
-  if (!first || current.length < 2) return [];
+function dividedAmong(view: StoreView, filled: readonly VolumeCopy[]): readonly VolumeCopy[] {
+  const [first] = filled;
+  if (!first || filled.length < 2) return [];
   return mayBeNeededBy(view, first)
     .filter((service) => intendedDataOf(service, volumeLookupOf(view)).includes(first.name))
     .map((service) =>
-      current.filter((copy) =>
+      filled.filter((copy) =>
         activeClaims(copy).some(
           (one) =>
             one.service === nameOf(service) && (!copy.isEmpty || one.slot <= slotCount(service)),
@@ -79,10 +62,10 @@ function troublesAmong(
   view: StoreView,
   volume: VolumeCopy,
 ): ReadonlyMap<VolumeCopy, VolumeTrouble> {
-  const copies = copiesOf(view, volume);
+  const filled = copiesOf(view, volume).filter((copy) => !isOutdated(copy) && holdsData(copy));
   return new Map<VolumeCopy, VolumeTrouble>([
-    ...dividedAmong(view, copies).map((copy) => [copy, VolumeTrouble.DIVIDED] as const),
-    ...unclearAmong(view, copies).map((copy) => [copy, VolumeTrouble.UNCLEAR] as const),
+    ...dividedAmong(view, filled).map((copy) => [copy, VolumeTrouble.DIVIDED] as const),
+    ...unclearAmong(view, filled).map((copy) => [copy, VolumeTrouble.UNCLEAR] as const),
   ]);
 }
 
