@@ -1,15 +1,9 @@
 import { isSwarmError } from "../../lib/errors.ts";
-import { make } from "../../proto/codec.ts";
-import type {
-  Inventory,
-  ListVolumesWork,
-  Node,
-  NodeVolume,
-  NodeWork,
-} from "../../proto/generated.ts";
+import type { Inventory, ListVolumesWork, Node, NodeVolume } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { DataModules } from "./modules.ts";
 import { askAll, LIST_WAIT_MS } from "../node-work/ask-all.ts";
+import { listVolumesWork } from "../node-work/node-calls.ts";
 import { described, hasExisted, troubledCopies, unlisted } from "./records/listing.ts";
 import { visibleVolumes } from "./team-scope.ts";
 
@@ -30,10 +24,7 @@ export function askForVolumes(
   signal: AbortSignal,
   onAnswer?: (nodeId: string, answer: Inventory) => Promise<void>,
 ): Promise<Inventory> {
-  const work: NodeWork = {
-    kind: "listVolumes",
-    listVolumes: make("ListVolumesWork", { name, withSizes }),
-  };
+  const work = listVolumesWork({ name, withSizes });
   const waitMs = withSizes ? SIZES_WAIT_MS : LIST_WAIT_MS;
   return askAll(modules, nodesOf(modules.store.view, node), { work, waitMs, onAnswer }, signal);
 }

@@ -9,6 +9,7 @@ import type {
   AccessOutput,
   AccessRequest,
   Inventory,
+  ListVolumesWork,
   Node,
   NodeWork,
   VolumeName,
@@ -31,6 +32,10 @@ export function hostnameOf({ id, description }: Node): string {
 
 export function volumeWork(fields: Fields<VolumeWork>): NodeWork {
   return { kind: "volume", volume: make("VolumeWork", fields) };
+}
+
+export function listVolumesWork(fields: Fields<ListVolumesWork> = {}): NodeWork {
+  return { kind: "listVolumes", listVolumes: make("ListVolumesWork", fields) };
 }
 
 /** The input of a node, which is written while its output is read. */

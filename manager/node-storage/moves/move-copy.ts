@@ -1,7 +1,7 @@
 import { isSwarmError } from "../../../lib/errors.ts";
 import { volumeKey } from "../../../model/data/volume-copies.ts";
 import { generationAbove } from "../../../model/data/volume-generations.ts";
-import { make, type Fields } from "../../../proto/codec.ts";
+import type { Fields } from "../../../proto/codec.ts";
 import {
   VolumeWorkStep as Step,
   type Inventory,
@@ -13,7 +13,7 @@ import { transferDirectly } from "../../node-work/direct-transfer.ts";
 import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import type { Replacement } from "./move-records.ts";
-import { volumeWork } from "../../node-work/node-calls.ts";
+import { listVolumesWork, volumeWork } from "../../node-work/node-calls.ts";
 import { copiesOf } from "../../store/volume-lookup.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 
@@ -52,8 +52,7 @@ export class VolumeTransfer {
     otherBytes: number,
   ): Promise<number> {
     const { nodeId, volume } = this.from;
-    const listVolumes = make("ListVolumesWork", { name: volume.name, withSizes: true });
-    const work = { kind: "listVolumes", listVolumes } as const;
+    const work = listVolumesWork({ name: volume.name, withSizes: true });
     const { volumes } = await this.#modules.nodes.call({ nodeId, work }, this.#client.signal);
     const found = volumes.find((one) => one.volume && volumeKey(one.volume) === volumeKey(volume));
     this.#found = { labels: found?.labels ?? {}, sizeBytes: Math.max(0, found?.sizeBytes ?? 0) };

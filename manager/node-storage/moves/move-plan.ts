@@ -27,6 +27,7 @@ import type { StoreView } from "../../store/tables.ts";
 import { dataOf, volumeLookupOf } from "../../store/volume-lookup.ts";
 import type { DataModules } from "../modules.ts";
 import { inUseBy } from "../records/needs.ts";
+import type { PlacedVolume } from "../records/copy-draft.ts";
 import type { Group, Resident } from "./move-group.ts";
 import { hostnameOf } from "../../node-work/node-calls.ts";
 import {
@@ -137,11 +138,8 @@ export function heldTasks({ members }: Group): readonly Task[] {
 
 /** Throws unless the group can leave its node. */
 export function mustBeMovable(modules: DataModules, group: Group): void {
-  const { store, records, team } = modules;
-  mustOwnServices(
-    { store, team },
-    group.members.map(({ service }) => service),
-  );
+  const services = group.members.map(({ service }) => service);
+  mustOwnServices(modules, services);
   const [first] = group.members;
   for (const member of group.members) {
     const { service, name, tasks } = member;
@@ -151,7 +149,7 @@ export function mustBeMovable(modules: DataModules, group: Group): void {
         `${nameOf(service)}${shares} runs on each node, so it cannot be moved. ` +
           `To copy the volume, use swarm volume backup and restore`,
       );
-    if (!records.areKept && (tasks.length === 0 || service.spec?.mode !== "replicated"))
+    if (!modules.records.areKept && (tasks.length === 0 || service.spec?.mode !== "replicated"))
       throw failedPrecondition(
         `${name}${shares} is stopped or a job, which can be moved only when all managers are upgraded. Next: swarm info`,
       );
@@ -168,7 +166,7 @@ function tasksOf({ service, slot, tasks }: Resident): readonly Task[] {
 }
 
 /** The name of a volume on the target, which differs if it is a template that includes the node. */
-export function nameOnTarget({ group, source, target }: MovePlan, from: VolumeName): VolumeName {
+function nameOnTarget({ group, source, target }: MovePlan, from: VolumeName): VolumeName {
   for (const task of group.members.flatMap(tasksOf))
     for (const template of volumeSources(task.spec))
       if (volumeKey(volumeAt(template, task, nodeScopeOf(source))) === volumeKey(from))
@@ -176,10 +174,15 @@ export function nameOnTarget({ group, source, target }: MovePlan, from: VolumeNa
   return from;
 }
 
+/** A volume of the source, and the one that takes its place on the target. */
+export function endsOf(plan: MovePlan, volume: VolumeName): Record<"from" | "to", PlacedVolume> {
+  const from = { nodeId: plan.source.id, volume };
+  return { from, to: { nodeId: plan.target.id, volume: nameOnTarget(plan, volume) } };
+}
+
 /** Whether the copy has data that only `--overwrite` may replace. An older node does not say if it is empty, but checks. */
-function isInTheWay(copy: VolumeCopy | undefined, node: Node): boolean {
-  if (!copy || isOutdated(copy) || !hasFeature(node, "keeps-replaced")) return false;
-  return hasFiles(copy);
+function isInTheWay(copy: VolumeCopy, node: Node): boolean {
+  return !isOutdated(copy) && hasFeature(node, "keeps-replaced") && hasFiles(copy);
 }
 
 /** Throws unless the target's volume for `from` may be replaced. */
@@ -230,10 +233,11 @@ export function mustFit(store: Store, { group, source, target }: MovePlan): void
 export function mustSuit(store: Store, plan: MovePlan): void {
   mustFit(store, plan);
   const scope = { store, team: plan.team };
-  for (const from of plan.group.copied) {
-    mustOwnAlone(scope, { nodeId: plan.source.id, volume: from });
-    mustOwnAlone(scope, { nodeId: plan.target.id, volume: nameOnTarget(plan, from) });
-    mustBeFree(store.view, plan, from);
+  for (const volume of plan.group.copied) {
+    const { from, to } = endsOf(plan, volume);
+    mustOwnAlone(scope, from);
+    mustOwnAlone(scope, to);
+    mustBeFree(store.view, plan, volume);
   }
 }
 

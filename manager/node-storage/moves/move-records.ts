@@ -10,7 +10,7 @@ import { isRecorded } from "../../../model/data/volume-use.ts";
 import type { Task, VolumeName } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
-import { mustBeFree, nameOnTarget, type MovePlan } from "./move-plan.ts";
+import { endsOf, mustBeFree, type MovePlan } from "./move-plan.ts";
 import { CopyDraft, type Moment } from "../records/copy-draft.ts";
 import { handOver, noteIncoming } from "../records/handover.ts";
 import { replicaName } from "../replicas.ts";
@@ -26,7 +26,7 @@ export interface Replacement {
 /** How the target's volume for `from` is replaced. An outdated copy of other data needs a node that keeps it. */
 export function replacementOf(view: StoreView, plan: MovePlan, from: VolumeName): Replacement {
   const { source, target, overwrite } = plan;
-  const old = view.volumeCopy.get(copyId(target.id, nameOnTarget(plan, from)));
+  const old = view.volumeCopy.get(copyId(target.id, endsOf(plan, from).to.volume));
   if (!old || !isOutdated(old)) return { overwrite, dropReplaced: false };
   const moved = view.volumeCopy.get(copyId(source.id, from));
   const dropReplaced = old.dataId !== "" && old.dataId === moved?.dataId;
@@ -40,13 +40,13 @@ export function replacementOf(view: StoreView, plan: MovePlan, from: VolumeName)
 export function markIncoming(
   tx: Transaction,
   plan: MovePlan,
-  from: VolumeName,
+  volume: VolumeName,
   newId: string,
 ): Replacement {
-  mustBeFree(tx.view, plan, from);
-  const replacement = replacementOf(tx.view, plan, from);
-  const to = { nodeId: plan.target.id, volume: nameOnTarget(plan, from) };
-  noteIncoming(tx, { nodeId: plan.source.id, volume: from }, to, replacement.dropReplaced, newId);
+  mustBeFree(tx.view, plan, volume);
+  const replacement = replacementOf(tx.view, plan, volume);
+  const { from, to } = endsOf(plan, volume);
+  noteIncoming(tx, from, to, replacement.dropReplaced, newId);
   return replacement;
 }
 
@@ -72,26 +72,21 @@ export function mustBeUntouched(view: StoreView, plan: MovePlan, known: readonly
 
 /** Makes the target's copies the current ones, and notes that the replicas have left the volumes that were not copied. */
 export function handOverAll(tx: Transaction, plan: MovePlan, { nowMs, newId }: Moment): void {
-  const { group, source, target } = plan;
+  const { group } = plan;
   // The claim of a task that is not recorded yet would be added to the old copy afterwards.
   const unnoted = tasksOnSource(tx.view, plan).find((task) => !isRecorded(task));
   if (unnoted)
     throw failedPrecondition(`${replicaName(unnoted)} has only just used the volume: try again`);
-  for (const from of group.copied) {
-    const to = { nodeId: target.id, volume: nameOnTarget(plan, from) };
-    handOver(tx, { nodeId: source.id, volume: from }, to, nowMs);
-  }
+  for (const { from, to } of group.copied.map((volume) => endsOf(plan, volume)))
+    handOver(tx, from, to, nowMs);
   const draft = new CopyDraft(tx.view);
-  for (const volume of group.devices)
+  for (const { from, to } of group.devices.map((volume) => endsOf(plan, volume)))
     for (const { service, slot } of group.members) {
       const replica = { service: nameOf(service), slot };
-      const copy = draft.get({ nodeId: source.id, volume });
+      const copy = draft.get(from);
       if (!copy || !claimOf(copy, replica)) continue;
       draft.put(leftBy(copy, replica));
-      const fresh = draft.getOrMake(
-        { nodeId: target.id, volume: nameOnTarget(plan, volume) },
-        newId,
-      );
+      const fresh = draft.getOrMake(to, newId);
       if (!isOutdated(fresh)) draft.put(usedBy(fresh, replica));
     }
   draft.write(tx);

@@ -19,14 +19,7 @@ import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { VolumeTransfer } from "./move-copy.ts";
 import type { NodeContents } from "./move-group.ts";
-import {
-  heldTasks,
-  mustBeMovable,
-  mustFit,
-  mustSuit,
-  nameOnTarget,
-  type MovePlan,
-} from "./move-plan.ts";
+import { endsOf, heldTasks, mustBeMovable, mustFit, mustSuit, type MovePlan } from "./move-plan.ts";
 import {
   handOverAll,
   markIncoming,
@@ -61,8 +54,8 @@ class ReplicaMove {
     this.#modules = modules;
     this.#client = client;
     this.transfers = plan.group.copied.map((volume) => {
-      const to = { nodeId: plan.target.id, volume: nameOnTarget(plan, volume) };
-      return new VolumeTransfer({ nodeId: plan.source.id, volume }, to, modules, client);
+      const { from, to } = endsOf(plan, volume);
+      return new VolumeTransfer(from, to, modules, client);
     });
   }
 

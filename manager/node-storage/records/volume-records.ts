@@ -12,7 +12,6 @@ import { canListVolumes } from "../../../model/data/locator.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { isNodeOwn } from "../../../model/data/volume-copies.ts";
 import { generationsDigest, volumesDigest } from "../../../proto/volumes-digest.ts";
-import { make } from "../../../proto/codec.ts";
 import { ChangeKind, type Inventory, type Task } from "../../../proto/generated.ts";
 import { decidedBy, type Occasion } from "../../store/asker.ts";
 import type { Controller, WithStore } from "../../store/controller.ts";
@@ -21,7 +20,7 @@ import { versionOf } from "../../store/table.ts";
 import type { StoreEvent, StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { Leases } from "../../node-work/leases.ts";
-import type { NodeCalls } from "../../node-work/node-calls.ts";
+import { listVolumesWork, type NodeCalls } from "../../node-work/node-calls.ts";
 import { CopyDraft, type Moment, type PlacedVolume } from "./copy-draft.ts";
 import { neededBy } from "./needs.ts";
 import { noteReport, RECORD_CHANGES_MAX, rejoined, type NodeReport } from "./node-report.ts";
@@ -177,8 +176,7 @@ export class VolumeRecords implements Controller {
     const { store, nodes, clock } = this.#modules;
     using limit = deadline(clock, LIST_WAIT_MS, signal);
     const { version } = store;
-    const work = { kind: "listVolumes", listVolumes: make("ListVolumesWork") } as const;
-    const inventory = await nodes.call({ nodeId, work }, limit.signal);
+    const inventory = await nodes.call({ nodeId, work: listVolumesWork() }, limit.signal);
     await this.note(nodeId, inventory, { version, name: "" }, signal);
     return inventory;
   }
