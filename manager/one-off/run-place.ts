@@ -51,7 +51,7 @@ function sharedDirectoryOf(service: Service, view: StoreView): LeftVolumes | und
     ...mounted.flatMap(parentsOf),
     ...mounted.flatMap(volumes.directoriesIn),
   ];
-  return recordedNodeAt({ service, volumes }, paths).at(0);
+  return recordedNodeAt(service, volumes, paths);
 }
 
 /** On any other node, the command would succeed in an empty or outdated directory. */

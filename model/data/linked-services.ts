@@ -13,8 +13,7 @@ import { taskMounts } from "../workload.ts";
 const LINKED_MAX = 100;
 
 export function hasOneTask(service: Service): boolean {
-  const { mode } = service.spec ?? {};
-  return (mode === "replicated" || mode === "replicatedJob") && slotCount(service) === 1;
+  return slotCount(service) === 1;
 }
 
 /** Whether the service's tasks belong on one node. Other replicas have separate data, so nothing can be placed with all of them. */

@@ -145,19 +145,23 @@ export class Locator {
 
   /** @param tasks those of the slot. Without them, only the records answer */
   locate(slot: number, tasks: readonly Task[] = []): ReplicaData {
-    const [service, volumes] = [this.#service, this.#lookup];
+    const service = this.#service;
     const isLagging = !goesByRecords(service, tasks);
-    const last = lastWithDirectories(service, tasks);
     return {
       volumes: volumeSources(service.spec?.task).map((source) =>
         this.#volume(source, replicaOf(service, slot), isLagging),
       ),
-      directories: last
-        ? latestOf(writtenNodesOf({ service, volumes }, last, tasks), "task")
-        : latestOf(recordedNodeOfSlot({ service, volumes }, slot), "record"),
+      directories: this.#directories(slot, tasks),
       imageVolumes: this.#imageVolumes(slot, tasks),
       lastNode: this.#lastNode(tasks),
     };
+  }
+
+  #directories(slot: number, tasks: readonly Task[]): Location {
+    const last = lastWithDirectories(this.#service, tasks);
+    if (last) return latestOf(writtenNodesOf(this.#service, this.#lookup, last, tasks), "task");
+    const recorded = recordedNodeOfSlot(this.#service, this.#lookup, slot);
+    return latestOf(recorded ? [recorded] : [], "record");
   }
 
   #lastNode(tasks: readonly Task[]): ReplicaData["lastNode"] {

@@ -25,11 +25,6 @@ import {
 /** The list keeps this many nodes: the first, which has the original data, and the latest ones. */
 const WRITTEN_NODES_MAX = 8;
 
-interface Subject {
-  readonly service: Service;
-  readonly volumes: VolumeLookup;
-}
-
 /** The latest of a slot's tasks that shows where the directories that its service still mounts are. */
 export function lastWithDirectories(service: Service, tasks: readonly Task[]): Task | undefined {
   const { directories } = storageOf(service.spec?.task);
@@ -55,7 +50,8 @@ function precedes(running: Task, successor: Task): boolean {
  * @param last see {@link lastWithDirectories}
  */
 export function writtenNodesOf(
-  { service, volumes }: Subject,
+  service: Service,
+  volumes: VolumeLookup,
   last: Task,
   tasks: readonly Task[],
 ): readonly LeftVolumes[] {
@@ -66,40 +62,39 @@ export function writtenNodesOf(
     storageAt({ ...last, nodeId }, volumes, service.spec?.task).directories.length > 0;
   // The replicas that it shares the directories with may have moved since the slot was scaled away.
   const isAway = tasks.every(({ desiredState }) => desiredState === TaskState.REMOVE);
-  const [moved] = isAway && !hasOneTask(service) ? recordedNodeOf({ service, volumes }) : [];
+  const moved = isAway && !hasOneTask(service) ? recordedNodeOf(service, volumes) : undefined;
   return (moved ? withNode(nodes, moved.nodeId, volumes) : nodes).filter(isOnNode);
 }
 
-/** The node that the records have for a slot whose tasks do not show one; empty if there is none. */
+/** The node that the records have for a slot whose tasks do not show one, if any. */
 export function recordedNodeOfSlot(
-  { service, volumes }: Subject,
+  service: Service,
+  volumes: VolumeLookup,
   slot: number,
-): readonly LeftVolumes[] {
+): LeftVolumes | undefined {
   const own = storageOf(service.spec?.task)
     .directories.flatMap((path) => volumes.directory(path)?.replicas ?? [])
     .find((one) => one.service === nameOf(service) && one.slot === slot);
   const host = volumes.node(own?.nodeId ?? "");
   const isExcluded = host && !nodeFits(host, service.spec?.task?.placement?.constraints ?? []);
   return own && !isExcluded
-    ? [{ nodeId: own.nodeId, hostname: own.hostname }]
-    : recordedNodeOf({ service, volumes });
+    ? { nodeId: own.nodeId, hostname: own.hostname }
+    : recordedNodeOf(service, volumes);
 }
 
-/** The node on which an earlier service or another replica has left the data of a service with one node; empty if there is none. */
-function recordedNodeOf({ service, volumes }: Subject): readonly LeftVolumes[] {
-  const { task = null } = service.spec ?? {};
-  if (storageOf(task).directories.length === 0 || !hasOneNode(service, volumes)) return [];
-  return recordedNodeAt(
-    { service, volumes },
-    storageAt(replicaOf(service, 1), volumes).directories,
-  );
+/** The node on which an earlier service or another replica has left the data of a service with one node, if any. */
+function recordedNodeOf(service: Service, volumes: VolumeLookup): LeftVolumes | undefined {
+  if (storageOf(service.spec?.task).directories.length === 0 || !hasOneNode(service, volumes))
+    return undefined;
+  return recordedNodeAt(service, volumes, storageAt(replicaOf(service, 1), volumes).directories);
 }
 
-/** The node in the first record of `paths` that applies to the service; empty if there is none. */
+/** The node in the first record of `paths` that applies to the service, if any. */
 export function recordedNodeAt(
-  { service, volumes }: Subject,
+  service: Service,
+  volumes: VolumeLookup,
   paths: readonly string[],
-): readonly LeftVolumes[] {
+): LeftVolumes | undefined {
   const { task = null } = service.spec ?? {};
   for (const path of paths) {
     const recorded = volumes.directory(path)?.node;
@@ -108,9 +103,9 @@ export function recordedNodeAt(
     const isEmpty =
       (reportOn(host, path)?.state ?? BindSourceState.FILLED) !== BindSourceState.FILLED;
     const isExcluded = host !== undefined && !nodeFits(host, task?.placement?.constraints ?? []);
-    if (recorded && !isEmpty && !isExcluded) return [recorded];
+    if (recorded && !isEmpty && !isExcluded) return recorded;
   }
-  return [];
+  return undefined;
 }
 
 /** The list with that node as the latest. */
