@@ -36,7 +36,7 @@ export function dataRulesOf(
   return {
     bindingOf: (slot) =>
       (service.meta ? undefined : byImport(ctx, slot)) ??
-      byVolumes(ctx, locator.locate(slot).volumes, false),
+      byVolumes(ctx, locator.volumesAt(slot), false),
     staysWithData: staysWithData(ctx),
     keptData: (task) => {
       if (spec?.placement?.scheduler && !staysWithData(ctx)) return undefined;

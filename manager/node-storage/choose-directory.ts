@@ -3,6 +3,7 @@ import { cleanPath } from "../../contract/bind-mount.ts";
 import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { askedPath, parentsOf, reportOn } from "../../model/data/bind-sources.ts";
 import { holdsData } from "../../model/data/copy-state.ts";
+import { Locator } from "../../model/data/locator.ts";
 import { replicasOf, slotCount } from "../../model/scale.ts";
 import { nameOf } from "../../model/owner.ts";
 import { intendedDataOf, separateCopiesOf, sharesData } from "../../model/data/shared-data.ts";
@@ -23,7 +24,7 @@ import { decidedBy } from "../store/asker.ts";
 import { recordDirectory, recordReplicas } from "../store/directory-record.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { dataOf, volumeLookupOf } from "../store/volume-lookup.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
 import {
   asTask,
   chosenName,
@@ -71,8 +72,10 @@ function isScaledAway(view: StoreView, replica: ChosenReplica): boolean {
 /** Whether the service has one replica, or several that use the directories of one node. */
 function hasOneCopy(view: StoreView, service: Service): boolean {
   if (slotsOf(view, service) <= 1) return true;
+  const locator = new Locator(service, volumeLookupOf(view));
   const homes = replicasIn(view, service).flatMap(
-    ({ slot }) => dataOf(view, service, slot).directories.copy?.nodeId ?? [],
+    (replica) =>
+      locator.locate(replica.slot, tasksOf(view, replica)).directories.copy?.nodeId ?? [],
   );
   return sharesData(service, volumeLookupOf(view)) && new Set(homes).size <= 1;
 }

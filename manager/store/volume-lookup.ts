@@ -69,7 +69,7 @@ export function volumeLookupAt(store: { readonly view: Tables }): VolumeLookup {
   };
 }
 
-/** Where the data of a replica is, with its stored tasks. */
+/** Where the data of a replica is, with its stored tasks. Slot 0, that of a global service, is answered from the records alone. */
 export function dataOf(view: StoreView, service: Service, slot: number): ReplicaData {
   const tasks = tasksInSlot(view, { serviceId: service.id, slot, nodeId: "" });
   return new Locator(service, volumeLookupOf(view)).locate(slot, tasks);

@@ -110,9 +110,9 @@ function bindingOf(
   const isSplit = home && !hasOwnCopy && recorded?.volumeNodeId !== home.nodeId;
   if (recorded) return isSplit && mustWait(ctx) ? waiting(VolumeWait.SPLIT) : recorded;
   // 3. The node of its last task. Once the records cover the slot, that matters only for a sticky or waiting task.
-  const isHeld =
+  const isPinned =
     isSticky(ctx.service) || tasks.some((task) => isWanted(task) && task.volumeNodeId !== "");
-  if (lastNode.copy && (!hasRecords || isHeld) && !followsReplicas(ctx, tasks, home)) {
+  if (lastNode.copy && (!hasRecords || isPinned) && !followsReplicas(ctx, tasks, home)) {
     // A task that crashes on its empty volume must not hide where the data is.
     const before = isRestart && !hasRecords ? lastNode.left[0] : null;
     if (isAwaited(ctx, lastNode.copy, mayLeave)) return boundTo(lastNode.copy.nodeId, before);

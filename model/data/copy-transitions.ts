@@ -3,6 +3,9 @@
  * make no other, whatever the records are before. Two rules follow from the table:
  * - Only a user's command supersedes a known copy. No task and no report of a node does.
  * - Only a user's command, or a comparison with the disks, makes a copy `confirmed` again.
+ * A machine that joins again breaks neither: its new record takes over the states that its earlier one had.
+ *
+ * A lock is not a state. It keeps new tasks off a copy while an operation works on it, and changes neither role nor trust.
  */
 import type { Role, Trust } from "./copy-state.ts";
 
@@ -12,7 +15,7 @@ export type CopyState = Role | Trust | "none";
 export type Transition = readonly [from: readonly CopyState[] | "any", to: readonly CopyState[]];
 
 export const TRANSITIONS = {
-  /** A task was assigned, has started or has ended (`task-use.ts`, `image-volume-use.ts`). */
+  /** A task was assigned, has started or has ended (`task-use.ts`, `image-volume-use.ts`). A one-off command claims as its service's task would. */
   task: [
     // Its replica has started there. For an outdated copy, the task was on its way before the copy became so.
     ["any", ["in-use"]],
@@ -74,7 +77,8 @@ export const TRANSITIONS = {
   ],
   /** `swarm volume choose` (`choice.ts`). The rivals are superseded, or forgotten if they or their nodes are gone. */
   choice: [["any", ["in-use", "unclaimed", "left-behind", "confirmed", "superseded", "none"]]],
-  /** This and the following write through `handover.ts`. */
+  /** An operation locks a copy that has no record yet. This and the following write through `handover.ts`. */
+  lock: [[["none"], ["unclaimed"]]],
   move: [
     ["any", ["incoming"]],
     // The filled target gets the claims of the source.
@@ -83,6 +87,9 @@ export const TRANSITIONS = {
     // The target is trusted, and the source's loss no longer matters.
     ["any", ["confirmed"]],
     [["missing"], ["gone-back"]],
+    // A volume on a device is not copied. The replica leaves it, and claims that of the target.
+    [["in-use"], ["left-behind"]],
+    [["none", "unclaimed", "left-behind"], ["in-use"]],
   ],
   /** A backup was restored into it. It keeps its claims. */
   restore: [

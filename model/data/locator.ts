@@ -145,16 +145,21 @@ export class Locator {
 
   /** @param tasks those of the slot. Without them, only the records answer */
   locate(slot: number, tasks: readonly Task[] = []): ReplicaData {
-    const service = this.#service;
-    const isLagging = !goesByRecords(service, tasks);
     return {
-      volumes: volumeSources(service.spec?.task).map((source) =>
-        this.#volume(source, replicaOf(service, slot), isLagging),
-      ),
+      volumes: this.volumesAt(slot, tasks),
       directories: this.#directories(slot, tasks),
       imageVolumes: this.#imageVolumes(slot, tasks),
       lastNode: this.#lastNode(tasks),
     };
+  }
+
+  /** Only the named volumes of {@link locate}, which is cheaper. */
+  volumesAt(slot: number, tasks: readonly Task[] = []): ReplicaData["volumes"] {
+    const service = this.#service;
+    const isLagging = !goesByRecords(service, tasks);
+    return volumeSources(service.spec?.task).map((source) =>
+      this.#volume(source, replicaOf(service, slot), isLagging),
+    );
   }
 
   #directories(slot: number, tasks: readonly Task[]): Location {

@@ -50,8 +50,9 @@ function checkOf(copy: VolumeCopy, task: Task, lookup: VolumeLookup, waits: bool
 /**
  * By name, the generation that each volume of the task must have, or its node does not prepare it. The leader learns only
  * with a heartbeat that a disk was put back to a snapshot, and may have sent a task by then. So it sends the generation of
- * each copy that the replica has claimed. If the record itself says that the task should not start there, it sends one
- * that no disk has, since nodes know no other way to refuse. The task's successor is then bound by the corrected records.
+ * each copy that the replica has claimed, unless the replica would start there anyway: under the default policy, on the
+ * volume's only copy. If the record itself says that the task should not start there, it sends a generation that no disk
+ * has, since nodes know no other way to refuse. The task's successor is then bound by the corrected records.
  */
 export function expectedGenerations(
   task: Task,

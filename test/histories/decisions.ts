@@ -113,6 +113,7 @@ const { values } = parseArgs({
   },
 });
 const seeds = Array.from({ length: Number(values.count) }, (_, at) => Number(values.from) + at);
+if (seeds.length === 0) throw new Error("--count must be at least 1");
 const names = seeds.flatMap((seed) => values.kind.map((kind) => `${kind}:${seed}`));
 if (values.print) console.log(await follow(values.print, print));
 else if (values.against) process.exitCode = (await compare(names, values.against)) ? 0 : 1;

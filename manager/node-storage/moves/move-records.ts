@@ -1,10 +1,10 @@
 /** What a move writes to the store, besides the holds of its replicas. */
 import { failedPrecondition } from "../../../lib/errors.ts";
-import { isOutdated, leftBy, usedBy } from "../../../model/data/copy-state.ts";
+import { isOutdated } from "../../../model/data/copy-state.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { hasEnded } from "../../../model/task-state.ts";
-import { claimOf, copyId, volumeKey } from "../../../model/data/volume-copies.ts";
+import { copyId, volumeKey } from "../../../model/data/volume-copies.ts";
 import { volumesOf } from "../../../model/data/volume-mounts.ts";
 import { isRecorded } from "../../../model/data/volume-use.ts";
 import type { Task, VolumeName } from "../../../proto/generated.ts";
@@ -12,7 +12,7 @@ import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { endsOf, mustBeFree, type MovePlan } from "./move-plan.ts";
 import { CopyDraft, type Moment } from "../records/copy-draft.ts";
-import { handOver, noteIncoming } from "../records/handover.ts";
+import { handOver, noteIncoming, noteSwitched } from "../records/handover.ts";
 import { replicaName } from "../replicas.ts";
 import { mayMountImageVolume } from "../../../model/data/image-volumes.ts";
 
@@ -80,14 +80,8 @@ export function handOverAll(tx: Transaction, plan: MovePlan, { nowMs, newId }: M
   for (const { from, to } of group.copied.map((volume) => endsOf(plan, volume)))
     handOver(tx, from, to, nowMs);
   const draft = new CopyDraft(tx.view);
-  for (const { from, to } of group.devices.map((volume) => endsOf(plan, volume)))
-    for (const { service, slot } of group.members) {
-      const replica = { service: nameOf(service), slot };
-      const copy = draft.get(from);
-      if (!copy || !claimOf(copy, replica)) continue;
-      draft.put(leftBy(copy, replica));
-      const fresh = draft.getOrMake(to, newId);
-      if (!isOutdated(fresh)) draft.put(usedBy(fresh, replica));
-    }
+  for (const volume of group.devices)
+    for (const { service, slot } of group.members)
+      noteSwitched(draft, endsOf(plan, volume), { service: nameOf(service), slot }, newId);
   draft.write(tx);
 }

@@ -209,8 +209,8 @@ class Chooser {
   /** The copies that the replica would start on, but has never used, as those of a renamed service. */
   #inheritedBy(replica: Replica, service: Service): readonly VolumeCopy[] {
     return new Locator(service, this.#lookup)
-      .locate(replica.slot)
-      .volumes.flatMap(({ copy }) => copy ?? [])
+      .volumesAt(replica.slot)
+      .flatMap(({ copy }) => copy ?? [])
       .filter((copy) => !claimOf(copy, replica))
       .flatMap((copy) => this.#draft.get(placeOf(copy)) ?? []);
   }

@@ -1,6 +1,13 @@
 /** The record changes of volume operations. Each is part of the transaction that restarts the replicas. */
 import { assert } from "../../../lib/assert.ts";
-import { hasFiles, isOutdated, superseded, withClaims } from "../../../model/data/copy-state.ts";
+import {
+  hasFiles,
+  isOutdated,
+  leftBy,
+  superseded,
+  usedBy,
+  withClaims,
+} from "../../../model/data/copy-state.ts";
 import {
   activeClaims,
   claimOf,
@@ -52,6 +59,12 @@ export function noteIncoming(
   const dataId = moved && (isEarlier || !hasFiles(copy)) ? moved.dataId : newId;
   const teamId = moved?.teamId || (copy.teamId && NO_TEAM);
   draft.put({ ...copy, teamId, state: State.INCOMING, claims: [], dataId });
+  draft.write(tx);
+}
+
+export function noteLocked(tx: Transaction, placed: PlacedVolume, newId: () => string): void {
+  const draft = new CopyDraft(tx.view);
+  draft.put({ ...draft.getOrMake(placed, newId), isLocked: true });
   draft.write(tx);
 }
 
@@ -113,6 +126,20 @@ export function handOver(
   else draft.put({ ...superseded(source), lostAtMs: 0 });
   if (isLeftBehind) noteRewound(draft, source);
   draft.write(tx);
+}
+
+/** The replica has moved without the data of `from`, which is on a device. It goes on with `to`. */
+export function noteSwitched(
+  draft: CopyDraft,
+  { from, to }: { readonly from: PlacedVolume; readonly to: PlacedVolume },
+  replica: Replica,
+  newId: () => string,
+): void {
+  const copy = draft.get(from);
+  if (!copy || !claimOf(copy, replica)) return;
+  draft.put(leftBy(copy, replica));
+  const fresh = draft.getOrMake(to, newId);
+  if (!isOutdated(fresh)) draft.put(usedBy(fresh, replica));
 }
 
 /** A backup was restored into the volume. Its replicas stay; a copy that was superseded is a candidate again. */

@@ -32,7 +32,7 @@ function newcomersTo(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] 
     );
     // A recovery holds them, and the next leader has to find them too.
     return [...new Set([...unplaced, ...(isAway ? service.holds : [])].map(({ slot }) => slot))]
-      .filter((slot) => locator.locate(slot).volumes.some(isIt))
+      .filter((slot) => locator.volumesAt(slot).some(isIt))
       .map((slot) => ({ service: nameOf(service), slot, hasLeft: false }));
   });
 }

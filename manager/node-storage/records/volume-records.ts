@@ -21,6 +21,7 @@ import type { StoreEvent, StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { Leases } from "../../node-work/leases.ts";
 import { listVolumesWork, type NodeCalls } from "../../node-work/node-calls.ts";
+import { noteLocked } from "./handover.ts";
 import { CopyDraft, type Moment, type PlacedVolume } from "./copy-draft.ts";
 import { neededBy } from "./needs.ts";
 import { noteReport, RECORD_CHANGES_MAX, rejoined, type NodeReport } from "./node-report.ts";
@@ -234,9 +235,7 @@ export class VolumeRecords implements Controller {
   async lock(placed: PlacedVolume, signal: AbortSignal): Promise<void> {
     if (!this.areKept) return;
     const build = (tx: Transaction): true => {
-      const draft = new CopyDraft(tx.view);
-      draft.put({ ...draft.getOrMake(placed, this.#moment().newId), isLocked: true });
-      draft.write(tx);
+      noteLocked(tx, placed, this.#moment().newId);
       return true;
     };
     while (!(await this.#write(build, decidedBy("a copy of volumes", signal))));

@@ -26,7 +26,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { RpcService } from "../../../proto/method.ts";
 import type { CommittedEntry, Proposed, RaftStatus } from "../../../raft/index.ts";
-import { checkCopyChange } from "../../sim/copy-transitions.ts";
+import { checkCopy } from "../../model/data/copy-changes.ts";
 import { failureLog } from "../../sim/failure-log.ts";
 import { Lane, SimClock, type Process } from "../../sim/raft/lane.ts";
 import type { Scheduler } from "../../sim/scheduler.ts";
@@ -141,7 +141,7 @@ export class SimManager implements Process, Server {
         if (event.kind === "task" && event.change !== ChangeKind.REMOVE)
           checkTransitions(event.old, event.object);
         else if (event.kind === "volumeCopy" && event.change !== ChangeKind.REMOVE)
-          checkCopyChange(event.old, event.object);
+          checkCopy(event.object);
     } catch (error) {
       this.fail(error);
     }

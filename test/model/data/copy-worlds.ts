@@ -9,7 +9,9 @@ import {
   handOver,
   noteGivenUp,
   noteIncoming,
+  noteLocked,
   noteRestored,
+  noteSwitched,
   noteWithdrawn,
 } from "../../../manager/node-storage/records/handover.ts";
 import { noteReport, rejoined } from "../../../manager/node-storage/records/node-report.ts";
@@ -257,9 +259,16 @@ export const WRITERS: Readonly<Record<Cause, readonly Writer[]>> = {
   ],
   comparison: [compare],
   choice: [choose],
+  lock: [(stage) => noteLocked(stage.tx, stage.place(0), moment.newId)],
   move: [
     (stage) => noteIncoming(stage.tx, stage.place(1), stage.place(0), stage.world.flag, "new"),
     (stage) => handOn(stage, State.INCOMING, false),
+    (stage) => {
+      const ends = { from: stage.place(1), to: stage.place(0) };
+      stage.draft((draft) =>
+        noteSwitched(draft, ends, { service: "shop_db", slot: 1 }, moment.newId),
+      );
+    },
   ],
   restore: [(stage) => noteRestored(stage.tx, stage.place(0), { dataId: "first", nowMs: 50 })],
   recovery: [

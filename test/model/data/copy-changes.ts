@@ -1,29 +1,31 @@
 /** Checks the changes of volumes' records against the table in model/data/copy-transitions.ts. */
-import { roleOf, trustOf } from "../../model/data/copy-state.ts";
+import { roleOf, trustOf } from "../../../model/data/copy-state.ts";
 import {
   TRANSITIONS,
   type Cause,
   type CopyState,
   type Transition,
-} from "../../model/data/copy-transitions.ts";
-import { activeClaims } from "../../model/data/volume-copies.ts";
-import type { VolumeCopy } from "../../proto/generated.ts";
-import { demand } from "./violation.ts";
+} from "../../../model/data/copy-transitions.ts";
+import { activeClaims } from "../../../model/data/volume-copies.ts";
+import type { VolumeCopy } from "../../../proto/generated.ts";
+import { demand } from "../../sim/violation.ts";
 
-/** No simulated machine joins again, and that cause would explain nearly anything. */
-const SIMULATED = (Object.keys(TRANSITIONS) as Cause[]).filter((cause) => cause !== "rejoining");
+/** @throws Violation if a replica uses a copy whose role says otherwise */
+export function checkCopy(copy: VolumeCopy): void {
+  const isSound = activeClaims(copy).length === 0 || roleOf(copy) === "in-use";
+  demand(isSound, "copy-in-use", () => `a replica uses ${JSON.stringify(copy)}`);
+}
 
 /**
  * The rows of the table that lead from `old` to `copy`.
- * @throws Violation if one of `causes` cannot, or a replica uses a copy whose role says otherwise
+ * @throws Violation if one of `causes` cannot, or {@link checkCopy} fails
  */
 export function checkCopyChange(
   old: VolumeCopy | undefined,
   copy: VolumeCopy | undefined,
-  causes: readonly Cause[] = SIMULATED,
+  causes: readonly Cause[],
 ): readonly Transition[] {
-  const isSound = !copy || activeClaims(copy).length === 0 || roleOf(copy) === "in-use";
-  demand(isSound, "copy-in-use", () => `a replica uses ${JSON.stringify(copy)}`);
+  if (copy) checkCopy(copy);
   const steps: [CopyState, CopyState][] = [
     [old ? roleOf(old) : "none", copy ? roleOf(copy) : "none"],
   ];
