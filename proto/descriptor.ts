@@ -7757,6 +7757,18 @@ export const descriptor = JSON.parse(`{
         "check": {
          "type": "string",
          "id": 663
+        },
+        "keepDaily": {
+         "type": "uint32",
+         "id": 1080
+        },
+        "keepWeekly": {
+         "type": "uint32",
+         "id": 1081
+        },
+        "keepMonthly": {
+         "type": "uint32",
+         "id": 1082
         }
        }
       },
@@ -9305,6 +9317,10 @@ export const descriptor = JSON.parse(`{
         "wasStopped": {
          "type": "bool",
          "id": 1010
+        },
+        "wasRequested": {
+         "type": "bool",
+         "id": 1080
         }
        }
       },

@@ -3505,6 +3505,10 @@ export interface VolumeBackup {
   readonly pauseLimitNs: number;
   /** A shell command that tests a restored set. Empty = there are no drills. */
   readonly check: string;
+  /** Beside `keep`, the last scheduled set of this many days, weeks and months stays, as in restic. */
+  readonly keepDaily: number;
+  readonly keepWeekly: number;
+  readonly keepMonthly: number;
 }
 
 export interface NetworkSpec {
@@ -4091,6 +4095,8 @@ export interface StoredBackup {
   readonly snapshotId: string;
   /** Whether a user had stopped its service then. */
   readonly wasStopped: boolean;
+  /** Whether a user asked for it. False for the schedule's, and if its keeper or leader was older than 0.6.0. */
+  readonly wasRequested: boolean;
 }
 
 /** One request about the backups that a node keeps. It needs the node feature `backups`. */

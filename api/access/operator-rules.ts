@@ -225,7 +225,9 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
   UpdateConfig: {
     any: "parallelism delayNs failureAction monitorNs maxFailureRatio order progressDeadlineNs",
   },
-  VolumeBackup: { any: "cron timeZone keep command stop timeoutNs pause pauseLimitNs check" },
+  VolumeBackup: {
+    any: "cron timeZone keep keepDaily keepWeekly keepMonthly command stop timeoutNs pause pauseLimitNs check",
+  },
 };
 
 function walk(name: keyof Messages, message: Tree, context: RuleContext): readonly string[] {
