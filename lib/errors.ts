@@ -70,6 +70,8 @@ export type ErrorCode = keyof typeof ERROR_CODES;
 
 /** Distinguishes errors with the same code, for callers that treat one of them specially. */
 export type ErrorReason =
+  /** An off-site repository refuses to delete. */
+  | "append-only"
   | "already-member"
   | "bad-join-token"
   | "bad-unlock-key"

@@ -39,3 +39,10 @@ export function causeIn(messages: string): string {
   while (kept.length > 1 && kept.join("; ").length > QUOTED_CHARS_MAX) kept.shift();
   return kept.join("; ");
 }
+
+/** Whether the storage has forbidden to delete a snapshot, as opposed to failing at it. */
+export function refusesDeletion(messages: string): boolean {
+  return /Remove\(<snapshot\/.*(\b40[13]\b|forbidden|denied|not permitted|unauthorized|not authorized)/i.test(
+    messages,
+  );
+}

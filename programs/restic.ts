@@ -9,13 +9,15 @@ import { localPackageManager } from "../contract/local-package-manager.ts";
 import { startProgram, type Program, type ProgramOptions } from "../lib/run-program.ts";
 import { write } from "../lib/stream-write.ts";
 import {
+  APPEND_ONLY,
   checkAccess,
   type Repository,
   type RepositoryAccess,
+  type Saved,
   type Snapshot,
   type SnapshotLabel,
 } from "../contract/offsite/repository.ts";
-import { causeIn } from "./restic-messages.ts";
+import { causeIn, refusesDeletion } from "./restic-messages.ts";
 
 /** The list of about 50,000 snapshots fits. */
 const OUTPUT_CHARS_MAX = 64 << 20;
@@ -30,6 +32,8 @@ const LIST_MS = 10 * 60_000;
 /** An entry of `restic snapshots --json`. */
 interface Listed {
   readonly id: string;
+  readonly tree: string;
+  readonly time: string;
   readonly hostname: string;
   readonly paths: readonly string[];
   readonly tags?: readonly string[];
@@ -72,13 +76,15 @@ export class Restic implements Repository {
     await this.#run(["init"], { signal, timeoutMs: OPEN_MS });
   }
 
-  async list(tag: string, signal: AbortSignal): Promise<readonly Snapshot[]> {
-    const args = ["snapshots", "--json", "--no-lock", `--tag=${tag}`];
+  async list(anyOf: readonly string[], signal: AbortSignal): Promise<readonly Snapshot[]> {
+    const args = ["snapshots", "--json", "--no-lock", ...anyOf.map((tag) => `--tag=${tag}`)];
     const listed = JSON.parse(await this.#run(args, { signal, timeoutMs: LIST_MS })) as
       | readonly Listed[]
       | null;
-    return (listed ?? []).map(({ id, hostname, paths: [path = ""], tags = [] }) => ({
+    return (listed ?? []).map(({ id, tree, time, hostname, paths: [path = ""], tags = [] }) => ({
       id,
+      tree,
+      timeMs: Date.parse(time),
       host: hostname,
       file: path.replace(/^\//, ""),
       tags,
@@ -89,7 +95,7 @@ export class Restic implements Repository {
     label: SnapshotLabel,
     content: AsyncIterable<Uint8Array>,
     signal: AbortSignal,
-  ): Promise<Snapshot> {
+  ): Promise<Saved> {
     const args = [
       "backup",
       "--json",
@@ -101,14 +107,11 @@ export class Restic implements Repository {
     ];
     const output = await this.#runLocking(args, { signal }, content);
     const [, id] = /"snapshot_id":"(\w+)"/.exec(output) ?? [];
-    if (id) return { ...label, id };
+    if (id) return { id, file: label.file };
     throw failedPrecondition("restic has not named the new snapshot: install 0.14 or later");
   }
 
-  async *read(
-    { id, file }: Pick<Snapshot, "id" | "file">,
-    signal: AbortSignal,
-  ): AsyncIterable<Uint8Array> {
+  async *read({ id, file }: Saved, signal: AbortSignal): AsyncIterable<Uint8Array> {
     const program = this.#start(["dump", "--no-lock", id, `/${file}`], { signal });
     program.child.stdin?.end();
     try {
@@ -119,12 +122,25 @@ export class Restic implements Repository {
     }
   }
 
-  addTag(tag: string, ids: readonly string[], signal: AbortSignal): Promise<void> {
-    return this.#change(["tag", `--add=${tag}`], ids, signal);
-  }
-
-  forget(ids: readonly string[], signal: AbortSignal): Promise<void> {
-    return this.#change(["forget"], ids, signal);
+  async forget(ids: readonly string[], signal: AbortSignal): Promise<void> {
+    for (let at = 0; at < ids.length; at += IDS_AT_ONCE) {
+      const some = ids.slice(at, at + IDS_AT_ONCE);
+      await this.#unlock(signal);
+      const program = this.#start(["forget", ...some], { signal, timeoutMs: LIST_MS }, () => {});
+      program.child.stdin?.end();
+      // Its status says little: 0.18 ends with 0 when it has deleted nothing.
+      await ended(program).catch(() => signal.throwIfAborted());
+      const left = await this.list([], signal);
+      if (!left.some((one) => some.some((id) => one.id.startsWith(id)))) continue;
+      if (refusesDeletion(program.messages()))
+        throw failedPrecondition("the repository is append-only: it refuses to delete snapshots", {
+          details: { reason: APPEND_ONLY },
+        });
+      await ended(program);
+      throw failedPrecondition(
+        `restic has not deleted the snapshots: ${causeIn(program.messages()) || "it gave no reason"}`,
+      );
+    }
   }
 
   async pruneAndCheck(signal: AbortSignal): Promise<void> {
@@ -132,16 +148,8 @@ export class Restic implements Repository {
     await this.#runLocking(["check", "--quiet"], { signal });
   }
 
-  async #change(
-    args: readonly string[],
-    ids: readonly string[],
-    signal: AbortSignal,
-  ): Promise<void> {
-    for (let at = 0; at < ids.length; at += IDS_AT_ONCE)
-      await this.#runLocking([...args, ...ids.slice(at, at + IDS_AT_ONCE)], {
-        signal,
-        timeoutMs: LIST_MS,
-      });
+  async #unlock(signal: AbortSignal): Promise<void> {
+    await this.#run(["unlock"], { signal, timeoutMs: LIST_MS });
   }
 
   /**
@@ -151,10 +159,10 @@ export class Restic implements Repository {
    */
   async #runLocking(
     args: readonly string[],
-    options: ProgramOptions,
+    options: ProgramOptions & { readonly signal: AbortSignal },
     input?: AsyncIterable<Uint8Array>,
   ): Promise<string> {
-    await this.#run(["unlock"], { ...options, timeoutMs: LIST_MS });
+    await this.#unlock(options.signal);
     return this.#run(args, options, input);
   }
 

@@ -16,22 +16,32 @@ export interface SnapshotLabel {
 
 export interface Snapshot extends SnapshotLabel {
   readonly id: string;
+  /** The hash of its content. Unlike the ID, it survives `restic tag` and `restic copy`. */
+  readonly tree: string;
+  /** By the clock of the machine that saved it. */
+  readonly timeMs: number;
 }
+
+/** A snapshot that has just been saved. Its ID may be abbreviated. */
+export type Saved = Pick<Snapshot, "id" | "file">;
+
+/** The reason of the error with which a repository refuses to delete. */
+export const APPEND_ONLY = "append-only";
 
 export interface Repository {
   /** Throws `not-found` if there is no repository at that place, and another error if it cannot be opened. */
   open(signal: AbortSignal): Promise<void>;
   create(signal: AbortSignal): Promise<void>;
-  list(tag: string, signal: AbortSignal): Promise<readonly Snapshot[]>;
+  /** The snapshots that have one of the tags. */
+  list(tags: readonly string[], signal: AbortSignal): Promise<readonly Snapshot[]>;
   /** If this process dies meanwhile, a snapshot with only the beginning of `content` may be left. */
   save(
     label: SnapshotLabel,
     content: AsyncIterable<Uint8Array>,
     signal: AbortSignal,
-  ): Promise<Snapshot>;
-  read(snapshot: Pick<Snapshot, "id" | "file">, signal: AbortSignal): AsyncIterable<Uint8Array>;
-  /** The snapshots get new IDs. */
-  addTag(tag: string, ids: readonly string[], signal: AbortSignal): Promise<void>;
+  ): Promise<Saved>;
+  read(snapshot: Saved, signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /** Returns only if the snapshots are gone. The error has the reason {@link APPEND_ONLY} if the storage forbids that. */
   forget(ids: readonly string[], signal: AbortSignal): Promise<void>;
   /** Deletes the data of forgotten snapshots, and checks that the others have theirs. */
   pruneAndCheck(signal: AbortSignal): Promise<void>;

@@ -1,19 +1,21 @@
 /**
- * Format 1 of Skep's snapshots in a repository (docs/decisions/0035-off-site-copies.md). Each has one file: the swarm's state,
- * or the archive of a volume. Its host names the writer, and a tag describes the file.
+ * Formats 1 and 2 of Skep's snapshots in a repository (docs/decisions/0035-off-site-copies.md). The host of a snapshot names
+ * its writer, and a tag describes its content. It counts only once a marker names it, which is a small snapshot itself.
  */
+import { createHash } from "node:crypto";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import type { Snapshot, SnapshotLabel } from "./repository.ts";
 
-/** On all snapshots of this format. */
-export const FORMAT_TAG = "skep-1";
+/** Each snapshot has one of them. Skep 0.5.0 lists only the first, so it never takes the others for debris. */
+export const FORMAT_TAGS = ["skep-1", "skep-2"] as const;
 
-/** Added when the file is known to be complete. Others are never read. */
-export const WHOLE_TAG = "whole";
+/** Format 1 has no markers, and added this tag instead. Tagging deletes a snapshot, which a repository may refuse. */
+const WHOLE_TAG = "whole";
 
 const ABOUT = "about:";
 const STATE_FILE = "swarm.backup";
+const NAME_CHARS = 16;
 const HOST = /^skep-(\w+)-(\d+)$/;
 
 /** How many copies of the state are kept: the latest, and the last one of each day. */
@@ -31,52 +33,121 @@ export interface Writer {
   readonly sinceMs: number;
 }
 
-export interface StateSnapshot extends Snapshot, Writer {
-  readonly takenAtMs: number;
-  /** Above that of every state that the repository had before, whoever wrote it. Clocks may be wrong, so this gives the order. */
+type About = Readonly<Record<string, unknown>>;
+
+/** A snapshot, with what the rest of the repository says about it. */
+export interface Entry extends Snapshot {
+  readonly format: 1 | 2;
+  /** What markers call it. It changes with the writer, the description and the content. */
+  readonly name: string;
+  /** `debris` may be cut off, and is never read. A marker that names nothing any more is debris too, except a writer's latest. */
+  readonly kind: "whole" | "marker" | "debris";
+  /** What {@link labelOf} was given. It is empty for debris. */
+  readonly about: About;
+  /**
+   * That of its marker, which is above all that the repository had before. Clocks may be wrong, so this gives the order.
+   * In format 1, only states have one; it is 0 for the rest.
+   */
   readonly serial: number;
+}
+
+export interface StateSnapshot extends Entry, Writer {
+  readonly takenAtMs: number;
 }
 
 export function hostOf({ clusterId, sinceMs }: Writer): string {
   return `skep-${clusterId}-${sinceMs}`;
 }
 
-/** The label of a file that `about` describes. A tag cannot contain a comma, so that is encoded. */
+/** The label of content that `about` describes. A tag cannot contain a comma, so that is encoded. */
 export function labelOf(writer: Writer, file: string, about: object): SnapshotLabel {
   const encoded = Buffer.from(JSON.stringify(about)).toString("base64url");
-  return { host: hostOf(writer), file, tags: [FORMAT_TAG, ABOUT + encoded] };
+  return { host: hostOf(writer), file, tags: [FORMAT_TAGS[1], ABOUT + encoded] };
 }
 
-/** What {@link labelOf} was given. It is empty unless the file is complete. */
-export function aboutOf({ tags }: Snapshot): Readonly<Record<string, unknown>> {
-  const tag = tags.find((one) => one.startsWith(ABOUT));
-  if (!tag || !tags.includes(WHOLE_TAG)) return {};
-  return JSON.parse(Buffer.from(tag.slice(ABOUT.length), "base64url").toString()) as Record<
-    string,
-    unknown
-  >;
+export function stateLabel(writer: Writer, takenAtMs: number): SnapshotLabel {
+  return labelOf(writer, STATE_FILE, { takenAtMs });
 }
 
-/** @param earlier the repository's snapshots, of all writers */
-export function stateLabel(
+/** The label of the marker that makes `complete` count. `all` is the whole repository, with every writer's snapshots. */
+export function markerLabel(
   writer: Writer,
-  takenAtMs: number,
-  earlier: readonly Snapshot[],
+  complete: readonly Entry[],
+  all: readonly Entry[],
 ): SnapshotLabel {
-  const [latest] = statesAmong(earlier);
-  return labelOf(writer, STATE_FILE, { takenAtMs, serial: (latest?.serial ?? 0) + 1 });
+  const serial = all.reduce((most, one) => Math.max(most, one.serial), 0) + 1;
+  const hasState = complete.some(({ file }) => file === STATE_FILE);
+  const follows = hasState ? statesAmong(all).filter(({ format }) => format === 1) : [];
+  const names = (entries: readonly Entry[]): readonly string[] => entries.map(({ name }) => name);
+  // `restic forget --keep-last` thins out the snapshots of one path, so each marker has its own.
+  return labelOf(writer, `marker-${serial}`, {
+    serial,
+    whole: names(complete),
+    follows: names(follows),
+  });
+}
+
+function decoded(tag: string): About {
+  try {
+    const text = Buffer.from(tag.slice(ABOUT.length), "base64url").toString();
+    return { ...(JSON.parse(text) as About) };
+  } catch {
+    return {}; // Skep has not written it, and it must not keep the others from being read
+  }
+}
+
+function namesIn(list: unknown): readonly unknown[] {
+  return Array.isArray(list) ? list : [];
+}
+
+/** What a snapshot says about itself. */
+function claimOf(snapshot: Snapshot): Entry {
+  const { host, tree, tags } = snapshot;
+  const tag = tags.find((one) => one.startsWith(ABOUT)) ?? "";
+  const about = decoded(tag);
+  const format = tags.includes(FORMAT_TAGS[1]) ? 2 : 1;
+  const digest = createHash("sha256").update(`${host} ${tag} ${tree}`).digest("hex");
+  const serial = Number.isSafeInteger(about["serial"]) ? Number(about["serial"]) : 0;
+  const kind = format === 2 && "whole" in about ? "marker" : "whole";
+  return { ...snapshot, format, name: digest.slice(0, NAME_CHARS), kind, about, serial };
+}
+
+/** Tells the complete snapshots from the others. It needs all snapshots of a writer. */
+export function entriesOf(snapshots: readonly Snapshot[]): readonly Entry[] {
+  const claims = snapshots.map(claimOf);
+  const markers = claims.filter(({ kind }) => kind === "marker");
+  markers.sort((a, b) => a.serial - b.serial);
+  const markerOf = new Map(
+    markers.flatMap((one) => namesIn(one.about["whole"]).map((name) => [name, one] as const)),
+  );
+  // A writer's latest marker stays, or its serial could be used again.
+  const latest = new Map(markers.map((one) => [one.host, one]));
+  const needed = new Set([...latest.values(), ...claims.map(({ name }) => markerOf.get(name))]);
+  return claims.map((claim) => {
+    const debris: Entry = { ...claim, kind: "debris", about: {}, serial: 0 };
+    if (claim.format === 1) return claim.tags.includes(WHOLE_TAG) ? claim : debris;
+    if (claim.kind === "marker") return needed.has(claim) ? claim : debris;
+    const marker = markerOf.get(claim.name);
+    return marker ? { ...claim, serial: marker.serial } : debris;
+  });
 }
 
 /** The complete copies of a swarm's state, the newest first. */
-export function statesAmong(snapshots: readonly Snapshot[]): readonly StateSnapshot[] {
-  const states = snapshots.flatMap((snapshot) => {
-    const [, clusterId, since] = HOST.exec(snapshot.host) ?? [];
-    const { takenAtMs, serial = 0 } = aboutOf(snapshot);
-    return snapshot.file === STATE_FILE && clusterId && typeof takenAtMs === "number"
-      ? [{ ...snapshot, clusterId, sinceMs: Number(since), takenAtMs, serial: Number(serial) }]
+export function statesAmong(entries: readonly Entry[]): readonly StateSnapshot[] {
+  const states = entries.flatMap((entry) => {
+    const [, clusterId, since] = HOST.exec(entry.host) ?? [];
+    const { takenAtMs } = entry.about;
+    return entry.file === STATE_FILE && clusterId && typeof takenAtMs === "number"
+      ? [{ ...entry, clusterId, sinceMs: Number(since), takenAtMs }]
       : [];
   });
-  return states.sort((a, b) => b.serial - a.serial || b.takenAtMs - a.takenAtMs);
+  states.sort((a, b) => b.serial - a.serial || b.takenAtMs - a.takenAtMs);
+  // Skep 0.5.0 may have led again, and its serials ignore format 2. What the latest marker has not seen came after it.
+  const latest = states.find(({ format }) => format === 2);
+  const marker = entries.find(({ about }) => namesIn(about["whole"]).includes(latest?.name));
+  const seen = new Set(namesIn(marker?.about["follows"]));
+  const rank = ({ format, name }: Entry): number => (format === 2 ? 1 : seen.has(name) ? 2 : 0);
+  return states.sort((a, b) => rank(a) - rank(b));
 }
 
 /**

@@ -1,33 +1,80 @@
 import assert from "node:assert/strict";
-import { checkAccess } from "../../contract/offsite/repository.ts";
+import { checkAccess, type Snapshot } from "../../contract/offsite/repository.ts";
 import {
   chooseState,
+  entriesOf,
   expiredStates,
+  markerLabel,
   stateLabel,
   statesAmong,
 } from "../../contract/offsite/snapshots.ts";
 
 const DAY_MS = 24 * 3_600_000;
 
-function state(id: string, takenAtMs: number, sinceMs = 0, clusterId = "c1") {
-  const label = stateLabel({ clusterId, sinceMs }, takenAtMs, []);
-  const tags: readonly string[] = [...label.tags, "whole"];
-  return { ...label, id, tags };
+/** A state as Skep 0.5.0 wrote it. */
+function state(id: string, takenAtMs: number, sinceMs = 0, clusterId = "c1", serial = 1): Snapshot {
+  const about = Buffer.from(JSON.stringify({ takenAtMs, serial })).toString("base64url");
+  const tags = ["skep-1", `about:${about}`, "whole"];
+  return {
+    id,
+    tree: id,
+    timeMs: 0,
+    host: `skep-${clusterId}-${sinceMs}`,
+    file: "swarm.backup",
+    tags,
+  };
 }
-const choose = (snapshots: ReturnType<typeof state>[], id = "") =>
-  chooseState(statesAmong(snapshots), id).id;
+const WRITER = { clusterId: "c1", sinceMs: 0 };
+const unmarked = (id: string, takenAtMs: number): Snapshot => ({
+  ...stateLabel(WRITER, takenAtMs),
+  id,
+  tree: id,
+  timeMs: 0,
+});
+/** Adds a state and its marker. */
+function write(all: Snapshot[], id: string, takenAtMs: number): void {
+  all.push(unmarked(id, takenAtMs));
+  const entries = entriesOf(all);
+  all.push({
+    ...markerLabel(WRITER, entries.slice(-1), entries),
+    id: `marker-${id}`,
+    tree: "",
+    timeMs: 0,
+  });
+}
+const statesOf = (snapshots: readonly Snapshot[]) => statesAmong(entriesOf(snapshots));
+const choose = (snapshots: readonly Snapshot[], id = "") => chooseState(statesOf(snapshots), id).id;
 
 describe("the copies of a swarm's state in a repository", () => {
-  it("are read in format 1", () => {
-    const tags = ["skep-1", "about:eyJ0YWtlbkF0TXMiOjV9", "whole"];
-    const stored = { id: "a", host: "skep-c1-3", file: "swarm.backup", tags };
-    assert.deepEqual(statesAmong([stored]), [
-      { ...stored, clusterId: "c1", sinceMs: 3, takenAtMs: 5, serial: 0 },
-    ]);
+  it("keep their order when Skep 0.5.0 leads in between, whatever the serials and dates", () => {
+    const all = [state("first", 9, 0, "c1", 7)];
+    write(all, "second", 8);
+    assert.equal(choose(all), "second");
+    all.splice(0, 1, state("third", 7));
+    assert.equal(choose(all), "third");
+    write(all, "fourth", 6);
+    assert.equal(choose(all), "fourth");
+  });
+
+  it("count after restic has given them new IDs, but not with other content or a tag that is not Skep's", () => {
+    const all: Snapshot[] = [{ ...unmarked("foreign", 1), tags: ["skep-2", "about:?"] }];
+    write(all, "a", 1);
+    assert.equal(choose(all.map((one) => ({ ...one, id: "copied" }))), "copied");
+    assert.deepEqual(statesOf(all.map((one) => ({ ...one, tree: "shortened" }))), []);
+  });
+
+  it("leave their markers as debris, except the latest", () => {
+    const all: Snapshot[] = [];
+    for (const id of ["a", "b"]) write(all, id, 1);
+    const left = entriesOf(all.filter(({ id }) => id.startsWith("marker")));
+    assert.deepEqual(
+      left.map(({ kind }) => kind),
+      ["debris", "marker"],
+    );
   });
 
   it("count only when they are whole", () => {
-    const part = { ...stateLabel({ clusterId: "c1", sinceMs: 0 }, 9, []), id: "part" };
+    const part = unmarked("part", 9);
     assert.equal(choose([state("old", 1), part]), "old");
     assert.throws(() => choose([part]), /has no copy of a swarm's state/);
   });
@@ -51,21 +98,18 @@ describe("the copies of a swarm's state in a repository", () => {
     const hourly = Array.from({ length: 40 * 24 }, (_, hour) =>
       state(`h${hour}`, hour * 3_600_000),
     );
-    const all = statesAmong(hourly);
+    const all = statesOf(hourly);
     const expired = new Set(expiredStates(all));
     const kept = all.filter((one) => !expired.has(one)).map(({ id }) => id);
     assert.deepEqual([kept.length, kept.slice(0, 4)], [32, ["h959", "h958", "h957", "h935"]]);
   });
 
   it("expire in the order in which they were written, whatever their dates are", () => {
-    const written: ReturnType<typeof state>[] = [];
+    const written: Snapshot[] = [];
     const days = [9_999, ...Array.from({ length: 29 }, (_, at) => 100 + at), 5];
-    for (const day of days) {
-      const label = stateLabel({ clusterId: "c1", sinceMs: 0 }, day * DAY_MS, written);
-      written.push({ ...label, id: `day${day}`, tags: [...label.tags, "whole"] });
-    }
+    for (const day of days) write(written, `day${day}`, day * DAY_MS);
     assert.deepEqual(
-      expiredStates(statesAmong(written)).map(({ id }) => id),
+      expiredStates(statesOf(written)).map(({ id }) => id),
       ["day9999"],
     );
     assert.equal(choose(written), "day5");

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { buffer } from "node:stream/consumers";
 import type { Repository, Snapshot, SnapshotLabel } from "../../contract/offsite/repository.ts";
+import { entriesOf, type Entry } from "../../contract/offsite/snapshots.ts";
 
 const unexpected = () => assert.fail("this swarm makes no off-site copies");
 
@@ -17,6 +18,10 @@ export class MemoryRepository implements Repository {
   before: (call: string) => unknown = () => {};
   #count = 0;
 
+  get entries(): readonly Entry[] {
+    return entriesOf(this.snapshots);
+  }
+
   async open(): Promise<void> {
     await this.before("open");
   }
@@ -25,14 +30,15 @@ export class MemoryRepository implements Repository {
     await this.before("create");
   }
 
-  async list(tag: string): Promise<readonly Snapshot[]> {
+  async list(anyOf: readonly string[]): Promise<readonly Snapshot[]> {
     await this.before("list");
-    return this.snapshots.filter(({ tags }) => tags.includes(tag));
+    return this.snapshots.filter(({ tags }) => tags.some((tag) => anyOf.includes(tag)));
   }
 
   async save(label: SnapshotLabel, content: AsyncIterable<Uint8Array>): Promise<Snapshot> {
     await this.before("save");
-    const saved = { ...label, id: `s${++this.#count}`, content: await buffer(content) };
+    const id = `s${++this.#count}.`;
+    const saved = { ...label, id, tree: id, timeMs: 0, content: await buffer(content) };
     this.snapshots.push(saved);
     return saved;
   }
@@ -41,13 +47,6 @@ export class MemoryRepository implements Repository {
     await this.before("read");
     yield (this.snapshots.find((one) => one.id === id && one.file === file) ?? assert.fail(id))
       .content;
-  }
-
-  async addTag(tag: string, ids: readonly string[]): Promise<void> {
-    await this.before("addTag");
-    this.snapshots = this.snapshots.map((one) =>
-      ids.includes(one.id) ? { ...one, id: `s${++this.#count}`, tags: [...one.tags, tag] } : one,
-    );
   }
 
   async forget(ids: readonly string[]): Promise<void> {

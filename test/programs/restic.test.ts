@@ -19,6 +19,7 @@ cd "$RESTIC_REPOSITORY"
 case "$*" in
   unlock) exec rm -f stale ;;
   unlock*) exec rm -f stale live ;;
+  snapshots*) if [ -e live ]; then echo '[{"id":"abc","paths":[]}]'; else echo "[]"; fi; exit ;;
   *--no-lock*) exec echo "[]" ;;
 esac
 if [ -e stale ] || [ -e live ]; then cat refusal >&2; exit 1; fi
@@ -34,7 +35,6 @@ describe("restic's locks", () => {
   let restic: Restic;
   const calls = {
     save: () => restic.save(label, Readable.from([Buffer.from("row")]), signal),
-    addTag: () => restic.addTag("whole", ["abc"], signal),
     forget: () => restic.forget(["abc"], signal),
     pruneAndCheck: () => restic.pruneAndCheck(signal),
   };
@@ -68,7 +68,7 @@ describe("restic's locks", () => {
   it("do not stop what a restore needs", async () => {
     fs.writeFileSync(join(dir, "live"), "");
     await restic.open(signal);
-    assert.deepEqual(await restic.list("tag", signal), []);
+    assert.equal((await restic.list(["tag"], signal)).length, 1);
     const read = Readable.from(restic.read({ id: "abc", file: "rows" }, signal));
     assert.equal((await read.toArray()).join(""), "[]\n");
   });

@@ -10,7 +10,7 @@ import type { Endpoint } from "../../client/transport/endpoint.ts";
 import type { Host } from "../../client/hosts/host.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { stateLabel, WHOLE_TAG } from "../../contract/offsite/snapshots.ts";
+import { entriesOf, markerLabel, stateLabel } from "../../contract/offsite/snapshots.ts";
 import { contextOf, words, type World } from "../cli/harness.ts";
 import { NOW } from "../cli/objects.ts";
 import { MemoryRepository } from "../fakes/repository.ts";
@@ -72,10 +72,11 @@ function filesIn(dir: string): readonly string[] {
 /** Its snapshots are `older` and `newer`. */
 function repositoryWithStates(): MemoryRepository {
   const repository = new MemoryRepository();
-  repository.snapshots = ["older", "newer"].map((id, takenAtMs) => {
-    const label = stateLabel({ clusterId: "c1", sinceMs: 0 }, takenAtMs, []);
-    return { ...label, id, tags: [...label.tags, WHOLE_TAG], content: Buffer.from("state") };
-  });
+  const writer = { clusterId: "c1", sinceMs: 0 };
+  const rest = { tree: "", timeMs: 0, content: Buffer.from("state") };
+  const states = ["older", "newer"].map((id, at) => ({ ...stateLabel(writer, at), ...rest, id }));
+  const marker = markerLabel(writer, entriesOf(states), []);
+  repository.snapshots = [...states, { ...marker, ...rest, id: "marker" }];
   return repository;
 }
 

@@ -13,7 +13,8 @@ import { ago } from "../../../lib/ago.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import type { RepositoryAccess } from "../../../contract/offsite/repository.ts";
 import { Restic } from "../../../programs/restic.ts";
-import { chooseState, FORMAT_TAG, statesAmong } from "../../../contract/offsite/snapshots.ts";
+import { listEntries } from "../../../contract/offsite/entries.ts";
+import { chooseState, statesAmong } from "../../../contract/offsite/snapshots.ts";
 import {
   accessBody,
   addRepositoryFlags,
@@ -60,7 +61,7 @@ async function restoreState(
   const repository = context.openRepository?.(access) ?? new Restic(access);
   await repository.open(signal);
   const state = chooseState(
-    statesAmong(await repository.list(FORMAT_TAG, signal)),
+    statesAmong(await listEntries(repository, signal)),
     flags.snapshot ?? "",
   );
   const age = ago(new Date(state.takenAtMs).toISOString(), clock.now()).toLowerCase();

@@ -1,14 +1,9 @@
 /** The copies of volumes' backups in the off-site repository, as files of the catalog. */
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { SwarmError } from "../../../lib/errors.ts";
-import type { Repository, Snapshot, SnapshotLabel } from "../../../contract/offsite/repository.ts";
-import {
-  aboutOf,
-  FORMAT_TAG,
-  hostOf,
-  labelOf,
-  type Writer,
-} from "../../../contract/offsite/snapshots.ts";
+import { listEntries } from "../../../contract/offsite/entries.ts";
+import type { Repository, SnapshotLabel } from "../../../contract/offsite/repository.ts";
+import { hostOf, labelOf, type Entry, type Writer } from "../../../contract/offsite/snapshots.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
 import type { DataModules } from "../modules.ts";
@@ -51,8 +46,8 @@ export function requireSite(modules: DataModules): Site {
 export async function listSnapshots(
   { repository, hosts }: Site,
   signal: AbortSignal,
-): Promise<readonly Snapshot[]> {
-  return (await repository.list(FORMAT_TAG, signal)).filter(({ host }) => hosts.has(host));
+): Promise<readonly Entry[]> {
+  return (await listEntries(repository, signal)).filter(({ host }) => hosts.has(host));
 }
 
 /** Some versions of restic cannot save a file in a directory from standard input. Only restic encrypts the archive. */
@@ -60,7 +55,7 @@ function fileNameOf({ id }: StoredBackup): string {
   return id.replaceAll("/", "_").replace(/\.enc$/, "");
 }
 
-/** What format 1 of the labels has of a backup. */
+/** What a label has of a backup. */
 const LABEL_FIELDS: readonly (keyof StoredBackup)[] = [
   "id",
   "sizeBytes",
@@ -80,9 +75,9 @@ export function backupLabel(writer: Writer, file: StoredBackup): SnapshotLabel {
 }
 
 /** The complete copies of backups. */
-export function backupsAmong(snapshots: readonly Snapshot[]): readonly StoredBackup[] {
+export function backupsAmong(snapshots: readonly Entry[]): readonly StoredBackup[] {
   return snapshots.flatMap((snapshot) => {
-    const backup = aboutOf(snapshot)["backup"] as Fields<StoredBackup> | undefined;
+    const backup = snapshot.about["backup"] as Fields<StoredBackup> | undefined;
     const place = { nodeId: OFFSITE, hostname: OFFSITE, snapshotId: snapshot.id };
     return parseBackupId(backup?.id ?? "") ? [make("StoredBackup", { ...backup, ...place })] : [];
   });

@@ -1,13 +1,14 @@
 /** One attempt to bring the off-site repository up to date. */
 import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
 import { failedPrecondition, isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { markWhole } from "../../../contract/offsite/entries.ts";
+import type { Saved } from "../../../contract/offsite/repository.ts";
 import {
+  entriesOf,
   expiredStates,
-  FORMAT_TAG,
   hostOf,
   stateLabel,
   statesAmong,
-  WHOLE_TAG,
 } from "../../../contract/offsite/snapshots.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
 import { nameOf } from "../../../model/owner.ts";
@@ -58,9 +59,9 @@ class CopyRun {
     const problems = [...this.#outOfReach(catalog, copies)];
     for (const set of setsToCopy(store.view, catalog.backups, copies, clock.now()))
       try {
-        const ids: string[] = [];
-        for (const files of set) ids.push(await this.#copyBackup(files));
-        await this.#site.repository.addTag(WHOLE_TAG, ids, signal);
+        const saved: Saved[] = [];
+        for (const files of set) saved.push(await this.#copyBackup(files));
+        await markWhole(this.#site, saved, signal);
       } catch (error) {
         if (!(error instanceof Unreadable)) throw error;
         // A set may have expired since it was listed.
@@ -82,10 +83,14 @@ class CopyRun {
       ),
       ...expiredStates(statesAmong(own)).map(({ id }) => id),
     ]);
-    const ids = own
-      .filter(({ id, tags }) => surplus.has(id) || !tags.includes(WHOLE_TAG))
-      .map(({ id }) => id);
-    await this.#site.repository.forget(ids, signal);
+    const kept = entriesOf(own.filter(({ id }) => !surplus.has(id)));
+    // Judged without the surplus, so that its markers go with it.
+    const debris = kept.filter(({ kind }) => kind === "debris");
+    const going = [...own.filter(({ id }) => surplus.has(id)), ...debris];
+    await this.#site.repository.forget(
+      going.map(({ id }) => id),
+      signal,
+    );
   }
 
   async pruneAndCheck(): Promise<void> {
@@ -100,27 +105,25 @@ class CopyRun {
     const { signal, report } = this.#attempt;
     report({ step: "offsite-state" });
     const saved = await repository.save(
-      stateLabel(writer, clock.now(), await repository.list(FORMAT_TAG, signal)),
+      stateLabel(writer, clock.now()),
       await state.backUp(signal),
       signal,
     );
     await state.prove(repository.read(saved, signal), signal);
-    await repository.addTag(WHOLE_TAG, [saved.id], signal);
+    await markWhole(this.#site, [saved], signal);
   }
 
-  /** Copies the first of a backup's files that can be read, and returns the ID of its snapshot. */
-  async #copyBackup(files: readonly StoredBackup[]): Promise<string> {
+  /** Copies the first of a backup's files that can be read. */
+  async #copyBackup(files: readonly StoredBackup[]): Promise<Saved> {
     const { repository, writer } = this.#site;
     let failure: unknown;
     for (const file of files)
       try {
-        return (
-          await repository.save(
-            backupLabel(writer, file),
-            this.#archiveIn(file),
-            this.#attempt.signal,
-          )
-        ).id;
+        return await repository.save(
+          backupLabel(writer, file),
+          this.#archiveIn(file),
+          this.#attempt.signal,
+        );
       } catch (error) {
         if (!(error instanceof Unreadable)) throw error;
         failure = error;

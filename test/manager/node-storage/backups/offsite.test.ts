@@ -32,7 +32,7 @@ describe("off-site copies", () => {
     world.store.update((tx) => tx.update("offsite", { ...offsite(), ...fields }));
   const copy = () => copyNow(operations, world.modules, world.client());
   const copies = () =>
-    backupsAmong(world.repository.snapshots)
+    backupsAmong(world.repository.entries)
       .map(({ id }) => id)
       .sort();
   const onNodes = () => world.backupsOn("m1").map((file) => file.split("/volumes/").at(-1));
@@ -75,16 +75,16 @@ describe("off-site copies", () => {
     await copy();
     assert.equal(copies().length, 4);
     assert.deepEqual(copies(), onNodes());
-    const before = backupsAmong(world.repository.snapshots);
+    const before = backupsAmong(world.repository.entries);
     await copy();
-    assert.deepEqual(backupsAmong(world.repository.snapshots), before);
+    assert.deepEqual(backupsAmong(world.repository.entries), before);
     // The latest three, and the last of the day before.
-    assert.equal(statesAmong(world.repository.snapshots).length, 4);
+    assert.equal(statesAmong(world.repository.entries).length, 4);
     assert.equal(offsite().status?.copiedAtMs, world.clock.now());
   });
 
   describe("with a wrong clock", () => {
-    const states = () => statesAmong(world.repository.snapshots);
+    const states = () => statesAmong(world.repository.entries);
     const shiftClock = (byMs: number) => {
       const now = world.clock.now.bind(world.clock);
       world.clock.now = () => now() + byMs;
@@ -144,14 +144,14 @@ describe("off-site copies", () => {
     await copy();
     const [before, { status }] = [copies(), offsite()];
     await backUp("third");
-    // The state, the first volume, and then the second.
-    failAt("save", 3);
+    // The state, its marker, the first volume, and then the second.
+    failAt("save", 4);
     await assert.rejects(copy(), /node m1: the storage is down/);
     assert.deepEqual(copies(), before);
     assert.deepEqual(offsite().status, { ...status, error: "node m1: the storage is down" });
     await copy();
     assert.deepEqual(copies(), onNodes());
-    assert.ok(world.repository.snapshots.every(({ tags }) => tags.includes("whole")));
+    assert.ok(world.repository.entries.every(({ kind }) => kind !== "debris"));
     assert.equal(offsite().status?.error, "");
   });
 
@@ -183,7 +183,7 @@ describe("off-site copies", () => {
       await backUp(rows);
       await copy();
     }
-    assert.deepEqual(world.repository.snapshots.map(({ id }) => id).slice(0, 3), original);
+    assert.deepEqual(world.repository.snapshots.map(({ id }) => id).slice(0, 5), original);
     assert.equal(copies().length, 6);
     await change({ restoredAtMs: [] });
     const { backups } = await findBackups(world.modules, "db", world.client().signal);
