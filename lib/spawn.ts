@@ -26,8 +26,9 @@ export const spawn = ((
 export function failureOfSync(
   [file = "", ...args]: readonly string[],
   timeoutMs: number,
+  env?: NodeJS.ProcessEnv,
 ): string | undefined {
   const stdio = withoutInheritedFiles(["ignore", "ignore", "pipe"]);
-  const ran = spawnSync(file, args, { stdio, timeout: timeoutMs, killSignal: "SIGKILL" });
+  const ran = spawnSync(file, args, { stdio, env, timeout: timeoutMs, killSignal: "SIGKILL" });
   return ran.status === 0 ? undefined : (ran.error?.message ?? String(ran.stderr).trim());
 }

@@ -10,10 +10,10 @@ import type { ChildProcess } from "node:child_process";
 import type { BaseModules } from "./base-modules.ts";
 import { every, type Cancel } from "./clock.ts";
 import { messageOf } from "./errors.ts";
-import { spawn } from "./spawn.ts";
+import { failureOfSync, spawn } from "./spawn.ts";
 
-/** How long a process may hang, unless its unit has a `WatchdogSec`. */
-const HANG_MAX_MS = 60_000;
+/** How long a process may hang, in seconds, unless `SKEP_WATCHDOG_SEC` says otherwise. */
+const HANG_S = { default: 60, min: 6, max: 86_400 };
 /** The shell judges that time in rounds, and a pause of the machine counts as one at most. */
 const ROUNDS = 6;
 const BEATS_PER_ROUND = 2;
@@ -21,20 +21,23 @@ const BEATS_PER_ROUND = 2;
 const CPU_WEIGHT = 3;
 /** Pause before a shell that has ended is started again. */
 const RETRY_MS = 60_000;
+const NOTIFY_MAX_MS = 10_000;
+const NOT_RUNNING = "the watchdog does not run, so a hang would not be noticed";
 
 /**
  * Defines `watch PID PROC_DIR ROUND_SECONDS ROUND_TICKS`, which reads heartbeats from standard input until it ends. A tick
  * is 10 ms, as in proc_pid_stat(5). While heartbeats arrive, it starts no program. A round without one counts
  *
- * - not at all if the unit is frozen, or the process has waited for its memory to be read from disk;
- * - by the CPU time used if a thread runs, or waits for a core or a disk;
+ * - not at all if the unit is frozen, a thread waits for a disk, or the process has waited for its memory to be read;
+ * - by the CPU time used if a thread runs, or waits for a core;
  * - in full if the process is stopped, or all its threads sleep.
+ *
+ * After `set`, $1 is the state, $10 the number of major faults, and $12 and $13 the CPU time. A status above 128 is a timeout.
  */
 export const WATCH_SCRIPT = `
 tell() { systemd-notify --no-block --pid="$pid" "$@"; }
 watch() {
   pid=$1 proc=$2 seconds=$3 round=$4 hung=0 cpu=0 faults=0
-  [[ -z $WATCHDOG_USEC ]] || tell WATCHDOG_USEC=0
   while :; do
     read -r -t "$seconds"
     status=$?
@@ -44,12 +47,15 @@ watch() {
     if ((status == 0)); then hung=0
     elif grep -qs 'frozen 1' "/sys/fs/cgroup$(sed -n 's/^0:://p' "$proc/cgroup" 2>/dev/null)/cgroup.events"; then :
     elif ((paged > 0)); then :
-    elif [[ $1 != [Tt] ]] && grep -qs ') [RD] ' "$proc"/task/*/stat; then
+    elif [[ $1 == [Tt] ]]; then ((hung += round))
+    elif grep -qs ') D ' "$proc"/task/*/stat; then :
+    elif grep -qs ') R ' "$proc"/task/*/stat; then
       ((used *= ${CPU_WEIGHT}, hung += used < round ? used : round))
     else ((hung += round))
     fi
     ((hung >= ${ROUNDS} * round)) || continue
-    tell --status="hung for $((hung / 100)) s, in state $1" WATCHDOG=trigger || kill -KILL "$pid"
+    why="hung for $((hung / 100)) s, in state $1"
+    tell --status="$why" WATCHDOG=trigger || { echo "Watchdog request failed, killing $pid: $why" >&2; kill -KILL "$pid"; }
     hung=0
   done
 }
@@ -63,6 +69,37 @@ interface Watched {
   readonly env: NodeJS.ProcessEnv;
 }
 
+/** The time that the unit asks for. One that is too short would kill a healthy process at every start. */
+function hangMsOf(env: NodeJS.ProcessEnv, { log }: WatchdogModules): number {
+  const { SKEP_WATCHDOG_SEC: own, WATCHDOG_USEC: timer } = env;
+  const seconds = Number(own || Number(timer) / 1e6 || HANG_S.default);
+  if (seconds >= HANG_S.min && seconds <= HANG_S.max) return seconds * 1_000;
+  log.warn(
+    { seconds: own || seconds, ...HANG_S },
+    "the watchdog's time is not a number of seconds in its range, so the default is used",
+  );
+  return HANG_S.default * 1_000;
+}
+
+/** Switches off the timer of a `WatchdogSec` that an admin has added. It must not depend on the shell, which may not run. */
+function stopTimer({ pid, env }: Watched, { log }: WatchdogModules): void {
+  log.warn(
+    { hint: "replace it with Environment=SKEP_WATCHDOG_SEC=SECONDS" },
+    "the unit has WatchdogSec, which can kill a process that starts slowly",
+  );
+  // It blocks, so that the rest of the start does not compete with it.
+  const failure = failureOfSync(
+    ["systemd-notify", `--pid=${pid}`, "WATCHDOG_USEC=0"],
+    NOTIFY_MAX_MS,
+    env,
+  );
+  if (failure !== undefined)
+    log.error(
+      { reason: failure },
+      "systemd will kill this process: remove WatchdogSec from the unit",
+    );
+}
+
 export class SystemdWatchdog {
   readonly #watched: Watched;
   readonly #modules: WatchdogModules;
@@ -72,10 +109,10 @@ export class SystemdWatchdog {
   #cancelRetry: Cancel | undefined;
   #shell: ChildProcess | undefined;
 
-  private constructor(watched: Watched, modules: WatchdogModules) {
+  private constructor(watched: Watched, hangMs: number, modules: WatchdogModules) {
     this.#watched = watched;
     this.#modules = modules;
-    this.#roundMs = (Number(watched.env["WATCHDOG_USEC"]) / 1_000 || HANG_MAX_MS) / ROUNDS;
+    this.#roundMs = hangMs / ROUNDS;
     this.#stopBeats = every(modules.clock, this.#roundMs / BEATS_PER_ROUND, () => this.#beat());
     this.#startShell();
   }
@@ -85,10 +122,17 @@ export class SystemdWatchdog {
    * another service. Removes them from `env`, so that no child or task gets them.
    */
   static start({ pid, env }: Watched, modules: WatchdogModules): SystemdWatchdog | undefined {
-    const { PATH, NOTIFY_SOCKET, WATCHDOG_USEC, SYSTEMD_EXEC_PID } = env;
-    if (!NOTIFY_SOCKET || SYSTEMD_EXEC_PID !== `${pid}`) return undefined;
+    const unit = { ...env };
+    const { PATH, NOTIFY_SOCKET, WATCHDOG_PID, SYSTEMD_EXEC_PID } = unit;
+    if (!NOTIFY_SOCKET) return undefined;
     for (const name of ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]) delete env[name];
-    return new SystemdWatchdog({ pid, env: { PATH, NOTIFY_SOCKET, WATCHDOG_USEC } }, modules);
+    const watched = { pid, env: { PATH, NOTIFY_SOCKET } };
+    if (WATCHDOG_PID === `${pid}`) stopTimer(watched, modules);
+    if (SYSTEMD_EXEC_PID === `${pid}`)
+      return new SystemdWatchdog(watched, hangMsOf(unit, modules), modules);
+    if (SYSTEMD_EXEC_PID === undefined)
+      modules.log.warn({ reason: "it needs systemd 248 or later" }, NOT_RUNNING);
+    return undefined;
   }
 
   /** Until cancelled, the process also counts as hung while another thread does not answer `ask`. An error is an answer. */
@@ -120,7 +164,7 @@ export class SystemdWatchdog {
   #startShell(): void {
     const { pid, env } = this.#watched;
     // In a scope of its own, it is not stopped together with the unit's processes, and lasts through a shutdown.
-    const scope = `--scope --quiet --collect --unit=skep-watchdog-${pid} --description=skep-watchdog
+    const scope = `--scope --quiet --collect --no-ask-password --unit=skep-watchdog-${pid} --description=skep-watchdog
       --property=DefaultDependencies=no`;
     // Without --norc, bash reads ~/.bashrc if its input is a socket.
     const args = [...scope.split(/\s+/), "--", "bash", "--norc", "-s", "skep-watchdog"];
@@ -147,7 +191,7 @@ export class SystemdWatchdog {
   #retry(reason: string): void {
     const { clock, log } = this.#modules;
     this.#shell = undefined;
-    log.warn({ reason }, "the watchdog does not run, so a hang would not be noticed");
+    log.warn({ reason }, NOT_RUNNING);
     this.#cancelRetry = clock.after(RETRY_MS, () => this.#startShell());
   }
 }

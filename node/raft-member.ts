@@ -122,7 +122,7 @@ export async function openRaftMember(
     { ...modules, stateMachine },
     signal,
   );
-  // Raft's thread answers this from memory, also without a quorum or a working disk.
+  // Raft's thread answers this from memory, also without a quorum. The watchdog does not count its waits for the disk.
   const unwatch = modules.watchdog?.watchThread(() => raft.latencies(new AbortController().signal));
   if (unwatch) raft.closed().then(unwatch, unwatch);
   // Admission can take long, and a root rotation does not wait for it.

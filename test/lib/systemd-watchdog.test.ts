@@ -100,6 +100,7 @@ describe("the watchdog under systemd", () => {
     ["reports it later if it gets little CPU time", times(12, { states: "SR", ticks: 170 }), [12]],
     ["spares a process that waits for a core", times(12, { states: "RS", ticks: 20 }), []],
     ["spares one that waits for a disk", times(7, { states: "SD" }), []],
+    ["spares it while another thread works", times(7, { states: "RD", ticks: 1_000 }), []],
     ["spares one that swaps", times(7, { states: "RS", ticks: 1_000, faults: 3 }), []],
     ["counts a long pause of the machine as one round", [{ states: "R", ticks: 90_000 }], []],
     [
@@ -113,23 +114,71 @@ describe("the watchdog under systemd", () => {
 
   /** Watches a real process, which sends no heartbeat because the clock stands still. */
   function watchSilentChild(): ChildProcess {
-    program("systemd-run", 'while [ "$1" != -- ]; do shift; done; shift; exec "$@"');
+    // Its rounds are shortened to 10 ms.
+    const shorten = "sed -u 's/ 10 1000$/ 0.01 1/'";
+    program(
+      "systemd-run",
+      `while [ "$1" != -- ]; do shift; done; shift; ${shorten} | "$@" 2>${dir}/journal`,
+    );
     child = spawn("sleep", ["600"]);
-    start(child.pid!, unitEnv(child.pid!, { WATCHDOG_USEC: "60000" }));
+    start(child.pid!);
     return child;
   }
 
-  it("replaces systemd's timer if the unit has WatchdogSec, and reports as the main process", async () => {
+  it("reports as the main process", async () => {
     const { pid } = watchSilentChild();
     await eventually("systemd is told", () => read("told").includes("trigger"));
-    const [first, second = ""] = read("told").split("\n");
-    assert.equal(first, `--no-block --pid=${pid} WATCHDOG_USEC=0`);
-    assert.match(second, new RegExp(`^--no-block --pid=${pid} --status=hung .* WATCHDOG=trigger$`));
+    assert.match(
+      read("told"),
+      new RegExp(`^--no-block --pid=${pid} --status=hung .* WATCHDOG=trigger\n`),
+    );
+  });
+
+  const TIMER = { WATCHDOG_USEC: "30000000", WATCHDOG_PID: "7" };
+  for (const [where, more] of Object.entries({
+    "although the shell fails": {},
+    "of a systemd that is too old for the shell": { SYSTEMD_EXEC_PID: undefined },
+  }))
+    it(`stops the timer of WatchdogSec ${where}`, () => {
+      program("systemd-notify", `echo "$NOTIFY_SOCKET $*" >>${dir}/told`);
+      program("systemd-run", "exit 1");
+      start(7, unitEnv(7, { ...TIMER, ...more }));
+      assert.equal(read("told"), `${dir}/notify --pid=7 WATCHDOG_USEC=0\n`);
+      assert.match(logged.join(), /SKEP_WATCHDOG_SEC.*the unit has WatchdogSec/);
+    });
+
+  it("says so if that timer cannot be stopped", () => {
+    program("systemd-notify", "echo refused >&2; exit 1");
+    program("systemd-run", "exit 1");
+    start(7, unitEnv(7, TIMER));
+    assert.match(logged.join(), /refused.*remove WatchdogSec/);
+  });
+
+  const TIMES: readonly (readonly [NodeJS.ProcessEnv, number, boolean])[] = [
+    [{ ...TIMER, SKEP_WATCHDOG_SEC: "300" }, 50, false],
+    [TIMER, 5, false],
+    [{ SKEP_WATCHDOG_SEC: "1" }, 10, true],
+    [{ SKEP_WATCHDOG_SEC: "5min" }, 10, true],
+  ];
+  for (const [env, roundS, isRefused] of TIMES)
+    it(`has rounds of ${roundS} s with ${JSON.stringify(env)}`, async () => {
+      start(7, unitEnv(7, env))?.[Symbol.dispose]();
+      await eventually("the shell ends", () => fs.existsSync(path.join(dir, "ended")));
+      assert.equal(read("input"), `${WATCH_SCRIPT}watch 7 /proc/7 ${roundS} ${roundS * 100}\n`);
+      assert.equal(logged.join().includes("the default is used"), isRefused);
+    });
+
+  it("warns of a systemd that is too old, and hides its socket all the same", () => {
+    const env = unitEnv(7, { SYSTEMD_EXEC_PID: undefined });
+    assert.equal(start(7, env), undefined);
+    assert.equal(env["NOTIFY_SOCKET"], undefined);
+    assert.match(logged.join(), /systemd 248.*the watchdog does not run/);
   });
 
   it("kills the process itself if systemd cannot be told", async () => {
     program("systemd-notify", "exit 1");
     assert.deepEqual(await once(watchSilentChild(), "exit"), [null, "SIGKILL"]);
+    assert.match(read("journal"), /^Watchdog request failed, killing \d+: hung for/);
   });
 
   it("sends heartbeats only while the other threads answer", async () => {
@@ -164,8 +213,9 @@ describe("the watchdog under systemd", () => {
   });
 
   it("does nothing without systemd, with an older unit, or as the child of another service", () => {
-    for (const env of [{}, { SYSTEMD_EXEC_PID: "7" }, unitEnv(6)])
+    for (const env of [{}, { SYSTEMD_EXEC_PID: "7" }, unitEnv(6, { ...TIMER, WATCHDOG_PID: "6" })])
       assert.equal(start(7, env), undefined);
+    assert.deepEqual([read("told"), logged], ["", []]);
     assert.equal(clock.pending, 0);
   });
 

@@ -94,7 +94,8 @@ describe("processes that hang, and machines that only seem to", function () {
     before(async () => {
       machine.write("/root/preload.cjs", PRELOAD);
       const dropIn = (unit: string): string => `/etc/systemd/system/${unit}.service.d/short.conf`;
-      const limit = `[Service]\nWatchdogSec=${LIMIT_S}\n`;
+      // An admin's WatchdogSec must kill nothing. These tests last several times as long.
+      const limit = `[Service]\nEnvironment=SKEP_WATCHDOG_SEC=${LIMIT_S}\nWatchdogSec=20\n`;
       for (const unit of UNITS) machine.write(dropIn(unit), limit);
       machine.write(
         dropIn("swarmd"),
