@@ -38,3 +38,10 @@ export function defaultPaths(user: {
     socket: path.join(runtime ? path.join(runtime, "swarm") : stateDir, "swarm.sock"),
   };
 }
+
+/** By unit, the file in which its watchdog notes a hang. */
+export const HANG_NOTES = {
+  swarmd: "/run/swarmd.hung",
+  "skep-fabric": "/run/skep-fabric.hung",
+  "skep-docker": "/run/skep-docker.hung",
+} as const;

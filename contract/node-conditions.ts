@@ -202,6 +202,12 @@ export const CONDITIONS = {
     text: "a part of swarmd keeps failing",
     ...AT_ONCE,
   },
+  "process-hung": {
+    type: "Daemon",
+    effect: "none",
+    text: "a process has hung and was restarted",
+    ...AT_ONCE,
+  },
 } as const satisfies Record<string, ConditionRule>;
 
 export type ConditionReason = keyof typeof CONDITIONS;

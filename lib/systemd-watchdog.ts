@@ -25,8 +25,9 @@ const NOTIFY_MAX_MS = 10_000;
 const NOT_RUNNING = "the watchdog does not run, so a hang would not be noticed";
 
 /**
- * Defines `watch PID PROC_DIR ROUND_SECONDS ROUND_TICKS`, which reads heartbeats from standard input until it ends. A tick
- * is 10 ms, as in proc_pid_stat(5). While heartbeats arrive, it starts no program. A round without one counts
+ * Defines `watch PID PROC_DIR ROUND_SECONDS ROUND_TICKS`, which reads heartbeats from standard input until it ends, and
+ * notes a hang in the file `$HANG_NOTE`. A tick is 10 ms, as in proc_pid_stat(5). While heartbeats arrive, it starts no
+ * program. A round without one counts
  *
  * - not at all if the unit is frozen, a thread waits for a disk, or the process has waited for its memory to be read;
  * - by the CPU time used if a thread runs, or waits for a core;
@@ -55,6 +56,7 @@ watch() {
     fi
     ((hung >= ${ROUNDS} * round)) || continue
     why="hung for $((hung / 100)) s, in state $1"
+    echo "$why" >"$HANG_NOTE"
     tell --status="$why" WATCHDOG=trigger || { echo "Watchdog request failed, killing $pid: $why" >&2; kill -KILL "$pid"; }
     hung=0
   done
@@ -120,13 +122,18 @@ export class SystemdWatchdog {
   /**
    * Undefined unless this is the main process of a unit with `NotifyAccess`: variables that were inherited belong to
    * another service. Removes them from `env`, so that no child or task gets them.
+   * @param note the file that tells of the latest hang, after the process has been restarted
    */
-  static start({ pid, env }: Watched, modules: WatchdogModules): SystemdWatchdog | undefined {
+  static start(
+    { pid, env }: Watched,
+    note: string,
+    modules: WatchdogModules,
+  ): SystemdWatchdog | undefined {
     const unit = { ...env };
     const { PATH, NOTIFY_SOCKET, WATCHDOG_PID, SYSTEMD_EXEC_PID } = unit;
     if (!NOTIFY_SOCKET) return undefined;
     for (const name of ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]) delete env[name];
-    const watched = { pid, env: { PATH, NOTIFY_SOCKET } };
+    const watched = { pid, env: { PATH, NOTIFY_SOCKET, HANG_NOTE: note } };
     if (WATCHDOG_PID === `${pid}`) stopTimer(watched, modules);
     if (SYSTEMD_EXEC_PID === `${pid}`)
       return new SystemdWatchdog(watched, hangMsOf(unit, modules), modules);

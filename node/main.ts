@@ -3,7 +3,12 @@ import path from "node:path";
 import { cancelled } from "../lib/abort.ts";
 import { every, systemClock, type Cancel } from "../lib/clock.ts";
 import { currentUser } from "../lib/current-user.ts";
-import { defaultPaths, SYSTEM_CONFIG, SYSTEM_STATE } from "../contract/default-paths.ts";
+import {
+  defaultPaths,
+  HANG_NOTES,
+  SYSTEM_CONFIG,
+  SYSTEM_STATE,
+} from "../contract/default-paths.ts";
 import { exitStatus, messageOf } from "../lib/errors.ts";
 import { lingerAdvice } from "../contract/advice.ts";
 import { openLog, type Logger } from "../lib/log.ts";
@@ -90,7 +95,7 @@ async function run(options: SwarmdOptions, isValidation: boolean): Promise<void>
   if (options.configFile) log.info({ file: options.configFile }, "read the configuration file");
   const starting = new AbortController();
   const stopped = stopSignal(log);
-  using watchdog = SystemdWatchdog.start(process, { clock: systemClock, log });
+  using watchdog = SystemdWatchdog.start(process, HANG_NOTES.swarmd, { clock: systemClock, log });
   const modules = { clock: systemClock, random: systemRandom, log, version: VERSION, watchdog };
   const tracer = await openTraces({ ...modules, hostname: options.hostname });
   const swarmd = await Swarmd.open(options, { ...modules, tracer }, (error) => fail(log, error));

@@ -29,6 +29,8 @@ import { askManagers, probeManagers } from "./ask-managers.ts";
 import { compareState } from "./compare-state.ts";
 import type { Disk } from "./disk.ts";
 import { reportFaults } from "./fault-conditions.ts";
+import { reportHangs } from "./hang-conditions.ts";
+import { HANG_NOTES } from "../contract/default-paths.ts";
 import { hostAddresses } from "./host-facts.ts";
 import { dataPathOf, lostAddresses, transferAddressOf } from "./own-addresses.ts";
 import type { ManagerRole, ManagerRoleModules, ManagerRoleStart } from "./manager-role.ts";
@@ -373,6 +375,10 @@ export class Member {
     const observe = (found: readonly Observation[]): void =>
       worker.conditions.observe("faults", found);
     if (faults) this.#scope.run((signal) => reportFaults({ faults, isManager, observe }, signal));
+    const { clock, watchdog } = this.#modules;
+    const observeHangs = (found: readonly Observation[]): void =>
+      worker.conditions.observe("hangs", found);
+    if (watchdog) this.#scope.run((signal) => reportHangs(HANG_NOTES, clock, observeHangs, signal));
   }
 
   /**

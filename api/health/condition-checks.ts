@@ -68,6 +68,10 @@ const ADVICE: Readonly<Record<AdvisedReason, Advice>> = {
   "memory-pressure": { level: "warning", command: () => "ps -eo rss,comm --sort=-rss | head" },
   "node-cloned": { level: "broken", command: () => LEAVE, isElsewhere: true },
   "loop-failing": { level: "broken", command: () => SHOW_LOG },
+  "process-hung": {
+    level: "warning",
+    command: (unit) => `journalctl --unit ${unit} | grep -B 20 'Watchdog request'`,
+  },
   "node-is-clone": { level: "broken", command: () => LEAVE },
 };
 

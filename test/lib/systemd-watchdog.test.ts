@@ -42,7 +42,7 @@ describe("the watchdog under systemd", () => {
   });
   const start = (pid: number, env = unitEnv(pid)): SystemdWatchdog | undefined => {
     const log = openLog({ destination: { write: (line: string) => void logged.push(line) } });
-    return (watchdog = SystemdWatchdog.start({ pid, env }, { clock, log }));
+    return (watchdog = SystemdWatchdog.start({ pid, env }, path.join(dir, "note"), { clock, log }));
   };
 
   beforeEach(() => {
@@ -88,7 +88,7 @@ describe("the watchdog under systemd", () => {
         cd ${dir}/$((++number)) 2>/dev/null && return $(<status)
       }
       watch none . 10 1000`;
-    const env = { PATH: process.env["PATH"] };
+    const env = { PATH: process.env["PATH"], HANG_NOTE: path.join(dir, "note") };
     const out = execFileSync("bash", ["--norc", "-c", script], { encoding: "utf8", env });
     return out.split("\n").filter(Boolean).map(Number);
   }
@@ -178,6 +178,7 @@ describe("the watchdog under systemd", () => {
   it("kills the process itself if systemd cannot be told", async () => {
     program("systemd-notify", "exit 1");
     assert.deepEqual(await once(watchSilentChild(), "exit"), [null, "SIGKILL"]);
+    assert.ok(fs.readdirSync(dir).includes("note"), "the hang is noted");
     assert.match(read("journal"), /^Watchdog request failed, killing \d+: hung for/);
   });
 

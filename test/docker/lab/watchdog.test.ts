@@ -90,6 +90,16 @@ describe("processes that hang, and machines that only seem to", function () {
   it("restarts stopped processes, with the units as they are installed", () =>
     restarts(UNITS, () => machine.run(`systemctl kill --signal=STOP ${UNITS.join(" ")}`)));
 
+  it("shows these restarts in the doctor", () =>
+    until(
+      "the doctor names all units",
+      async () => {
+        const said = await machine.run("swarm doctor || true");
+        return UNITS.every((unit) => said.includes(`has hung and was restarted (${unit})`));
+      },
+      RESTART_MS,
+    ));
+
   describe("with a shorter time", () => {
     before(async () => {
       machine.write("/root/preload.cjs", PRELOAD);

@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, openSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { HANG_NOTES } from "../../../contract/default-paths.ts";
 import { every, systemClock as clock } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/errors.ts";
 import { LOG_FILE_CHECK_MS, rotateLogFile } from "../../../lib/log-file.ts";
@@ -41,7 +42,7 @@ const isActivated = process.env["LISTEN_PID"] === `${process.pid}`;
 const requests = { open: 0, waiting: 0, lastMs: clock.monotonic() };
 let isExiting = false;
 
-SystemdWatchdog.start(process, { clock, log });
+SystemdWatchdog.start(process, HANG_NOTES["skep-fabric"], { clock, log });
 mkdirSync(dir, { recursive: true, mode: 0o700 });
 every(
   clock,
