@@ -9162,6 +9162,10 @@ export const descriptor = JSON.parse(`{
         "troubled": {
          "type": "bool",
          "id": 241
+        },
+        "partial": {
+         "type": "bool",
+         "id": 242
         }
        }
       },

@@ -4031,6 +4031,8 @@ export interface ListVolumesWork {
   readonly recorded: boolean;
   /** In a user's request: only the recorded copies of the volumes that have a VolumeTrouble, with recent sizes. */
   readonly troubled: boolean;
+  /** In a user's request: if records cannot be read, answers with what is known, and says so in `unasked`. */
+  readonly partial: boolean;
 }
 
 /** Sends an image as `docker save` writes it. */

@@ -100,7 +100,7 @@ async function readCluster(reader: Reader): Promise<Partial<Facts>> {
 async function readVolumes(reader: Reader, nodes: readonly Node[] = []): Promise<Facts["volumes"]> {
   if (!nodes.some(({ ManagerStatus }) => ManagerStatus?.Leader)) return undefined;
   const found = await reader.settled("the records of volumes", "GET /skep/v1/volumes", {
-    query: { troubled: true },
+    query: { troubled: true, partial: true },
   });
   // No node is asked, so one is skipped only if its records cannot be read.
   const [skipped] = found?.SkippedNodes ?? [];

@@ -114,6 +114,8 @@ export type VolumesQuery = {
   readonly recorded?: boolean;
   /** Lists only copies with a `Trouble`. */
   readonly troubled?: boolean;
+  /** If records cannot be read, lists what is known instead of failing, and says so in `SkippedNodes`. For display only. */
+  readonly partial?: boolean;
 };
 
 /** Needed only if several volumes have the name. */

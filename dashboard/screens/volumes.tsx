@@ -64,7 +64,7 @@ const SET_COLUMNS: readonly Column<BackupSet>[] = [
 /** The volumes of all nodes, and their backups. Both are expensive to list, so they are read again only after an action. */
 export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
   const { done, caller, may } = usePage();
-  const answer = useAnswer("GET /skep/v1/volumes", { query: { size: true } }, done);
+  const answer = useAnswer("GET /skep/v1/volumes", { query: { size: true, partial: true } }, done);
   const backups = useAnswer("GET /skep/v1/volume-backups", {}, done);
   const sets = setsOf(backups.value?.Backups ?? [], swarm.services);
   // A volume of the same name may hold other data, so the lineage has to match.

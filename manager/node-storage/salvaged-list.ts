@@ -28,8 +28,8 @@ function idOf({ nodeId, volume }: NodeVolume): string {
 
 /**
  * Describes each volume alone. The result says that it is incomplete, and protects every volume, because the records may
- * be outdated. Operations on data never use it.
- * @throws `error`, which has ended the usual list, unless it is a bug that can be reported
+ * be outdated. Only a caller that asks for it gets it: one that guards data takes a missing volume or user for no data.
+ * @throws `error`, which has ended the usual list, unless the request is `partial` and it is a bug that can be reported
  */
 export async function salvagedList(
   modules: DataModules,
@@ -42,6 +42,7 @@ export async function salvagedList(
     throw error;
   log.error({ err: error }, "the volumes could not be listed completely");
   faults.failed(listingOf(request), error);
+  if (!request.partial) throw error;
   const isAsked = !request.recorded && !request.troubled;
   const found = isAsked ? await askForVolumes(modules, request, signal) : make("Inventory");
   const { view } = store;

@@ -209,7 +209,7 @@ describe("a bad record", () => {
     const bad = [...harness.store.view.volumeCopy.all()].find(({ name }) => name === "bad");
     const repair = spoil(bad, "claims");
     const { signal } = new AbortController();
-    const request = make("ListVolumesWork");
+    const request = make("ListVolumesWork", { partial: true });
     const list = await shownVolumes(cluster.modules, request, signal).catch((error: unknown) =>
       salvagedList(cluster.modules, request, error, signal),
     );

@@ -4,11 +4,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LOCAL, type Person } from "../../api/access/person.ts";
 import { openApiServer } from "../../api/index.ts";
+import type { SwarmVolumes } from "../../contract/api/data-types.ts";
 import type { Health } from "../../contract/api/skep-types.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { Faults } from "../../lib/faults.ts";
 import { silentLog } from "../../lib/log.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { copyId } from "../../model/data/volume-copies.ts";
 import { reportFaults } from "../../node/fault-conditions.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
 import { call } from "../../tools/demo/api.ts";
@@ -49,7 +51,7 @@ describe("a manager whose list of volumes keeps failing", () => {
     assert.ok(manager);
     assert.deepEqual(failing(await doctor()), []);
     const { store } = manager;
-    const id = "damaged";
+    const id = copyId(node.localState().nodeId, { runtime: "other", name: "data" });
     await store.update((tx) =>
       tx.create(
         "volumeCopy",
@@ -57,6 +59,7 @@ describe("a manager whose list of volumes keeps failing", () => {
           id,
           name: "data",
           runtime: "other",
+          isPresent: true,
           nodeId: node.localState().nodeId,
         }),
       ),
@@ -65,14 +68,22 @@ describe("a manager whose list of volumes keeps failing", () => {
     const get = (): never => {
       throw new TypeError("copy of team red is not iterable");
     };
-    Object.defineProperty(copy, "isRemote", { get });
-    for (let count = 0; count < 3; count++) await ask("GET", "/skep/v1/volumes").catch(() => {});
-    Object.defineProperty(copy, "isRemote", { value: false });
+    Object.defineProperty(copy, "claims", { get });
+    // Callers that guard data must not get a list that may lack some.
+    for (const query of ["", "", "", "?recorded=true"])
+      await assert.rejects(ask("GET", `/skep/v1/volumes${query}`), /internal error/);
+    const partial = (await ask("GET", "/skep/v1/volumes?partial=true")) as SwarmVolumes;
+    assert.deepEqual(
+      partial.Volumes.map(({ Name, IsProtected }) => [Name, IsProtected]),
+      [["data", true]],
+    );
+    assert.match(partial.SkippedNodes.at(-1)?.Reason ?? "", /cannot be read/);
+    Object.defineProperty(copy, "claims", { value: [] });
     const listing = (health: Health): string =>
       failing(health).find((text) => text.includes("listing all volumes")) ?? "";
     assert.match(
       listing(await doctor()),
-      /^broken on node n1, .*3 times in .*TypeError: copy of team red/,
+      /^broken on node n1, .*4 times in .*TypeError: copy of team red/,
     );
 
     const api = await openApiServer(

@@ -67,7 +67,12 @@ function addLs(parent: SwarmCommand, context: Context): void {
     async (name: string | undefined, flags: LsFlags) => {
       const api = await apiOf(command, context);
       const [{ Volumes, SkippedNodes }, nameOf] = await Promise.all([
-        listVolumes(api, { name, node: flags.node, size: flags.size !== false && !flags.quiet }),
+        listVolumes(api, {
+          name,
+          node: flags.node,
+          size: flags.size !== false && !flags.quiet,
+          partial: true,
+        }),
         readNodeNames(api),
       ]);
       const rows = volumeRows(
