@@ -1,4 +1,4 @@
-import { onAbort } from "../../lib/abort.ts";
+import { linked, onAbort } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import type { BaseModules } from "../../lib/base-modules.ts";
 import type { Cancel } from "../../lib/clock.ts";
@@ -34,7 +34,10 @@ export interface Controller {
    * react to something other than the store.
    */
   init?(view: StoreView, wake: () => void): void;
-  /** Records what `event` makes dirty. No I/O, no writes. Without it, `act` has to find the work itself. */
+  /**
+   * Records what `event` makes dirty. No I/O, no writes. Without it, `act` has to find the work itself. If it throws, the
+   * controller ends, and the signal of an `act` that is under way aborts.
+   */
   mark?(event: StoreEvent): void;
   /**
    * Handles everything that is marked or due. Marks made in the meantime lead to another call.
@@ -50,22 +53,25 @@ export interface Controller {
 export async function runController(
   controller: Controller,
   { store, clock }: WithStore<"clock">,
-  signal: AbortSignal,
+  outer: AbortSignal,
 ): Promise<void> {
+  using life = linked(outer);
+  const { signal } = life;
   const wakeup = new AutoResetEvent();
   let cancelTimer: Cancel = () => {};
   let failure: { readonly error: unknown } | undefined;
   const unsubscribe = store.onCommit(({ events }) => {
     let concerns = false;
-    try {
-      for (const event of events) {
-        if (!controller.kinds.includes(event.kind)) continue;
-        concerns = true;
+    for (const event of events) {
+      if (!controller.kinds.includes(event.kind)) continue;
+      concerns = true;
+      try {
         controller.mark?.(event);
+      } catch (error) {
+        // The commit goes on. The controller has missed a change, so it must make no further plan.
+        failure ??= { error };
+        life.abort();
       }
-    } catch (error) {
-      // It ends this controller, whose marks are incomplete now, and not the commit.
-      failure ??= { error };
     }
     if (concerns) wakeup.set();
   });
@@ -75,8 +81,7 @@ export async function runController(
     wakeup.set();
     for (;;) {
       await wakeup.wait();
-      if (signal.aborted) return;
-      if (failure) throw failure.error;
+      if (signal.aborted) break;
       for (const id of controller.isolation?.release() ?? []) controller.retry?.(id);
       let wait = await controller.act(signal);
       const retryMs = controller.isolation?.waitMs;
@@ -87,9 +92,12 @@ export async function runController(
       // Rounded up: a fraction too small to advance the clock would repeat the call forever.
       cancelTimer = clock.after(Math.max(0, Math.ceil(wait)), () => wakeup.set());
     }
+  } catch (error) {
+    if (!signal.aborted || error !== signal.reason) throw error;
   } finally {
     release();
     unsubscribe();
     cancelTimer();
   }
+  if (failure) throw failure.error;
 }

@@ -68,7 +68,9 @@ export class Isolation {
   }
 
   passed(id: string): void {
-    if (this.#times.delete(id)) this.#modules.faults?.passed({ ...this.#work, id });
+    if (!this.#times.delete(id)) return;
+    this.#dueAtMs.delete(id);
+    this.#modules.faults?.passed({ ...this.#work, id });
   }
 
   /** The result of `step`; undefined if the object is set aside, or is now. A step makes its changes last. */

@@ -9,7 +9,9 @@ import { runReplicated } from "../../manager/orchestrator/service-modes.ts";
 import { WorkQueue } from "../../manager/orchestrator/work-queue.ts";
 import { runScheduler } from "../../manager/scheduler/scheduler.ts";
 import { runController, type Controller } from "../../manager/store/controller.ts";
+import { Isolation } from "../../manager/store/isolation.ts";
 import { runLeadership } from "../../manager/store/leader-loops.ts";
+import type { Transaction } from "../../manager/store/transaction.ts";
 import { make } from "../../proto/codec.ts";
 import { PruneClass, TaskState } from "../../proto/generated.ts";
 import { aConfig, aService, aTask } from "../fakes/objects.ts";
@@ -199,6 +201,48 @@ describe("a bad record", () => {
     assert.deepEqual(shown(), ["whole"]);
     await harness.clock.advance(15_000);
     assert.deepEqual(shown(), []);
+  });
+
+  for (const when of ["before its next plan", "while a plan is refused"] as const)
+    it(`that cannot be marked ${when} keeps the controller from planning without it`, async () => {
+      await open(() => Promise.resolve());
+      const { store, clock } = harness;
+      await store.update((tx) => tx.create("config", aConfig("shared")));
+      const touch = (tx: Transaction): void => {
+        const shared = tx.view.config.get("shared");
+        assert.ok(shared);
+        tx.update("config", { ...shared });
+      };
+      const error = new TypeError("cannot mark");
+      let hasFailed = false;
+      let blindPlans = 0;
+      const controller: Controller = {
+        kinds: ["config"],
+        mark: () => {
+          hasFailed = true;
+          throw error;
+        },
+        act: async (signal) => {
+          const other = store.update(touch);
+          if (when === "before its next plan") await other;
+          await store.update((tx) => {
+            if (hasFailed) blindPlans++;
+            touch(tx);
+          }, signal);
+          return undefined;
+        },
+      };
+      const { signal } = new AbortController();
+      await assert.rejects(runController(controller, { store, clock }, signal), error);
+      assert.equal(blindPlans, 0);
+    });
+
+  it("is no longer waited for if it passes before it is due", async () => {
+    await open(() => Promise.resolve());
+    const isolation = new Isolation({ loop: "some" }, { faults: harness.faults });
+    isolation.setAside("bad", new TypeError("damaged"));
+    isolation.passed("bad");
+    assert.deepEqual([isolation.has("bad"), isolation.waitMs], [false, undefined]);
   });
 
   it("of a volume is reported, and leaves the other volumes listed and protected", async () => {

@@ -70,7 +70,9 @@ export class VolumeRecords implements Controller {
   }
 
   init(_view: StoreView): void {
+    // After a restart of the loop, changes have been missed.
     this.#hasScanned = false;
+    this.#hasRemovals = true;
   }
 
   mark(event: StoreEvent): void {
