@@ -1,7 +1,7 @@
 import { linked } from "../lib/abort.ts";
 import { lookIn, sleep } from "../lib/clock.ts";
 import { isRetryable, messageOf, unavailable } from "../lib/errors.ts";
-import type { WithFaults } from "../lib/faults.ts";
+import type { WithFaults, Work } from "../lib/faults.ts";
 import type { Logger } from "../lib/log.ts";
 import type { Random } from "../lib/random.ts";
 import { backoffMs, type Backoff } from "../lib/retry.ts";
@@ -30,6 +30,8 @@ const SCHEDULED_BACKOFF: Backoff = { firstMs: 5_000, maxMs: 3_600_000, factor: 5
 const INVALID_BACKOFF: Backoff = { firstMs: 250, maxMs: 10_000, factor: 1.5 };
 /** Interval between attempts of a renewal that was requested, such as after a change of role. */
 const FORCED_BACKOFF: Backoff = { firstMs: 500, maxMs: 30_000, factor: 2 };
+
+const RENEWAL: Work = { loop: "certificateRenewal", everyMs: SCHEDULED_BACKOFF.maxMs };
 
 export interface RenewalModules extends WaitModules, WithFaults {
   /** The certificate of the process. Its connections use the renewed one. */
@@ -138,6 +140,7 @@ export class CertificateRenewal {
           const role = await this.#renew(order, signal);
           log.info({ role }, "node certificate renewed");
           this.#trouble = "";
+          this.#modules.faults?.passed(RENEWAL);
           // A call of {@link renewNow} during this renewal requests another one.
           if (this.#order === order) this.#order = BY_CALENDAR;
           break;
@@ -145,7 +148,7 @@ export class CertificateRenewal {
           signal.throwIfAborted();
           if (isRemovedNodeError(error)) throw error;
           this.#report(error, order);
-          this.#modules.faults?.caught({ loop: "certificateRenewal" }, error);
+          this.#modules.faults?.caught(RENEWAL, error);
           const calm = order.forced ? FORCED_BACKOFF : SCHEDULED_BACKOFF;
           const backoff = this.#invalidity === null ? calm : INVALID_BACKOFF;
           await this.#wait(backoffMs(backoff, failures, random), signal);

@@ -20,6 +20,9 @@ const STREAKS = {
   conflict: { times: 30, apartMs: 10_000 },
 } as const;
 
+/** Node's own errors for a peer that has hung up, and for an aborted call. They have no `errno`. */
+const CUT_OFF_CODES = ["ECONNRESET", "ERR_STREAM_PREMATURE_CLOSE", "ABORT_ERR"];
+
 export interface Work {
   /** The name of a loop, or of a kind of request. */
   readonly loop: string;
@@ -116,7 +119,9 @@ export class Faults {
 
   /** Like {@link failed}, for work that others may refuse, or that depends on the machine: only bugs count. */
   caught(work: Work, error: unknown): void {
-    const isBug = isSwarmError(error) ? error.code === "internal" : !isErrnoException(error);
+    const isBug = isSwarmError(error)
+      ? error.code === "internal"
+      : !isErrnoException(error) && !isErrnoException(error, ...CUT_OFF_CODES);
     if (isBug) this.failed(work, error);
   }
 

@@ -7,6 +7,7 @@ import { openIssuer, signLeaf } from "../../ca/leaf.ts";
 import { isRemovedNodeError } from "../../ca/removed-node.ts";
 import { CertificateRenewal, renewalTime } from "../../ca/renew.ts";
 import { systemClock, type Clock } from "../../lib/clock.ts";
+import { Faults } from "../../lib/faults.ts";
 import { silentLog } from "../../lib/log.ts";
 import { SeededRandom, systemRandom } from "../../lib/random.ts";
 import { Scope } from "../../lib/scope.ts";
@@ -24,6 +25,7 @@ describe("certificate renewal", () => {
   let scope: Scope;
   let keys: MemoryKeys;
   let offsetMs: number;
+  let faults: Faults | undefined;
   /** The test can advance the wall clock. Waits end immediately. */
   const clock: Clock = {
     ...systemClock,
@@ -38,6 +40,7 @@ describe("certificate renewal", () => {
   ): CertificateRenewal {
     const renewal = new CertificateRenewal({
       certifySelf: certify,
+      faults,
       tls,
       managers: () => managers,
       keys,
@@ -64,6 +67,7 @@ describe("certificate renewal", () => {
     scope = new Scope(new AbortController().signal);
     keys = new MemoryKeys();
     offsetMs = 0;
+    faults = undefined;
   });
 
   afterEach(async () => {
@@ -98,6 +102,19 @@ describe("certificate renewal", () => {
       { ...parseIdentity(material.certificate), notBeforeMs: 0, notAfterMs: 0 },
       { nodeId: "m1", role: "manager", clusterId: "cluster1", notBeforeMs: 0, notAfterMs: 0 },
     );
+  });
+
+  it("is a fault while it keeps failing an hour apart, and no longer once it succeeds", async () => {
+    const shown: number[] = [];
+    const noted = new Faults({ ...clock, monotonic: () => shown.length * HOUR_MS });
+    faults = noted;
+    keys.save = () =>
+      shown.push(noted.list.length) <= 4 ? Promise.reject(new TypeError("bug")) : Promise.resolve();
+    const renewed = next(cluster.tls);
+    start(cluster.tls, [cluster.addr]).renewNow(null);
+    await renewed;
+    assert.deepEqual(shown, [0, 0, 0, 1, 1]);
+    await eventually("the fault has ended", () => noted.list.length === 0);
   });
 
   it("retries until the cluster issues the expected role", async () => {

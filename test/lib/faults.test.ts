@@ -80,6 +80,8 @@ describe("the record of faults", () => {
   it("does not count refusals where they are expected", () => {
     for (let count = 0; count < 3; count++) {
       faults.caught({ loop: "refused" }, new SwarmError("failed-precondition", "no"));
+      for (const code of ["ECONNRESET", "ERR_STREAM_PREMATURE_CLOSE", "ABORT_ERR"])
+        faults.caught({ loop: code }, Object.assign(new Error("cut off"), { code }));
       faults.caught({ loop: "remote bug" }, new SwarmError("internal", "x is undefined"));
     }
     assert.deepEqual(
