@@ -42,6 +42,7 @@ export const NO_NOTES: BoundTask["notes"] = { leftVolumes: null, writtenNodes: [
 
 const UNBOUND: Binding = { volumeNodeId: "", volumeWait: VolumeWait.NONE, left: null };
 
+/** @param volumeNodeId empty = any node, for a task that only notes what it has `left` */
 function boundTo(volumeNodeId: string, left: Binding["left"] = null): Binding {
   return { ...UNBOUND, volumeNodeId, left };
 }
@@ -50,8 +51,8 @@ function waiting(volumeWait: VolumeWait): Binding {
   return { ...UNBOUND, volumeWait };
 }
 
-/** Whether the copy is on a node that is worth waiting for. */
-function isAwaited(ctx: DataContext, copy: LeftVolumes, mayLeave: boolean): boolean {
+/** Whether the copy's node is still in the swarm, and the policy lets the task wait for it. */
+function isWorthWaitingFor(ctx: DataContext, copy: LeftVolumes, mayLeave: boolean): boolean {
   const host = ctx.node(copy.nodeId);
   return host !== undefined && !mayLeave && waitsFor(ctx, host);
 }
@@ -115,18 +116,21 @@ function bindingOf(
   if (lastNode.copy && (!hasRecords || isPinned) && !followsReplicas(ctx, tasks, home)) {
     // A task that crashes on its empty volume must not hide where the data is.
     const before = isRestart && !hasRecords ? lastNode.left[0] : null;
-    if (isAwaited(ctx, lastNode.copy, mayLeave)) return boundTo(lastNode.copy.nodeId, before);
+    if (isWorthWaitingFor(ctx, lastNode.copy, mayLeave))
+      return boundTo(lastNode.copy.nodeId, before);
     if (lastNode.hasVolumes && !hasRecords) return boundTo("", lastNode.copy);
   }
   // 4. Its directories. Under the policy `wait`, it stays bound even to a node that was removed, until a user chooses another.
   if (home) {
-    const stays = ctx.node(home.nodeId) ? isAwaited(ctx, home, mayLeave) : mustWait(ctx);
+    const stays = ctx.node(home.nodeId) ? isWorthWaitingFor(ctx, home, mayLeave) : mustWait(ctx);
     return stays ? boundTo(home.nodeId) : UNBOUND;
   }
   if (mayLeave) return UNBOUND;
   // 5. The services that it is linked with, and last the volumes of its image.
   const { copy } = imageVolumes;
-  return boundTo(firstNodeOf(ctx)?.id ?? (copy && isAwaited(ctx, copy, false) ? copy.nodeId : ""));
+  return boundTo(
+    firstNodeOf(ctx)?.id ?? (copy && isWorthWaitingFor(ctx, copy, false) ? copy.nodeId : ""),
+  );
 }
 
 /** Whether the slot's last node does not count: the directory that it shares with other replicas has one, or it has yet to use their data. */
@@ -171,7 +175,7 @@ export function byVolumes(
   const spare = (other === main.left[0] || lacksCopy) && own && needsData ? undefined : other;
   // 3. The own copy comes before the spare one. Either must exist, on a node that is worth waiting for.
   const choices = [own, spare].flatMap((copy) =>
-    copy && isAwaited(ctx, copy, mayLeave) ? copy : [],
+    copy && isWorthWaitingFor(ctx, copy, mayLeave) ? copy : [],
   );
   const target = choices.find((copy) => !isDeleted(copy));
   const isIncomplete = owned.some((copy) => isDeleted(copy) && copy.nodeId === target?.nodeId);

@@ -230,13 +230,13 @@ export class Locator {
     const copy = own ?? (found.length === 1 ? found[0] : undefined);
     let trust: Trust | Doubt = copy ? trustOf(copy) : "unchecked";
     if (isLagging) trust = "lagging";
-    else if (this.#isAwaited(source, task, own)) trust = "awaited";
+    else if (this.#isAboutToBeConfirmed(source, task, own)) trust = "awaited";
     else if (!own && found.length > 1) trust = "ambiguous";
     return { copy, why: copy ? why : "none", trust, left: left ? [left] : [], own, found };
   }
 
   /** Whether a node is about to confirm the records. One that is down confirms nothing, and is waited for or left like any other. */
-  #isAwaited(source: string, task: Task, own: VolumeCopy | undefined): boolean {
+  #isAboutToBeConfirmed(source: string, task: Task, own: VolumeCopy | undefined): boolean {
     const { node } = this.#lookup;
     const host = own && node(own.nodeId);
     if (own && trustOf(own) === "restored" && !isLost(host)) return true;
