@@ -26,7 +26,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { RpcService } from "../../../proto/method.ts";
 import type { CommittedEntry, Proposed, RaftStatus } from "../../../raft/index.ts";
-import { checkCopy } from "../../model/data/copy-changes.ts";
+import { checkCopy } from "../../sim/copy-changes.ts";
 import { failureLog } from "../../sim/failure-log.ts";
 import { Lane, SimClock, type Process } from "../../sim/raft/lane.ts";
 import type { Scheduler } from "../../sim/scheduler.ts";

@@ -4,7 +4,7 @@ import { superseded, usedBy } from "../../../model/data/copy-state.ts";
 import { TRANSITIONS, type Cause, type Transition } from "../../../model/data/copy-transitions.ts";
 import { make } from "../../../proto/codec.ts";
 import { VolumeCopyState } from "../../../proto/generated.ts";
-import { checkCopyChange } from "./copy-changes.ts";
+import { checkCopyChange } from "../../sim/copy-changes.ts";
 import { Stage, worlds, WRITERS, type World } from "./copy-worlds.ts";
 
 const CAUSES = Object.keys(TRANSITIONS) as Cause[];

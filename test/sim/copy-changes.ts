@@ -1,14 +1,14 @@
 /** Checks the changes of volumes' records against the table in model/data/copy-transitions.ts. */
-import { roleOf, trustOf } from "../../../model/data/copy-state.ts";
+import { roleOf, trustOf } from "../../model/data/copy-state.ts";
 import {
   TRANSITIONS,
   type Cause,
   type CopyState,
   type Transition,
-} from "../../../model/data/copy-transitions.ts";
-import { activeClaims } from "../../../model/data/volume-copies.ts";
-import type { VolumeCopy } from "../../../proto/generated.ts";
-import { demand } from "../../sim/violation.ts";
+} from "../../model/data/copy-transitions.ts";
+import { activeClaims } from "../../model/data/volume-copies.ts";
+import type { VolumeCopy } from "../../proto/generated.ts";
+import { demand } from "./violation.ts";
 
 /** @throws Violation if a replica uses a copy whose role says otherwise */
 export function checkCopy(copy: VolumeCopy): void {
