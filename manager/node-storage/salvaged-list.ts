@@ -1,6 +1,6 @@
 /** The list of volumes for users when the usual one has failed, so that one bad record does not hide the others. */
 import { InvariantError } from "../../lib/assert.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { REQUESTS_APART_MS, type Work } from "../../lib/faults.ts";
 import { copyId } from "../../model/data/volume-copies.ts";
 import { make } from "../../proto/codec.ts";
@@ -29,7 +29,7 @@ function idOf({ nodeId, volume }: NodeVolume): string {
 /**
  * Describes each volume alone. The result says that it is incomplete, and protects every volume, because the records may
  * be outdated. Only a caller that asks for it gets it: one that guards data takes a missing volume or user for no data.
- * @throws `error`, which has ended the usual list, unless the request is `partial` and it is a bug that can be reported
+ * @param error what has ended the usual list. It is thrown again, unless it is a bug that can be reported
  */
 export async function salvagedList(
   modules: DataModules,
@@ -42,7 +42,8 @@ export async function salvagedList(
     throw error;
   log.error({ err: error }, "the volumes could not be listed completely");
   faults.failed(listingOf(request), error);
-  if (!request.partial) throw error;
+  const text = "the records of volumes cannot be read. Next: swarm volume ls, and the leader's log";
+  if (!request.partial) throw new SwarmError("internal", text, { cause: error });
   const isAsked = !request.recorded && !request.troubled;
   const found = isAsked ? await askForVolumes(modules, request, signal) : make("Inventory");
   const { view } = store;

@@ -93,8 +93,9 @@ export async function runController(
       cancelTimer = clock.after(Math.max(0, Math.ceil(wait)), () => wakeup.set());
     }
   } catch (error) {
-    if (!signal.aborted || error !== signal.reason) throw error;
+    if (!failure && (!signal.aborted || error !== signal.reason)) throw error;
   } finally {
+    life.abort();
     release();
     unsubscribe();
     cancelTimer();

@@ -71,7 +71,7 @@ describe("a manager whose list of volumes keeps failing", () => {
     Object.defineProperty(copy, "claims", { get });
     // Callers that guard data must not get a list that may lack some.
     for (const query of ["", "", "", "?recorded=true"])
-      await assert.rejects(ask("GET", `/skep/v1/volumes${query}`), /internal error/);
+      await assert.rejects(ask("GET", `/skep/v1/volumes${query}`), /volumes cannot be read. Next/);
     const partial = (await ask("GET", "/skep/v1/volumes?partial=true")) as SwarmVolumes;
     assert.deepEqual(
       partial.Volumes.map(({ Name, IsProtected }) => [Name, IsProtected]),
