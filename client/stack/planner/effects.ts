@@ -34,7 +34,7 @@ export interface Change {
   /** The deployed services that the files have, but that are not part of the change. @default none */
   readonly unselected?: readonly ServiceSpec[];
   /** Whether the files have a service of `staying`, in a profile that is off. @default they have none */
-  readonly isInFiles?: (service: string) => boolean;
+  readonly isInactive?: (spec: ServiceSpec) => boolean;
   /** The former spec of each renamed service, by its new name. */
   readonly renames: ReadonlyMap<string, ServiceSpec>;
   /** Those of `live` and `removed` whose names go to other services. @default none */
@@ -261,7 +261,7 @@ function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<Plan
   }
 }
 
-function* leftOverEffects({ staying, renames, isInFiles }: Change): Iterable<PlanEffect> {
+function* leftOverEffects({ staying, renames, isInactive }: Change): Iterable<PlanEffect> {
   const successors = new Map([...renames].map(([name, former]) => [nameOf(former), name]));
   for (const spec of staying) {
     const name = nameOf(spec);
@@ -270,7 +270,7 @@ function* leftOverEffects({ staying, renames, isInFiles }: Change): Iterable<Pla
     const site =
       sites && `, and ${heir ? `hands its site to ${heir}` : "ends its site"} (${sites})`;
     // Only what is left behind becomes a finding of the doctor.
-    const [action, state] = isInFiles?.(name)
+    const [action, state] = isInactive?.(spec)
       ? (["keep", "stays as it is, because its profile is off"] as const)
       : (["leave-behind", "is not in the files"] as const);
     const text = `service ${name} ${state}; --prune removes it${site}`;

@@ -165,7 +165,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     wanted,
     staying,
     unselected,
-    isInFiles: (name) => Boolean(loaded.profiles?.has(name)),
+    isInactive: cast.isInactive,
     renames,
     displaced: cast.displaced,
     volumes,
