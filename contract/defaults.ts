@@ -25,6 +25,8 @@ export const DEFAULTS = {
   backupCommandMs: 3_600_000,
   /** Scheduled backups that are kept of each volume. */
   volumeBackupsKept: 7,
+  /** How old an off-site copy must be before it expires. */
+  offsiteMinAgeMs: 7 * 24 * 3_600_000,
   /** How long a task may be paused for a backup. */
   backupPauseMs: 60_000,
   /** How long a node may be silent before it is down, and stateless replicas are replaced. Also the shortest grace. */

@@ -1,5 +1,6 @@
 /** Since when the backup schedule of a service counts. */
 import type { Service } from "../proto/generated.ts";
+import { withRuleChangeNoted } from "./backup-retention.ts";
 
 /** 0 if the last backup is all that is known. Versions before 0.6.0 stored no time, so their last update stands in. */
 export function scheduleSetAtMs({ backupScheduleSetAtMs, backupStatus, meta }: Service): number {
@@ -8,10 +9,11 @@ export function scheduleSetAtMs({ backupScheduleSetAtMs, backupStatus, meta }: S
 
 /** `service` as the successor of `stored`. Whoever writes a spec calls this, so a rollback is a change like any other. */
 export function withScheduleNoted(
-  service: Service,
+  written: Service,
   stored: Service | undefined,
   nowMs: number,
 ): Service {
+  const service = withRuleChangeNoted(written, stored, nowMs);
   const [rule, old] = [service.spec?.volumeBackup, stored?.spec?.volumeBackup];
   if (!rule) return service;
   // One that was created stopped has had nothing to back up.

@@ -4888,6 +4888,10 @@ export const descriptor = JSON.parse(`{
         "backupScheduleSetAtMs": {
          "type": "int64",
          "id": 1030
+        },
+        "backupRuleChangedAtMs": {
+         "type": "int64",
+         "id": 1080
         }
        }
       },
@@ -5131,6 +5135,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 1
+        },
+        "requestedBy": {
+         "type": "string",
+         "id": 1080
         }
        }
       },
@@ -7996,6 +8004,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 680
+        },
+        "offsiteMinAgeNs": {
+         "type": "OptionalInt64",
+         "id": 1080
         }
        }
       },
@@ -9322,9 +9334,13 @@ export const descriptor = JSON.parse(`{
          "type": "bool",
          "id": 1010
         },
-        "wasRequested": {
-         "type": "bool",
+        "requestedBy": {
+         "type": "string",
          "id": 1080
+        },
+        "keptFor": {
+         "type": "string",
+         "id": 1081
         }
        }
       },

@@ -2410,6 +2410,8 @@ export interface Service {
   readonly lastStopTimeoutNs: OptionalInt64 | null;
   /** When the times of spec.volume_backup were last changed; 0 = not known. Written with the spec. */
   readonly backupScheduleSetAtMs: number;
+  /** When its backup rule last changed so that sets may expire sooner; 0 = never. Written with the spec. */
+  readonly backupRuleChangedAtMs: number;
 }
 
 /** The progress of the init steps without per_replica. Task specs are identified by their digests. */
@@ -2518,6 +2520,8 @@ export interface DataOperation {
 export interface BackupOperation {
   /** The replicas that have their set, as in the IDs of backups. A further attempt leaves them out. */
   readonly doneSlots: readonly string[];
+  /** As in StoredBackup. */
+  readonly requestedBy: string;
 }
 
 /** Replaces the volumes of a service's replicas with those of a set. */
@@ -3600,6 +3604,8 @@ export interface ClusterSpec {
   readonly volumePolicy: VolumePolicy;
   /** Accounts of the nodes that operators' processes may have: ACCOUNT, or TEAM:ACCOUNT. */
   readonly processAccounts: readonly string[];
+  /** How old an off-site copy must be before it expires; null = the default. */
+  readonly offsiteMinAgeNs: OptionalInt64 | null;
 }
 
 export interface SecretSpec {
@@ -4097,8 +4103,10 @@ export interface StoredBackup {
   readonly snapshotId: string;
   /** Whether a user had stopped its service then. */
   readonly wasStopped: boolean;
-  /** Whether a user asked for it. False for the schedule's, and if its keeper or leader was older than 0.6.0. */
-  readonly wasRequested: boolean;
+  /** Who asked for it: "team" for the member of a team, else "user". Empty for the schedule's, and for all before Skep 0.6.0. */
+  readonly requestedBy: string;
+  /** Why it has not expired; empty if it is about to. Added by the leader to listings. */
+  readonly keptFor: string;
 }
 
 /** One request about the backups that a node keeps. It needs the node feature `backups`. */

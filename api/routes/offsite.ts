@@ -1,6 +1,8 @@
 /** The off-site copies of backups. The leader does the work (`manager/node-storage/offsite`). */
 import type { OffsiteRequest } from "../../contract/api/offsite-types.ts";
 import { checkAccess } from "../../contract/offsite/repository.ts";
+import { briefDuration } from "../../lib/units.ts";
+import { offsiteMinAgeMs } from "../../model/backup-retention.ts";
 import type { OffsiteSpec } from "../../proto/generated.ts";
 import type { Decoded } from "../route-input.ts";
 import { empty, json, type Handlers } from "../route.ts";
@@ -20,11 +22,13 @@ export const offsiteRoutes = {
     const { offsite } = await control().getOffsite({ consistency }, call);
     if (!offsite?.spec) return json({});
     const { spec, status, setAtMs, isRestoring, restoredAtMs } = offsite;
+    const { cluster } = await control().getCluster({ consistency }, call);
     return json({
       Repository: spec.repository,
       SetAt: timeOf(setAtMs),
       CopiedAt: timeOf(status?.copiedAtMs ?? 0),
       CheckedAt: timeOf(status?.checkedAtMs ?? 0),
+      MinAge: briefDuration(offsiteMinAgeMs(cluster) * 1e6),
       Error: some(status?.error ?? ""),
       Warning: some(status?.warning ?? ""),
       RestoringSince: isRestoring ? timeOf(restoredAtMs.at(-1) ?? 0) : undefined,

@@ -1,12 +1,19 @@
 /** What the API adds and says when a service is written, so that its data is protected as its user expects. */
 import { COMPOSE_LABEL, DATA_LABEL } from "../../contract/api/labels.ts";
 import { isDeclaredData, isSystemPath, mayHoldData } from "../../contract/bind-mount.ts";
+import { DAY_MS } from "../../lib/keep-by-age.ts";
+import { CHANGE_GRACE_MS, countsOf, keepsFewer } from "../../model/backup-retention.ts";
 import { hasWaitPolicy } from "../../model/data/volume-policy.ts";
 import { labelOf } from "../../model/owner.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
 import { allOf } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
-import { MountType, type Mount, type ServiceSpec } from "../../proto/generated.ts";
+import {
+  MountType,
+  type Mount,
+  type ServiceSpec,
+  type VolumeBackup,
+} from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 
 /** Files of the node that many services mount without `:ro`. */
@@ -42,6 +49,25 @@ function excludedMounts(spec: ServiceSpec | null): readonly Mount[] {
       !mayHoldData(source, target) &&
       !isDeclaredData(target, task.dataTargets),
   );
+}
+
+function countsText(rule: VolumeBackup): string {
+  const { last, ...byAge } = countsOf(rule);
+  const more = Object.entries(byAge).flatMap(([name, count]) => (count ? `${count} ${name}` : []));
+  return [`the last ${last}`, ...more].join(", ");
+}
+
+/** Says what an update or rollback that keeps fewer backups will delete. */
+export function retentionWarnings(
+  spec: ServiceSpec | null,
+  stored: ServiceSpec | null,
+): readonly string[] {
+  const [rule, old] = [spec?.volumeBackup, stored?.volumeBackup];
+  if (!rule || !old || !keepsFewer(rule, old)) return [];
+  return [
+    `service ${spec?.annotations?.name}: of its backups, all but ${countsText(rule)} will be deleted (it kept ${countsText(old)}). ` +
+      `Earlier sets have a grace of ${CHANGE_GRACE_MS / DAY_MS} days, in which you can undo this. To see them: swarm volume backups`,
+  ];
 }
 
 /** Warns where the policy `wait` does not cover a new mount, and where it overrules the service's label. */

@@ -28,7 +28,7 @@ import { revisionsJson } from "../translate/revision.ts";
 import { readImported, serviceJson } from "../translate/service.ts";
 import { can, knownBody } from "../version-changes.ts";
 import { mustAddNoDatabaseReplica, mustStartBesideNoRun } from "./database-servers.ts";
-import { dataWarnings, withComposeWait } from "./service-data.ts";
+import { dataWarnings, retentionWarnings, withComposeWait } from "./service-data.ts";
 import { withOwner } from "../access/ownership.ts";
 import { withFreeNames, type WarnedSpec } from "../access/reach.ts";
 import { omittedLabels } from "../../contract/options/labels.ts";
@@ -246,7 +246,7 @@ export async function readUpdate(
   const registryAuthFromPrevious = authFrom === "previous-spec";
   const target = skipsRun ? { rollbackWithoutRunTo: back.rollbackTo } : back;
   const fields = { id, version, spec, ...target, registryAuthFromPrevious, retry, startAgain };
-  const warnings = [...(given?.warnings ?? []), ...taken];
+  const warnings = [...(given?.warnings ?? []), ...taken, ...retentionWarnings(result, had)];
   return { message: make("UpdateServiceRequest", fields), warnings };
 }
 

@@ -20,7 +20,7 @@ function backupsJson(files: readonly StoredBackup[]): readonly VolumeBackup[] {
   for (const file of files) {
     const name = parseBackupId(file.id);
     if (!name) continue;
-    const known = backups.get(file.id)?.StoredOn ?? [];
+    const known = backups.get(file.id);
     backups.set(file.id, {
       ID: file.id,
       Service: name.service,
@@ -32,7 +32,9 @@ function backupsJson(files: readonly StoredBackup[]): readonly VolumeBackup[] {
       IsSetIncomplete: !complete.has(file) || undefined,
       DataID: file.dataId,
       SourceNode: file.sourceHostname,
-      StoredOn: [...known, { NodeID: file.nodeId, Node: file.hostname }],
+      StoredOn: [...(known?.StoredOn ?? []), { NodeID: file.nodeId, Node: file.hostname }],
+      IsRequested: known?.IsRequested ?? (file.requestedBy !== "" || undefined),
+      KeptFor: known?.KeptFor ?? (file.keptFor || undefined),
     });
   }
   return [...backups.values()];

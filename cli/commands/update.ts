@@ -11,6 +11,10 @@ export function addUpdate(command: SwarmCommand, context: Context): void {
     const api = await apiOf(command, context);
     const old = flags.autolock === false ? await readUnlockKey(api) : "";
     await updateSwarm(api, (spec) => applySwarmFlags(spec, flags), context);
+    if ("offsiteMinAge" in flags)
+      context.err.write(
+        "From the next off-site copy on, older copies are deleted unless their service keeps them. To see which: swarm volume backups\n",
+      );
     context.out.write("Swarm updated.\n");
     context.err.write(await oldKeyAdvice(api, old));
     if (flags.autolock) context.out.write(unlockAdvice(await readUnlockKey(api)));

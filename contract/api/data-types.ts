@@ -139,6 +139,10 @@ export interface VolumeBackup {
   readonly DataID: string;
   readonly SourceNode: string;
   readonly StoredOn: readonly { readonly NodeID: string; readonly Node: string }[];
+  /** True if a user asked for it. Absent for the schedule's, and for all before 0.6.0. */
+  readonly IsRequested?: boolean;
+  /** Why it is kept, such as `daily` or `minimum age`. Absent if it is about to expire, or the leader is older than 0.6.0. */
+  readonly KeptFor?: string;
 }
 
 export interface VolumeBackups extends FromNodes {

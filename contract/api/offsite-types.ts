@@ -16,6 +16,8 @@ export interface Offsite {
   readonly CopiedAt?: string | undefined;
   /** When the repository was last pruned and checked. */
   readonly CheckedAt?: string | undefined;
+  /** No copy expires before it is this old, such as `168h`. */
+  readonly MinAge?: string | undefined;
   /** Why the latest attempt has failed. */
   readonly Error?: string | undefined;
   /** Why some manager could not make the copies as the leader. */

@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
+import { DAY_MS, protectedSince } from "../../lib/keep-by-age.ts";
 import type { Snapshot, SnapshotLabel } from "./repository.ts";
 
 /** Each snapshot has one of them. Skep 0.5.0 lists only the first, so it never takes the others for debris. */
@@ -20,8 +21,6 @@ const HOST = /^skep-(\w+)-(\d+)$/;
 
 /** How many copies of the state are kept: the latest, and the last one of each day. */
 const STATES_KEPT = { latest: 3, days: 30 };
-
-const DAY_MS = 24 * 3_600_000;
 
 /**
  * A swarm between two restores of its state. A restored swarm may be a test beside the original, so it is a writer of its own:
@@ -151,16 +150,21 @@ export function statesAmong(entries: readonly Entry[]): readonly StateSnapshot[]
 }
 
 /**
- * The copies of one writer's state that are no longer kept. The present time plays no part, so a copy with a wrong date
- * displaces at most one day, like any other.
+ * The copies of one writer's state that are no longer kept. The present time can only protect copies, so one with a wrong
+ * date displaces at most one day, like any other.
  * @param states the newest first
+ * @param youngSinceMs later copies have not reached the minimum age
  */
-export function expiredStates(states: readonly StateSnapshot[]): readonly StateSnapshot[] {
+export function expiredStates(
+  states: readonly StateSnapshot[],
+  youngSinceMs: number = Infinity,
+): readonly StateSnapshot[] {
   const days = groupBy(states, ({ takenAtMs }) => Math.floor(takenAtMs / DAY_MS));
   const lastOfDays = [...days.values()].map(([last]) => last);
   const kept = new Set([
     ...states.slice(0, STATES_KEPT.latest),
     ...lastOfDays.slice(0, STATES_KEPT.days),
+    ...protectedSince(states, ({ takenAtMs }) => takenAtMs, youngSinceMs),
   ]);
   return states.filter((one) => !kept.has(one));
 }

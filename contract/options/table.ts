@@ -423,7 +423,25 @@ export const SERVICE_OPTIONS: OptionTable = {
   "skep.backup.keep": {
     field: "volumeBackup.keep",
     type: values.count(1, 9999),
-    help: "Number of backups to keep",
+    help: "Number of scheduled backups to keep, and of requested ones",
+    needs: "skep.backup.schedule",
+  },
+  "skep.backup.keep-daily": {
+    field: "volumeBackup.keepDaily",
+    type: values.count(1, 999),
+    help: "Also keep the last scheduled backup of this many days",
+    needs: "skep.backup.schedule",
+  },
+  "skep.backup.keep-weekly": {
+    field: "volumeBackup.keepWeekly",
+    type: values.count(1, 999),
+    help: "Also keep the last scheduled backup of this many weeks",
+    needs: "skep.backup.schedule",
+  },
+  "skep.backup.keep-monthly": {
+    field: "volumeBackup.keepMonthly",
+    type: values.count(1, 999),
+    help: "Also keep the last scheduled backup of this many months",
     needs: "skep.backup.schedule",
   },
   "skep.backup.stop": {
@@ -512,6 +530,12 @@ export const SWARM_OPTIONS: OptionTable = {
     type: values.choice("start-empty", "wait"),
     flag: "volume-policy",
     help: "What a replica does if it cannot run on the node with its local volumes, start-empty by default",
+  },
+  "skep.offsite.min-age": {
+    field: "offsiteMinAgeNs",
+    type: values.MIN_AGE,
+    flag: "offsite-min-age",
+    help: "How long off-site copies are kept at least, whatever services say (default 168h)",
   },
   "skep.process-accounts": {
     field: "processAccounts",

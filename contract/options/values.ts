@@ -55,6 +55,20 @@ export const OPTIONAL_DURATION: ValueType<{ value: number }> = {
   format: ({ value }) => formatDuration(value),
 };
 
+/** A day to a year. Someone who writes `6m` means months. */
+const MIN_AGE_NS = { min: 24 * 3_600e9, max: 8_760 * 3_600e9 };
+
+/** The minimum age of off-site copies; zero = none. */
+export const MIN_AGE: ValueType<{ value: number }> = {
+  ...OPTIONAL_DURATION,
+  parse(text) {
+    const value = parseDuration(text);
+    return value === 0 || (value >= MIN_AGE_NS.min && value <= MIN_AGE_NS.max)
+      ? { value }
+      : refuse(`"${text}" is neither 0 nor from 24h to 8760h`);
+  },
+};
+
 /** A duration, or `never`. */
 export const GRACE: ValueType<{ durationNs: number; forever: boolean }> = {
   kind: "grace",

@@ -107,5 +107,6 @@ export function withClusterDefaults(spec: ClusterSpec | null): ClusterSpec {
     graces: spec.graces,
     volumePolicy: spec.volumePolicy,
     processAccounts: spec.processAccounts,
+    offsiteMinAgeNs: spec.offsiteMinAgeNs,
   };
 }

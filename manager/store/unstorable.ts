@@ -37,7 +37,7 @@ export const HANDOVER_FIELD: FieldKey = "StoreObject.920";
 /**
  * Fields that managers write into users' objects: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,
  * `Task.traceparent`, `Service.load_scale`, `Service.volume_access`, `Service.backup_schedule_set_at_ms`,
- * `Node.is_drain_forced`. They are left out, never refused.
+ * `Service.backup_rule_changed_at_ms`, `BackupOperation.requested_by`, `Node.is_drain_forced`. They are left out, never refused.
  */
 const NOTED: ReadonlySet<FieldKey> = new Set([
   "Service.20",
@@ -47,6 +47,8 @@ const NOTED: ReadonlySet<FieldKey> = new Set([
   "Service.140",
   "Service.430",
   "Service.1030",
+  "Service.1080",
+  "BackupOperation.1080",
   "Node.650",
 ]);
 

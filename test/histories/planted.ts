@@ -62,9 +62,10 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       ["retention-by-age", "backups of a new, empty volume push out those of the lost one"],
       [
         "node-storage/backups/retention.ts",
-        "  return own.filter((one) => !kept.has(one.id) && !retention.isKept?.(one));",
-        `  const newest = [...new Set(newestFirst(beside, nowMs).map(({ id }) => id))].slice(0, keep);
-  return beside.filter(({ id }) => !newest.includes(id));`,
+        '  return own.map((one) => [one, kept.get(one.id) ?? (isSafeguard(one) ? "safeguard" : "")]);',
+        `  const ids = new Set(newestFirst(beside, retention.nowMs).map(({ id }) => id));
+  const newest = [...ids].slice(0, retention.counts.last);
+  return beside.map((one) => [one, newest.includes(one.id) ? "last" : ""]);`,
       ],
     ),
   },

@@ -78,6 +78,7 @@ async function describe(dir: string, id: string): Promise<StoredBackup> {
     isEmpty: index?.["isEmpty"] === true,
     setVolumes: Array.isArray(setVolumes) ? setVolumes.map(String) : [],
     wasStopped: index?.["wasStopped"] === true,
+    requestedBy: text("requestedBy"),
   });
 }
 
@@ -166,6 +167,7 @@ export class BackupFiles implements BackupStore {
         isEmpty,
         setVolumes,
         wasStopped: backup.wasStopped,
+        requestedBy: backup.requestedBy,
         sha256: hash.digest("hex"),
       };
       await replaceFile(index, `${JSON.stringify({ version: INDEX_FORMAT, ...facts })}\n`);

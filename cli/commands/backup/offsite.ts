@@ -17,7 +17,7 @@ import { printable } from "../../render/printable.ts";
 const COPIED = "The swarm's state and the backups of its volumes are off-site.\n";
 
 function offsiteText(
-  { Repository, CopiedAt, CheckedAt, Error: error, Warning }: Offsite,
+  { Repository, CopiedAt, CheckedAt, MinAge, Error: error, Warning }: Offsite,
   nowMs: number,
 ): string {
   const since = (time: string | undefined): string => (time ? ago(time, nowMs) : "never");
@@ -25,6 +25,7 @@ function offsiteText(
     `Repository:  ${Repository}`,
     `Copied:      ${since(CopiedAt)}`,
     `Checked:     ${since(CheckedAt)}`,
+    ...(MinAge ? [`Minimum age: ${MinAge}`] : []),
     ...(error ? [`Error:       ${error}`] : []),
     ...(Warning ? [`Warning:     ${Warning}`] : []),
   ];

@@ -34,7 +34,7 @@ interface FileFlags {
 
 const LISTING: Listing<VolumeBackup> = {
   table:
-    "{{.ID}}\t{{.CreatedSince}}\t{{.Size}}\t{{.SourceNode}}\t{{.StoredOn}}\t{{.Set}}\t{{.Drill}}",
+    "{{.ID}}\t{{.CreatedSince}}\t{{.Size}}\t{{.SourceNode}}\t{{.StoredOn}}\t{{.Set}}\t{{.Drill}}\t{{.Kept}}",
   headers: {
     ID: "ID",
     CreatedSince: "CREATED",
@@ -43,6 +43,7 @@ const LISTING: Listing<VolumeBackup> = {
     StoredOn: "STORED ON",
     Set: "SET",
     Drill: "DRILL",
+    Kept: "KEPT",
     Volume: "VOLUME",
     DataID: "LINEAGE",
   },
@@ -82,6 +83,7 @@ function rowsOf(
         .join(", "),
       Set: `${backup.Set ?? "-"}${backup.IsSetIncomplete ? " (incomplete)" : ""}`,
       Drill: drillText(backup, named.get(backup.Service), nowMs),
+      Kept: `${backup.KeptFor ?? "-"}${backup.IsRequested ? " (requested)" : ""}`,
       Volume: backup.Volume,
       DataID: backup.DataID,
     }));

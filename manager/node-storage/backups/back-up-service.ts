@@ -16,6 +16,7 @@ import { untilConfirmed } from "../records/until-confirmed.ts";
 import { TEXT_CHARS_MAX, withWarning, type Attempt } from "./attempt.ts";
 import type { Scheduled } from "./back-up.ts";
 import { readCatalog } from "./catalog.ts";
+import { underAllNames } from "./former-names.ts";
 import { hasEnded } from "./operation-table.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
 import { ScheduledSet } from "./store-set.ts";
@@ -78,7 +79,11 @@ export async function backUpService(
   if (operation.attempts > 0 && operation.dueAtMs < lastMs && lastMs <= triedAtMs) return;
   await untilConfirmed(service, modules, attempt.signal);
   const replicas = replicaVolumesOf(store.view, service);
-  const catalog = await readCatalog(modules, nameOf(service), attempt.signal);
+  const catalog = await underAllNames(modules, service, (name) =>
+    readCatalog(modules, name, attempt.signal),
+  );
+  // While a manager is older, the operation does not say who asked. The schedule has no client.
+  const requestedBy = operation.backup?.requestedBy || (attempt.hasClient ? "user" : "");
   const doneBefore = operation.backup?.doneSlots ?? [];
   const doneSlots = [...doneBefore];
   const made: ScheduledSet[] = [];
@@ -94,7 +99,15 @@ export async function backUpService(
       exec: execFor(service, modules),
     };
     const set = new ScheduledSet(
-      { service: nameOf(service), own, rule, scheduled, catalog, leaderId: modules.nodeId },
+      {
+        service: nameOf(service),
+        own,
+        rule,
+        scheduled,
+        catalog,
+        leaderId: modules.nodeId,
+        requestedBy,
+      },
       modules,
       attempt,
     );
@@ -135,7 +148,7 @@ export async function backUpService(
     tx.update("service", { ...now, backupStatus: make("BackupStatus", status) });
   };
   // Old sets expire only now. If this write is refused, the attempt is repeated, and each repetition would displace one.
-  await attempt.record(noteStatus, { backup: { doneSlots } });
+  await attempt.record(noteStatus, { backup: { doneSlots, requestedBy } });
   if (!isBeingRestored(store.view, service)) for (const set of made) await set.expireOlder();
   if (failure !== undefined) throw failure;
 }

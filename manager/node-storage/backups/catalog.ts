@@ -26,6 +26,9 @@ import {
   requireSite,
   siteOf,
 } from "../offsite/copies.ts";
+import { minAgeMsIn } from "../offsite/plan.ts";
+import { madeAtMs } from "./retention.ts";
+import { withReasons } from "./standing.ts";
 
 const ASKED_AT_ONCE = 32;
 const LIST_WAIT_MS = 60_000;
@@ -167,7 +170,12 @@ export async function listBackups(
   modules: DataModules,
   client: Client,
 ): Promise<void> {
-  const { backups: all, unasked } = await findBackups(modules, "", client.signal);
+  const { backups: found, unasked } = await findBackups(modules, "", client.signal);
+  const { store, clock } = modules;
+  const all = [
+    { files: found.filter(({ nodeId }) => nodeId !== OFFSITE), minAgeMs: 0 },
+    { files: found.filter(({ nodeId }) => nodeId === OFFSITE), minAgeMs: minAgeMsIn(store.view) },
+  ].flatMap((place) => withReasons(store.view, place, clock.now()));
   const wanted = all.filter(({ id }) => volume === "" || parseBackupId(id)?.volume === volume);
   await client.send({ kind: "inventory", inventory: make("Inventory", { unasked }) });
   for (let at = 0; at < wanted.length; at += LISTED_AT_ONCE) {
@@ -237,9 +245,23 @@ export async function removeBackup(
   const sinceMs = siteOf(modules)?.writer.sinceMs ?? 0;
   const isInherited = ({ id, nodeId }: StoredBackup): boolean =>
     nodeId === OFFSITE && request.node !== OFFSITE && (parseBackupId(id)?.madeAtMs ?? 0) < sinceMs;
-  for (const file of files) if (!isInherited(file)) await removeFile(modules, file, client.signal);
+  // One wrong command must not delete a set everywhere.
+  const minAgeMs = minAgeMsIn(modules.store.view);
+  const isYoung = (file: StoredBackup): boolean =>
+    file.nodeId === OFFSITE &&
+    request.node !== OFFSITE &&
+    minAgeMs > 0 &&
+    modules.clock.now() - madeAtMs(file) < minAgeMs;
+  for (const file of files)
+    if (!isInherited(file) && !isYoung(file)) await removeFile(modules, file, client.signal);
   const reason = `its off-site copy is from before this swarm was restored, and another swarm may need it. To delete it, add --node ${OFFSITE}`;
   const kept = files.some(isInherited) ? [{ nodeId: OFFSITE, reason, isOlder: false }] : [];
+  if (files.some(isYoung))
+    kept.push({
+      nodeId: OFFSITE,
+      reason: `its off-site copy has not reached the minimum age. To delete it, add --node ${OFFSITE}`,
+      isOlder: false,
+    });
   const inventory = make("Inventory", { unasked: [...silent, ...kept] });
   await client.send({ kind: "inventory", inventory });
 }

@@ -128,7 +128,10 @@ export async function performWork(
         );
       // It runs with the rights of the schedule, which the caller could set anyway.
       return operations.perform(
-        { ...backupOf(service), isForced: work.backUpService.force },
+        {
+          ...backupOf(service, modules.team ? "team" : "user"),
+          isForced: work.backUpService.force,
+        },
         client,
       );
     }

@@ -2,7 +2,7 @@
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { nameOf } from "../../../model/owner.ts";
+import { nameOf, ownerOf } from "../../../model/owner.ts";
 import { isLost, isWanted } from "../../../model/task-state.ts";
 import { copyId, replicaKey } from "../../../model/data/volume-copies.ts";
 import { replicaOf } from "../../../model/data/volume-mounts.ts";
@@ -31,7 +31,7 @@ import { fillFromSets } from "./fill-set.ts";
 import { underAllNames } from "./former-names.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
 import { commitIncoming, noteRestore, refreshRecords } from "./restore.ts";
-import { madeAtMs, newestFirst } from "./retention.ts";
+import { hasUnknownOrigin, madeAtMs, newestFirst } from "./retention.ts";
 import { chooseFiles, completeAmong, misfitOf } from "../../../model/backup-sets.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 
@@ -73,13 +73,19 @@ function filesFor(
   which: RestoreOperation,
   { all, view }: { readonly all: readonly StoredBackup[]; readonly view: StoreView },
 ): Candidates {
+  const [team] = view.team.named(ownerOf(service.spec));
   const isMeant = (file: StoredBackup, volume: VolumeName): boolean => {
     const name = parseBackupId(file.id);
+    const copy = view.volumeCopy.get(copyId(own.nodeId, volume));
+    // A removed service of this name may have been another team's. Its sets are restored only if one is named.
+    const isOfOwner =
+      hasUnknownOrigin(file) ||
+      file.teamId === (team?.id ?? "") ||
+      (copy?.isBound && file.teamId === "");
     // What was saved under a former name may be another service's by now.
     const isOwn =
-      name?.service === nameOf(service) ||
-      (file.dataId !== "" &&
-        file.dataId === view.volumeCopy.get(copyId(own.nodeId, volume))?.dataId);
+      (name?.service === nameOf(service) && (isOfOwner || which.isExact)) ||
+      (file.dataId !== "" && file.dataId === copy?.dataId);
     // Before sets, the volumes of a replica were saved one after the other, so none has the exact time of another.
     const isInTime =
       which.isExact && file.setVolumes.length > 0

@@ -1,6 +1,7 @@
-/** Where backups are kept, for how long, and which ones belong to a copy of a volume. Changes nothing. */
+/** How long backups are kept, and which ones belong to a copy of a volume. Changes nothing. */
 import { parseBackupId } from "../../../contract/backup-id.ts";
-import { DEFAULTS } from "../../../contract/defaults.ts";
+import { groupBy } from "../../../lib/group-by.ts";
+import { countsOf, ruleChangedAtMs } from "../../../model/backup-retention.ts";
 import { completeAmong, setOf, volumeOf } from "../../../model/backup-sets.ts";
 import { hasLostData } from "../../../model/data/copy-state.ts";
 import { newestOf } from "../../../model/newest-task.ts";
@@ -11,8 +12,6 @@ import {
   type Replica,
 } from "../../../model/data/volume-copies.ts";
 import {
-  NodeAvailability,
-  NodeRole,
   TaskState,
   type Service,
   type StoredBackup,
@@ -21,7 +20,7 @@ import {
 } from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
-import type { BackupNode } from "./catalog.ts";
+import { keptOf, type Dated, type Policy } from "./kept-sets.ts";
 
 /** When the backup was made, by the leader's clock at that time. */
 export function madeAtMs({ id }: StoredBackup): number {
@@ -53,36 +52,15 @@ export function hasUnknownOrigin({ sourceNodeId }: StoredBackup): boolean {
   return sourceNodeId === "";
 }
 
-/** Whether an operator intended the node to hold other nodes' data. */
-export function isTrusted({ node, hasBackupDir }: BackupNode): boolean {
-  return hasBackupDir || node.role === NodeRole.MANAGER;
-}
-
-/**
- * Ranks the nodes for storing backups: those with a `--backup-dir`, the leader first; then managers; then workers. A
- * drained node may be about to leave, so it comes last in its class.
- */
-export function rankKeepers(
-  keepers: readonly BackupNode[],
-  leaderId: string,
-): readonly BackupNode[] {
-  const rank = (keeper: BackupNode): number => {
-    if (keeper.hasBackupDir) return keeper.node.id === leaderId ? 0 : 1;
-    const isDrained = keeper.node.spec?.availability === NodeAvailability.DRAIN;
-    return (isTrusted(keeper) ? 2 : 4) + Number(isDrained);
-  };
-  return keepers.toSorted((a, b) => rank(a) - rank(b) || (a.node.id < b.node.id ? -1 : 1));
-}
-
-export interface Retention {
+export interface Retention extends Policy {
   /** A file for each volume of the set that has just been made. They are included in the list of backups. */
   readonly made: readonly StoredBackup[];
-  readonly keep: number;
   /** The nodes with a copy of the file's volume that was left behind, lost or deleted. */
   readonly lostOn: (made: StoredBackup) => ReadonlySet<string>;
   /** The files that stay, however many are newer. @default none */
   readonly isKept?: (file: StoredBackup) => boolean;
-  readonly nowMs: number;
+  /** Dates beyond this are wrong; see {@link latestPlausibleMs}. @default `nowMs` */
+  readonly latestMs?: number;
 }
 
 /** For this long after a task has failed, its replica counts as failing. */
@@ -100,10 +78,14 @@ function isFailing(view: StoreView, service: Service, slot: number, nowMs: numbe
 }
 
 /** Newer sets may hold damaged data. So the last that has passed a drill stays, and all stay while their replica fails. */
-function mayBeLastSound(view: StoreView, file: StoredBackup, nowMs: number): boolean {
+function mayBeLastSound(
+  view: StoreView,
+  service: Service,
+  file: StoredBackup,
+  nowMs: number,
+): boolean {
   const name = parseBackupId(file.id);
-  const [service] = view.service.named(name?.service ?? "");
-  if (!name || !service) return false;
+  if (!name) return false;
   if (service.spec?.volumeBackup?.check && service.drillStatus?.passedSets.includes(setOf(file)))
     return true;
   return service.spec?.mode === "replicated" && isFailing(view, service, Number(name.slot), nowMs);
@@ -112,7 +94,8 @@ function mayBeLastSound(view: StoreView, file: StoredBackup, nowMs: number): boo
 /** The retention of a service with this rule, when `made` is its latest set. */
 export function retentionOf(
   view: StoreView,
-  { keep }: VolumeBackup,
+  service: Service,
+  rule: VolumeBackup,
   made: readonly StoredBackup[],
   nowMs: number,
 ): Retention {
@@ -124,8 +107,9 @@ export function retentionOf(
     const lost = [...copies].filter((copy) => hasLostData(copy) || leftClaims(copy).length > 0);
     return new Set(lost.map(({ nodeId }) => nodeId));
   };
-  const isKept = (file: StoredBackup): boolean => mayBeLastSound(view, file, nowMs);
-  return { made, keep: keep || DEFAULTS.volumeBackupsKept, lostOn, isKept, nowMs };
+  const isKept = (file: StoredBackup): boolean => mayBeLastSound(view, service, file, nowMs);
+  const policy = { counts: countsOf(rule), timeZone: rule.timeZone, minAgeMs: 0, nowMs };
+  return { ...policy, changedAtMs: ruleChangedAtMs(service), made, lostOn, isKept };
 }
 
 /** The replica and the volume of a backup. */
@@ -139,29 +123,46 @@ function isSameLineage(a: StoredBackup, b: StoredBackup): boolean {
     : a.sourceNodeId === b.sourceNodeId;
 }
 
+/** Whether the file was made of the same data and replica as `made`, while its service had another name. */
+function isBeforeRename(file: StoredBackup, made: StoredBackup): boolean {
+  const [old, name] = [parseBackupId(file.id), parseBackupId(made.id)];
+  const isSameData = file.dataId !== "" && file.dataId === made.dataId;
+  const isSamePlace = old?.slot === name?.slot && old?.volume === name?.volume;
+  return isSameData && isSamePlace && file.teamId === made.teamId;
+}
+
+/** A backup on several nodes counts once. A node that was put back to 0.5.0 does not report its kind, but another may. */
+function datedAmong(files: readonly StoredBackup[]): readonly Dated[] {
+  return [...groupBy(files, ({ id }) => id)].map(([id, same]) => ({
+    id,
+    atMs: madeAtMs(same[0]),
+    requestedBy: same.find(({ requestedBy }) => requestedBy)?.requestedBy ?? "",
+    wasStopped: same.some(({ wasStopped }) => wasStopped),
+  }));
+}
+
 /**
- * The files of one volume that expire because of its new backup. It replaces only backups of its own lineage, and those of unknown
- * origin while no data of the volume is known to be lost.
+ * The files of one volume that compete with its new backup, each with the reason why it stays; empty if it expires. The new one
+ * replaces only backups of its own lineage, and those of unknown origin while no data of the volume is known to be lost.
  */
-function expiredOfVolume(
+function judgeVolume(
   all: readonly StoredBackup[],
   made: StoredBackup,
-  { keep, nowMs, ...retention }: Retention,
-): readonly StoredBackup[] {
+  retention: Retention,
+): readonly (readonly [StoredBackup, string])[] {
   const lostOn = retention.lostOn(made);
   // Only backups of the same replica and volume compete: an id is `service.slot/volume/time`.
-  const beside = all.filter((one) => directoryOf(one) === directoryOf(made));
+  const beside = all.filter(
+    (one) => directoryOf(one) === directoryOf(made) || isBeforeRename(one, made),
+  );
   const isOnlyLineage =
     lostOn.size === 0 && beside.every((one) => hasUnknownOrigin(one) || isSameLineage(one, made));
-  const own = newestFirst(beside, nowMs).filter((one) =>
+  const own = newestFirst(beside, retention.latestMs ?? retention.nowMs).filter((one) =>
     hasUnknownOrigin(one) ? isOnlyLineage : isSameLineage(one, made),
   );
-  // A backup on several nodes counts once. The new one comes first whatever the dates say, since clocks can be wrong.
-  const ids = [...new Set([made, ...own].map(({ id }) => id))];
-  // A service may have been stopped because its data is damaged, so the sets of a stop replace only each other.
-  const ofStops = new Set([made, ...own].flatMap(({ id, wasStopped }) => (wasStopped ? id : [])));
-  const ofRuns = ids.filter((id) => !ofStops.has(id));
-  // Beyond `keep`, the newest of each kind stays that later backups may not replace: of unknown origin, with any files,
+  // The new one comes first whatever the dates say, since clocks can be wrong.
+  const kept = keptOf(datedAmong([made, ...own]), retention);
+  // Beyond that, the newest of each kind stays that later backups may not replace: of unknown origin, with any files,
   // stored away from the volume's node, and from each node where data was lost or left.
   const lasts = [
     own.find(hasUnknownOrigin),
@@ -169,12 +170,18 @@ function expiredOfVolume(
     own.find((one) => one.nodeId !== made.sourceNodeId),
     ...[...lostOn].map((nodeId) => own.find((one) => one.sourceNodeId === nodeId)),
   ];
-  const kept = new Set([
-    ...ids.slice(0, keep),
-    ...ofRuns.slice(0, keep),
-    ...lasts.map((one) => one?.id),
-  ]);
-  return own.filter((one) => !kept.has(one.id) && !retention.isKept?.(one));
+  const isSafeguard = (one: StoredBackup): boolean =>
+    lasts.some((last) => last?.id === one.id) || (retention.isKept?.(one) ?? false);
+  return own.map((one) => [one, kept.get(one.id) ?? (isSafeguard(one) ? "safeguard" : "")]);
+}
+
+/** Each volume is judged alone, and only among complete sets: failed attempts must not push out a usable backup. */
+export function judged(
+  all: readonly StoredBackup[],
+  retention: Retention,
+): ReadonlyMap<StoredBackup, string> {
+  const complete = completeAmong(all);
+  return new Map(retention.made.flatMap((made) => judgeVolume(complete, made, retention)));
 }
 
 /** The files that expire because of a new set. A set goes whole or not at all, and an incomplete one does not count. */
@@ -183,9 +190,8 @@ export function expired(
   retention: Retention,
 ): readonly StoredBackup[] {
   const complete = new Set(completeAmong(all));
-  // Each volume is judged alone, and only among complete sets: failed attempts must not push out a usable backup.
   const surplus = new Set(
-    retention.made.flatMap((made) => expiredOfVolume([...complete], made, retention)),
+    [...judged(all, retention)].flatMap(([file, reason]) => (reason === "" ? file : [])),
   );
   // A restore needs the volumes of one moment, so one file that stays keeps its whole set.
   const kept = new Set([...complete].filter((file) => !surplus.has(file)).map(setOf));

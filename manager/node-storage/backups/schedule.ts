@@ -12,10 +12,11 @@ import { replicaVolumesOf } from "./replica-volumes.ts";
 import type { Run } from "./schedule-loop.ts";
 import type { Isolation } from "../../store/isolation.ts";
 
-export function backupOf(service: Service): Run {
+/** @param requestedBy as in `StoredBackup` */
+export function backupOf(service: Service, requestedBy: string = ""): Run {
   return {
     kind: "backup",
-    backup: { doneSlots: [] },
+    backup: { doneSlots: [], requestedBy },
     subject: nameOf(service),
     serviceId: service.id,
   };

@@ -15,8 +15,10 @@ import type { DataModules } from "../modules.ts";
 import { Backup, type Scheduled } from "./back-up.ts";
 import { onFiles, removeFile, type Catalog, type BackupNode } from "./catalog.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
+import { isTrusted, rankKeepers } from "./keepers.ts";
 import type { ReplicaVolumes } from "./replica-volumes.ts";
-import { expired, isTrusted, rankKeepers, retentionOf } from "./retention.ts";
+import { expired, retentionOf } from "./retention.ts";
+import { ownNamesOf } from "./standing.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
 import { copyFile, storeArchive } from "./transfer.ts";
 
@@ -28,6 +30,8 @@ export interface DueSet {
   /** The service's backups so far. */
   readonly catalog: Catalog;
   readonly leaderId: string;
+  /** As in `StoredBackup`. */
+  readonly requestedBy: string;
 }
 
 export class ScheduledSet {
@@ -107,10 +111,17 @@ export class ScheduledSet {
 
   /** Removes the sets that this one replaces. The caller has recorded that it exists. */
   async expireOlder(): Promise<void> {
-    const { rule, catalog } = this.#due;
+    const { rule, catalog, scheduled } = this.#due;
     const { store, clock } = this.#modules;
-    const retention = retentionOf(store.view, rule, this.#stored[0] ?? [], clock.now());
-    const surplus = expired([...catalog.backups, ...this.#stored.flat()], retention);
+    const service = store.view.service.get(scheduled.replica.serviceId);
+    // The sets of a removed service stay.
+    if (!service) return;
+    const names = ownNamesOf(store.view, service);
+    const older = catalog.backups.filter(({ id }) =>
+      names.includes(parseBackupId(id)?.service ?? ""),
+    );
+    const retention = retentionOf(store.view, service, rule, this.#stored[0] ?? [], clock.now());
+    const surplus = expired([...older, ...this.#stored.flat()], retention);
     for (const file of surplus) await this.#remove(file, "an old backup");
   }
 
@@ -134,6 +145,7 @@ export class ScheduledSet {
         sourceHostname: nodes.nameOf(nodeId),
         setVolumes: own.volumes.map(({ name }) => name),
         wasStopped,
+        requestedBy: this.#due.requestedBy,
       });
     });
   }
@@ -165,9 +177,12 @@ export class ScheduledSet {
   /** Throws unless the node has room for the set, and can record what its retention depends on. */
   async #checkKeeper(nodeId: string, set: readonly StoredBackup[]): Promise<void> {
     const { store, nodes } = this.#modules;
-    if (set[0]?.wasStopped && !hasFeature(store.view.node.get(nodeId), "stopped-sets"))
+    const kind = set[0]?.wasStopped
+      ? "the backups of a stopped service"
+      : set[0]?.requestedBy && "requested backups apart from scheduled ones";
+    if (kind && !hasFeature(store.view.node.get(nodeId), "stopped-sets"))
       throw failedPrecondition(
-        `swarmd on node ${nodes.nameOf(nodeId)} is older than 0.6.0, and cannot keep the backups of a stopped service`,
+        `swarmd on node ${nodes.nameOf(nodeId)} is older than 0.6.0, and cannot keep ${kind}`,
       );
     const sizeBytes = set.reduce((sum, file) => sum + file.sizeBytes, 0);
     const end = onFiles(nodeId, {

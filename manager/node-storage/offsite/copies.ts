@@ -67,6 +67,7 @@ const LABEL_FIELDS: readonly (keyof StoredBackup)[] = [
   "teamId",
   "setVolumes",
   "wasStopped",
+  "requestedBy",
 ];
 
 export function backupLabel(writer: Writer, file: StoredBackup): SnapshotLabel {

@@ -28,7 +28,7 @@ import {
   requireSite,
   type Site,
 } from "./copies.ts";
-import { expiredCopies, setsToCopy } from "./plan.ts";
+import { expiredCopies, minAgeMsIn, setsToCopy } from "./plan.ts";
 import { tryOnManagers } from "./settings.ts";
 
 const CHECK_EVERY_MS = 24 * 3_600_000;
@@ -81,7 +81,7 @@ class CopyRun {
       ...expiredCopies(store.view, backupsAmong(all), clock.now()).map(
         ({ snapshotId }) => snapshotId,
       ),
-      ...expiredStates(statesAmong(own)).map(({ id }) => id),
+      ...expiredStates(statesAmong(own), clock.now() - minAgeMsIn(store.view)).map(({ id }) => id),
     ]);
     const kept = entriesOf(own.filter(({ id }) => !surplus.has(id)));
     // Judged without the surplus, so that its markers go with it.

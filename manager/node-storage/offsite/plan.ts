@@ -1,20 +1,21 @@
 /** Which backups are copied off-site, and which copies expire. Changes nothing. */
-import { parseBackupId } from "../../../contract/backup-id.ts";
 import { groupBy } from "../../../lib/group-by.ts";
+import { offsiteMinAgeMs } from "../../../model/backup-retention.ts";
 import { completeAmong, setOf } from "../../../model/backup-sets.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
-import {
-  directoryOf,
-  expired,
-  latestPlausibleMs,
-  newestFirst,
-  retentionOf,
-} from "../backups/retention.ts";
+import { expired, newestFirst } from "../backups/retention.ts";
+import { retentionsIn } from "../backups/standing.ts";
 import { OFFSITE } from "./copies.ts";
 
+/** How old a copy must be before it expires. */
+export function minAgeMsIn(view: StoreView): number {
+  const [cluster] = view.cluster.all();
+  return offsiteMinAgeMs(cluster);
+}
+
 /**
- * The copies that newer ones in the repository replace, by the rules for nodes. What the nodes have or lack plays no part, so
+ * The copies that newer ones in the repository replace, by the rules for nodes and the minimum age. What the nodes have or lack plays no part, so
  * losing their files deletes nothing here. The copies of a service without a schedule stay.
  */
 export function expiredCopies(
@@ -22,17 +23,8 @@ export function expiredCopies(
   copies: readonly StoredBackup[],
   nowMs: number,
 ): readonly StoredBackup[] {
-  const byService = groupBy(copies, ({ id }) => parseBackupId(id)?.service ?? "");
-  return [...byService].flatMap(([name, files]) => {
-    const [service] = view.service.named(name);
-    const rule = service?.spec?.volumeBackup;
-    if (!rule) return [];
-    // Unlike on nodes, no set has just been made. A clock that is behind must not take the latest one for the oldest.
-    const latestMs = latestPlausibleMs([service], nowMs);
-    const byVolume = groupBy(newestFirst(completeAmong(files), latestMs), directoryOf);
-    const made = [...byVolume.values()].map(([newest]) => newest);
-    return expired(files, { ...retentionOf(view, rule, made, nowMs), nowMs: latestMs });
-  });
+  const retentions = retentionsIn(view, { files: copies, minAgeMs: minAgeMsIn(view) }, nowMs);
+  return [...retentions].flatMap(([files, retention]) => expired(files, retention));
 }
 
 /** The files on nodes that the repository lacks and would keep: for each set its backups, and for each backup its files. The newest set is first. */

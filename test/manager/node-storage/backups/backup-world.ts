@@ -270,6 +270,7 @@ export class BackupWorld {
     nodeId: string,
     name: string | readonly string[],
     rule: Fields<VolumeBackup> = { keep: 2 },
+    requestedBy = "",
   ): Promise<string> {
     this.clock.set(3_600_000);
     const scheduled = {
@@ -281,8 +282,9 @@ export class BackupWorld {
       scheduled,
       own: { slot: 1, place: "1", nodeId, volumes: [name].flat().map(volumeOf) },
       rule: make("VolumeBackup", rule),
-      catalog: await readCatalog(this.modules, service, this.#signal),
+      catalog: await readCatalog(this.modules, "", this.#signal),
       leaderId: "m1",
+      requestedBy,
     };
     const set = new ScheduledSet(due, this.modules, this.client());
     const notCopied = await set.make();

@@ -59,7 +59,8 @@ describe("off-site copies", () => {
         ...service,
         spec: make("ServiceSpec", { ...service.spec, volumeBackup }),
       });
-      tx.create("cluster", make("Cluster", { id: "c1" }));
+      const spec = make("ClusterSpec", { offsiteMinAgeNs: { value: 0 } });
+      tx.create("cluster", make("Cluster", { id: "c1", spec }));
     });
     operations = await world.lead();
     await setOffsite(SPEC, world.modules, "m1", world.client());
@@ -81,6 +82,37 @@ describe("off-site copies", () => {
     // The latest three, and the last of the day before.
     assert.equal(statesAmong(world.repository.entries).length, 4);
     assert.equal(offsite().status?.copiedAtMs, world.clock.now());
+  });
+
+  describe("with the default minimum age", () => {
+    beforeEach(() =>
+      world.store.update((tx) =>
+        tx.update("cluster", { ...tx.view.cluster.get("c1")!, spec: make("ClusterSpec") }),
+      ),
+    );
+
+    it("outlast their sets on the nodes by a week, as do the states", async () => {
+      for (const rows of ["second", "third", "fourth"]) {
+        await copy();
+        await backUp(rows);
+      }
+      await copy();
+      await copy();
+      assert.deepEqual([copies().length, onNodes().length], [8, 4]);
+      assert.equal(statesAmong(world.repository.entries).length, 5);
+      world.clock.set(7 * 24 * HOUR_MS);
+      await copy();
+      assert.deepEqual(copies(), onNodes());
+    });
+
+    it("are deleted only if they are named", async () => {
+      await copy();
+      const id = copies()[0]?.replace(/\/data|\.tar/g, "") ?? "";
+      await removeBackup({ id, node: "" }, world.modules, world.client());
+      assert.deepEqual([copies().length, onNodes()], [2, []]);
+      await removeBackup({ id, node: "off-site" }, world.modules, world.client());
+      assert.deepEqual(copies(), []);
+    });
   });
 
   describe("with a wrong clock", () => {

@@ -140,7 +140,7 @@ describe("operations on volumes", () => {
       await ended("db", 1);
     };
     await schedule("db", { command: "dump", keep: 2 });
-    await backUp();
+    await saveAtNight("row 1");
     await world.clock.advance(10_000);
     await setStopped(true);
     await until(() => log.includes("stop"));
@@ -153,6 +153,19 @@ describe("operations on volumes", () => {
     assert.deepEqual(rows(), ["row 1", "row 4", "row 5"]);
     await saveAtNight("row 6");
     assert.deepEqual(rows(), ["row 5", "row 6"]);
+  });
+
+  it("count requested sets apart from scheduled ones, and bound them too", async () => {
+    await schedule("db", { keep: 1 });
+    await night();
+    await ended("db", 1);
+    const scheduled = world.backupsOn("m1");
+    for (let run = 0; run < 2; run++) {
+      await world.clock.advance(10_000);
+      await backUp();
+    }
+    const files = world.backupsOn("m1");
+    assert.deepEqual([files.length, files[0], files[2]], [4, ...scheduled]);
   });
 
   it("store the sets of a stop on no node that would count them as ordinary ones", async () => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { forgetStacks, KEPT_MS_MIN } from "../../../../manager/node-storage/forget-stacks.ts";
+import { CHANGE_GRACE_MS } from "../../../../model/backup-retention.ts";
 import { withLabel } from "../../../../model/owner.ts";
 import { make } from "../../../../proto/codec.ts";
 import { BackupWorld } from "./backup-world.ts";
@@ -28,6 +29,7 @@ describe("the backups of a stack's service", () => {
   afterEach(() => world.close());
 
   async function rename(): Promise<void> {
+    world.clock.set(60_000);
     await world.addService("pg", ["data"]);
     await world.store.update((tx) => {
       const pg = tx.view.service.resolve("pg");
@@ -48,6 +50,39 @@ describe("the backups of a stack's service", () => {
     await rename();
     await restore();
     assert.deepEqual(world.rowsOn("w1"), { data: "saved", "data.skep-replaced": "later" });
+  });
+
+  it("expire under the new name's rule, after the grace", async () => {
+    await rename();
+    const names = () => world.backupsOn("m1").map((file) => file.split("/").at(-3));
+    await world.backUp("pg", "w1", "data", { keep: 1 });
+    assert.deepEqual(names(), ["db.1", "pg.1"]);
+    world.clock.set(CHANGE_GRACE_MS);
+    await world.backUp("pg", "w1", "data", { keep: 1 });
+    assert.deepEqual(names(), ["pg.1"]);
+  });
+
+  it("are left to another service that has taken the former name", async () => {
+    await rename();
+    await world.addService("db", ["data"]);
+    world.clock.set(CHANGE_GRACE_MS);
+    await world.backUp("pg", "w1", "data", { keep: 1 });
+    assert.equal(world.backupsOn("m1").length, 2);
+  });
+
+  it("are not restored into another team's service of the same name", async () => {
+    await world.addService("db", ["data"]);
+    await world.fill("w1", "data", "later", "db");
+    await world.store.update((tx) =>
+      tx.update("volumeCopy", { ...world.copy("w1", "data"), teamId: "red" }),
+    );
+    await world.backUp("db", "w1", "data");
+    await world.store.update((tx) =>
+      tx.update("volumeCopy", { ...world.copy("w1", "data"), teamId: "", dataId: "other" }),
+    );
+    const restoreService = make("RestoreServiceWork", { service: "db" });
+    await world.ask({ kind: "restoreService", restoreService });
+    assert.equal(world.rowsOn("w1")["data"], "saved");
   });
 
   it("are not taken from a former name if they are of other data", async () => {

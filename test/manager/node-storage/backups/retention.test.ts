@@ -27,6 +27,14 @@ function on(day: number, fields: Fields<StoredBackup> = {}, volume = "data"): St
 const days = (backups: readonly StoredBackup[]): number[] =>
   backups.map((one) => madeAtMs(one) / DAY_MS);
 
+const keeping = (last: number) => ({
+  counts: { last, daily: 0, weekly: 0, monthly: 0 },
+  timeZone: "",
+  changedAtMs: 0,
+  minAgeMs: 0,
+  nowMs: NOW_MS,
+});
+
 describe("the retention of backups", () => {
   const dropped = (
     made: StoredBackup,
@@ -37,9 +45,8 @@ describe("the retention of backups", () => {
     days(
       expired([...others, made], {
         made: [made],
-        keep,
+        ...keeping(keep),
         lostOn: () => new Set(lostOn),
-        nowMs: NOW_MS,
       }),
     );
 
@@ -58,7 +65,7 @@ describe("the retention of backups", () => {
     const all = [...set(6), ...set(7), ...set(8, true), remnant, ...made];
     // Day 7 has the last backup of the second volume that is not empty.
     assert.deepEqual(
-      days(expired(all, { made, keep: 2, lostOn: () => new Set(), nowMs: NOW_MS })),
+      days(expired(all, { made, ...keeping(2), lostOn: () => new Set() })),
       [6, 6, 9],
     );
   });
@@ -81,6 +88,11 @@ describe("the retention of backups", () => {
   it("keeps the last backup made by Skep 0.3.0, and all of them if data was lost", () => {
     assert.deepEqual(dropped(on(10), [on(8, OLD), on(9, OLD)]), [8]);
     assert.deepEqual(dropped(on(10), [on(8, OLD), on(9, OLD)], 1, ["w2"]), []);
+  });
+
+  it("takes the kind of a backup from any node that knows it", () => {
+    const requested = [on(9), on(9, { nodeId: "m2", requestedBy: "user" })];
+    assert.deepEqual(dropped(on(10), [on(7), on(8), ...requested], 2), [7]);
   });
 
   it("treats a backup dated in the future as the oldest", () => {
