@@ -30,6 +30,7 @@ export const NODE_FEATURES = [
   "own-exits",
   "fixed-addresses",
   "stopped-sets",
+  "incremental-sets",
 ] as const;
 
 /** A node with an engine also lists one of these, from 0.6.0 on. They depend on its machine, and not on its version. */

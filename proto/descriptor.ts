@@ -9255,6 +9255,14 @@ export const descriptor = JSON.parse(`{
         "freezeId": {
          "type": "string",
          "id": 660
+        },
+        "mark": {
+         "type": "string",
+         "id": 1040
+        },
+        "mayStage": {
+         "type": "bool",
+         "id": 1041
         }
        },
        "nested": {
@@ -9270,7 +9278,9 @@ export const descriptor = JSON.parse(`{
           "STEP_COMMIT": 7,
           "STEP_DISCARD": 8,
           "STEP_REMOVE": 9,
-          "STEP_FINGERPRINT": 660
+          "STEP_FINGERPRINT": 660,
+          "STEP_MARK": 1040,
+          "STEP_SEND_TREE": 1041
          }
         }
        }
@@ -9334,6 +9344,22 @@ export const descriptor = JSON.parse(`{
          "type": "bool",
          "id": 1010
         },
+        "isIncremental": {
+         "type": "bool",
+         "id": 1040
+        },
+        "addedBytes": {
+         "type": "int64",
+         "id": 1041
+        },
+        "fullReason": {
+         "type": "string",
+         "id": 1042
+        },
+        "damage": {
+         "type": "string",
+         "id": 1043
+        },
         "requestedBy": {
          "type": "string",
          "id": 1080
@@ -9354,6 +9380,14 @@ export const descriptor = JSON.parse(`{
          "type": "StoredBackup",
          "id": 2
         },
+        "treeId": {
+         "type": "string",
+         "id": 1040
+        },
+        "isLast": {
+         "type": "bool",
+         "id": 1041
+        },
         "service": {
          "type": "string",
          "id": 3
@@ -9366,8 +9400,33 @@ export const descriptor = JSON.parse(`{
           "STEP_CHECK_ROOM": 1,
           "STEP_WRITE": 2,
           "STEP_READ": 3,
-          "STEP_REMOVE": 4
+          "STEP_REMOVE": 4,
+          "STEP_BEGIN_TREE": 1040,
+          "STEP_RECEIVE_TREE": 1041,
+          "STEP_FINISH_TREE": 1042,
+          "STEP_DISCARD_TREE": 1043,
+          "STEP_SEND_TREE": 1044
          }
+        }
+       }
+      },
+      "TreePass": {
+       "fields": {
+        "wantedBytes": {
+         "type": "int64",
+         "id": 1
+        },
+        "changed": {
+         "type": "uint32",
+         "id": 2
+        },
+        "vanished": {
+         "type": "uint32",
+         "id": 3
+        },
+        "failure": {
+         "type": "string",
+         "id": 4
         }
        }
       },
@@ -9948,6 +10007,10 @@ export const descriptor = JSON.parse(`{
         "plan": {
          "type": "MovesPlan",
          "id": 260
+        },
+        "treePass": {
+         "type": "TreePass",
+         "id": 1040
         }
        }
       },

@@ -368,6 +368,8 @@ export const VolumeWorkStep = {
   DISCARD: 8,
   REMOVE: 9,
   FINGERPRINT: 660,
+  MARK: 1040,
+  SEND_TREE: 1041,
 } as const;
 export type VolumeWorkStep = (typeof VolumeWorkStep)[keyof typeof VolumeWorkStep];
 
@@ -377,6 +379,11 @@ export const BackupFileWorkStep = {
   WRITE: 2,
   READ: 3,
   REMOVE: 4,
+  BEGIN_TREE: 1040,
+  RECEIVE_TREE: 1041,
+  FINISH_TREE: 1042,
+  DISCARD_TREE: 1043,
+  SEND_TREE: 1044,
 } as const;
 export type BackupFileWorkStep = (typeof BackupFileWorkStep)[keyof typeof BackupFileWorkStep];
 
@@ -4077,6 +4084,10 @@ export interface VolumeWork {
   readonly generation: number;
   /** EXPORT: the volume is read as this FreezeWork has fixed it, or the step fails. */
   readonly freezeId: string;
+  /** SEND_TREE: only files that were last changed before this are recognised by their inodes. */
+  readonly mark: string;
+  /** SEND_TREE: the node may copy the wanted files aside first. It reports the step `released` when it needs the volume no longer. */
+  readonly mayStage: boolean;
 }
 
 /** The file of a scheduled backup on one node. For a file written by Skep 0.3.0, only the id and size are known. */
@@ -4103,6 +4114,14 @@ export interface StoredBackup {
   readonly snapshotId: string;
   /** Whether a user had stopped its service then. */
   readonly wasStopped: boolean;
+  /** Whether it is a tree that shares unchanged files with earlier sets. It is read as an archive, and has no `sha256`. */
+  readonly isIncremental: boolean;
+  /** For a tree: the size of the files that it does not share with the set before it. */
+  readonly addedBytes: number;
+  /** For an archive: why it is not incremental. Empty before Skep 0.6.0. */
+  readonly fullReason: string;
+  /** For a tree: the damage that its node has found in it. */
+  readonly damage: string;
   /** Who asked for it: "team" for the member of a team, else "user". Empty for the schedule's, and for all before Skep 0.6.0. */
   readonly requestedBy: string;
   /** Why it has not expired; empty if it is about to. Added by the leader to listings. */
@@ -4113,8 +4132,23 @@ export interface StoredBackup {
 export interface BackupFileWork {
   readonly step: BackupFileWorkStep;
   readonly backup: StoredBackup | null;
+  /** Random, and the same from BEGIN_TREE to FINISH_TREE. */
+  readonly treeId: string;
+  /** RECEIVE_TREE: whether no other pass follows. */
+  readonly isLast: boolean;
   /** LIST: the name of a service; empty = all. */
   readonly service: string;
+}
+
+/** What one pass of an incremental backup has done. */
+export interface TreePass {
+  /** The size of the files that were fetched or compared. */
+  readonly wantedBytes: number;
+  /** Files that have changed or vanished between the sender's scan and their transfer. */
+  readonly changed: number;
+  readonly vanished: number;
+  /** Before the last pass: the messages of rsync, if it could not copy everything. */
+  readonly failure: string;
 }
 
 /** Like `export_work`, but sends the archive as it is stored: with its manifest, and encrypted if there is a key. It needs the node feature `direct-archives`. */
@@ -4325,6 +4359,7 @@ export interface Inventory {
   readonly hasRecords: boolean;
   /** The answer to PlanMovesWork. */
   readonly plan: MovesPlan | null;
+  readonly treePass: TreePass | null;
 }
 
 /** What a long operation is doing. */
@@ -6008,6 +6043,7 @@ export interface Messages {
   VolumeWork: VolumeWork;
   StoredBackup: StoredBackup;
   BackupFileWork: BackupFileWork;
+  TreePass: TreePass;
   PackArchiveWork: PackArchiveWork;
   UnpackArchiveWork: UnpackArchiveWork;
   NodeWork: NodeWork;

@@ -71,6 +71,7 @@ const MESSAGE_READERS = [
   "proto/rpc-error.ts bindErrno",
   "raft/shell/log/storage-error.ts storageError",
   "worker/agent/task-store.ts openTaskStore",
+  "worker/data/trees/scan.ts hasOnlyVanished",
   "worker/runtime/docker/container-setup.ts isProgramFault",
   "worker/runtime/docker/engine-client.ts isShortage",
   "worker/runtime/docker/engine-probe.ts probeEngine",

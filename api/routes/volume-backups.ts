@@ -1,6 +1,6 @@
 /** The scheduled backups of volumes on all nodes, and recovery from them. The leader does the work (`manager/node-storage/backups`). */
 import { parseBackupId, parseSetId } from "../../contract/backup-id.ts";
-import type { VolumeBackup } from "../../contract/api/data-types.ts";
+import type { BackupPlace, VolumeBackup } from "../../contract/api/data-types.ts";
 import { completeAmong, setOf } from "../../model/backup-sets.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { namesOf } from "../../model/former-names.ts";
@@ -12,6 +12,16 @@ import { badRequest } from "../request-error.ts";
 import { json, type Handlers } from "../route.ts";
 import { dataOperationJson, skippedJson } from "../translate/data.ts";
 import { inventoriesOf, takeOver } from "./data.ts";
+
+function placeJson(file: StoredBackup): BackupPlace {
+  return {
+    NodeID: file.nodeId,
+    Node: file.hostname,
+    Added: file.isIncremental ? file.addedBytes : undefined,
+    FullReason: file.fullReason || undefined,
+    Damage: file.damage || undefined,
+  };
+}
 
 /** One entry for each backup, with all nodes that have its file. */
 function backupsJson(files: readonly StoredBackup[]): readonly VolumeBackup[] {
@@ -32,7 +42,7 @@ function backupsJson(files: readonly StoredBackup[]): readonly VolumeBackup[] {
       IsSetIncomplete: !complete.has(file) || undefined,
       DataID: file.dataId,
       SourceNode: file.sourceHostname,
-      StoredOn: [...(known?.StoredOn ?? []), { NodeID: file.nodeId, Node: file.hostname }],
+      StoredOn: [...(known?.StoredOn ?? []), placeJson(file)],
       IsRequested: known?.IsRequested ?? (file.requestedBy !== "" || undefined),
       KeptFor: known?.KeptFor ?? (file.keptFor || undefined),
     });

@@ -124,7 +124,7 @@ export interface SwarmVolumes extends FromNodes {
 
 /** A scheduled backup of a volume. */
 export interface VolumeBackup {
-  /** `SERVICE.SLOT/VOLUME/TIME.tar`, its path below `volumes/` in a backup directory. */
+  /** `SERVICE.SLOT/VOLUME/TIME.tar`, its path below `volume-trees/` or `volumes/` in a backup directory. */
   readonly ID: string;
   readonly Service: string;
   readonly Volume: string;
@@ -138,11 +138,23 @@ export interface VolumeBackup {
   /** The lineage of the data, and the host name of the volume's node. Skep 0.3.0 noted neither. */
   readonly DataID: string;
   readonly SourceNode: string;
-  readonly StoredOn: readonly { readonly NodeID: string; readonly Node: string }[];
+  readonly StoredOn: readonly BackupPlace[];
   /** True if a user asked for it. Absent for the schedule's, and for all before 0.6.0. */
   readonly IsRequested?: boolean;
   /** Why it is kept, such as `daily` or `minimum age`. Absent if it is about to expire, or the leader is older than 0.6.0. */
   readonly KeptFor?: string;
+}
+
+/** A node that has a backup. */
+export interface BackupPlace {
+  readonly NodeID: string;
+  readonly Node: string;
+  /** The bytes that it does not share with the set before it. Absent unless it is incremental there. */
+  readonly Added?: number;
+  /** Why it is a full archive there. */
+  readonly FullReason?: string;
+  /** The damage that the node has found in it. */
+  readonly Damage?: string;
 }
 
 export interface VolumeBackups extends FromNodes {

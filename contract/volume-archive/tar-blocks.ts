@@ -33,7 +33,7 @@ function padded(bytes: number): number {
   return Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES;
 }
 
-function numberIn(header: Buffer, [from, to]: readonly [number, number]): number {
+export function numberIn(header: Buffer, [from, to]: readonly [number, number]): number {
   const field = header.subarray(from, to);
   // GNU's base 256, for files of 8 GiB and more.
   if (field[0] === 0x80) return field.subarray(1).reduce((sum, byte) => sum * 256 + byte, 0);
@@ -116,7 +116,7 @@ function encodeRecords(records: PaxRecords): Buffer {
   return Buffer.concat(parts);
 }
 
-function decodeRecords(content: Buffer): PaxRecords {
+export function decodeRecords(content: Buffer): PaxRecords {
   const records = new Map<string, Buffer>();
   for (let at = 0; at < content.length && content[at] !== 0;) {
     const space = content.indexOf(" ", at);
@@ -131,6 +131,11 @@ function decodeRecords(content: Buffer): PaxRecords {
     at = end;
   }
   return records;
+}
+
+/** An extended header for the next member. */
+export function paxMember(records: PaxRecords): Buffer {
+  return tarMember("PaxHeader", "x", encodeRecords(records));
 }
 
 /** A global header with a comment, which every tar ignores. */
@@ -170,7 +175,7 @@ export class TarReader {
   async *members(rewrite?: (records: PaxRecords) => PaxRecords): AsyncIterable<Buffer> {
     let paxSize: number | undefined;
     let sparse: PaxRecords | undefined;
-    for (let header; (header = await this.#header());) {
+    for (let header; (header = await this.header());) {
       const type = header.toString("latin1", TYPE_AT, TYPE_AT + 1);
       const size = (EXTENSIONS.includes(type) ? undefined : paxSize) ?? numberIn(header, SIZE);
       if (
@@ -194,7 +199,7 @@ export class TarReader {
       }
       yield sparse && type === "0" ? stableHeader(header, sparse.get("path")) : header;
       if (type === "S" && header[MORE_MAP_AT.header] !== 0) yield* this.#sparseMap();
-      if (!WITHOUT_CONTENT.includes(type)) yield* this.#pass(padded(size));
+      if (!WITHOUT_CONTENT.includes(type)) yield* this.pass(padded(size));
       if (EXTENSIONS.includes(type)) continue;
       paxSize = undefined;
       sparse = undefined;
@@ -213,7 +218,7 @@ export class TarReader {
   }
 
   /** Undefined at the end of the archive. */
-  async #header(): Promise<Buffer | undefined> {
+  async header(): Promise<Buffer | undefined> {
     const at = this.#position;
     const header = await this.take(BLOCK_BYTES);
     if (isZero(header)) {
@@ -234,7 +239,8 @@ export class TarReader {
     }
   }
 
-  async *#pass(count: number): AsyncIterable<Buffer> {
+  /** The next `count` bytes, in parts. */
+  async *pass(count: number): AsyncIterable<Buffer> {
     for (let left = count; left > 0;) {
       if (this.#held.length === 0 && !(await this.#fill(1))) throw this.#cutOff();
       const part = this.#cut(Math.min(left, this.#held.length));

@@ -5,7 +5,7 @@ import { Scope } from "../../lib/scope.ts";
 import { hasFeature } from "../../model/node-features.ts";
 import { underlayOf } from "../../model/overlay.ts";
 import { make } from "../../proto/codec.ts";
-import type { AccessOutput, Inventory, NodeWork } from "../../proto/generated.ts";
+import type { AccessOutput, Inventory, NodeWork, WorkProgress } from "../../proto/generated.ts";
 import type { Reporter } from "./client.ts";
 import type { End, WithNodes } from "./node-calls.ts";
 
@@ -18,8 +18,8 @@ export interface Transfer {
   readonly receiver: End;
   /** Gets the total of the sender's bytes; 0 as soon as the nodes are connected. */
   readonly onSent: (doneBytes: number) => void;
-  /** Gets the sender's warnings. @default they are dropped */
-  readonly onWarning?: (message: string) => void;
+  /** Gets the sender's reports, such as warnings. @default they are dropped */
+  readonly onProgress?: (progress: WorkProgress) => void;
   /** Whether the client knows from an earlier run that the data goes directly. @default false */
   readonly isRepeat?: boolean;
 }
@@ -31,7 +31,7 @@ class NotConnected extends Error {}
 
 /** Opens the sessions of both nodes. Returns the receiver's inventory once both have succeeded. */
 async function grant(
-  { senderId, send, receiver, onSent, onWarning }: Transfer,
+  { senderId, send, receiver, onSent, onProgress }: Transfer,
   { store, nodes, random }: Modules,
   signal: AbortSignal,
 ): Promise<Inventory> {
@@ -53,7 +53,7 @@ async function grant(
     const sender = { nodeId: senderId, work: send(knownLayers) };
     for await (const output of open(sender, receiver.nodeId, address)) {
       if (output.kind === "sentBytes") onSent(output.sentBytes);
-      if (output.kind === "progress") onWarning?.(output.progress.message);
+      if (output.kind === "progress") onProgress?.(output.progress);
       if (output.kind === "notConnected")
         throw new NotConnected(`${from} cannot connect to ${address} (${output.notConnected})`);
     }

@@ -14,6 +14,7 @@ import type {
   NodeWork,
   VolumeName,
   VolumeWork,
+  WorkProgress,
 } from "../../proto/generated.ts";
 import type { WithStore } from "../store/controller.ts";
 import type { Store } from "../store/store.ts";
@@ -68,6 +69,13 @@ export class Feed {
 export interface End {
   readonly nodeId: string;
   readonly work: NodeWork;
+}
+
+export interface Relayed {
+  readonly sender: End;
+  readonly receiver: End;
+  /** Gets the sender's reports. @default they are dropped */
+  readonly onProgress?: (progress: WorkProgress) => void;
 }
 
 export async function* noInputs(): AsyncIterable<AccessInput> {}
@@ -130,18 +138,21 @@ export class NodeCalls {
     return this.call({ nodeId, work: volumeWork({ ...fields, volume }) }, signal);
   }
 
-  /** Connects the output of each node with the input of the other, until both are done. `onSent` gets the total of the sender's bytes. */
+  /** Connects the output of each node with the input of the other, until both are done. `onSent` gets the total of the sender's bytes. Returns the receiver's inventory, if any. */
   async relay(
-    { sender, receiver }: { readonly sender: End; readonly receiver: End },
+    { sender, receiver, onProgress }: Relayed,
     onSent: (doneBytes: number) => void,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<Inventory> {
+    let inventory = make("Inventory");
     const scope = new Scope(signal);
     const toSender = new Feed();
     const toReceiver = new Feed();
     let doneBytes = 0;
     const pump = async (end: End, own: Feed, other: Feed, inner: AbortSignal): Promise<void> => {
       for await (const output of this.outputs(end, inner, own.inputs(inner))) {
+        if (output.kind === "progress" && end === sender) onProgress?.(output.progress);
+        if (output.kind === "inventory" && end === receiver) inventory = output.inventory;
         if (output.kind !== "stdout") continue;
         if (end === sender) onSent((doneBytes += output.stdout.length));
         await other.put(output.stdout, inner);
@@ -153,6 +164,7 @@ export class NodeCalls {
     scope.run((inner) => pump(receiver, toReceiver, toSender, inner));
     await scope.join();
     signal.throwIfAborted();
+    return inventory;
   }
 }
 

@@ -78,7 +78,10 @@ async function readVolumeBackups(stateDir: string): Promise<readonly object[]> {
   const files = new BackupFiles({ stateDir }, { clock: systemClock, random: systemRandom });
   const backups = (await files.list("")).toSorted((a, b) => (a.id < b.id ? -1 : 1));
   return Promise.all(
-    backups.map(async (one) => ({ ...one, manifest: await verifyArchive(files.read(one.id)) })),
+    backups.map(async (one) => ({
+      ...one,
+      manifest: await verifyArchive(files.read(one.id, new AbortController().signal)),
+    })),
   );
 }
 

@@ -194,7 +194,12 @@ function diskOf(machine: Machine): Disk {
     const [volume = "", part = ""] = file.split("/");
     volumes.set(part === "_data" ? volume : part, rows);
   }
-  return { volumes, backups: new Map(filesIn(machine.file(`${BACKUPS}/volumes`), ".tar")) };
+  const backups = new Map(filesIn(machine.file(`${BACKUPS}/volumes`), ".tar"));
+  const trees = machine.file(`${BACKUPS}/volume-trees`);
+  for (const [file] of filesIn(trees, ".tar/set.json")) backups.set(path.dirname(file), []);
+  for (const [file, rows] of filesIn(trees, ".tar/data/rows"))
+    backups.set(path.join(file, "../.."), rows);
+  return { volumes, backups };
 }
 
 /** Appends a row in a container. Returns the rows of its volume, which acknowledges it. */

@@ -1,26 +1,31 @@
 /**
  * The scheduled backups that this node keeps, mostly of other nodes' volumes. An archive is `volumes/ID`, as in Skep
- * 0.3.0. `volume-index/ID.json` holds its origin and checksum.
+ * 0.3.0. `volume-index/ID.json` holds its origin and checksum. Incremental sets are in `trees/tree-store.ts`.
  */
 import { createHash } from "node:crypto";
 import { createReadStream, existsSync } from "node:fs";
-import { mkdir, readdir, readFile, rm, stat, statfs } from "node:fs/promises";
+import { mkdir, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
-import { parseBackupId } from "../../contract/backup-id.ts";
 import { CHUNK_BYTES } from "../../lib/chunks.ts";
 import { replaceFile, syncPath } from "../../lib/durable-file.ts";
-import { isErrnoException } from "../../lib/errno.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { writeProved, type ProvedFileModules } from "../../lib/proved-file.ts";
 import { formatBytes } from "../../lib/units.ts";
-import { make } from "../../proto/codec.ts";
-import type { StoredBackup } from "../../proto/generated.ts";
+import type { AccessOutput, BackupFileWork, StoredBackup } from "../../proto/generated.ts";
 import type { BackupStore } from "../runtime/node-data.ts";
+import {
+  backupFrom,
+  checked,
+  factsOf,
+  idsIn,
+  orElse,
+  readFacts,
+  reserveOf,
+} from "./backup-directory.ts";
+import { TreeStore } from "./trees/tree-store.ts";
 
 const INDEX_FORMAT = 1;
-/** Space kept free on the state directory's disk for the Raft log and tasks: a share of the disk, within limits. */
-const RESERVE = { share: 0.1, bytesMin: 256 << 20, bytesMax: 5 * 2 ** 30 };
 /** Free space is checked again after this many bytes. */
 const LOOK_EVERY_BYTES = 16 << 20;
 
@@ -30,20 +35,8 @@ export interface BackupFilesOptions {
   readonly chosenDir?: string | undefined;
 }
 
-function orElse<T>(value: T): (error: unknown) => T {
-  return (error) => {
-    if (isErrnoException(error, "ENOENT", "ENOTDIR") || error instanceof SyntaxError) return value;
-    throw error;
-  };
-}
-
 const archiveIn = (dir: string, id: string): string => join(dir, "volumes", id);
 const indexIn = (dir: string, id: string): string => join(dir, "volume-index", `${id}.json`);
-
-function checked(id: string): string {
-  if (parseBackupId(id)) return id;
-  throw invalid(`"${id}" is not the ID of a backup. Next: swarm volume backups`);
-}
 
 async function sha256Of(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = createHash("sha256");
@@ -59,42 +52,8 @@ async function crc32Of(chunks: AsyncIterable<Uint8Array>): Promise<number> {
 
 /** A backup's index entry; none for a backup made by Skep 0.3.0. */
 async function describe(dir: string, id: string): Promise<StoredBackup> {
-  const index = (await readFile(indexIn(dir, id), "utf8")
-    .then((json) => JSON.parse(json))
-    .catch(orElse(null))) as Readonly<Record<string, unknown>> | null;
-  const text = (key: keyof StoredBackup): string => {
-    const value = index?.["version"] === INDEX_FORMAT && index[key];
-    return typeof value === "string" ? value : "";
-  };
-  const setVolumes = index?.["setVolumes"];
-  return make("StoredBackup", {
-    id,
-    runtime: text("runtime"),
-    teamId: text("teamId"),
-    dataId: text("dataId"),
-    sourceNodeId: text("sourceNodeId"),
-    sourceHostname: text("sourceHostname"),
-    sha256: text("sha256"),
-    isEmpty: index?.["isEmpty"] === true,
-    setVolumes: Array.isArray(setVolumes) ? setVolumes.map(String) : [],
-    wasStopped: index?.["wasStopped"] === true,
-    requestedBy: text("requestedBy"),
-  });
-}
-
-/** The ids in a backup directory, of one service or of all. */
-async function* idsIn(dir: string, service: string): AsyncIterable<string> {
-  const namesIn = (path: string): Promise<readonly string[]> =>
-    readdir(archiveIn(dir, path)).catch(orElse([]));
-  for (const replica of await namesIn("")) {
-    if (service !== "" && replica.slice(0, replica.lastIndexOf(".")) !== service) continue;
-    for (const volume of await namesIn(replica)) {
-      const ids = (await namesIn(`${replica}/${volume}`)).map(
-        (name) => `${replica}/${volume}/${name}`,
-      );
-      yield* ids.filter((id) => parseBackupId(id));
-    }
-  }
+  const index = await readFacts(indexIn(dir, id));
+  return backupFrom(id, index["version"] === INDEX_FORMAT ? index : {});
 }
 
 export class BackupFiles implements BackupStore {
@@ -105,6 +64,7 @@ export class BackupFiles implements BackupStore {
   /** Backups from before `--backup-dir` was set remain readable. */
   readonly #dirs: readonly string[];
   readonly #modules: ProvedFileModules;
+  readonly #trees: TreeStore;
 
   constructor({ stateDir, chosenDir }: BackupFilesOptions, modules: ProvedFileModules) {
     const usual = join(stateDir, "backups");
@@ -113,16 +73,20 @@ export class BackupFiles implements BackupStore {
     this.#dir = chosenDir ?? usual;
     this.#dirs = [...new Set([this.#dir, usual])];
     this.#modules = modules;
+    const mustHaveRoom = (bytes: number): Promise<void> => this.mustHaveRoom(bytes);
+    this.#trees = new TreeStore(this.#dir, this.#dirs, { ...modules, mustHaveRoom });
   }
 
   async list(service: string): Promise<readonly StoredBackup[]> {
     const found = new Map<string, StoredBackup>();
     for (const dir of this.#dirs)
-      for await (const id of idsIn(dir, service)) {
+      for await (const id of idsIn(archiveIn(dir, ""), service)) {
         const file = await stat(archiveIn(dir, id)).catch(orElse(undefined));
         if (file?.isFile() && !found.has(id))
           found.set(id, { ...(await describe(dir, id)), sizeBytes: file.size });
       }
+    for (const tree of await this.#trees.list(service))
+      if (!found.has(tree.id)) found.set(tree.id, tree);
     return [...found.values()];
   }
 
@@ -130,13 +94,11 @@ export class BackupFiles implements BackupStore {
     await mkdir(this.#dir, { recursive: true, mode: 0o700 });
     const { bavail, bsize, blocks } = await statfs(this.#dir);
     const isShared = (await stat(this.#dir)).dev === (await stat(this.#stateDir)).dev;
-    const share = Math.max(RESERVE.bytesMin, blocks * bsize * RESERVE.share);
-    const reserve = isShared ? Math.min(RESERVE.bytesMax, share) : 0;
+    const reserve = reserveOf(blocks * bsize, isShared);
     if (bavail * bsize >= bytes + reserve) return;
-    const kept = isShared
-      ? `, and ${formatBytes(reserve)} must stay free for the node's state`
-      : "";
-    const text = `${this.#dir} has no room for the backup: ${formatBytes(bavail * bsize)} are free${kept}. Free some space, or give swarmd a --backup-dir on another disk`;
+    const kept = `${formatBytes(reserve)} must stay free${isShared ? " for the node's state" : ""}`;
+    const needs = bytes > CHUNK_BYTES ? `it needs ${formatBytes(bytes)}, ` : "";
+    const text = `${this.#dir} has no room for the backup: ${needs}${formatBytes(bavail * bsize)} are free, and ${kept}. Free some space, or give swarmd a --backup-dir on another disk`;
     throw new SwarmError("exhausted", text);
   }
 
@@ -157,19 +119,7 @@ export class BackupFiles implements BackupStore {
       if ((await crc32Of(written)) !== crc)
         throw new SwarmError("aborted", `${path} differs from what was written: check the disk`);
       // Written before the archive gets its final name, so that it is never listed without its origin.
-      const { runtime, teamId, dataId, sourceNodeId, sourceHostname, isEmpty, setVolumes } = backup;
-      const facts = {
-        runtime,
-        teamId,
-        dataId,
-        sourceNodeId,
-        sourceHostname,
-        isEmpty,
-        setVolumes,
-        wasStopped: backup.wasStopped,
-        requestedBy: backup.requestedBy,
-        sha256: hash.digest("hex"),
-      };
+      const facts = factsOf({ ...backup, sha256: hash.digest("hex") });
       await replaceFile(index, `${JSON.stringify({ version: INDEX_FORMAT, ...facts })}\n`);
     };
     const chunks = this.#whileRoom(content, (chunk) => {
@@ -181,9 +131,9 @@ export class BackupFiles implements BackupStore {
       for (const up of ["../..", "../../..", "../../../.."]) await syncPath(join(file, up));
   }
 
-  async *read(id: string): AsyncIterable<Uint8Array> {
+  async *read(id: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
     const dir = this.#dirs.find((one) => existsSync(archiveIn(one, checked(id))));
-    if (dir === undefined) throw new SwarmError("not-found", `there is no backup ${id}`);
+    if (dir === undefined) return yield* this.#trees.read(id, signal);
     const { sha256 } = await describe(dir, id);
     const hash = createHash("sha256");
     const file = createReadStream(archiveIn(dir, id), { highWaterMark: CHUNK_BYTES });
@@ -200,6 +150,15 @@ export class BackupFiles implements BackupStore {
       await rm(archiveIn(dir, checked(id)), { force: true });
       await rm(indexIn(dir, id), { force: true });
     }
+    await this.#trees.remove(id);
+  }
+
+  treeStep(
+    work: BackupFileWork,
+    input: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): AsyncIterable<AccessOutput> {
+    return this.#trees.step(work, input, signal);
   }
 
   /** Nodes may share a directory, so another node may have just written the same backup. */

@@ -34,11 +34,11 @@ export async function* backupOutputs(
     case Step.WRITE:
       return await store.write(backup, input, signal);
     case Step.READ:
-      for await (const stdout of store.read(backup.id)) yield { kind: "stdout", stdout };
+      for await (const stdout of store.read(backup.id, signal)) yield { kind: "stdout", stdout };
       return;
     case Step.REMOVE:
       return await store.remove(backup.id);
     default:
-      throw new SwarmError("unimplemented", "the node does not support this request");
+      return yield* store.treeStep(work, input, signal);
   }
 }

@@ -6,12 +6,12 @@ import type { Duplex, Readable, Writable } from "node:stream";
 import { chunksOf } from "../../lib/chunks.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { runTool, startTool } from "./tool.ts";
+import { runTool, startTool, type Tool } from "./tool.ts";
 
 /** Exit code: files vanished during the copy, which is normal while their task runs. */
-const VANISHED = 24;
+export const VANISHED = 24;
 /** Exit code: some files were not copied. May be transient while the task runs; the final comparison catches it. */
-const PARTIAL = 23;
+export const PARTIAL = 23;
 
 /** Owners, modes, times, links, devices, extended attributes, ACLs and holes are kept. Times are compared exactly. */
 const EXACT =
@@ -58,6 +58,26 @@ export async function* send(
   }
 }
 
+/** Runs the receiving rsync, like {@link send}. The caller waits for the end of the tool that is returned. */
+export async function* pull(
+  path: string,
+  options: readonly string[],
+  input: Readable,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, Tool> {
+  const transport = ["--no-motd", "--blocking-io", `--rsh=${TRANSPORT}`];
+  const command = ["rsync", ...options, ...transport, "source::volume/", `${path}/`];
+  const tool = startTool(command, signal, { extraPipes: 1, keepsOutput: true });
+  const link = tool.child.stdio[3] as Duplex | null | undefined;
+  try {
+    if (link) yield* chunksOf(input.pipe(link));
+  } catch (error) {
+    // rsync exited with unread input. Its exit code is more informative.
+    if (!isErrnoException(error, "ECONNRESET", "EPIPE")) throw error;
+  }
+  return tool;
+}
+
 /**
  * Makes the directory `path` equal to the sender's, or compares the two.
  * @throws SwarmError `aborted` if the comparison finds a difference
@@ -67,17 +87,7 @@ export async function* receive(
   input: Readable,
   signal: AbortSignal,
 ): AsyncIterable<Uint8Array> {
-  const transport = ["--no-motd", "--blocking-io", `--rsh=${TRANSPORT}`];
-  const options = [...EXACT.split(" "), ...PASSES[pass], ...transport];
-  const command = ["rsync", ...options, "source::volume/", `${path}/`];
-  const tool = startTool(command, signal, { extraPipes: 1, keepsOutput: true });
-  const link = tool.child.stdio[3] as Duplex | null | undefined;
-  try {
-    if (link) yield* chunksOf(input.pipe(link));
-  } catch (error) {
-    // rsync exited with unread input. Its exit code is more informative.
-    if (!isErrnoException(error, "ECONNRESET", "EPIPE")) throw error;
-  }
+  const tool = yield* pull(path, [...EXACT.split(" "), ...PASSES[pass]], input, signal);
   await tool.ended(pass === "copy" ? [0, VANISHED, PARTIAL] : [0]);
   const [first = ""] = tool.output().split("\n");
   if (first !== "") throw new SwarmError("aborted", `the copy differs from the original: ${first}`);

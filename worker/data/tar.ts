@@ -12,22 +12,26 @@ const CHANGED = 1;
 const END_BYTES = 1024;
 
 /** Other tar implementations lack the options, and BusyBox reports that with the exit code for changed files. */
-async function mustBeGnu(signal: AbortSignal): Promise<void> {
+export async function mustBeGnu(signal: AbortSignal): Promise<void> {
   if ((await runTool(["tar", "--version"], signal, [0, CHANGED])).includes("GNU tar")) return;
   throw failedPrecondition("its tar is not GNU tar: install that there");
 }
 
-/** The archive of the directory `path`. `warn` is called for files that changed meanwhile. */
+/**
+ * The archive of the directory `path`. `warn` is called for files that changed meanwhile.
+ * @param members tar's arguments that select the files
+ */
 export async function* pack(
   path: string,
   warn: (message: string) => void,
   signal: AbortSignal,
+  members: readonly string[] = ["."],
 ): AsyncIterable<Uint8Array> {
   await mustBeGnu(signal);
   // Without access times and process ids, unchanged files give the same bytes again, which deduplication needs.
   const stable = "--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime";
   const options = ["--format=posix", stable, "--sort=name", "--sparse", "--blocking-factor=128"];
-  const tool = startTool(["tar", "-c", ...EXACT, ...options, "-C", path, "."], signal);
+  const tool = startTool(["tar", "-c", ...EXACT, ...options, "-C", path, ...members], signal);
   yield* chunksOf(tool.child.stdout as Readable);
   if ((await tool.ended([0, CHANGED])) === CHANGED) warn(tool.messages());
 }

@@ -1,7 +1,14 @@
 /** The programs that work on volumes. They and their children are killed when `signal` aborts. */
+import { existsSync } from "node:fs";
 import { isErrnoException } from "../../lib/errno.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
-import { MESSAGES_CHARS_MAX, startProgram, type Program } from "../../lib/run-program.ts";
+import {
+  LENGTHY,
+  MESSAGES_CHARS_MAX,
+  runProgram,
+  startProgram,
+  type Program,
+} from "../../lib/run-program.ts";
 
 /** A program of the node that works on a volume. */
 export interface Tool extends Program {
@@ -58,4 +65,9 @@ export async function runTool(
   const tool = startTool(command, signal, { keepsOutput: true });
   await tool.ended(good);
   return tool.output();
+}
+
+/** Removes a directory, if it exists, also after the work was aborted. Follows no link, and takes any name. */
+export async function removeAll(path: string): Promise<void> {
+  if (existsSync(path)) await runProgram(["rm", "-rf", "--", path], LENGTHY);
 }

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { statfs } from "node:fs/promises";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
 import { incomingName } from "../../contract/local-volume.ts";
 import { linked, onAbort } from "../../lib/abort.ts";
@@ -14,7 +14,9 @@ import {
   type AccessOutput,
   type VolumeWork,
 } from "../../proto/generated.ts";
+import type { Frozen } from "../runtime/freezes.ts";
 import type { VolumeStore } from "../runtime/node-data.ts";
+import { dataOf } from "./data-outputs.ts";
 import { freezesOf } from "./freeze-work.ts";
 import { FILLED, prepareNote } from "./generation.ts";
 import { DU_INCOMPLETE, measure } from "./volume-list.ts";
@@ -22,16 +24,15 @@ import { hasEntries, settleSwap, swapData } from "../runtime/volume-swap.ts";
 import { copyLocally, receive, send } from "./rsync.ts";
 import { pack, unpack } from "./tar.ts";
 import { runTool } from "./tool.ts";
+import { mustHaveTools } from "./trees/probe.ts";
+import { markOf } from "./trees/scan.ts";
+import { RELEASED, sendVolume } from "./trees/send.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { takeOverSource } from "../runtime/volume-source.ts";
 
 /** Space that has to stay free besides the data, which may grow while it is copied. */
 const SPARE_BYTES = 64 << 20;
 const SPARE_SHARE = 0.1;
-
-async function* dataOf(chunks: AsyncIterable<Uint8Array>): AsyncIterable<AccessOutput> {
-  for await (const stdout of chunks) yield { kind: "stdout", stdout };
-}
 
 /** One step of a transfer, on one volume of this node. */
 export class VolumeStep {
@@ -69,7 +70,11 @@ export class VolumeStep {
       case Step.REPAIR:
         return yield* this.#receive("repair", input);
       case Step.EXPORT:
-        return yield* this.#export();
+        return yield* this.#whileFixed((frozen, signal) => this.#export(frozen, signal));
+      case Step.MARK:
+        return yield* this.#mark();
+      case Step.SEND_TREE:
+        return yield* this.#whileFixed((frozen, signal) => this.#sendTree(frozen, input, signal));
       case Step.FINGERPRINT:
         return yield { kind: "stdout", stdout: Buffer.from(await this.#fingerprint()) };
       case Step.IMPORT:
@@ -178,22 +183,57 @@ export class VolumeStep {
     return runTool(command, this.#signal, [0, DU_INCOMPLETE]);
   }
 
-  async *#export(): AsyncIterable<AccessOutput> {
+  /** Runs `read` on the volume as the stop or the freeze has fixed it, and fails unless that has lasted. */
+  async *#whileFixed(
+    read: (frozen: Frozen | undefined, signal: AbortSignal) => AsyncIterable<AccessOutput>,
+  ): AsyncIterable<AccessOutput> {
     const { freezeId, requireUnmounted } = this.#work;
-    const warnings: string[] = [];
     if (requireUnmounted) await this.#assertUnmounted();
     const frozen = freezeId ? freezesOf(this.#store).get(freezeId, this.#name) : undefined;
     using link = linked(this.#signal);
     const release = frozen && onAbort(frozen.signal, () => link.abort(frozen.signal.reason));
+    let isReleased = false;
     try {
-      const path = frozen?.clone ?? (await this.#readablePath());
-      yield* dataOf(pack(path, (text) => warnings.push(text), link.signal));
-      await frozen?.verify();
+      for await (const output of read(frozen, link.signal)) {
+        if (output === RELEASED) {
+          await frozen?.verify();
+          release?.();
+          isReleased = true;
+        }
+        yield output;
+      }
+      if (!isReleased) await frozen?.verify();
     } finally {
       release?.();
     }
+  }
+
+  async *#export(frozen: Frozen | undefined, signal: AbortSignal): AsyncIterable<AccessOutput> {
+    const warnings: string[] = [];
+    const path = frozen?.clone ?? (await this.#readablePath());
+    yield* dataOf(pack(path, (text) => warnings.push(text), signal));
     for (const message of warnings)
       yield { kind: "progress", progress: make("WorkProgress", { step: "warning", message }) };
+  }
+
+  async *#mark(): AsyncIterable<AccessOutput> {
+    await mustHaveTools(this.#signal);
+    const mark = await markOf(await this.#readablePath(), this.#clock, this.#signal);
+    yield { kind: "stdout", stdout: Buffer.from(mark) };
+  }
+
+  async *#sendTree(
+    frozen: Frozen | undefined,
+    input: Readable,
+    signal: AbortSignal,
+  ): AsyncIterable<AccessOutput> {
+    const { mark, mayStage } = this.#work;
+    const [found] = await this.#store.list(this.#name, signal);
+    const path = await this.#readablePath();
+    // Skep does not write to a directory that a volume binds, or beside it.
+    const stage = found?.path === path ? join(dirname(path), "skep-stage") : undefined;
+    const source = { path, clone: frozen?.clone, stage, mayStage, mark };
+    yield* sendVolume(source, input, this.#clock, signal);
   }
 
   async #sync(path: string): Promise<void> {

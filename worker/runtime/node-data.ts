@@ -1,6 +1,8 @@
 /** Data that a runtime keeps beyond its tasks, and can transfer to other nodes. */
 import type { Readable } from "node:stream";
 import type {
+  AccessOutput,
+  BackupFileWork,
   BuildImageWork,
   LoadImageWork,
   NodeImage,
@@ -94,9 +96,15 @@ export interface BackupStore {
     signal: AbortSignal,
   ): Promise<void>;
   /** The content of a backup. Throws at the end if it differs from what was stored. */
-  read(id: string): AsyncIterable<Uint8Array>;
+  read(id: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Removes a backup if it exists. */
   remove(id: string): Promise<void>;
+  /** One of the steps that make or copy an incremental set. */
+  treeStep(
+    work: BackupFileWork,
+    input: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): AsyncIterable<AccessOutput>;
 }
 
 export interface NodeData {

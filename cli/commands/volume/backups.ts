@@ -34,11 +34,13 @@ interface FileFlags {
 
 const LISTING: Listing<VolumeBackup> = {
   table:
-    "{{.ID}}\t{{.CreatedSince}}\t{{.Size}}\t{{.SourceNode}}\t{{.StoredOn}}\t{{.Set}}\t{{.Drill}}\t{{.Kept}}",
+    "{{.ID}}\t{{.CreatedSince}}\t{{.Size}}\t{{.SourceNode}}\t{{.StoredOn}}\t{{.Set}}\t{{.Drill}}\t{{.Added}}\t{{.Kept}}",
   headers: {
     ID: "ID",
     CreatedSince: "CREATED",
     Size: "SIZE",
+    Added: "ADDED",
+    Kind: "KIND",
     SourceNode: "FROM NODE",
     StoredOn: "STORED ON",
     Set: "SET",
@@ -48,7 +50,7 @@ const LISTING: Listing<VolumeBackup> = {
     DataID: "LINEAGE",
   },
   quiet: "{{.ID}}",
-  wide: { LINEAGE: ({ DataID }) => DataID },
+  wide: { KIND: (backup) => kindOf(backup).Kind, LINEAGE: ({ DataID }) => DataID },
 };
 
 /** The result of the backup's own drill, or else when its service has last passed one. */
@@ -61,6 +63,18 @@ function drillText(backup: VolumeBackup, service: Service | undefined, nowMs: nu
   if (!service?.Spec.Labels?.["skep.backup.check"]) return "-";
   if (PassedAt === undefined) return "- (none has passed)";
   return PassedSets.includes(set) ? `passed ${when(PassedAt)}` : `- (last pass ${when(PassedAt)})`;
+}
+
+function kindOf({ StoredOn }: VolumeBackup): { readonly Added: string; readonly Kind: string } {
+  const added = StoredOn.flatMap(({ Added }) => Added ?? []);
+  const full = StoredOn.flatMap(({ Node, FullReason }) =>
+    FullReason ? `full on ${Node}: ${FullReason}` : [],
+  );
+  const kinds = added.length > 0 ? ["incremental", ...full] : full;
+  return {
+    Added: added.length > 0 ? formatBytes(Math.min(...added)) : "all",
+    Kind: printable(kinds.join("; ")) || "full",
+  };
 }
 
 /** The backups of each volume, the newest last. */
@@ -77,8 +91,9 @@ function rowsOf(
       ID: backup.ID,
       CreatedSince: ago(backup.CreatedAt, nowMs),
       Size: formatBytes(backup.Size),
+      ...kindOf(backup),
       SourceNode: backup.SourceNode || "-",
-      StoredOn: backup.StoredOn.map(({ Node }) => Node)
+      StoredOn: backup.StoredOn.map(({ Node, Damage }) => (Damage ? `${Node} (damaged)` : Node))
         .toSorted(byName)
         .join(", "),
       Set: `${backup.Set ?? "-"}${backup.IsSetIncomplete ? " (incomplete)" : ""}`,

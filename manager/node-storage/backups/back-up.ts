@@ -69,8 +69,14 @@ export class Backup {
     this.#client = client;
   }
 
-  /** Calls `read` for each volume. Replicas that were stopped or paused for the backup run again when this resolves. */
-  async make(read: (source: Source) => Promise<void>): Promise<void> {
+  /**
+   * Calls `read` for each volume. Replicas that were stopped or paused for the backup run again when this resolves.
+   * @param prepare runs while the volumes are leased, before the command
+   */
+  async make(
+    read: (source: Source) => Promise<void>,
+    prepare: () => Promise<void> = () => Promise.resolve(),
+  ): Promise<void> {
     const { command, stop, pause = false, pauseLimitNs = 0, scheduled } = this.#options;
     const modules = this.#modules;
     // 1. Check first, so that no replica is disturbed for a backup that cannot be made.
@@ -83,6 +89,9 @@ export class Backup {
     for (const found of pause ? this.#volumes : []) mustSupportPause(modules, found.nodeId);
     for (const found of stop || pause || command !== "" ? this.#volumes : [])
       await this.#mustBeReadable(found);
+    await prepare();
+    // That may have taken hours.
+    if (scheduled && (stop || pause)) this.#mustHaveStarted(scheduled);
     const hasDump = command !== "" && (await this.#runCommand());
     // Another service may have started on them meanwhile.
     for (const found of stop ? this.#volumes : []) mustOwnAlone(modules, found);

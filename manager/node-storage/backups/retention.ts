@@ -161,7 +161,10 @@ function judgeVolume(
     hasUnknownOrigin(one) ? isOnlyLineage : isSameLineage(one, made),
   );
   // The new one comes first whatever the dates say, since clocks can be wrong.
-  const kept = keptOf(datedAmong([made, ...own]), retention);
+  const keptAmong = (files: readonly StoredBackup[]): ReadonlyMap<string, string> =>
+    keptOf(datedAmong([made, ...files]), retention);
+  // A damaged backup displaces no sound one. It stays for its usual time, since most of its files are of use.
+  const kept = new Map([...keptAmong(own.filter(({ damage }) => !damage)), ...keptAmong(own)]);
   // Beyond that, the newest of each kind stays that later backups may not replace: of unknown origin, with any files,
   // stored away from the volume's node, and from each node where data was lost or left.
   const lasts = [

@@ -1,26 +1,24 @@
 /** One set of a replica's backups: it is made, stored on other nodes, and replaces older ones. */
 import { backupId, parseBackupId } from "../../../contract/backup-id.ts";
+import { assert } from "../../../lib/assert.ts";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
-import {
-  BackupFileWorkStep as Step,
-  type StoredBackup,
-  type VolumeBackup,
-} from "../../../proto/generated.ts";
+import { type StoredBackup, type VolumeBackup } from "../../../proto/generated.ts";
 import { mustNotBeHalfRestored } from "../holds.ts";
 import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { Backup, type Scheduled } from "./back-up.ts";
-import { onFiles, removeFile, type Catalog, type BackupNode } from "./catalog.ts";
+import { removeFile, type Catalog, type BackupNode } from "./catalog.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { isTrusted, rankKeepers } from "./keepers.ts";
 import type { ReplicaVolumes } from "./replica-volumes.ts";
 import { expired, retentionOf } from "./retention.ts";
 import { ownNamesOf } from "./standing.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
-import { copyFile, storeArchive } from "./transfer.ts";
+import { SetWriter } from "./set-writer.ts";
+import type { Source } from "./transfer.ts";
 
 export interface DueSet {
   readonly service: string;
@@ -34,6 +32,14 @@ export interface DueSet {
   readonly requestedBy: string;
 }
 
+/** Of the nodes with a `--backup-dir`, those with trees come first, whichever leads: another would need everything. */
+function keepersFor({ keepers, backups }: Catalog, leaderId: string): readonly BackupNode[] {
+  const withTrees = new Set(backups.flatMap((one) => (one.isIncremental ? one.nodeId : [])));
+  const isSettled = ({ node, hasBackupDir }: BackupNode): number =>
+    Number(hasBackupDir && withTrees.has(node.id));
+  return rankKeepers(keepers, leaderId).toSorted((a, b) => isSettled(b) - isSettled(a));
+}
+
 export class ScheduledSet {
   /** Why the replica does not run again. The set counts all the same: repeating it would displace older ones. */
   startError: SwarmError | undefined;
@@ -42,6 +48,8 @@ export class ScheduledSet {
   readonly #client: Client;
   /** The files on each node that has the whole set. */
   readonly #stored: (readonly StoredBackup[])[] = [];
+  /** Earlier backups that their keepers know to be damaged. */
+  readonly #damaged: StoredBackup[] = [];
   readonly #refusals: string[] = [];
 
   constructor(due: DueSet, modules: DataModules, client: Client) {
@@ -52,43 +60,17 @@ export class ScheduledSet {
 
   /** Returns why the set exists only on the volumes' own machine; empty if another machine has it. */
   async make(): Promise<string> {
-    const { own, rule, scheduled, catalog, leaderId } = this.#due;
+    const { own, catalog, leaderId } = this.#due;
     const modules = this.#modules;
     const client = this.#client;
     const volumes: FoundVolume[] = [];
     for (const volume of own.volumes)
       volumes.push(await existingCopy({ volume, node: own.nodeId }, modules, client.signal));
-    const passphrase = await modules.backupPassphrase?.();
-    const set = this.#describe(volumes, passphrase !== undefined);
-    const ranked = rankKeepers(catalog.keepers, leaderId);
+    const ranked = keepersFor(catalog, leaderId);
     const isAway = ({ node }: BackupNode): boolean => node.id !== own.nodeId;
+    // Another machine is preferred, because the set should outlive this one.
     const awayFirst = [...ranked.filter(isAway), ...ranked.filter((keeper) => !isAway(keeper))];
-    // Room is found before any replica stops. Another machine is preferred, because the set should outlive this one.
-    const first = await this.#firstTo(awayFirst, (nodeId) => this.#checkKeeper(nodeId, set));
-    if (!first)
-      throw new SwarmError("exhausted", `no node can store the backup: ${this.#whyNot()}`);
-    const files = set.map((file) => ({ ...file, nodeId: first.node.id }));
-    const written: StoredBackup[] = [];
-    try {
-      await new Backup(volumes, { ...rule, scheduled }, modules, client).make(async (source) => {
-        // The volumes are leased by now, so no restore is changing them.
-        mustNotBeHalfRestored(modules.store.view, [scheduled.replica]);
-        for (const file of files.filter((one) => volumeOf(one) === source.volume.name)) {
-          await storeArchive(source, file, passphrase, modules, client);
-          written.push(file);
-        }
-      });
-    } catch (error) {
-      if (client.signal.aborted) throw error;
-      // With all files written, only a later step has failed, such as the start of the replica. The set counts.
-      if (written.length === files.length && isSwarmError(error))
-        this.startError = new SwarmError(error.code, `the set was stored, but ${error.message}`);
-      else {
-        // A part of a set is of no use, and further attempts would fill the disk with such parts.
-        for (const file of written) await this.#remove(file, "a part of a failed backup");
-        throw error;
-      }
-    }
+    const { first, files } = await this.#writeFirst(volumes, awayFirst);
     this.#stored.push(files);
     // A second copy is needed in case the replica moves to the node with the first, or both nodes are lost.
     // The volumes' own node comes last, unless it has the only --backup-dir: users make their own copies from there.
@@ -97,15 +79,18 @@ export class ScheduledSet {
       (keeper) => keeper !== first && isTrusted(keeper),
     );
     await this.#firstTo(seconds, async (nodeId) => {
-      await this.#checkKeeper(nodeId, set);
-      for (const file of files) await copyFile(file, nodeId, modules, client);
-      this.#stored.push(set.map((file) => ({ ...file, nodeId })));
+      this.#checkKeeper(nodeId, files);
+      await using writer = new SetWriter(nodeId, modules, client);
+      await writer.copy(files);
+      this.#damaged.push(...writer.damaged);
+      this.#stored.push(writer.written);
     }).catch(async (error: unknown) => {
       // Copying has shown that the first set is damaged. It must not count as a backup.
       if (isSwarmError(error, "invalid"))
         for (const file of files) await this.#remove(file, "a damaged backup");
       throw error;
     });
+    this.#warnOfDamage();
     return this.#stored.flat().some(({ nodeId }) => nodeId !== own.nodeId) ? "" : this.#whyNot();
   }
 
@@ -117,12 +102,80 @@ export class ScheduledSet {
     // The sets of a removed service stay.
     if (!service) return;
     const names = ownNamesOf(store.view, service);
-    const older = catalog.backups.filter(({ id }) =>
-      names.includes(parseBackupId(id)?.service ?? ""),
-    );
+    const latestOf = (file: StoredBackup): StoredBackup =>
+      this.#damaged.find(({ id, nodeId }) => id === file.id && nodeId === file.nodeId) ?? file;
+    const older = catalog.backups
+      .filter(({ id }) => names.includes(parseBackupId(id)?.service ?? ""))
+      .map(latestOf);
     const retention = retentionOf(store.view, service, rule, this.#stored[0] ?? [], clock.now());
     const surplus = expired([...older, ...this.#stored.flat()], retention);
     for (const file of surplus) await this.#remove(file, "an old backup");
+  }
+
+  /** Makes the set on the first of `keepers` that has room for it. */
+  async #writeFirst(
+    volumes: readonly FoundVolume[],
+    keepers: readonly BackupNode[],
+  ): Promise<{ readonly first: BackupNode; readonly files: readonly StoredBackup[] }> {
+    const { rule, scheduled } = this.#due;
+    const modules = this.#modules;
+    const client = this.#client;
+    const passphrase = await modules.backupPassphrase?.();
+    const how = {
+      passphrase,
+      isEncrypted: passphrase !== undefined,
+      isBrief: rule.stop || rule.pause,
+    };
+    let first: BackupNode | undefined;
+    let writer: SetWriter | undefined;
+    let set: readonly StoredBackup[] | undefined;
+    await using _ = { [Symbol.asyncDispose]: async () => await writer?.[Symbol.asyncDispose]() };
+    // Room is found, and most files are copied, before any replica stops.
+    const prepare = async (): Promise<void> => {
+      const planned = this.#describe(volumes, how.isEncrypted);
+      first = await this.#firstTo(keepers, async (nodeId) => {
+        this.#checkKeeper(nodeId, planned);
+        writer = new SetWriter(nodeId, modules, client);
+        await writer.prepare(planned, volumes, how);
+      });
+      if (!first)
+        throw new SwarmError("exhausted", `no node can store the backup: ${this.#whyNot()}`);
+    };
+    const read = async (source: Source): Promise<void> => {
+      // The volumes are leased by now, so no restore is changing them.
+      mustNotBeHalfRestored(modules.store.view, [scheduled.replica]);
+      // A set is dated by the moment that it holds.
+      set ??= this.#describe(volumes, how.isEncrypted);
+      for (const file of set.filter((one) => volumeOf(one) === source.volume.name))
+        await writer?.read(source, file, how);
+    };
+    try {
+      const backup = new Backup(volumes, { ...rule, scheduled }, modules, client);
+      await backup.make(read, prepare).catch((error: unknown) => {
+        if (client.signal.aborted || writer?.readCount !== volumes.length || !isSwarmError(error))
+          throw error;
+        // With all volumes read, only a later step has failed, such as the start of the replica. The set counts.
+        this.startError = new SwarmError(error.code, `the set was stored, but ${error.message}`);
+      });
+      assert(first && writer, "a backup was made without a keeper");
+      await writer.finish();
+      this.#damaged.push(...writer.damaged);
+      return { first, files: writer.written };
+    } catch (error) {
+      // A part of a set is of no use, and further attempts would fill the disk with such parts.
+      for (const file of client.signal.aborted ? [] : (writer?.written ?? []))
+        await this.#remove(file, "a part of a failed backup");
+      throw error;
+    }
+  }
+
+  #warnOfDamage(): void {
+    const [file, ...more] = this.#damaged;
+    if (!file) return;
+    const others = more.length > 0 ? `, as are ${more.length} more` : "";
+    const node = this.#modules.nodes.nameOf(file.nodeId);
+    const text = `backup ${file.id} on node ${node} is damaged (${file.damage})${others}. The new set does not share the damage. Check that node's disk. Next: swarm volume backups`;
+    warn(this.#client, text);
   }
 
   #describe(volumes: readonly FoundVolume[], isEncrypted: boolean): readonly StoredBackup[] {
@@ -174,8 +227,8 @@ export class ScheduledSet {
     return undefined;
   }
 
-  /** Throws unless the node has room for the set, and can record what its retention depends on. */
-  async #checkKeeper(nodeId: string, set: readonly StoredBackup[]): Promise<void> {
+  /** Throws unless the node can record what the set's retention depends on. */
+  #checkKeeper(nodeId: string, set: readonly StoredBackup[]): void {
     const { store, nodes } = this.#modules;
     const kind = set[0]?.wasStopped
       ? "the backups of a stopped service"
@@ -184,12 +237,6 @@ export class ScheduledSet {
       throw failedPrecondition(
         `swarmd on node ${nodes.nameOf(nodeId)} is older than 0.6.0, and cannot keep ${kind}`,
       );
-    const sizeBytes = set.reduce((sum, file) => sum + file.sizeBytes, 0);
-    const end = onFiles(nodeId, {
-      step: Step.CHECK_ROOM,
-      backup: make("StoredBackup", { sizeBytes }),
-    });
-    await nodes.call(end, this.#client.signal);
   }
 
   async #remove(file: StoredBackup, what: string): Promise<void> {

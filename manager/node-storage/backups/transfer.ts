@@ -86,7 +86,11 @@ export async function* archiveOf(
 }
 
 /** False also for a file that is not on a node of the swarm. */
-function mayGoDirectly({ store }: DataModules, senderId: string, receiverId: string): boolean {
+export function mayGoDirectly(
+  { store }: DataModules,
+  senderId: string,
+  receiverId: string,
+): boolean {
   return [senderId, receiverId]
     .map((id) => store.view.node.get(id))
     .every((node) => hasFeature(node, "direct-transfers") && hasFeature(node, "direct-archives"));
@@ -134,7 +138,7 @@ async function storeDirectly(
     senderId: source.nodeId,
     send: (): NodeWork => ({ kind: "packArchive", packArchive }),
     receiver: writing(file),
-    onWarning: (message: string): void => warnOfChanges(source, message, client),
+    onProgress: ({ message }: WorkProgress): void => warnOfChanges(source, message, client),
   };
   try {
     return await sendDirectly(transfer, backupProgress(source, modules), modules, client);
@@ -161,12 +165,13 @@ export async function storeArchive(
 
 export async function copyFile(
   file: StoredBackup,
-  nodeId: string,
+  copy: StoredBackup,
   modules: DataModules,
   client: Client,
 ): Promise<void> {
+  const { nodeId } = copy;
   const progress = { step: "copy", subject: volumeOf(file), node: modules.nodes.nameOf(nodeId) };
-  const receiver = writing({ ...file, nodeId });
+  const receiver = writing(copy);
   if (
     mayGoDirectly(modules, file.nodeId, nodeId) &&
     (await sendDirectly({ ...reading(file), receiver }, progress, modules, client))

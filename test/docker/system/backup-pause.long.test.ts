@@ -45,37 +45,37 @@ function useDatabase(engineFlags: readonly string[] = []) {
     (await cluster.tasks("db")).map(({ ID, Status }) => `${ID} ${Status.State}`);
   const release = () => fs.rmSync(at("gate"), { force: true });
 
-  /** Begins a backup, and returns when its tar is held up in the freeze. */
+  /** Begins a backup, and returns when its scan is held up in the freeze. */
   async function heldBackup() {
     await until("the last freeze has left nothing", async () => notes("clones").length === 0);
     fs.rmSync(at("reached"), { force: true });
     fs.writeFileSync(at("gate"), "");
     const ended = node().swarm("service", "backup", "db");
-    await until("tar has started", async () => fs.existsSync(at("reached")));
+    await until("the scan has started", async () => fs.existsSync(at("reached")));
     return { ended };
   }
 
   /** By how many rows the log of the latest set is ahead of its data. */
   function lead(): number {
     const [wal = 0, data = 0] = ["wal", "data"].map((volume) => {
-      const dir = at("m1/backups/volumes/db.1", volume);
+      const dir = at("m1/backups/volume-trees/db.1", volume);
       const file = path.join(dir, fs.readdirSync(dir).toSorted().at(-1) ?? "");
-      return execFileSync("tar", ["-xOf", file, "./rows"]).length / "row\n".length;
+      return fs.statSync(path.join(file, "data/rows")).size / "row\n".length;
     });
     assert.ok(data > 0);
     return wal - data;
   }
 
   before(async () => {
-    const tar = execFileSync("sh", ["-c", "command -v tar"], { encoding: "utf8" }).trim();
+    const find = execFileSync("sh", ["-c", "command -v find"], { encoding: "utf8" }).trim();
     fs.mkdirSync(at("bin"));
     const script = `#!/bin/sh
-      if [ "$1" = -c ] && ls ${at("m1/runtime/freezes/clones")}/*.json >/dev/null 2>&1; then
+      if [ -z "\${1##*/_data/}" ] && ls ${at("m1/runtime/freezes/clones")}/*.json >/dev/null 2>&1; then
         touch ${at("reached")}
         while [ -e ${at("gate")} ]; do sleep 0.1; done
       fi
-      exec ${tar} "$@"`;
-    fs.writeFileSync(at("bin/tar"), script, { mode: 0o755 });
+      exec ${find} "$@"`;
+    fs.writeFileSync(at("bin/find"), script, { mode: 0o755 });
     const flags = [
       "--runtime",
       "docker",

@@ -1,4 +1,5 @@
 /** A node's volumes and backups in memory, and its answers to the leader. It follows worker/data, without tar and rsync. */
+import assert from "node:assert/strict";
 import { SwarmError } from "../../../lib/errors.ts";
 import { incomingName, replacedName } from "../../../contract/local-volume.ts";
 import { make } from "../../../proto/codec.ts";
@@ -163,6 +164,7 @@ export class SimDisk implements Disk {
     };
     return {
       isChosen: false,
+      treeStep: () => assert.fail("simulated nodes keep no trees"),
       list: async (service) =>
         [...files.values()]
           .map(({ backup }) => backup)

@@ -33,7 +33,12 @@ const PAUSE_MAX_US = 20_000;
 /** How often a node looks at its volumes for its heartbeats. */
 const LOOK_PERIOD_US = 10_000_000;
 /** They need sockets or an engine. Without them, archives go through the leader. */
-const LACKING: readonly NodeFeature[] = ["direct-transfers", "direct-archives", "backup-pause"];
+const LACKING: readonly NodeFeature[] = [
+  "direct-transfers",
+  "direct-archives",
+  "backup-pause",
+  "incremental-sets",
+];
 
 export const MANAGER = "m1";
 

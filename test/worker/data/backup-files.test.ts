@@ -44,7 +44,7 @@ describe("the backups that a node keeps", () => {
   it("are still found when a directory is chosen later", async () => {
     await write("new");
     const chosen = open(path.join(stateDir, "chosen"));
-    assert.equal(await text(chosen.read(ID)), "new");
+    assert.equal(await text(chosen.read(ID, signal)), "new");
     await chosen.remove(ID);
     assert.deepEqual(await open().list(""), []);
   });
@@ -52,14 +52,14 @@ describe("the backups that a node keeps", () => {
   it("fail verification after they have been modified", async () => {
     await write("new");
     fs.writeFileSync(file(ID), "now");
-    await assert.rejects(text(open().read(ID)), /is damaged/);
+    await assert.rejects(text(open().read(ID, signal)), /is damaged/);
   });
 
   it("are never overwritten, but an identical write to a shared directory succeeds", async () => {
     await write("new");
     await write("new");
     await assert.rejects(write("other"), { code: "exists" });
-    assert.equal(await text(open().read(ID)), "new");
+    assert.equal(await text(open().read(ID, signal)), "new");
   });
 
   it("leave no files when their input fails", async () => {
@@ -79,7 +79,7 @@ describe("the backups that a node keeps", () => {
   it("reject IDs that would escape their directory", async () => {
     const id = "db.1/../20260102T030405Z.tar";
     await assert.rejects(write("new", id), { code: "invalid" });
-    await assert.rejects(text(open().read(id)), { code: "invalid" });
+    await assert.rejects(text(open().read(id, signal)), { code: "invalid" });
     await assert.rejects(open().remove(id), { code: "invalid" });
   });
 });

@@ -176,7 +176,9 @@ export class BackupWorld {
   async addNodes(...ids: readonly string[]): Promise<void> {
     for (const id of ids) {
       const node = aNode(id, { role: id.startsWith("m") ? NodeRole.MANAGER : NodeRole.WORKER });
-      const features = NODE_FEATURES.filter((one) => one !== "direct-archives");
+      const features = NODE_FEATURES.filter(
+        (one) => one !== "direct-archives" && one !== "incremental-sets",
+      );
       const description = make("NodeDescription", { ...node.description, features });
       fs.mkdirSync(this.path(id));
       await this.store.update((tx) => tx.create("node", { ...node, description }));
@@ -192,10 +194,20 @@ export class BackupWorld {
         id,
         new TransferPort({ host: "127.0.0.1", port: 0 }, { clock: this.clock, tls }),
       );
-      const node = this.store.view.node.resolve(id);
-      const description = make("NodeDescription", { ...node.description, features: NODE_FEATURES });
-      await this.store.update((tx) => tx.update("node", { ...node, description }));
+      await this.#addFeature(id, "direct-archives");
     }
+  }
+
+  /** Lets these nodes make and keep incremental sets. Without this, they have archives. */
+  async allowTrees(...ids: readonly string[]): Promise<void> {
+    for (const id of ids) await this.#addFeature(id, "incremental-sets");
+  }
+
+  async #addFeature(id: string, feature: string): Promise<void> {
+    const node = this.store.view.node.resolve(id);
+    const features = [...node.description!.features, feature];
+    const description = make("NodeDescription", { ...node.description, features });
+    await this.store.update((tx) => tx.update("node", { ...node, description }));
   }
 
   async lose(id: string): Promise<void> {

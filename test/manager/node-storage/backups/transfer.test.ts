@@ -36,7 +36,7 @@ describe("the transfer of an archive", () => {
   const store = (file: StoredBackup, passphrase?: string): Promise<void> =>
     storeArchive(source, file, passphrase, world.modules, world.client());
   const copy = (from: string, to: string): Promise<void> =>
-    copyFile(fileOn(from), to, world.modules, world.client());
+    copyFile(fileOn(from), fileOn(to), world.modules, world.client());
   const fill = (nodeId: string, file: StoredBackup): Promise<void> =>
     fillFromFile({ nodeId, volume }, file, world.modules, world.client());
   const kinds = (): readonly unknown[] => works.map(({ kind }) => kind);

@@ -1,0 +1,220 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+import { SwarmError } from "../../../../lib/errors.ts";
+import { BackupFileWorkStep as Step, type StoredBackup } from "../../../../proto/generated.ts";
+import { LabDisk } from "../../../lab/disk.ts";
+import { skipWhere } from "../../../skip-where.ts";
+import { isLastPass, pictureOf, TreeWorld } from "./tree-world.ts";
+
+/** Changes a file's content, and leaves its size and mtime. */
+const rewrite = (name: string, text: string): string =>
+  `t=$(stat -c %y ${name}); printf ${text} | dd of=${name} conv=notrunc status=none; touch -d "$t" ${name}`;
+
+describe("incremental sets", function () {
+  this.timeout(60_000);
+  before(function () {
+    skipWhere(this, process.getuid?.() === 0 ? "" : "only root can keep the owners of files");
+  });
+  let world: TreeWorld;
+  const inode = (file: StoredBackup, name: string) => fs.lstatSync(world.dataOf(file, name)).ino;
+  const drafts = (nodeId = "m1") =>
+    fs.readdirSync(world.path(nodeId, "backups/volume-trees/.unfinished"));
+  const open = async (...keepers: readonly string[]) =>
+    (world = await new TreeWorld().open(...keepers));
+  afterEach(() => world.close());
+
+  it("keep every kind of file and name on two nodes, share what is unchanged, and outlive each other", async () => {
+    await open("m1", "m2");
+    await world.connect("m1", "w1");
+    world.sh(String.raw`
+      mkdir -p 'd/e f' empty ./-x; head -c 300000 /dev/urandom >d/big; ln d/big hard; ln -s /etc out
+      for name in $'new\nline' $'\xff\xfe' '#a' ';b' '*' '[a]' 'a\b' '\101' ./--help "$(printf 'x%.0s' {1..200})"; do echo "$name" >"$name"; done
+      mkfifo pipe; mknod null c 1 3; echo x >suid; chown 7:8 suid d .; chmod 4755 suid; chmod 0 empty; chmod 751 .
+      truncate -s 3M holes; echo x >>holes; truncate -s 5M holes; cp -p rows twin`);
+    const before = pictureOf(world.volume);
+    const first = await world.save();
+    assert.equal(first.fullReason, "");
+    assert.ok(first.isIncremental);
+    world.sh(
+      "mv d moved; echo new >moved/new; chmod 600 suid; rm pipe out; mkdir out; echo x >out/passwd",
+    );
+    const second = await world.save();
+    assert.ok(second.addedBytes < 100, `${second.addedBytes}`);
+    for (const nodeId of ["m1", "m2"]) {
+      const [old, latest] = await world.sets(nodeId);
+      assert.equal(inode(old!, "d/big"), inode(latest!, "moved/big"));
+      await world.mustRestore(old!, before);
+      assert.equal(fs.statSync(world.path(nodeId, "backups/volume-trees")).mode & 0o777, 0o700);
+      assert.deepEqual(drafts(nodeId), []);
+    }
+    const third = await world.save({ keep: 1 });
+    assert.deepEqual(await world.sets(), [third]);
+    for (const nodeId of ["m1", "m2"]) await world.mustRestore((await world.sets(nodeId))[0]!);
+    assert.equal(world.warnings(), "");
+  });
+
+  for (const when of ["between sets", "between the passes"])
+    it(`miss no change that keeps sizes and times, ${when}`, async () => {
+      await open("m1");
+      world.sh(`mkdir a b; for f in one two a/f b/f same linked; do printf %-9s $f >$f; done
+        touch -d @1000 one two a/f b/f; ln linked link; cp -p same twin`);
+      const before = pictureOf(world.volume);
+      const first = await world.save();
+      const change = () =>
+        world.sh(`${rewrite("rows", "ROW")}; mv one x; mv two one; mv x two; mv a x; mv b a; mv x b
+          cp -p link x; mv x link; ln -f same twin; chown 5 same`);
+      if (when === "between sets") change();
+      else world.beforeLastPass = change;
+      await world.mustRestore(await world.save());
+      await world.mustRestore(first, before);
+    });
+
+  it("of format 1 are still read", async () => {
+    await open("m1");
+    const golden = path.join(import.meta.dirname, "../../../golden/volume-tree-1/backups.tar.gz");
+    world.sh(`tar -xpf ${golden} --numeric-owner --xattrs`, world.path("m1"));
+    const [old, latest] = await world.sets();
+    assert.deepEqual(
+      [old?.sourceHostname, old?.setVolumes, latest?.addedBytes],
+      ["w1", ["data"], 6],
+    );
+    assert.equal(world.sh("cat rows d/link", await world.extract(old!)), "row 1same\n");
+    assert.equal(world.sh("cat rows d/link", await world.extract(latest!)), "row 2\nsame\n");
+  });
+
+  it("do not link a directory's copy to the original that was renamed", async () => {
+    await open("m1");
+    world.sh("mkdir d; echo x >d/f");
+    await world.save();
+    world.sh("mv d old; cp -a old d");
+    await world.mustRestore(await world.save());
+  });
+
+  it("share files that have new inodes, as after a move or a restore", async () => {
+    await open("m1");
+    const first = await world.save();
+    world.sh("cp -a rows x; mv x rows");
+    assert.equal(inode(await world.save(), "rows"), inode(first, "rows"));
+  });
+
+  it("send large changes from a copy, after the volume was released", async () => {
+    await open("m1");
+    world.beforeLastPass = () => world.sh("head -c 9M /dev/urandom >big");
+    let picture = "";
+    const relay = world.modules.nodes.relay.bind(world.modules.nodes);
+    world.modules.nodes.relay = (ends, ...rest) =>
+      relay(
+        {
+          ...ends,
+          onProgress: (progress) => {
+            if (isLastPass(ends.receiver.work)) {
+              picture = pictureOf(world.volume);
+              world.sh("test -s ../skep-stage/data/big; echo later >big");
+            }
+            ends.onProgress?.(progress);
+          },
+        },
+        ...rest,
+      );
+    await world.mustRestore(await world.save(), picture);
+    world.sh("test ! -e ../skep-stage");
+  });
+
+  for (const [what, damage] of Object.entries({
+    content: rewrite("rows", "ROW"),
+    mode: "chmod 777 rows",
+  }))
+    it(`report a file with damaged ${what} in all sets that share it, and fetch it anew`, async () => {
+      await open("m1");
+      const first = await world.save();
+      await world.save();
+      world.sh(damage, world.dataOf(first));
+      await world.mustRestore(await world.save());
+      assert.deepEqual(
+        (await world.sets()).map((one) => one.damage),
+        [...Array(2).fill('"rows" differs from what was stored'), ""],
+      );
+      assert.match(world.warnings(), /on node m1 is damaged \("rows" differs .*as are 1 more/);
+      await assert.rejects(world.archiveOf(first), { code: "invalid" });
+    });
+
+  it("do not displace a sound one if they are damaged", async () => {
+    await open("m1");
+    await world.save({ keep: 2 });
+    world.sh("echo x >new");
+    world.sh("rm new", world.dataOf(await world.save({ keep: 2 })));
+    await world.save({ keep: 2 });
+    assert.deepEqual(
+      (await world.sets()).map(({ damage }) => damage !== ""),
+      [false, true, false],
+    );
+  });
+
+  it("cannot be read with a file too few or too many, or without their index", async () => {
+    await open("m1");
+    const set = await world.save();
+    const dir = world.dataOf(set, "..");
+    world.sh(`cp -a ${dir} sound`, world.path());
+    for (const damage of [
+      "rm data/rows",
+      "touch data/more",
+      "truncate -s -9 index.gz",
+      "rm -r data",
+    ]) {
+      world.sh(`rm -rf ./*; cp -a ${world.path("sound")}/. .; ${damage}`, dir);
+      await assert.rejects(world.archiveOf(set), { code: "invalid" }, damage);
+    }
+    await world.mustRestore(await world.save());
+  });
+
+  it("leave nothing after a failure, and remove what a kill has left", async () => {
+    await open("m1");
+    const failAt = (...steps: readonly Step[]) =>
+      (world.onWork = (_, work) => {
+        if (work.kind === "backupFile" && steps.includes(work.backupFile.step))
+          throw new SwarmError("unavailable", "gone");
+      });
+    failAt(Step.FINISH_TREE);
+    await assert.rejects(world.save(), /gone/);
+    assert.deepEqual(drafts(), []);
+    failAt(Step.FINISH_TREE, Step.DISCARD_TREE);
+    await assert.rejects(world.save(), /gone/);
+    assert.deepEqual([drafts().length, await world.sets()], [1, []]);
+    failAt();
+    await world.save();
+    assert.deepEqual(drafts(), []);
+  });
+
+  it("are refused before the stop if they would not fit, and need room only for the changes", async () => {
+    await open("m1");
+    const disks = ["m1", "w1"].map((id) => new LabDisk(world.path(id, "backups")));
+    for (const disk of disks) disk.install(4);
+    try {
+      world.sh("head -c 2M /dev/urandom >old");
+      await world.save();
+      assert.ok((await world.save()).isIncremental);
+      world.sh("head -c 2M /dev/urandom >new; head -c 2M /dev/urandom >newer");
+      world.beforeLastPass = () => assert.fail("the replica was stopped");
+      const message = /no node can store the backup: node m1: .* has no room .* it needs 4/;
+      await assert.rejects(world.save(), { code: "exhausted", message });
+      assert.deepEqual([(await world.sets()).length, drafts()], [2, []]);
+    } finally {
+      for (const disk of disks) disk.scrap();
+    }
+  });
+
+  it("give way to archives, which say why", async () => {
+    await open("m1");
+    await world.addNodes("m2");
+    await world.save();
+    const [copy] = await world.sets("m2");
+    assert.equal(copy?.fullReason, "swarmd on node m2 is older than 0.6.0");
+    await world.mustRestore(copy);
+    world.sh(`mkdir -p ${`${"x".repeat(200)}/`.repeat(16)}`);
+    assert.match((await world.save()).fullReason, /^node w1: a path is longer than/);
+    world.passphrase = "correct horse battery staple";
+    const { isIncremental, fullReason } = await world.save();
+    assert.deepEqual([isIncremental, fullReason, drafts()], [false, "it is encrypted", []]);
+  });
+});

@@ -1,0 +1,192 @@
+/**
+ * A tree until it is complete. Each pass fetches into an empty directory of its own, so rsync never writes where a file is
+ * shared with an earlier set, or where an earlier run has put a link. `assemble.ts` then joins the passes.
+ */
+import { link, mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Readable } from "node:stream";
+import { linked } from "../../../lib/abort.ts";
+import { ByteReader } from "../../../lib/byte-reader.ts";
+import { every, type Clock } from "../../../lib/clock.ts";
+import { isErrnoException } from "../../../lib/errno.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import type { AccessOutput, TreePass } from "../../../proto/generated.ts";
+import { dataOf } from "../data-outputs.ts";
+import { PARTIAL, pull, VANISHED } from "../rsync.ts";
+import { removeAll } from "../tool.ts";
+import {
+  framed,
+  inBatches,
+  looksSame,
+  mustBeTree,
+  parentOf,
+  pathIn,
+  readList,
+  restOf,
+  unframed,
+  writeList,
+  type Entry,
+} from "./listing.ts";
+import { listFor, optionsFor } from "./named-files.ts";
+import { bytesOf, heldAfter, planPass, type Held } from "./plan.ts";
+import { scan } from "./scan.ts";
+
+/** How often free space is checked while rsync writes. The reserve lasts for longer. */
+const LOOK_EVERY_MS = 100;
+
+export interface DraftModules {
+  readonly clock: Clock;
+  /** Throws `exhausted` unless that many bytes can be stored. */
+  readonly mustHaveRoom: (bytes: number) => Promise<void>;
+}
+
+export interface DraftState {
+  /** The files of the previous set; empty if there is none. */
+  readonly previous: string;
+  readonly rereadFrom: number;
+  readonly passes: number;
+  readonly isComplete: boolean;
+}
+
+export class Draft {
+  readonly dir: string;
+  readonly #modules: DraftModules;
+
+  constructor(dir: string, modules: DraftModules) {
+    this.dir = dir;
+    this.#modules = modules;
+  }
+
+  async state(): Promise<DraftState> {
+    try {
+      return JSON.parse(await readFile(join(this.dir, "state"), "utf8")) as DraftState;
+    } catch (cause) {
+      if (!isErrnoException(cause, "ENOENT")) throw cause;
+      throw new SwarmError("aborted", "the unfinished backup was removed: try again", { cause });
+    }
+  }
+
+  held(): Promise<readonly Held[]> {
+    return readList(join(this.dir, "held"));
+  }
+
+  /** Not synced: after a crash, the leader begins another draft. */
+  async save(state: DraftState, held: readonly Held[]): Promise<void> {
+    await writeList(join(this.dir, "held"), held);
+    await writeFile(join(this.dir, "state"), JSON.stringify(state));
+  }
+
+  rootOf(pass: number, { previous }: DraftState): string {
+    return pass === 0 ? previous : join(this.dir, `pass-${pass}`);
+  }
+
+  placeOf({ pass, at, path }: Held, state: DraftState): Buffer {
+    return pathIn(this.rootOf(pass, state), at ?? path);
+  }
+
+  /** The receiver's side of `send.ts`. */
+  async *receive(
+    isLast: boolean,
+    input: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): AsyncGenerator<AccessOutput, TreePass> {
+    const state = await this.state();
+    const pass = state.passes + 1;
+    const reader = new ByteReader(input);
+    const held = new Map((await this.held()).map((one) => [one.path, one]));
+    const listing = await unframed<Entry>(reader);
+    mustBeTree(listing);
+    const plan = planPass(listing, held, pass === 1);
+    const { wanted } = plan;
+    // Files that look as before will most likely be linked. If not, the watch on the free space ends the pass.
+    const isNew = (entry: Entry): boolean => {
+      const old = held.get(entry.path);
+      return !old || !looksSame(old, entry);
+    };
+    await this.#modules.mustHaveRoom(bytesOf(wanted.filter(isNew)));
+    const chosen = new Set(wanted);
+    yield* dataOf(framed(listing.flatMap((entry, at) => (chosen.has(entry) ? at : []))));
+    const root = this.rootOf(pass, state);
+    await mkdir(root, { mode: 0o700 });
+    const older = wanted.flatMap(({ path, type }) => {
+      const old = held.get(path);
+      return type === "f" && old?.type === "f" ? old : [];
+    });
+    const basis = await this.#basisOf(older, state);
+    const failure =
+      wanted.length === 0 ? "" : yield* this.#fetch(wanted, root, basis, restOf(reader), signal);
+    if (isLast && failure !== "") {
+      const text = `rsync could not copy everything. That happens when a file shrinks while it is read: try again, or stop or pause the service for its backups (${failure})`;
+      throw new SwarmError("aborted", text);
+    }
+    // A stamp counts only if a later pass can confirm it. A stored set does not change.
+    const keepsStamps = failure === "" && (!isLast || listing[0]?.sum !== undefined);
+    const arrived = new Map((await scan(root, signal)).map((one) => [one.path, one]));
+    const result = heldAfter(listing, plan, { arrived, held, pass, keepsStamps });
+    await this.#dropOutdated(held.values(), result.held, state);
+    // Files that keep changing will be fetched once more. No replica is stopped if they would not fit.
+    const restless = wanted.filter((one) => !one.stamp && held.has(one.path) && isNew(one));
+    if (!isLast) await this.#modules.mustHaveRoom(bytesOf(restless));
+    await this.save({ ...state, passes: pass, isComplete: isLast }, result.held);
+    const { changed, vanished } = result;
+    return { wantedBytes: bytesOf(wanted), changed, vanished, failure };
+  }
+
+  /**
+   * Links the older versions of wanted files into one directory, which has no symbolic links. rsync shares such a file if
+   * its content and metadata are the same, and otherwise fetches only the blocks that differ.
+   */
+  async #basisOf(older: readonly Held[], state: DraftState): Promise<string | undefined> {
+    if (older.length === 0) return undefined;
+    const basis = join(this.dir, "basis");
+    for (const parent of new Set(older.map(({ path }) => parentOf(path))))
+      await mkdir(pathIn(basis, parent), { recursive: true });
+    await inBatches(older, (old) =>
+      link(this.placeOf(old, state), pathIn(basis, old.path)).catch((error: unknown) => {
+        if (!isErrnoException(error, "EMLINK", "ENOENT")) throw error;
+      }),
+    );
+    return basis;
+  }
+
+  /** Returns rsync's messages if it could not copy everything. */
+  async *#fetch(
+    wanted: readonly Entry[],
+    root: string,
+    basis: string | undefined,
+    input: Readable,
+    signal: AbortSignal,
+  ): AsyncGenerator<AccessOutput, string> {
+    const { clock, mustHaveRoom } = this.#modules;
+    const list = join(this.dir, "wanted");
+    await writeFile(list, listFor(wanted));
+    const compare = basis ? ["--checksum", `--link-dest=${basis}`] : [];
+    using run = linked(signal);
+    const look = (): void => void mustHaveRoom(0).catch((error: unknown) => run.abort(error));
+    const stopLooking = every(clock, LOOK_EVERY_MS, look);
+    try {
+      const tool = yield* dataOf(
+        pull(root, [...optionsFor(wanted, list), ...compare], input, run.signal),
+      );
+      return (await tool.ended([0, VANISHED, PARTIAL])) === PARTIAL ? tool.messages() : "";
+    } finally {
+      stopLooking();
+      run.abort();
+      if (basis) await removeAll(basis);
+    }
+  }
+
+  /** Frees the room of files that an earlier pass has fetched in vain. */
+  async #dropOutdated(
+    before: Iterable<Held>,
+    now: readonly Held[],
+    state: DraftState,
+  ): Promise<void> {
+    const keyOf = ({ pass, at, path }: Held): string => `${pass}/${at ?? path}`;
+    const needed = new Set(now.filter(({ pass }) => pass > 0).map(keyOf));
+    const outdated = [...before].filter(
+      (old) => old.pass > 0 && old.type === "f" && !needed.has(keyOf(old)),
+    );
+    await inBatches(outdated, (old) => rm(this.placeOf(old, state), { force: true }));
+  }
+}

@@ -1,0 +1,114 @@
+/** Decides which files a pass has to fetch. Changes nothing. */
+import { isDirectory, looksSame, parentOf, type Entry } from "./listing.ts";
+
+/** What a file takes besides its content: its inode, its name, and the rest of its last block. */
+const OVERHEAD_BYTES = 4_096;
+
+/** A file of the volume that the keeper has. It is in the previous set, or in the directory of the pass that fetched it. */
+export interface Held extends Entry {
+  /** 0 = the previous set. */
+  readonly pass: number;
+  /** Its path there, if that is another. */
+  readonly at?: string | undefined;
+}
+
+export interface Plan {
+  /** The entries that need not be fetched. */
+  readonly kept: readonly Held[];
+  /** The others, with the directories above them. Of the hard links of one file, only the first. */
+  readonly wanted: readonly Entry[];
+}
+
+export function bytesOf(files: readonly Entry[]): number {
+  return files.reduce((sum, { usedBytes }) => sum + usedBytes + OVERHEAD_BYTES, 0);
+}
+
+/** The first of each group of hard links, and all other files. */
+export function distinct<T extends Entry>(files: readonly T[]): readonly T[] {
+  const groups = new Set<string>();
+  return files.filter(({ group }) => group === "" || (!groups.has(group) && groups.add(group)));
+}
+
+/**
+ * @param listing the sender's files. Those of a stored set are recognised by their checksums, and others by their stamps
+ * @param followsRenames whether a file is also recognised under another path. Only for what the previous set has: that a
+ * pass has fetched the file that was scanned is confirmed by finding the same stamp at the same path again
+ */
+export function planPass(
+  listing: readonly Entry[],
+  held: ReadonlyMap<string, Held>,
+  followsRenames: boolean,
+): Plan {
+  const key = listing[0]?.sum === undefined ? "stamp" : "sum";
+  const movable = followsRenames ? [...held.values()] : [];
+  const byKey = new Map(movable.map((one) => [one[key], one]));
+  const kept = new Map<string, Held>();
+  const lacking: Entry[] = [];
+  for (const entry of listing) {
+    const same = [held.get(entry.path), byKey.get(entry[key])].find(
+      (one) => one && entry[key] && one[key] === entry[key] && looksSame(one, entry),
+    );
+    if (!same) lacking.push(entry);
+    else {
+      const at = same.at ?? same.path;
+      const place = { pass: same.pass, at: at === entry.path ? undefined : at };
+      kept.set(entry.path, { ...entry, sum: same.sum, ...place });
+    }
+  }
+  for (const { path } of lacking) for (let up = parentOf(path); kept.delete(up);) up = parentOf(up);
+  const keptGroups = new Set([...kept.values()].map(({ group }) => group));
+  const isWanted = ({ path, group }: Entry): boolean =>
+    !kept.has(path) && (group === "" || !keptGroups.has(group));
+  return { kept: [...kept.values()], wanted: distinct(listing.filter(isWanted)) };
+}
+
+/** Directories cannot be shared, so each set fetches its own. */
+export function heldOf(index: readonly Entry[], isTrusted: boolean): readonly Held[] {
+  const doubt = isTrusted ? {} : { stamp: "", sum: undefined };
+  return index.flatMap((entry) => (isDirectory(entry) ? [] : { ...entry, ...doubt, pass: 0 }));
+}
+
+export interface Fetched {
+  /** What is in the directory of the pass. */
+  readonly arrived: ReadonlyMap<string, Entry>;
+  /** From before the pass. */
+  readonly held: ReadonlyMap<string, Held>;
+  readonly pass: number;
+  readonly keepsStamps: boolean;
+}
+
+/** What the keeper has of `listing` after a pass, in the same order. Like the listing, it is a tree. */
+export function heldAfter(
+  listing: readonly Entry[],
+  { kept, wanted }: Plan,
+  { arrived, held, pass, keepsStamps }: Fetched,
+): { readonly held: readonly Held[]; readonly changed: number; readonly vanished: number } {
+  const byPath = new Map(kept.map((one) => [one.path, one]));
+  let changed = 0;
+  for (const entry of wanted) {
+    const file = arrived.get(entry.path);
+    const old = held.get(entry.path);
+    if (file && isDirectory(file) === isDirectory(entry)) {
+      const isSame = looksSame(file, entry);
+      const { type, size, mtime } = file;
+      const stamp = isSame && keepsStamps ? entry.stamp : "";
+      const usedBytes = isSame ? Math.min(size, entry.usedBytes) : file.usedBytes;
+      byPath.set(entry.path, { ...entry, type, size, usedBytes, mtime, stamp, pass });
+      changed += Number(!isSame);
+    } else if (old && isDirectory(old) && isDirectory(entry)) {
+      // It was renamed after the scan. The files that were in it then must not be lost.
+      byPath.set(entry.path, { ...old, stamp: "" });
+      changed++;
+    }
+  }
+  const byGroup = new Map(distinct([...byPath.values()]).map((one) => [one.group, one]));
+  const directories = new Set([""]);
+  const all = listing.flatMap((entry): Held | readonly Held[] => {
+    const { path, group } = entry;
+    const first = group === "" ? byPath.get(path) : byGroup.get(group);
+    if (!first || !directories.has(parentOf(path))) return [];
+    if (isDirectory(first)) directories.add(path);
+    return first.path === path ? first : { ...first, path, at: first.at ?? first.path };
+  });
+  return { held: all, changed, vanished: listing.length - all.length };
+}

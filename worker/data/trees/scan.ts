@@ -1,0 +1,125 @@
+/** Lists a directory, and stamps the files whose next change is certain to show (decision 39). */
+import { mkdtemp, readFile, rmdir, stat, statfs } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Readable } from "node:stream";
+import { linked } from "../../../lib/abort.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import { failedPrecondition } from "../../../lib/errors.ts";
+import { sha256Hex } from "../../../lib/sha256.ts";
+import { runTool, startTool } from "../tool.ts";
+import { mustFit, type Entry } from "./listing.ts";
+
+/** ext4, XFS and Btrfs (statfs(2)). They update the ctime when a clean page of a mapping is written. */
+const EXACT_FILE_SYSTEMS = new Set([0xef53, 0x58465342, 0x9123683e]);
+/** A write sets the ctime when it begins. It is taken to have ended after this time, a sync and a scan. */
+const WRITE_MS_MAX = 5_000;
+const FIELDS = "%y %D %i %n %s %b %T@ %C@ %P\\0";
+const RECORD = /^(\S) (\S+) (\S+) (\d+) (\d+) (\d+) (\S+) (\S+) (.*)$/s;
+const BLOCK_BYTES = 512;
+/** Exit code of find: some file could not be read. */
+const INCOMPLETE = 1;
+
+/** An entry with its inode on this node. */
+export interface Found extends Entry {
+  readonly device: string;
+  readonly inode: string;
+  readonly links: number;
+  readonly ctime: string;
+}
+
+/** Directories vanish while their task runs. */
+function hasOnlyVanished(message: string): boolean {
+  return /^(?:find: .*: No such file or directory(?:\n|$))+$/.test(message);
+}
+
+/** All below `root` except sockets, which tar leaves out too. Follows no link below it, and stamps nothing. */
+export async function scan(root: string, signal: AbortSignal): Promise<readonly Found[]> {
+  using link = linked(signal);
+  const tests = ["-ignore_readdir_race", "!", "-type", "s"];
+  const tool = startTool(["find", `${root}/`, ...tests, "-printf", FIELDS], link.signal);
+  const found: Found[] = [];
+  let rest = "";
+  try {
+    const output = (tool.child.stdout as Readable).setEncoding("latin1");
+    for await (const chunk of output as AsyncIterable<string>) {
+      const records = (rest + chunk).split("\0");
+      rest = records.pop() ?? "";
+      for (const record of records) {
+        const entry = parsed(record);
+        mustFit(found.push(entry), entry.path);
+      }
+    }
+    const isWhole = (await tool.ended([0, INCOMPLETE])) === 0 || hasOnlyVanished(tool.messages());
+    if (isWhole && found.length > 0) return found;
+    throw failedPrecondition(`find failed: ${tool.messages()}`);
+  } finally {
+    link.abort();
+  }
+}
+
+function parsed(record: string): Found {
+  const [
+    ,
+    type = "",
+    device = "",
+    inode = "",
+    links,
+    size,
+    blocks,
+    mtime = "",
+    ctime = "",
+    path = "",
+  ] = RECORD.exec(record) ?? [];
+  const usedBytes = Math.min(Number(size), Number(blocks) * BLOCK_BYTES);
+  // The number of an inode may be used again during a scan, but not with the same times.
+  const group = type !== "d" && Number(links) > 1 ? `${device}:${inode}:${ctime}:${mtime}` : "";
+  const entry = { path, type, size: Number(size), usedBytes, mtime, group, stamp: "" };
+  return Object.assign(entry, { device, inode, links: Number(links), ctime });
+}
+
+/** The clock that sets the times of files. */
+async function kernelTimeMs(): Promise<number> {
+  const probe = await mkdtemp(join(tmpdir(), "skep-time-"));
+  try {
+    return (await stat(probe)).ctimeMs;
+  } finally {
+    await rmdir(probe);
+  }
+}
+
+/** Takes the time, and then makes all pages clean. A file that is older cannot change again without a new ctime. */
+export async function markOf(path: string, clock: Clock, signal: AbortSignal): Promise<string> {
+  const mark = `${await kernelTimeMs()} ${clock.monotonic()}`;
+  if (EXACT_FILE_SYSTEMS.has((await statfs(path)).type))
+    await runTool(["sync", "-f", path], signal);
+  return mark;
+}
+
+/** The ctime before which files get stamps. If the clock was set back since the mark, so is this. */
+export function settledBeforeMs(mark: string, nowMs: number, monotonicMs: number): number {
+  const [markMs = Number.NaN, monotonicThenMs = Number.NaN] = mark.split(" ").map(Number);
+  return Math.min(markMs, nowMs - (monotonicMs - monotonicThenMs)) - WRITE_MS_MAX;
+}
+
+/** The files of a volume, with stamps for those that were at rest before `mark`. */
+export async function scanVolume(
+  path: string,
+  mark: string,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<readonly Entry[]> {
+  const found = await scan(path, signal);
+  const isExact = EXACT_FILE_SYSTEMS.has((await statfs(path)).type);
+  const beforeMs = settledBeforeMs(mark, await kernelTimeMs(), clock.monotonic());
+  // A power cut can keep a write and lose its ctime, and a disk can go back to a snapshot. So stamps last for one boot.
+  const boot = isExact ? await readFile("/proc/sys/kernel/random/boot_id", "utf8") : "";
+  const scope = sha256Hex(`${boot} ${found[0]?.device}`).slice(0, 12);
+  return found.map(({ path, type, size, usedBytes, mtime, group, device, inode, ctime }) => {
+    // With whole seconds, a clock that was set back could give the same ctime again.
+    const isSettled = Number(ctime) * 1_000 < beforeMs && !/\.0+$/.test(ctime);
+    const isStamped = isExact && isSettled && device === found[0]?.device;
+    const stamp = isStamped ? `${scope}:${inode}:${ctime}` : "";
+    return { path, type, size, usedBytes, mtime, group, stamp };
+  });
+}

@@ -1,0 +1,118 @@
+/** The sender's side of a pass: it sends its list of files, learns which are wanted, and serves those with rsync. */
+import { mkdir, statfs } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { Readable } from "node:stream";
+import { ByteReader } from "../../../lib/byte-reader.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import { make } from "../../../proto/codec.ts";
+import type { AccessOutput } from "../../../proto/generated.ts";
+import { reserveOf } from "../backup-directory.ts";
+import { dataOf } from "../data-outputs.ts";
+import { send } from "../rsync.ts";
+import { removeAll } from "../tool.ts";
+import { framed, looksSame, restOf, unframed, type Entry } from "./listing.ts";
+import { copyNamed } from "./named-files.ts";
+import { bytesOf } from "./plan.ts";
+import { scan, scanVolume } from "./scan.ts";
+
+/** Less is sent about as fast as it is copied aside. */
+const STAGED_BYTES_MIN = 8 << 20;
+
+/** The volume is no longer read. */
+export const RELEASED: AccessOutput = {
+  kind: "progress",
+  progress: make("WorkProgress", { step: "released" }),
+};
+
+export interface TreeSource {
+  readonly path: string;
+  /** The directory to read instead of `path`. */
+  readonly clone: string | undefined;
+  /** The place for a copy of the wanted files, on the volume's file system. */
+  readonly stage: string | undefined;
+  readonly mayStage: boolean;
+  readonly mark: string;
+}
+
+/** Sends `entries`, and returns those that the receiver asks for, by their positions. */
+async function* offer(
+  entries: readonly Entry[],
+  reader: ByteReader,
+): AsyncGenerator<AccessOutput, readonly Entry[]> {
+  yield* dataOf(framed(entries));
+  return (await unframed<number>(reader)).flatMap((at) => entries[at] ?? []);
+}
+
+/** A clone has new inodes. A stamp that the original still has shows that it was the same when it was cloned. */
+async function scanClone(
+  clone: string,
+  originals: readonly Entry[],
+  signal: AbortSignal,
+): Promise<readonly Entry[]> {
+  const byPath = new Map(originals.map((entry) => [entry.path, entry]));
+  return (await scan(clone, signal)).map((entry) => {
+    const { path, type, size, usedBytes, mtime, group } = entry;
+    const original = byPath.get(path);
+    const stamp = original && looksSame(original, entry) ? original.stamp : "";
+    return { path, type, size, usedBytes, mtime, group, stamp };
+  });
+}
+
+/** Returns false if that does not pay, or does not work. The files are then sent from where they are. */
+async function copyAside(
+  files: readonly Entry[],
+  from: string,
+  stage: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const bytes = bytesOf(files);
+  const { bavail, bsize, blocks } = await statfs(dirname(stage));
+  if (bytes < STAGED_BYTES_MIN || bavail * bsize < bytes + reserveOf(blocks * bsize, true))
+    return false;
+  try {
+    await mkdir(stage, { mode: 0o700 });
+    await copyNamed(files, { from, to: join(stage, "data") }, signal);
+    return true;
+  } catch {
+    signal.throwIfAborted();
+    await removeAll(stage);
+    return false;
+  }
+}
+
+export async function* sendVolume(
+  { path, clone, stage, mayStage, mark }: TreeSource,
+  input: Readable,
+  clock: Clock,
+  signal: AbortSignal,
+): AsyncIterable<AccessOutput> {
+  // A swarmd that was killed may have left one.
+  if (stage) await removeAll(stage);
+  const reader = new ByteReader(input);
+  const originals = await scanVolume(path, mark, clock, signal);
+  const wanted = yield* offer(
+    clone ? await scanClone(clone, originals, signal) : originals,
+    reader,
+  );
+  if (wanted.length === 0) return yield RELEASED;
+  try {
+    const isStaged = mayStage && !clone && stage && (await copyAside(wanted, path, stage, signal));
+    if (isStaged) yield RELEASED;
+    yield* dataOf(send(isStaged ? join(stage, "data") : (clone ?? path), restOf(reader), signal));
+    if (!isStaged) yield RELEASED;
+  } finally {
+    if (stage) await removeAll(stage);
+  }
+}
+
+/** Sends a stored set, whose `index` has checksums. */
+export async function* sendStored(
+  path: string,
+  index: readonly Entry[],
+  input: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): AsyncIterable<AccessOutput> {
+  const reader = new ByteReader(input);
+  const wanted = yield* offer(index, reader);
+  if (wanted.length > 0) yield* dataOf(send(path, restOf(reader), signal));
+}

@@ -1,0 +1,260 @@
+/** The incremental sets that this node keeps, as `volume-trees/ID/` in a backup directory (decision 39). */
+import { existsSync } from "node:fs";
+import { chmod, lstat, mkdir, readdir, rename } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+import { parseBackupId } from "../../../contract/backup-id.ts";
+import { replaceFile, syncPath } from "../../../lib/durable-file.ts";
+import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { newId } from "../../../lib/ids.ts";
+import type { Random } from "../../../lib/random.ts";
+import { sha256Hex } from "../../../lib/sha256.ts";
+import { make } from "../../../proto/codec.ts";
+import {
+  BackupFileWorkStep as Step,
+  type AccessOutput,
+  type BackupFileWork,
+  type StoredBackup,
+} from "../../../proto/generated.ts";
+import { checked, factsOf, idsIn, orElse } from "../backup-directory.ts";
+import { removeAll } from "../tool.ts";
+import { assemble } from "./assemble.ts";
+import { Draft, type DraftModules } from "./draft.ts";
+import { nameOf, writeList, type Entry } from "./listing.ts";
+import { distinct, heldOf, type Held } from "./plan.ts";
+import { mustHaveTools, mustHoldTrees } from "./probe.ts";
+import { sendStored } from "./send.ts";
+import { shareOf, StoredTree, TREE_FORMAT, type Damage } from "./stored-tree.ts";
+
+/** Has the drafts, and the sets that are being removed. */
+const UNFINISHED = ".unfinished";
+/** The draft of a volume that is backed up no more is removed after this time without a pass. */
+const DRAFT_MS_MAX = 7 * 86_400_000;
+/** An archive has about this much for each file besides its content. */
+const HEADER_BYTES = 1_536;
+
+export interface TreeModules extends DraftModules {
+  readonly random: Random;
+}
+
+const rootIn = (dir: string): string => resolve(dir, "volume-trees");
+
+/** Files keep their owners and modes, and may be devices or setuid programs. So only swarmd's user may reach them. */
+async function isPrivate(root: string): Promise<boolean> {
+  if (((await lstat(root)).mode & 0o077) !== 0) await chmod(root, 0o700).catch(() => {});
+  const found = await lstat(root);
+  return found.isDirectory() && found.uid === process.getuid?.() && (found.mode & 0o077) === 0;
+}
+
+export class TreeStore {
+  /** Where new sets go. */
+  readonly #root: string;
+  readonly #roots: readonly string[];
+  readonly #modules: TreeModules;
+
+  constructor(dir: string, dirs: readonly string[], modules: TreeModules) {
+    this.#root = rootIn(dir);
+    this.#roots = dirs.map(rootIn);
+    this.#modules = modules;
+  }
+
+  async list(service: string): Promise<readonly StoredBackup[]> {
+    const all: StoredBackup[] = [];
+    for (const root of this.#roots.filter((one) => existsSync(one))) {
+      await isPrivate(root);
+      for await (const id of idsIn(root, service)) {
+        const {
+          format: _,
+          rereadFrom: __,
+          ...backup
+        } = await new StoredTree(id, join(root, id)).facts();
+        if (existsSync(join(root, id))) all.push(backup);
+      }
+    }
+    return all;
+  }
+
+  /** Throws `not-found` unless this node has `id` as a tree. */
+  async open(id: string): Promise<StoredTree> {
+    const root = this.#roots.find((one) => existsSync(join(one, checked(id))));
+    if (root === undefined) throw new SwarmError("not-found", `there is no backup ${id}`);
+    await isPrivate(root);
+    return new StoredTree(id, join(root, id));
+  }
+
+  /** The set as an archive. Throws `invalid` before its end if it is damaged. */
+  async *read(id: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    const tree = await this.open(id);
+    const onDamage = async (damage: Damage): Promise<never> => {
+      throw await this.#noteDamage(tree, damage);
+    };
+    yield* tree.archive(onDamage, signal);
+  }
+
+  async remove(id: string): Promise<void> {
+    for (const root of this.#roots.filter((one) => existsSync(join(one, checked(id))))) {
+      // Half a set must never be listed.
+      const doomed = join(root, UNFINISHED, `removed-${newId(this.#modules.random)}`);
+      await mkdir(dirname(doomed), { recursive: true, mode: 0o700 });
+      await rename(join(root, id), doomed).catch(orElse(undefined));
+      await syncPath(dirname(join(root, id)));
+      await removeAll(doomed);
+    }
+  }
+
+  async *step(
+    work: BackupFileWork,
+    input: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): AsyncIterable<AccessOutput> {
+    const backup = work.backup ?? make("StoredBackup");
+    switch (work.step) {
+      case Step.BEGIN_TREE: {
+        await this.#begin(this.#draftOf(work), backup, signal);
+        const backups = (await this.list(parseBackupId(backup.id)?.service ?? "")).filter(
+          ({ id, damage }) => damage !== "" && dirname(id) === dirname(backup.id),
+        );
+        return yield { kind: "inventory", inventory: make("Inventory", { backups }) };
+      }
+      case Step.RECEIVE_TREE: {
+        const treePass = yield* this.#draftOf(work).receive(work.isLast, input, signal);
+        return yield { kind: "inventory", inventory: make("Inventory", { treePass }) };
+      }
+      case Step.FINISH_TREE:
+        return await this.#finish(this.#draftOf(work), backup, signal);
+      case Step.DISCARD_TREE:
+        return await removeAll(this.#draftOf(work).dir);
+      case Step.SEND_TREE: {
+        await mustHaveTools(signal);
+        const tree = await this.open(backup.id);
+        return yield* sendStored(tree.data, await tree.index(), input, signal);
+      }
+      default:
+        throw new SwarmError("unimplemented", "the node does not support this request");
+    }
+  }
+
+  /** Its name begins with a digest of the replica and the volume. */
+  #draftOf({ backup, treeId }: BackupFileWork): Draft {
+    if (!/^\w+$/.test(treeId)) throw invalid("a tree needs an id");
+    const name = `${sha256Hex(dirname(checked(backup?.id ?? ""))).slice(0, 16)}-${treeId}`;
+    return new Draft(join(this.#root, UNFINISHED, name), this.#modules);
+  }
+
+  async #begin(draft: Draft, backup: StoredBackup, signal: AbortSignal): Promise<void> {
+    await mustHaveTools(signal);
+    await mkdir(dirname(draft.dir), { recursive: true, mode: 0o700 });
+    if (!(await isPrivate(this.#root)))
+      throw new SwarmError("unimplemented", `${this.#root} cannot be closed to other users`);
+    await this.#removeLeftovers(draft);
+    await this.#modules.mustHaveRoom(0);
+    await mkdir(draft.dir, { mode: 0o700 });
+    await mustHoldTrees(join(draft.dir, "probe"), signal);
+    const state = { previous: "", rereadFrom: 0, passes: 0, isComplete: false };
+    const previous = await this.#latestLike(backup);
+    const basis = previous && (await this.#check(previous, draft, signal));
+    if (!basis) return draft.save(state, []);
+    await draft.save(
+      { ...state, previous: previous.data, rereadFrom: basis.rereadFrom },
+      basis.held,
+    );
+  }
+
+  /** The leader makes one backup of a volume at a time, so another draft of it was left by a failure. */
+  async #removeLeftovers({ dir }: Draft): Promise<void> {
+    const [own = ""] = basename(dir).split("-");
+    for (const name of await readdir(dirname(dir))) {
+      const path = join(dirname(dir), name);
+      const changedAtMs = (await lstat(path).catch(orElse(undefined)))?.mtimeMs ?? 0;
+      const isOld = this.#modules.clock.now() - changedAtMs > DRAFT_MS_MAX;
+      if (isOld || name.startsWith(`${own}-`) || name.startsWith("removed-")) await removeAll(path);
+    }
+  }
+
+  /** The trees of the same replica and volume, the newest first. */
+  async #beside(root: string, id: string): Promise<readonly StoredTree[]> {
+    const names: readonly string[] = await readdir(join(root, dirname(id))).catch(orElse([]));
+    const ids = names.toSorted().map((name) => `${dirname(id)}/${name}`);
+    return ids.toReversed().map((one) => new StoredTree(one, join(root, one)));
+  }
+
+  /** Other data under the same names may be another team's, and shares nothing. */
+  async #latestLike(backup: StoredBackup): Promise<StoredTree | undefined> {
+    for (const tree of await this.#beside(this.#root, backup.id)) {
+      const { format, runtime, dataId, teamId } = await tree.facts();
+      const isSame =
+        runtime === backup.runtime && dataId === backup.dataId && teamId === backup.teamId;
+      if (isSame && format === TREE_FORMAT) return tree;
+    }
+    return undefined;
+  }
+
+  /** Reads a share of `tree` again. If it has any damage, each of its files is compared with the sender's before it is shared. */
+  async #check(
+    tree: StoredTree,
+    draft: Draft,
+    signal: AbortSignal,
+  ): Promise<{ readonly held: readonly Held[]; readonly rereadFrom: number } | undefined> {
+    const index = await tree.index().catch(withoutIndex);
+    if (index.length === 0) return undefined;
+    const facts = await tree.facts();
+    const share = shareOf(index, facts.rereadFrom);
+    const damage = await tree.check(index, share, draft.dir, signal);
+    if (damage) await this.#noteDamage(tree, damage);
+    const bad = new Set(damage?.entries);
+    const held = heldOf(
+      index.filter((entry) => !bad.has(entry)),
+      !damage && facts.damage === "",
+    );
+    return { held, rereadFrom: (facts.rereadFrom + share.length) % index.length };
+  }
+
+  /** Notes it in all sets that share a damaged file. Returns the error to report. */
+  async #noteDamage(tree: StoredTree, { text, entries }: Damage): Promise<SwarmError> {
+    const inodes = await tree.inodesOf(entries);
+    const sums = new Set(entries.map(({ sum }) => sum));
+    const others = inodes.size === 0 ? [] : await this.#beside(join(tree.dir, "../../.."), tree.id);
+    for (const other of others.filter(({ id }) => id !== tree.id)) {
+      const alike = (await other.index().catch(withoutIndex)).filter(({ sum }) => sums.has(sum));
+      const [, shared] = [...(await other.inodesOf(alike))].find(([ino]) => inodes.has(ino)) ?? [];
+      if (shared) await other.noteDamage(`${nameOf(shared.path)} differs from what was stored`);
+    }
+    return tree.noteDamage(text);
+  }
+
+  async #finish(draft: Draft, backup: StoredBackup, signal: AbortSignal): Promise<void> {
+    const state = await draft.state();
+    if (!state.isComplete) throw new SwarmError("aborted", "the last pass has not ended");
+    const built = join(draft.dir, "set");
+    await mkdir(built, { mode: 0o700 });
+    const { mustHaveRoom } = this.#modules;
+    const data = join(built, "data");
+    const { index, addedBytes } = await assemble({ draft, state, data, mustHaveRoom, signal });
+    await writeList(join(built, "index.gz"), index);
+    const sizeBytes = distinct(index).reduce((sum, one) => sum + one.usedBytes + HEADER_BYTES, 0);
+    const own = { sizeBytes, addedBytes, rereadFrom: state.rereadFrom };
+    const facts = { version: TREE_FORMAT, ...factsOf(backup), ...own };
+    await replaceFile(join(built, "set.json"), `${JSON.stringify(facts)}\n`);
+    const target = new StoredTree(backup.id, join(this.#root, backup.id));
+    await mkdir(dirname(target.dir), { recursive: true, mode: 0o700 });
+    // The name is the commit, so all else is on disk before it.
+    for (const path of [join(built, "index.gz"), built]) await syncPath(path);
+    if (existsSync(target.dir)) await mustBeSame(target, index);
+    else await rename(built, target.dir);
+    for (const up of ["..", "../..", "../../.."]) await syncPath(join(target.dir, up));
+    await removeAll(draft.dir);
+  }
+}
+
+/** For a set whose index is damaged or too new, or that was removed meanwhile. */
+function withoutIndex(error: unknown): readonly Entry[] {
+  if (isSwarmError(error)) return [];
+  throw error;
+}
+
+/** Nodes may share a directory, so another node may have just written the same backup. */
+async function mustBeSame(tree: StoredTree, index: readonly Entry[]): Promise<void> {
+  const textOf = (entries: readonly Entry[]): string =>
+    entries.map(({ path, sum }) => `${path}\0${sum}`).join("\0");
+  if (textOf(await tree.index()) !== textOf(index))
+    throw new SwarmError("exists", `there is another backup ${tree.id} already`);
+}
