@@ -32,6 +32,7 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   "skep.post-start": ['[{"Command":["a","b"],"Env":["A=1"],"User":"u","Dir":"/d"}]'],
   "skep.pre-stop": ['[{"Command":["a"]},{"Command":["b"]}]'],
   "skep.rebalance.warm-up": ["0s", "5m0s"],
+  "skep.offsite.min-age": ["0s", "48h0m0s"],
   "skep.update.gate.metric": ["http://m <= 0.5"],
   "skep.update.steps": ["10%, pause 5m, wait"],
 };
