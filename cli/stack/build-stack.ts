@@ -14,6 +14,7 @@ import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import type { Context } from "../context.ts";
 import {
+  findLost,
   findRolledBackTo,
   findTagged,
   isBehind,
@@ -142,17 +143,37 @@ async function knownPins(
   return pins;
 }
 
+type KnownPins = ReadonlyMap<ServiceSpec, Map<string, Pin | undefined>>;
+
+/** Takes away the pins of images that no node has. Returns the names of those images. */
+async function unpinLost({ api, context }: Facts, known: KnownPins): Promise<ReadonlySet<string>> {
+  const pins = [...known.values()].flatMap((own) => [...own.values()]);
+  const lost = await findLost(api, new Set(pins.flatMap((pin) => pin?.image ?? [])));
+  const names = new Set<string>();
+  for (const [spec, own] of known)
+    for (const [name, container] of containersIn(spec)) {
+      if (!lost.has(own.get(name)?.image ?? "")) continue;
+      own.delete(name);
+      names.add(imageOf(container));
+      context.err.write(`No node has the image of ${spec.Name} any more, so it needs a new one.\n`);
+    }
+  return names;
+}
+
 /** By the images' names. */
 interface Obtained {
   readonly found: ReadonlyMap<string, Built>;
   readonly made: ReadonlyMap<string, Pin>;
 }
 
-/** For the images of `builds` that no registry has: what a node has under that name, or else a new build. */
+/**
+ * For the images of `builds` that no registry has: what a node has under that name, or else a new build. What has the name of a
+ * `lost` image is another build, and may be much older.
+ */
 async function obtain(
   facts: Facts,
   stack: Stack,
-  builds: readonly Build[],
+  { builds, lost }: { readonly builds: readonly Build[]; readonly lost: ReadonlySet<string> },
   building: Building,
 ): Promise<Obtained> {
   const { api, prebuilt, context } = facts;
@@ -166,7 +187,7 @@ async function obtain(
       pulled.add(image);
       continue;
     }
-    const { built } = await findTagged(api, image, image);
+    const { built } = lost.has(image) ? {} : await findTagged(api, image, image);
     if (built) found.set(image, built);
     else due.push(build);
   }
@@ -202,15 +223,14 @@ export async function buildStack(
   const facts = { api, stack: stack.name, live, prebuilt, context };
   const images = new Set(isAll ? [] : builds.map(({ image }) => image));
   const known = new Map<ServiceSpec, Map<string, Pin | undefined>>();
+  for (const spec of stack.services) known.set(spec, await knownPins(facts, spec, images));
+  const lost = building === "none" ? new Set<string>() : await unpinLost(facts, known);
   const lacking = new Set<string>();
-  for (const spec of stack.services) {
-    const own = await knownPins(facts, spec, images);
-    known.set(spec, own);
+  for (const [spec, own] of known)
     for (const [name, container] of containersIn(spec))
       if (!own.get(name)) lacking.add(imageOf(container));
-  }
   const wanted = builds.filter(({ image }) => isAll || lacking.has(image));
-  const { found, made } = await obtain(facts, stack, wanted, building);
+  const { found, made } = await obtain(facts, stack, { builds: wanted, lost }, building);
   const deployedPins = new Set(
     [...images].flatMap((image) => usersOf(live, image)).map(({ pin }) => pin?.image),
   );

@@ -47,6 +47,30 @@ export async function findTagged(api: Api, tag: string, image: string): Promise<
   return { built, isPartial: Boolean(found?.SkippedNodes.length) };
 }
 
+/**
+ * Those of the `pinned` images that came from no registry, and that no node has any more. One that a silent node may have is not
+ * lost, and neither is one that the user may not list.
+ */
+export async function findLost(
+  api: Api,
+  pinned: ReadonlySet<string>,
+): Promise<ReadonlySet<string>> {
+  const lost = new Set<string>();
+  if (pinned.size === 0) return lost;
+  const kept = await send(api, "GET /skep/v1/images/kept").catch(
+    onCode([], "denied", "not-found", "unimplemented"),
+  );
+  const looks = kept
+    .filter(({ Image }) => pinned.has(Image))
+    .map(async ({ Image, NodeIDs }) => {
+      const { Images, SkippedNodes } = await listImages(api, Image);
+      if (Images.length === 0 && !SkippedNodes.some(({ NodeID }) => NodeIDs.includes(NodeID)))
+        lost.add(Image);
+    });
+  await Promise.all(looks);
+  return lost;
+}
+
 /** The deployed containers that run an image of that name. */
 export function usersOf(services: readonly Service[], name: string): readonly User[] {
   return services.flatMap((service) =>

@@ -7,6 +7,7 @@ import type { Context } from "../../cli/context.ts";
 import { runProgram } from "../../cli/program.ts";
 import type { Api, Call } from "../../client/api.ts";
 import { imageOf } from "../../client/calls/pin-image.ts";
+import type { KeptImage } from "../../contract/api/data-types.ts";
 import { nameIn } from "../../contract/api/image.ts";
 import type { Node } from "../../contract/api/types.ts";
 import type { BuildRequest, PushRequest } from "../../contract/api/request-types.ts";
@@ -52,11 +53,14 @@ describe("the images of a project", function () {
   let isAdmin: boolean;
   /** The ID of an image that the node no longer has. */
   let lost: string;
+  /** The swarm's records of images, and the nodes that do not answer. */
+  let kept: KeptImage[];
+  let silent: string[];
 
   beforeEach(async () => {
     rig = await openComposeRig();
     [tags, registry, nodeBuilds, isAdmin] = [new Map(), new Map(), [], true];
-    lost = "";
+    [lost, kept, silent] = ["", [], []];
     rig.write("docker", DOCKER, 0o755);
     rig.write("calls", "");
     source("one");
@@ -76,6 +80,7 @@ describe("the images of a project", function () {
         const Platform = { OS: "linux", Architecture: "x86_64" };
         return nodes.map((node) => ({ ...node, Description: { ...node.Description, Platform } }));
       }
+      if (call.path === "/skep/v1/images/kept") return kept;
       if (call.path !== "/skep/v1/images") return api.request(call);
       const [tag = "", ID] = String(call.query?.["reference"]).split("@");
       const tagged = ID === lost ? undefined : tags.get(nameIn(tag));
@@ -83,7 +88,7 @@ describe("the images of a project", function () {
       const Images = found
         ? [{ ...found, NodeID: "a", Layers: [], Digests: [], OS: "linux", Architecture: "amd64" }]
         : [];
-      return { Images, SkippedNodes: [] };
+      return { Images, SkippedNodes: silent.map((NodeID) => ({ NodeID })) };
     };
     const upgrade = async ({ body }: Call): Promise<Duplex> => {
       const { Name, Upload } = body as PushRequest;
@@ -136,6 +141,19 @@ describe("the images of a project", function () {
     });
     return all.toSorted().join(" ");
   }
+
+  it("are built again by a plain up once no node has them, and not while their node is silent", async () => {
+    rig.project("  web: { build: . }");
+    await compose("up");
+    kept = [{ Image: imageOf((await rig.specs())[0]!), ID: idOf("one"), NodeIDs: ["a"] }];
+    source("two");
+    assert.match(await compose("up"), /Keeping the image of shop_web/);
+    [lost, silent] = [idOf("one"), ["a"]];
+    assert.match(await compose("up"), /Keeping the image of shop_web/);
+    silent = ["b"];
+    assert.match(await compose("up"), /No node has the image of shop_web any more/);
+    assert.equal(await deployed(), "shop_web=two");
+  });
 
   it("are deployed by the next up after a build, but not again after a rollback", async () => {
     rig.project("  web: { build: . }");
