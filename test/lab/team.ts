@@ -34,6 +34,16 @@ export interface Team {
   readonly acmeFlags: string;
 }
 
+/** A new machine for a swarm whose machines are lost. It has the programs that a node needs, but no image. */
+export async function addSpare(site: Site, name: string): Promise<Machine> {
+  const machine = await site.add(name);
+  await allowSsh(site, [machine]);
+  await machine.boot();
+  machine.disk.resize(DISK_MEGABYTES);
+  await addRsync(machine);
+  return machine;
+}
+
 async function equip(node: Machine, dir: string, postgres: string): Promise<void> {
   await addRsync(node);
   await addCaddy(node, dir);

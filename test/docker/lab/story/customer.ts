@@ -49,6 +49,11 @@ export class Customer {
     this.#acknowledged[kind].length = mark[kind];
   }
 
+  /** What was acknowledged until `mark`, as the site lists it. */
+  acknowledged(kind: Kind, mark: Mark): readonly string[] {
+    return this.#acknowledged[kind].slice(0, mark[kind]);
+  }
+
   /** Waits until the site takes new writes. Then every running machine must serve all that was ever acknowledged. */
   async assertNothingLost(): Promise<void> {
     const before = this.mark();

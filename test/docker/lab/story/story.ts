@@ -15,7 +15,7 @@ import { Customer, type Mark } from "./customer.ts";
 import { PostgresWatch } from "./postgres-watch.ts";
 
 /** From Debian's packages of these names. */
-const RESTIC = "/usr/bin/restic";
+export const RESTIC = "/usr/bin/restic";
 const MAKE = "/usr/bin/make";
 const GIT = "/usr/bin/git";
 /** The off-site repository, on the laptop's disk, and the file with its password. */
@@ -172,8 +172,13 @@ export class Story {
 /** A chapter adds its steps as tests. Each goes on where the last one has ended. */
 export type Chapter = (story: Story) => void;
 
-/** Tells the chapters in order, on `size` machines. `SKEP_TRANSCRIPT=1` prints what is typed also for steps that pass. */
-export function tell(title: string, size: number, chapters: readonly Chapter[]): void {
+/** Tells the chapters in order, on `size` machines, and then the `ending`. `SKEP_TRANSCRIPT=1` prints what is typed also for steps that pass. */
+export function tell(
+  title: string,
+  size: number,
+  chapters: readonly Chapter[],
+  ending?: Chapter,
+): void {
   describe(title, function () {
     this.timeout(STEP_LIMIT_MS);
     this.bail(true);
@@ -197,5 +202,6 @@ export function tell(title: string, size: number, chapters: readonly Chapter[]):
         await story.assertSetsAreOffSite();
       });
     });
+    ending?.(story);
   });
 }

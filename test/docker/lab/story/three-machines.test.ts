@@ -1,9 +1,15 @@
 import { backups } from "./chapters/backups.ts";
 import { daily } from "./chapters/daily.ts";
+import { disaster } from "./chapters/disaster.ts";
 import { edits } from "./chapters/edits.ts";
 import { firstDay } from "./chapters/first-day.ts";
 import { lostNode } from "./chapters/lost-node.ts";
 import { releases } from "./chapters/releases.ts";
 import { tell } from "./story.ts";
 
-tell("a shop on three machines", 3, [firstDay, backups, daily, edits, lostNode, releases]);
+tell(
+  "a shop on three machines",
+  3,
+  [firstDay, backups, daily, edits, lostNode, releases],
+  disaster,
+);
