@@ -32,6 +32,7 @@ import type { DataModules } from "./node-storage/modules.ts";
 import { planMoves } from "./node-storage/moves/move-survey.ts";
 import { moveReplica } from "./node-storage/moves/move.ts";
 import { unneededImages } from "./images/needed-images.ts";
+import { ImageRestorer } from "./node-storage/offsite/restore-images.ts";
 import { copyNow } from "./node-storage/offsite/schedule.ts";
 import { setOffsite } from "./node-storage/offsite/settings.ts";
 import { operate } from "./node-work/operation.ts";
@@ -86,6 +87,7 @@ export class DataWork {
   readonly #modules: WorkModules;
   readonly #operations: Operations;
   readonly #images: ImageCopies;
+  readonly #restorer: ImageRestorer;
   readonly #sizes: VolumeSizes;
   readonly #life: AbortSignal;
 
@@ -93,7 +95,8 @@ export class DataWork {
   constructor(modules: WorkModules, operations: Operations, life: AbortSignal) {
     this.#modules = modules;
     this.#operations = operations;
-    this.#images = new ImageCopies(modules, life);
+    this.#images = new ImageCopies(modules, life, (...args) => this.#restorer.forTask(...args));
+    this.#restorer = new ImageRestorer(modules, this.#images);
     this.#sizes = new VolumeSizes(modules, life);
     this.#life = life;
   }
@@ -227,6 +230,8 @@ export class DataWork {
         return setOffsite(work.setOffsite.spec, modules, this.#modules.nodeId, client);
       case "copyOffsite":
         return copyNow(this.#operations, modules, client);
+      case "restoreImages":
+        return this.#restorer.restoreAll(client);
       case "listBackups":
         return listBackups(work.listBackups.volume, modules, client);
       case "readBackup":

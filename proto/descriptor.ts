@@ -8260,6 +8260,11 @@ export const descriptor = JSON.parse(`{
         "warning": {
          "type": "string",
          "id": 4
+        },
+        "imageIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1120
         }
        }
       },
@@ -8305,6 +8310,9 @@ export const descriptor = JSON.parse(`{
        }
       },
       "CopyOffsiteWork": {
+       "fields": {}
+      },
+      "RestoreImagesWork": {
        "fields": {}
       },
       "ProxySpec": {
@@ -9866,7 +9874,8 @@ export const descriptor = JSON.parse(`{
           "copyOffsite",
           "drillService",
           "fillVolume",
-          "buildImage"
+          "buildImage",
+          "restoreImages"
          ]
         }
        },
@@ -9950,6 +9959,10 @@ export const descriptor = JSON.parse(`{
         "buildImage": {
          "type": "BuildImageWork",
          "id": 691
+        },
+        "restoreImages": {
+         "type": "RestoreImagesWork",
+         "id": 1120
         }
        }
       },

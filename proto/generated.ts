@@ -3702,6 +3702,8 @@ export interface OffsiteStatus {
   /** When the repository was last pruned and checked, and which manager could not open it then. */
   readonly checkedAtMs: number;
   readonly warning: string;
+  /** Of the kept images, those that the repository had after the latest run. */
+  readonly imageIds: readonly string[];
 }
 
 /** A swarm has at most one. Written by manager/node-storage, and by a restore of the swarm's state. */
@@ -3724,6 +3726,9 @@ export interface SetOffsiteWork {
 }
 
 export interface CopyOffsiteWork {}
+
+/** Gives nodes the kept images that only the repository has. */
+export interface RestoreImagesWork {}
 
 export interface ProxySpec {
   /** Where the certificate authority sends its notices; may be empty. */
@@ -4336,7 +4341,7 @@ export interface DrillServiceWork {
 /** A request from a user to the leader. */
 export type SwarmWork = {
 
-} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind: "listBackups"; readonly listBackups: ListBackupsWork } | { readonly kind: "readBackup"; readonly readBackup: StoredBackupWork } | { readonly kind: "removeBackup"; readonly removeBackup: StoredBackupWork } | { readonly kind: "recover"; readonly recover: RecoverWork } | { readonly kind: "planMoves"; readonly planMoves: PlanMovesWork } | { readonly kind: "backUpService"; readonly backUpService: BackUpServiceWork } | { readonly kind: "restoreService"; readonly restoreService: RestoreServiceWork } | { readonly kind: "setOffsite"; readonly setOffsite: SetOffsiteWork } | { readonly kind: "copyOffsite"; readonly copyOffsite: CopyOffsiteWork } | { readonly kind: "drillService"; readonly drillService: DrillServiceWork } | { readonly kind: "fillVolume"; readonly fillVolume: UserVolumeWork } | { readonly kind: "buildImage"; readonly buildImage: BuildImageWork } | { readonly kind?: undefined });
+} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind: "listBackups"; readonly listBackups: ListBackupsWork } | { readonly kind: "readBackup"; readonly readBackup: StoredBackupWork } | { readonly kind: "removeBackup"; readonly removeBackup: StoredBackupWork } | { readonly kind: "recover"; readonly recover: RecoverWork } | { readonly kind: "planMoves"; readonly planMoves: PlanMovesWork } | { readonly kind: "backUpService"; readonly backUpService: BackUpServiceWork } | { readonly kind: "restoreService"; readonly restoreService: RestoreServiceWork } | { readonly kind: "setOffsite"; readonly setOffsite: SetOffsiteWork } | { readonly kind: "copyOffsite"; readonly copyOffsite: CopyOffsiteWork } | { readonly kind: "drillService"; readonly drillService: DrillServiceWork } | { readonly kind: "fillVolume"; readonly fillVolume: UserVolumeWork } | { readonly kind: "buildImage"; readonly buildImage: BuildImageWork } | { readonly kind: "restoreImages"; readonly restoreImages: RestoreImagesWork } | { readonly kind?: undefined });
 
 /** A node that has not answered. */
 export interface UnaskedNode {
@@ -6012,6 +6017,7 @@ export interface Messages {
   Offsite: Offsite;
   SetOffsiteWork: SetOffsiteWork;
   CopyOffsiteWork: CopyOffsiteWork;
+  RestoreImagesWork: RestoreImagesWork;
   ProxySpec: ProxySpec;
   Proxy: Proxy;
   ProxyStatus: ProxyStatus;

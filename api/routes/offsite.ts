@@ -35,11 +35,25 @@ export const offsiteRoutes = {
     });
   },
 
+  "GET /skep/v1/offsite/contents": async ({ control, consistency, call }) => {
+    const { offsite } = await control().getOffsite({ consistency }, call);
+    if (!offsite?.spec) return json({ IsSet: false, ImageIDs: [] });
+    // This list has only what the caller may see.
+    const { images } = await control().listKeptImages({ consistency }, call);
+    const visible = new Set(images.map(({ imageId }) => imageId));
+    const { copiedAtMs = 0, imageIds = [] } = offsite.status ?? {};
+    const ImageIDs = imageIds.filter((id) => visible.has(id));
+    return json({ IsSet: true, CopiedAt: timeOf(copiedAtMs), ImageIDs });
+  },
+
   "POST /skep/v1/offsite": (request, { body }) =>
     takeOver(request, { kind: "setOffsite", setOffsite: { spec: readOffsite(body) } }),
 
   "POST /skep/v1/offsite/copy": (request) =>
     takeOver(request, { kind: "copyOffsite", copyOffsite: {} }),
+
+  "POST /skep/v1/offsite/restore-images": (request) =>
+    takeOver(request, { kind: "restoreImages", restoreImages: {} }),
 
   "DELETE /skep/v1/offsite": async (request) => {
     await inventoriesOf(request, { kind: "setOffsite", setOffsite: { spec: null } });

@@ -11,6 +11,7 @@ import { listVolumes } from "../calls/inventory.ts";
 import { readNode, writeNode } from "../calls/nodes.ts";
 import { operate, type DataWork } from "../calls/operation.ts";
 import { serviceName } from "../views/swarm.ts";
+import { needsNoBackup, outsideBackups } from "../views/unsaved-data.ts";
 import { hostnameOf, successions, toPromote } from "./heirs.ts";
 import { changeNode, listNodes } from "./membership.ts";
 import { until, type HostWork } from "./until.ts";
@@ -65,8 +66,32 @@ export async function replaceLostNodes(
     });
 }
 
-function needsNoBackup({ Spec: { Labels } }: Service): boolean {
-  return Labels?.["skep.backup.none"] === "true" && Labels["skep.backup.schedule"] === undefined;
+/** What the repository cannot have. Only the tasks of the lost nodes tell which files were changed, so ask before those are removed. */
+export async function neverCopied(api: Api): Promise<readonly string[]> {
+  return outsideBackups(await send(api, "GET /services"), await send(api, "GET /tasks"));
+}
+
+/** The message of the step's failure, if it fails. The restore goes on without what the step brings. */
+async function failuresOf(work: DataWork, step: Promise<void>): Promise<readonly string[]> {
+  try {
+    await step;
+    return [];
+  } catch (error) {
+    if (work.signal.aborted || !isSwarmError(error)) throw error;
+    return [error.message];
+  }
+}
+
+/** Gives the new nodes the images that no registry has. Returns what has failed. */
+export async function restoreImages(
+  work: HostWork,
+  data: DataWork,
+  api: Api,
+): Promise<readonly string[]> {
+  const isReady = async (): Promise<true | string> =>
+    (await listNodes(api)).some(({ Status }) => Status.State === "ready") || "no node is ready";
+  await until(work, isReady);
+  return failuresOf(data, operate(data, "POST /skep/v1/offsite/restore-images", {}));
 }
 
 /** Recovers the volumes of all removed nodes, each on its heir. Returns what has failed. */
@@ -83,11 +108,8 @@ export async function recoverVolumes(work: DataWork, api: Api): Promise<readonly
     isAwaited,
   );
   const failures: string[] = [];
-  const attempt = (step: Promise<void>): Promise<void> =>
-    step.catch((error: unknown) => {
-      if (work.signal.aborted || !isSwarmError(error)) throw error;
-      failures.push(error.message);
-    });
+  const attempt = async (step: Promise<void>): Promise<void> =>
+    void failures.push(...(await failuresOf(work, step)));
   for (const id of new Set(awaited.map(({ NodeID }) => NodeID)))
     await attempt(
       operate(work, "POST /skep/v1/nodes/:id/recover-volumes", {

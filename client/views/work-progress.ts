@@ -43,6 +43,8 @@ const TEXTS: Readonly<Record<string, (progress: WorkProgress) => string>> = {
   "offsite-created": ({ Subject }) => `Created the repository ${Subject}.`,
   "offsite-wait": () => "Waiting for the copy that is under way",
   "offsite-state": () => "Copying the swarm's state",
+  "offsite-image": ({ Subject }) => `Copying the image ${Subject}`,
+  "image-restored": ({ Subject, Node }) => `The image ${Subject} is back on ${Node}.`,
   "offsite-check": () => "Pruning and checking the repository",
   replaced: ({ Subject, Node }) => `The replaced data is kept as volume ${Subject} on ${Node}.`,
   recovered: ({ Subject, Node, Backup, Age = 0 }) =>

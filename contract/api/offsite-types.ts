@@ -25,3 +25,12 @@ export interface Offsite {
   /** Set from the restore of a lost swarm, at this time, until the repository is set again. */
   readonly RestoringSince?: string | undefined;
 }
+
+export interface OffsiteContents {
+  /** Whether the swarm makes off-site copies. */
+  readonly IsSet: boolean;
+  /** The swarm's state and all backups of this time are in the repository. */
+  readonly CopiedAt?: string | undefined;
+  /** The IDs of the kept images that are in it. */
+  readonly ImageIDs: readonly string[];
+}

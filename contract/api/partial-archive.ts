@@ -6,8 +6,14 @@ import { invalid } from "../../lib/errors.ts";
 import { checked, type Tap } from "../volume-archive/repack.ts";
 import { END, tarMember } from "../volume-archive/tar-blocks.ts";
 import { nameless } from "./image-archive.ts";
-import { configsOf, type Documents } from "./image-config.ts";
-import { HEAD_BYTES, type ArrivedImage, type Layout, type StoredBlob } from "./image-layout.ts";
+import { configsOf, Documents } from "./image-config.ts";
+import {
+  HEAD_BYTES,
+  layoutOf,
+  type ArrivedImage,
+  type Layout,
+  type StoredBlob,
+} from "./image-layout.ts";
 
 /** An image has at most 128 layers, and old engines write three files for each. */
 const FILES_MAX = 4_096;
@@ -74,4 +80,18 @@ export async function* withLayout(
   const { files } = await complete(await arrivals.image(documents));
   for (const [name, content] of files) yield tarMember(name, "0", content);
   yield END;
+}
+
+/**
+ * The {@link nameless} archive, whose layers keep their bytes. It throws before its end unless it has the image `id` with all
+ * layers: containerd's store exports an image without the blobs that it lacks, and reports success.
+ */
+export function wholeImage(archive: Readable, id: string): AsyncIterable<Uint8Array> {
+  const documents = new Documents();
+  return withLayout(archive, documents, async (image) => {
+    const configs = await configsOf(id, documents.read);
+    if (!configs.some(({ digest }) => digest === image.config.digest))
+      throw invalid(`the archive of the image ${id} has another image`);
+    return { ...layoutOf(image, []), files: [] };
+  });
 }

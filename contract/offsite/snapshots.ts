@@ -64,8 +64,8 @@ export function labelOf(writer: Writer, file: string, about: object): SnapshotLa
   return { host: hostOf(writer), file, tags: [FORMAT_TAGS[1], ABOUT + encoded] };
 }
 
-export function stateLabel(writer: Writer, takenAtMs: number): SnapshotLabel {
-  return labelOf(writer, STATE_FILE, { takenAtMs });
+export function stateLabel(writer: Writer, takenAtMs: number, more: object = {}): SnapshotLabel {
+  return labelOf(writer, STATE_FILE, { takenAtMs, ...more });
 }
 
 /** The label of the marker that makes `complete` count. `all` is the whole repository, with every writer's snapshots. */

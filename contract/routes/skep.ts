@@ -3,7 +3,7 @@ import type * as Access from "../api/access-types.ts";
 import type { ArchiveRequest } from "../api/archive-types.ts";
 import type * as Data from "../api/data-types.ts";
 import type { Receiver } from "../api/notify-types.ts";
-import type { Offsite, OffsiteRequest } from "../api/offsite-types.ts";
+import type { Offsite, OffsiteContents, OffsiteRequest } from "../api/offsite-types.ts";
 import type * as Oidc from "../api/oidc-types.ts";
 import type { QuotaRequest } from "../api/quotas.ts";
 import type * as Ask from "../api/request-types.ts";
@@ -376,10 +376,14 @@ export const SKEP_ROUTES = {
 
   /** getOffsite: The off-site repository and the state of its copies, without its credentials. */
   "GET /skep/v1/offsite": route<Get<Offsite>>(ADMIN),
+  /** getOffsiteContents: How far the off-site copies reach. A member sees only the team's images. */
+  "GET /skep/v1/offsite/contents": route<Get<OffsiteContents>>(view("team")),
   /** setOffsite: Sets the off-site repository. The leader opens it, or creates it. */
   "POST /skep/v1/offsite": route<{ body: OffsiteRequest }>(ADMIN, "upgrades"),
   /** copyOffsite: Copies the swarm's state and the new backups of volumes to the repository now. */
   "POST /skep/v1/offsite/copy": route(ADMIN, "upgrades"),
+  /** restoreImages: Gives nodes the images that services need, and that only the off-site repository has. */
+  "POST /skep/v1/offsite/restore-images": route(ADMIN, "upgrades"),
   /** removeOffsite: Ends the off-site copies. The repository is left as it is. */
   "DELETE /skep/v1/offsite": route(ADMIN, 204),
   /** backUpSwarm: The swarm's whole state, unencrypted, with its secrets and the CA's key. */

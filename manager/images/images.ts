@@ -9,6 +9,7 @@ import {
   NodeRole,
   NodeState,
   type Inventory,
+  type KeptImage,
   type LoadImageWork,
   type Node,
   type NodeImage,
@@ -43,6 +44,15 @@ const ATTEMPTS_MAX = 3;
 
 type Delivery = Pick<Transfer, "subject" | "receiver" | "onSent">;
 
+/** Gives some node an image that none has, from outside the swarm. Undefined if there is no such place. */
+type Restore = (kept: KeptImage, signal: AbortSignal) => Promise<NodeImage | undefined>;
+
+interface Load {
+  readonly nodeId: string;
+  readonly reference: string;
+  readonly image: NodeImage;
+}
+
 export class ImageCopies {
   readonly #modules: WithNodes;
   readonly #copies = new Limit(COPIES_MAX);
@@ -54,11 +64,13 @@ export class ImageCopies {
   readonly #receivers = new BoundedMap<string, Limit>(KNOWN_IMAGES_MAX);
   readonly #uploads = new Uploads();
   readonly #life: AbortSignal;
+  readonly #restore: Restore | undefined;
 
   /** @param life aborts when the leadership ends */
-  constructor(modules: WithNodes, life: AbortSignal) {
+  constructor(modules: WithNodes, life: AbortSignal, restore?: Restore) {
     this.#modules = modules;
     this.#life = life;
+    this.#restore = restore;
   }
 
   /** The images of all nodes, or their copies of one. Kept copies are found even if the newest image lost the name. */
@@ -67,14 +79,7 @@ export class ImageCopies {
     const found = await listImages(this.#modules, reference, engineNodes(store.view), signal);
     if (reference === "") return found;
     const images = [...found.images];
-    // A team chooses the names in its references, so its images are found only by their ids.
-    const teams = pinnedId(reference) ? [] : [...store.view.team.all()];
-    const kept = keptFor(
-      reference,
-      [...store.view.keptImage.all()].filter(
-        ({ imageId }) => !teams.some((team) => hasBuilt(team, imageId)),
-      ),
-    );
+    const kept = keptFor(reference, this.#recordsFor(reference));
     const isOlder = ({ id, taggedAtMs }: NodeImage): boolean =>
       id !== kept?.imageId && taggedAtMs < (kept?.taggedAtMs ?? 0);
     if (kept && images.every(isOlder)) {
@@ -154,6 +159,16 @@ export class ImageCopies {
     await this.#copy(sources, nodeId, work, { signal, report: () => {} });
   }
 
+  /** Like {@link keepOn}, from an archive. The node verifies the image's id, and no name moves to it. */
+  loadArchive(
+    { nodeId, reference, image }: Load,
+    archive: Archive,
+    waiter: Reporter,
+  ): Promise<NodeImage> {
+    const work = { image, name: nameIn(reference), isPushed: false, isBuilt: false };
+    return this.#inTurn(nodeId, () => this.#load(nodeId, work, archive, waiter), waiter.signal);
+  }
+
   /** Makes a node tag one of its images as a copy, which it keeps while the swarm needs it. */
   async tagOwn(reference: string, image: NodeImage, signal: AbortSignal): Promise<void> {
     const work = { image, name: nameIn(reference), isPushed: false, isBuilt: true };
@@ -223,12 +238,27 @@ export class ImageCopies {
     );
   }
 
+  /** A team chooses the names in its references, so its images are found only by their ids. */
+  #recordsFor(reference: string): readonly KeptImage[] {
+    const { view } = this.#modules.store;
+    const teams = pinnedId(reference) ? [] : [...view.team.all()];
+    return [...view.keptImage.all()].filter(
+      ({ imageId }) => !teams.some((team) => hasBuilt(team, imageId)),
+    );
+  }
+
+  async #search(reference: string): Promise<readonly NodeImage[]> {
+    const { images } = await this.list(reference, this.#life);
+    const kept = this.#recordsFor(reference).find(({ id }) => id === reference);
+    if (images.length > 0 || !kept) return images;
+    const restored = await this.#restore?.(kept, this.#life);
+    return restored ? [restored] : [];
+  }
+
   async #sourcesFor(reference: string, target: Node): Promise<readonly NodeImage[]> {
     const search =
       this.#searches.get(reference) ??
-      this.list(reference, this.#life)
-        .then(({ images }) => images)
-        .finally(() => this.#searches.delete(reference));
+      this.#search(reference).finally(() => this.#searches.delete(reference));
     this.#searches.set(reference, search);
     const copies = (await search).filter((image) => isRunnableOn(image, target));
     const { view } = this.#modules.store;
@@ -243,6 +273,12 @@ export class ImageCopies {
     this.#known.set(image.id, [image, ...others].slice(0, KNOWN_COPIES_MAX));
   }
 
+  #inTurn(nodeId: string, load: () => Promise<NodeImage>, signal: AbortSignal): Promise<NodeImage> {
+    const receiver = this.#receivers.get(nodeId) ?? new Limit(1);
+    this.#receivers.set(nodeId, receiver);
+    return receiver.run(() => this.#copies.run(load, signal), signal);
+  }
+
   /** Copies from the first of `sources` that works. */
   async #copy(
     sources: readonly NodeImage[],
@@ -253,10 +289,8 @@ export class ImageCopies {
     let failure: unknown = new SwarmError("not-found", "no node has the image any more");
     for (const image of sources.slice(0, ATTEMPTS_MAX)) {
       try {
-        const receiver = this.#receivers.get(nodeId) ?? new Limit(1);
-        this.#receivers.set(nodeId, receiver);
         const load = (): Promise<NodeImage> => this.#loadCopy(nodeId, work, image, waiter);
-        return await receiver.run(() => this.#copies.run(load, waiter.signal), waiter.signal);
+        return await this.#inTurn(nodeId, load, waiter.signal);
       } catch (error) {
         if (waiter.signal.aborted || !isSwarmError(error)) throw error;
         failure = error;

@@ -56,6 +56,7 @@ const WORK_ACTIONS = {
   restoreService: "service-restore",
   setOffsite: "offsite-set",
   copyOffsite: "offsite-copy",
+  restoreImages: "image-restore",
   drillService: "service-drill",
   removeVolume: "volume-remove",
   chooseVolume: "volume-choose",

@@ -3,8 +3,10 @@ import { operate } from "../../../client/calls/operation.ts";
 import { restoreSwarm } from "../../../client/calls/restore-swarm.ts";
 import { addNodes } from "../../../client/hosts/add.ts";
 import {
+  neverCopied,
   recoverVolumes,
   replaceLostNodes,
+  restoreImages,
   untilServicesRun,
 } from "../../../client/hosts/bring-back.ts";
 import { swarmInfo } from "../../../client/hosts/membership.ts";
@@ -72,6 +74,21 @@ async function restoreState(
   await restoreSwarm(api, body, repository.read(state, signal), signal);
 }
 
+/** Throws with the failures of both steps, and says what follows from each. */
+function mustLackNothing(images: readonly string[], volumes: readonly string[]): void {
+  if (images.length + volumes.length === 0) return;
+  const lines = [
+    ...images,
+    ...volumes,
+    `The swarm is back${images.length === 0 ? ", with its images" : ""}${volumes.length === 0 ? ", with its volumes" : ""}.`,
+    images.length > 0 &&
+      "Services cannot start without their images. To build those again, run swarm up in each project's folder.",
+    volumes.length > 0 && "The replicas whose volumes are not back keep waiting.",
+    "Next: swarm doctor",
+  ];
+  throw failedPrecondition(lines.filter(Boolean).join("\n"));
+}
+
 /** `swarm backup offsite restore`: makes this node and the hosts the swarm that is in a repository. */
 export function addOffsiteRestore(command: SwarmCommand, context: Context): void {
   addRepositoryFlags(command).argument("[[USER@]HOST...]");
@@ -101,6 +118,12 @@ export function addOffsiteRestore(command: SwarmCommand, context: Context): void
         work.onStep("Adding nodes");
         await about("adding nodes", addNodes(work, hosts, api, joining), AGAIN);
       }
+      const outside = await neverCopied(api);
+      if (outside.length > 0)
+        work.onWarning(`No backup has these, so they are not restored: ${outside.join(", ")}`);
+      // The tasks of the lost nodes start as soon as those are replaced.
+      work.onStep("Restoring images");
+      const images = await about("restoring images", restoreImages(work, data, api), AGAIN);
       work.onStep("Replacing the lost nodes");
       await about(
         "replacing the lost nodes",
@@ -108,22 +131,22 @@ export function addOffsiteRestore(command: SwarmCommand, context: Context): void
         AGAIN,
       );
       work.onStep("Recovering volumes");
-      const failures = await recoverVolumes(data, api);
+      const volumes = await recoverVolumes(data, api);
       // Copies resume even if data is missing, since some never had a backup. What the lost swarm has written does not expire.
       await about(
         "resuming the copies",
         operate(data, "POST /skep/v1/offsite", { body: accessBody(access) }),
         AGAIN,
       );
-      if (failures.length > 0)
-        throw failedPrecondition(
-          `${failures.join("\n")}\nThe swarm is back, but the replicas whose volumes are not keep waiting. Next: swarm doctor`,
-        );
+      mustLackNothing(images, volumes);
       await about(
-        "the swarm and its volumes are back",
+        "the swarm, its images and its volumes are back",
         untilServicesRun(work, api),
         ". Next: swarm doctor",
       );
-      work.onStep('The swarm is back, and its services run. Its volume policy is now "wait".');
+      const without = outside.length > 0 ? `, but without ${outside.join(", ")}` : "";
+      work.onStep(
+        `The swarm is back, and its services run${without}. Its volume policy is now "wait".`,
+      );
     });
 }

@@ -29,6 +29,7 @@ const LASTING_STEPS: ReadonlySet<string> = new Set([
   "restore",
   "start",
   "offsite-state",
+  "offsite-image",
   "offsite-check",
 ]);
 

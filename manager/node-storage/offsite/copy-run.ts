@@ -2,6 +2,11 @@
 import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
 import { failedPrecondition, isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { markWhole } from "../../../contract/offsite/entries.ts";
+import {
+  aboutImages,
+  expiredImages,
+  imagesAmong,
+} from "../../../contract/offsite/image-snapshots.ts";
 import type { Saved } from "../../../contract/offsite/repository.ts";
 import {
   entriesOf,
@@ -28,6 +33,7 @@ import {
   requireSite,
   type Site,
 } from "./copies.ts";
+import { copyImages, neededImageIds } from "./copy-images.ts";
 import { expiredCopies, minAgeMsIn, setsToCopy } from "./plan.ts";
 import { tryOnManagers } from "./settings.ts";
 
@@ -47,16 +53,16 @@ class CopyRun {
     this.#attempt = attempt;
   }
 
-  /** Copies the state and the new sets. Returns why some backups are not off-site; empty if all are. */
-  async copy(): Promise<string> {
+  /** Copies the state, its images and the new sets. Returns why something is not off-site; empty if all is. */
+  async copy(offsite: Offsite): Promise<string> {
     const { store, clock } = this.#modules;
     const { signal } = this.#attempt;
     await this.#site.repository.open(signal);
-    // The state goes first. It is small, and no volume can be brought back without it.
-    await this.#copyState();
+    // The state goes before the sets. It is small, and no volume can be brought back without it.
+    const imageProblems = await this.#copyStateWithImages(offsite);
     const copies = backupsAmong(await listSnapshots(this.#site, signal));
     const catalog = await readCatalog(this.#modules, "", signal);
-    const problems = [...this.#outOfReach(catalog, copies)];
+    const problems = [...imageProblems, ...this.#outOfReach(catalog, copies)];
     for (const set of setsToCopy(store.view, catalog.backups, copies, clock.now()))
       try {
         const saved: Saved[] = [];
@@ -83,6 +89,9 @@ class CopyRun {
       ),
       ...expiredStates(statesAmong(own), clock.now() - minAgeMsIn(store.view)).map(({ id }) => id),
     ]);
+    const states = statesAmong(own).filter(({ id }) => !surplus.has(id));
+    for (const { id } of expiredImages(imagesAmong(own), states, neededImageIds(store.view)))
+      surplus.add(id);
     const kept = entriesOf(own.filter(({ id }) => !surplus.has(id)));
     // Judged without the surplus, so that its markers go with it.
     const debris = kept.filter(({ kind }) => kind === "debris");
@@ -98,17 +107,28 @@ class CopyRun {
     await this.#site.repository.pruneAndCheck(this.#attempt.signal);
   }
 
+  /** The images go first, so that the latest state can run. Returns why some are missing. */
+  async #copyStateWithImages(offsite: Offsite): Promise<readonly string[]> {
+    const needed = (): string => neededImageIds(this.#modules.store.view).join();
+    const before = needed();
+    let images = await copyImages(this.#site, this.#modules, this.#attempt);
+    await this.#copyState();
+    // The state may have a release that came meanwhile.
+    if (needed() !== before) images = await copyImages(this.#site, this.#modules, this.#attempt);
+    await note(offsite, { imageIds: images.imageIds }, this.#attempt);
+    return images.problems;
+  }
+
   /** The copy counts only when it has been read back, and restored in memory. */
   async #copyState(): Promise<void> {
-    const { clock, state } = this.#modules;
+    const { store, clock, state } = this.#modules;
     const { repository, writer } = this.#site;
     const { signal, report } = this.#attempt;
     report({ step: "offsite-state" });
-    const saved = await repository.save(
-      stateLabel(writer, clock.now()),
-      await state.backUp(signal),
-      signal,
-    );
+    const before = neededImageIds(store.view);
+    const content = await state.backUp(signal);
+    const images = aboutImages([...before, ...neededImageIds(store.view)]);
+    const saved = await repository.save(stateLabel(writer, clock.now(), images), content, signal);
     await state.prove(repository.read(saved, signal), signal);
     await markWhole(this.#site, [saved], signal);
   }
@@ -199,7 +219,7 @@ export async function copyOffsite(
     );
   const beganMs = clock.now();
   try {
-    const problem = await run.copy();
+    const problem = await run.copy(offsite);
     if (problem === "") await note(offsite, { copiedAtMs: beganMs }, attempt);
     await run.expire();
     // A time in the future is from a clock that was wrong.

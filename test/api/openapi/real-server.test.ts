@@ -45,6 +45,7 @@ const NOT_CALLED: Partial<Record<Key, string>> = {
   "POST /skep/v1/services/:id/backup": "needs root; test/system/offsite.long.test.ts calls it",
   "POST /skep/v1/services/:id/restore": "needs a scheduled backup, which takes a minute",
   "POST /skep/v1/offsite": "needs restic; test/system/offsite.long.test.ts calls it",
+  "POST /skep/v1/offsite/restore-images": "needs restic; test/system/offsite.long.test.ts calls it",
   "POST /skep/v1/offsite/copy": "needs restic; test/system/offsite.long.test.ts calls it",
   "DELETE /skep/v1/offsite": "needs restic; test/system/offsite.long.test.ts calls it",
   "POST /skep/v1/volume-backups/read": "needs a scheduled backup, which takes a minute",
@@ -208,6 +209,7 @@ describe("the OpenAPI document and a real swarmd", () => {
     await call("GET /skep/v1/host");
     await call("GET /skep/v1/images");
     await call("GET /skep/v1/images/kept");
+    await call("GET /skep/v1/offsite/contents");
     await call("GET /skep/v1/volumes");
     await call("GET /skep/v1/volume-backups");
     await call("GET /skep/v1/volume-operations");

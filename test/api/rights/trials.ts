@@ -169,6 +169,7 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "GET /skep/v1/sites": DATA_LIST,
   "GET /skep/v1/images": DATA_LIST,
   "GET /skep/v1/images/kept": DATA_LIST,
+  "GET /skep/v1/offsite/contents": DATA_LIST,
   "GET /skep/v1/volumes": DATA_LIST,
   "GET /skep/v1/volume-backups": DATA_LIST,
   "GET /skep/v1/volume-operations": DATA_LIST,

@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { createHash, randomBytes } from "node:crypto";
+import { existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import tar from "tar-stream";
 import { withoutLayers } from "../../../contract/api/image-archive.ts";
+import { wholeImage } from "../../../contract/api/partial-archive.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
+import { Restic } from "../../../programs/restic.ts";
 import { make } from "../../../proto/codec.ts";
 import type { NodeImage } from "../../../proto/generated.ts";
 import { EngineImages } from "../../../worker/runtime/docker/images/engine-images.ts";
@@ -147,6 +149,42 @@ describe("images on both stores of Docker Engine", function () {
       assert.equal((await nodeOn(engine()).find(`shop:1@${indexId}`))?.id, id);
     assert.equal(await nodeOn(classic()).images.ensure(`shop:1@${indexId}`, "", signal), configId);
   });
+
+  for (const [name, from, to] of [
+    ["classic", classic, containerd],
+    ["containerd", containerd, classic],
+  ] as const)
+    it(`goes from the ${name} store through restic to the other, and an unchanged layer is stored once`, async function () {
+      this.timeout(240_000);
+      const repository = join(from().dir, "repository");
+      const env = { RESTIC_CACHE_DIR: join(from().dir, "cache") };
+      const restic = new Restic({ repository, password: "sesame", env });
+      const storedBytes = () =>
+        readdirSync(repository, { recursive: true, encoding: "utf8" })
+          .map((file) => statSync(join(repository, file)).size)
+          .reduce((sum, size) => sum + size);
+      // Much larger than restic's largest chunk, of which each end of the layer may cost one.
+      const base = layerWith("base", randomBytes(48 << 20).toString("base64"));
+      const zipped = gzipSync(base, { level: 1 });
+      const node = nodeOn(from());
+      const copy = async (release: string) => {
+        const { id, files } = imageFiles([base, layerWith("release", release)], [zipped]);
+        await receive(node, id, archiveOf(files));
+        const label = { host: "swarm", file: `${release}.tar`, tags: [] };
+        const saved = await restic.save(
+          label,
+          wholeImage(await node.store.save(id, signal), id),
+          signal,
+        );
+        return { id, saved, bytes: storedBytes() };
+      };
+      await restic.create(signal);
+      const [first, second] = [await copy("first"), await copy("second")];
+      assert.ok(second.bytes < 1.5 * first.bytes, `${first.bytes}, then ${second.bytes}`);
+      const archive = Readable.from(restic.read(second.saved, signal), { objectMode: false });
+      const back = await receive(nodeOn(to()), second.id, archive);
+      assert.equal(back.configId || back.id, second.id);
+    });
 
   describe("known layers in containerd's store", () => {
     const fileOf = (blob: Buffer) =>

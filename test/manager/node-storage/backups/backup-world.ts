@@ -49,6 +49,7 @@ import { BackupFiles } from "../../../../worker/data/backup-files.ts";
 import { dataAnswer } from "../../../../worker/data/data-answer.ts";
 import { directOutputs } from "../../../../worker/data/direct/direct-work.ts";
 import { TransferPort } from "../../../../worker/data/direct/transfer-port.ts";
+import type { ImageStore } from "../../../../worker/runtime/node-data.ts";
 import { Volumes } from "../../../../worker/runtime/process/volumes.ts";
 import { createTestCa } from "../../../fakes/certificates.ts";
 import { LocalRaft } from "../../../fakes/local-raft.ts";
@@ -79,6 +80,8 @@ export class BackupWorld {
   exec: (command: string, signal: AbortSignal) => Promise<number> = () => Promise.resolve(0);
   /** The transfer ports of the nodes that {@link connect} was called for. */
   readonly ports = new Map<string, TransferPort>();
+  /** The engines of the nodes that have one. */
+  readonly engines = new Map<string, ImageStore>();
   #ca: ReturnType<typeof createTestCa> | undefined;
   #leadership: { operations: Operations; end: () => Promise<unknown> } | undefined;
   readonly #root = fs.mkdtempSync(path.join(os.tmpdir(), "backup-world-"));
@@ -352,7 +355,7 @@ export class BackupWorld {
     const store = Object.assign(new Volumes(this.path(nodeId, "volumes")), {
       runtime: this.runtime,
     });
-    const data = { volumes: [store], backups };
+    const data = { volumes: [store], backups, images: this.engines.get(nodeId) };
     if (ask.kind === "direct") {
       using session = linked(signal);
       const own = { ...data, transfers: this.ports.get(nodeId)! };
