@@ -36,6 +36,15 @@ function scheduleOf({ Spec: { Labels } }: Service): Schedule | undefined {
     : { cron, timeZone: Labels?.["skep.backup.time-zone"] ?? "" };
 }
 
+export function isScheduled(service: Service): boolean {
+  return scheduleOf(service) !== undefined;
+}
+
+/** Whether the service could have a schedule. Until it has one or needs none, its volumes are in `volumes-without-backup`. */
+export function canBeScheduled({ Spec }: Service): boolean {
+  return Spec.Mode?.Replicated !== undefined;
+}
+
 function msOf(time: string | undefined): number | undefined {
   return time === undefined ? undefined : Date.parse(time);
 }
@@ -177,7 +186,7 @@ function unsaved(services: readonly Service[]): readonly KnownFinding[] {
     scheduleOf(service) !== undefined || service.Spec.Labels?.["skep.backup.none"] === "true";
   const settled = new Set(services.filter(isSettled).flatMap(({ Spec }) => localVolumes(Spec)));
   const lacking = services
-    .filter(({ Spec }) => Spec.Mode?.Replicated)
+    .filter(canBeScheduled)
     .map((service) => ({
       name: serviceName(service),
       // Only Compose mode keeps a schedule that the files do not have.

@@ -4,6 +4,7 @@ import { backups } from "./backup-checks.ts";
 import { offsiteCopies } from "./offsite-checks.ts";
 import { CLUSTER, type Check, type Checked } from "./check.ts";
 import { conditions } from "./condition-checks.ts";
+import { disasterLosses } from "./disaster-checks.ts";
 import { drills } from "./drill-checks.ts";
 import type { Facts } from "./facts.ts";
 import { answers, dataTools, disks, dockerEngine, dockerSwarm, membership } from "./host-checks.ts";
@@ -55,6 +56,7 @@ const CHECKS: readonly Check[] = [
   volumes,
   backups,
   offsiteCopies,
+  disasterLosses,
   drills,
   volumeOptions,
   writtenFiles,

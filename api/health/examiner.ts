@@ -131,7 +131,13 @@ export class Examiner {
     const reader = new Reader(api, this.#clock, signal);
     const what = "the settings of teams' services";
     const exceptions = await reader.settled(what, "GET /skep/v1/rule-exceptions", LOCAL);
-    return diagnose({ ...facts, exceptions, failures: { ...facts.failures, ...reader.failures } });
+    const offsiteContents = await reader.settled(
+      "what is off-site",
+      "GET /skep/v1/offsite/contents",
+      LOCAL,
+    );
+    const failures = { ...facts.failures, ...reader.failures };
+    return diagnose({ ...facts, exceptions, offsiteContents, failures });
   }
 
   async gather(api: Api, isFresh: boolean, signal: AbortSignal): Promise<Facts> {

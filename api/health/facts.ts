@@ -1,7 +1,7 @@
 import type { RuleException } from "../../contract/api/access-types.ts";
 import type { DataOperation, KeptImage, NodeVolume } from "../../contract/api/data-types.ts";
 import type { Receiver } from "../../contract/api/notify-types.ts";
-import type { Offsite } from "../../contract/api/offsite-types.ts";
+import type { Offsite, OffsiteContents } from "../../contract/api/offsite-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { AddressUsage, Host, Manager, NodeTimes } from "../../contract/api/skep-types.ts";
 import type { Node, SwarmInfo, Task } from "../../contract/api/types.ts";
@@ -30,6 +30,8 @@ export interface Facts {
   readonly operations?: readonly DataOperation[] | undefined;
   /** Also undefined for users who are not admins. */
   readonly offsite?: Offsite | undefined;
+  /** Not read for notifications, which have no notes. */
+  readonly offsiteContents?: OffsiteContents | undefined;
   readonly sites?: readonly Site[] | undefined;
   readonly stacks?: readonly StackRecord[] | undefined;
   readonly receivers?: readonly Receiver[] | undefined;

@@ -50,6 +50,7 @@ export type FindingCode =
   | "offsite-copy-overdue"
   | "offsite-manager-unfit"
   | "offsite-restore-unfinished"
+  | "not-off-site"
   | "restore-unfinished"
   | "volume-operation-slow"
   | "volumes-without-backup"

@@ -1,0 +1,119 @@
+/** What would be gone if all machines were lost now. */
+import { serviceName } from "../../client/views/swarm.ts";
+import { needsNoBackup, outsideBackups } from "../../client/views/unsaved-data.ts";
+import { localVolumes } from "../../client/views/volumes.ts";
+import type { FindingCode } from "../../contract/api/finding-codes.ts";
+import { nameIn } from "../../contract/api/image.ts";
+import type { OffsiteContents } from "../../contract/api/offsite-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
+import { shellWord } from "../../lib/words.ts";
+import { backups, canBeScheduled, isScheduled } from "./backup-checks.ts";
+import { CLUSTER, type Check } from "./check.ts";
+import type { Facts } from "./facts.ts";
+
+/** How many things the finding lists. */
+const NAMED_MAX = 20;
+
+/** These say already that a service's latest data is not safe. */
+const TOLD: ReadonlySet<FindingCode> = new Set([
+  "volume-backup-failed",
+  "volume-backup-overdue",
+  "volume-backup-not-copied",
+]);
+
+interface Loss {
+  readonly text: string;
+  /** The command that saves it, if there is one. */
+  readonly next?: string;
+}
+
+/** Only admins get the repository's settings, and only they can start a copy. */
+function copyCommand({ offsite }: Facts, { IsSet }: OffsiteContents): string {
+  const command = IsSet ? "swarm backup offsite copy" : "swarm backup offsite set --help";
+  return offsite ? command : `ask an admin to run: ${command}`;
+}
+
+/** Why no off-site set has the latest backup of the service; undefined if one has, or if another finding says so. */
+function backupLoss(service: Service, facts: Facts, contents: OffsiteContents): Loss | undefined {
+  const { LastSuccessAt } = service.BackupStatus ?? {};
+  if (!isScheduled(service)) return { text: "no backup can be scheduled" };
+  if (LastSuccessAt === undefined)
+    return {
+      text: "no backup yet",
+      next: `swarm service backup ${shellWord(serviceName(service))}`,
+    };
+  const isCopied = Date.parse(contents.CopiedAt ?? "") >= Date.parse(LastSuccessAt);
+  if (isCopied || facts.offsite?.Error) return undefined;
+  const text = contents.IsSet ? "its last backup is not off-site yet" : "backups only on nodes";
+  return { text, next: copyCommand(facts, contents) };
+}
+
+function volumeLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] {
+  const { services = [] } = facts;
+  const told = new Set(
+    backups(facts)?.findings.flatMap(({ Code, Subject }) => (TOLD.has(Code) ? Subject.ID : [])),
+  );
+  const isLeftOut = (service: Service): boolean =>
+    !isScheduled(service) && (needsNoBackup(service) || canBeScheduled(service));
+  // A shared volume is judged by the first of its services, so those with a schedule lead.
+  const ordered = new Set([
+    ...services.filter(isScheduled),
+    ...services.filter(isLeftOut),
+    ...services,
+  ]);
+  const judged = new Set<string>();
+  return [...ordered].flatMap((service) => {
+    const volumes = localVolumes(service.Spec).filter((one) => !judged.has(one));
+    for (const one of volumes) judged.add(one);
+    const loss =
+      !isLeftOut(service) && !told.has(service.ID) && backupLoss(service, facts, contents);
+    if (!loss) return [];
+    const user = `${serviceName(service)}: ${loss.text}`;
+    return volumes.map((one) => ({ ...loss, text: `the volume ${one} (${user})` }));
+  });
+}
+
+/** An image that is lost already has a finding of its own. */
+function imageLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] {
+  const names = (facts.keptImages ?? [])
+    .filter(({ ID, NodeIDs }) => NodeIDs.length > 0 && !contents.ImageIDs.includes(ID))
+    .map(({ Image }) => nameIn(Image) || Image);
+  const next = copyCommand(facts, contents);
+  return [...new Set(names)].map((name) => ({ text: `the image ${name}`, next }));
+}
+
+/** One finding for all that an off-site restore would not bring back, and that no finding about backups names. */
+export const disasterLosses: Check = (facts) => {
+  const { services, tasks = [], offsiteContents: contents } = facts;
+  if (!services || !contents || facts.offsite?.RestoringSince) return undefined;
+  const outside = outsideBackups(services, tasks);
+  const volumes = volumeLosses(facts, contents);
+  const losses: readonly Loss[] = [
+    ...volumes,
+    ...imageLosses(facts, contents),
+    ...outside.map((text) => ({ text })),
+  ];
+  // A swarm without data is deployed again from its sources, so its images alone do not call for a repository.
+  if (contents.IsSet ? losses.length === 0 : volumes.length + outside.length === 0)
+    return { well: "", findings: [] };
+  const named = losses.slice(0, NAMED_MAX).map(({ text }) => text);
+  const more = losses.length > NAMED_MAX ? `, and ${losses.length - NAMED_MAX} more` : "";
+  const advice = losses.some(({ next }) => !next)
+    ? ". Move such data into a volume with backups. If it is saved in another way, set the label skep.backup.none=true"
+    : "";
+  const finding: KnownFinding = {
+    Code: "not-off-site",
+    Level: "note",
+    Subject: CLUSTER,
+    Cause: contents.IsSet
+      ? "if all machines were lost, the off-site copies would not bring everything back"
+      : "if all machines were lost, nothing would come back, because the swarm makes no off-site copies",
+    Evidence: `${named.join(", ")}${more}${advice}`,
+    Next: contents.IsSet
+      ? (losses.find(({ next }) => next)?.next ??
+        "swarm service update --label-add skep.backup.none=true SERVICE")
+      : copyCommand(facts, contents),
+  };
+  return { well: "", findings: [finding] };
+};

@@ -1,0 +1,109 @@
+import assert from "node:assert/strict";
+import { disasterLosses } from "../../../api/health/disaster-checks.ts";
+import type { Facts } from "../../../api/health/facts.ts";
+import { CHANGED_FILES_LABEL } from "../../../contract/api/labels.ts";
+import type { Mount, Service, ServiceSpec } from "../../../contract/api/service-types.ts";
+import { at, MINUTE, NOW, service, task } from "../../fakes/lists.ts";
+
+const SCHEDULE = { "skep.backup.schedule": "0 3 1 1 *" };
+const COPIED = { IsSet: true, CopiedAt: at(MINUTE), ImageIDs: ["old"] };
+const volume = (Source: string, more: Partial<Mount> = {}): Mount => ({
+  Type: "volume",
+  Source,
+  Target: "/data",
+  ...more,
+});
+const bind = (Source: string, more: Partial<Mount> = {}) =>
+  volume(Source, { Type: "bind", ...more });
+const on = (Name: string, type = "") => ({
+  VolumeOptions: { DriverConfig: { Name, Options: { type } } },
+});
+const image = (ID: string, NodeIDs = ["n1"]) => ({ Image: `${ID}:1@${ID}`, ID, NodeIDs });
+
+function user(name: string, Mounts: Mount[], spec: Partial<ServiceSpec> = {}): Service {
+  const one = service(name);
+  return {
+    ...one,
+    BackupScheduleSetAt: at(MINUTE),
+    Spec: { ...one.Spec, TaskTemplate: { ContainerSpec: { Mounts } }, ...spec },
+  };
+}
+
+function saved(name: string, agoMs: number, more: Partial<Service["BackupStatus"]> = {}): Service {
+  const BackupStatus = { TriedAt: at(agoMs), LastSuccessAt: at(agoMs), ...more };
+  return { ...user(name, [volume(`${name}-data`)], { Labels: SCHEDULE }), BackupStatus };
+}
+
+function findings(more: Partial<Facts>) {
+  const facts = { nowMs: NOW, failures: {}, services: [], offsite: {}, offsiteContents: COPIED };
+  return disasterLosses({ ...facts, ...more } as Facts)?.findings ?? assert.fail();
+}
+
+describe("the finding not-off-site", () => {
+  it("is absent if nothing would be lost, also without a repository", () => {
+    const harmless = [
+      bind("/var/run/docker.sock"),
+      bind("/srv/static", { ReadOnly: true }),
+      volume("scratch", on("local", "tmpfs")),
+    ];
+    const services = [
+      user("web", harmless),
+      user("cache", [volume("cache"), bind("/srv/cache")], {
+        Labels: { "skep.backup.none": "true" },
+      }),
+    ];
+    assert.deepEqual(
+      findings({
+        services,
+        keptImages: [image("shop")],
+        offsiteContents: { IsSet: false, ImageIDs: [] },
+      }),
+      [],
+    );
+    const job = user("migrate", [volume("db-data")], { Mode: { ReplicatedJob: {} } });
+    assert.deepEqual(
+      findings({ services: [job, saved("db", 2 * MINUTE)], keptImages: [image("old")] }),
+      [],
+    );
+  });
+
+  it("lists everything at once, with the first command that helps", () => {
+    const Secrets = [{ SecretID: "s", SecretName: "s", File: { Name: "/app.ini", UID: "0", GID: "0", Mode: 0 } }];
+    const TaskTemplate = { ContainerSpec: { Secrets } };
+    const Labels = { [CHANGED_FILES_LABEL]: '["/app.ini"]' };
+    const [finding, ...others] = findings({
+      services: [
+        user("new", [volume("new-data")], { Labels: SCHEDULE }),
+        saved("db", 0),
+        user("job", [volume("results")], { Mode: { ReplicatedJob: {} } }),
+        user("files", [bind("/srv/files"), volume("a", on("rexray")), volume("b", on("", "nfs"))]),
+        user("web", [], { TaskTemplate }),
+      ],
+      tasks: [task("running", 0, { Labels, Spec: TaskTemplate })],
+      keptImages: [image("old"), image("shop")],
+    });
+    assert.deepEqual([others, finding?.Next], [[], "swarm service backup new"]);
+    assert.deepEqual(finding?.Evidence.split(". Move")[0]?.split(", "), [
+      "the volume new-data (new: no backup yet)",
+      "the volume db-data (db: its last backup is not off-site yet)",
+      "the volume results (job: no backup can be scheduled)",
+      "the image shop:1",
+      "the bind mount /srv/files (files)",
+      "the volume a on rexray (files)",
+      "the volume b on nfs (files)",
+      "the changes to the file /app.ini (web)",
+    ]);
+  });
+
+  it("repeats no other finding", () => {
+    const services = [user("bare", [volume("bare")]), saved("failing", 0, { Error: "full" })];
+    assert.deepEqual(findings({ services, keptImages: [image("lost", [])] }), []);
+    assert.deepEqual(findings({ services: [saved("db", 0)], offsite: { Error: "down" } }), []);
+  });
+
+  it("leads to a repository, and a member to an admin", () => {
+    const facts = { services: [saved("db", 0)], offsiteContents: { IsSet: false, ImageIDs: [] } };
+    assert.equal(findings(facts)[0]?.Next, "swarm backup offsite set --help");
+    assert.match(findings({ ...facts, offsite: undefined })[0]?.Next ?? "", /^ask an admin/);
+  });
+});
