@@ -27,7 +27,7 @@ import {
   withCommonId,
 } from "./image-sources.ts";
 import { engineNodes, hasOlderEngineNodes, listImages } from "./list-images.ts";
-import { isFromRegistry } from "./keep-plan.ts";
+import { isFromRegistry, targetsFor } from "./keep-plan.ts";
 import type { Client, Reporter } from "../node-work/client.ts";
 import { Feed, hostnameOf, type End, type WithNodes } from "../node-work/node-calls.ts";
 import { Uploads, type Archive } from "./uploads.ts";
@@ -157,6 +157,11 @@ export class ImageCopies {
   ): Promise<void> {
     const work = { name: nameIn(reference), isPushed: false, isBuilt: false };
     await this.#copy(sources, nodeId, work, { signal, report: () => {} });
+  }
+
+  /** The nodes that can take an image which none has, the best first. */
+  keepersFor(image: NodeImage): readonly Node[] {
+    return targetsFor(image, engineNodes(this.#modules.store.view), { images: [], unasked: [] });
   }
 
   /** Like {@link keepOn}, from an archive. The node verifies the image's id, and no name moves to it. */

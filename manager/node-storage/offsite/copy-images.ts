@@ -3,7 +3,7 @@
  * without further compression. So restic finds the layers of earlier builds in it, and stores them once.
  */
 import { Readable } from "node:stream";
-import { nameIn } from "../../../contract/api/image.ts";
+import { nameIn, pinnedTo } from "../../../contract/api/image.ts";
 import { wholeImage } from "../../../contract/api/partial-archive.ts";
 import { markWhole } from "../../../contract/offsite/entries.ts";
 import { imageLabel, imagesAmong } from "../../../contract/offsite/image-snapshots.ts";
@@ -13,8 +13,7 @@ import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { imagesOf } from "../../../model/containers.ts";
 import type { KeptImage, NodeImage, NodeWork } from "../../../proto/generated.ts";
-import { copiesOf } from "../../images/image-sources.ts";
-import { engineNodes, listImages } from "../../images/list-images.ts";
+import { askAll, LIST_WAIT_MS } from "../../node-work/ask-all.ts";
 import type { Reporter } from "../../node-work/client.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { DataModules } from "../modules.ts";
@@ -37,6 +36,11 @@ export function neededImageIds(view: StoreView): readonly string[] {
 
 export function shownName({ id }: KeptImage): string {
   return nameIn(id) || id;
+}
+
+/** A reference by which nodes find the image, wherever its name has moved. */
+export function pinnedReference({ id, imageId }: KeptImage): string {
+  return pinnedTo(nameIn(id), imageId);
 }
 
 /** The references in the services' present specs. Other kept images are needed only by rollbacks. */
@@ -96,10 +100,10 @@ async function copyImage(
   reporter: Reporter,
 ): Promise<string> {
   // Nodes may compress a layer differently, so it is always the same one that is asked first.
-  const holders = engineNodes(modules.store.view)
-    .filter(({ id }) => kept.nodeIds.includes(id))
-    .toSorted((a, b) => a.id.localeCompare(b.id));
-  const { images, unasked } = await listImages(modules, copiesOf(kept), holders, reporter.signal);
+  const holders = kept.nodeIds.toSorted().flatMap((id) => modules.store.view.node.get(id) ?? []);
+  const work: NodeWork = { kind: "listImages", listImages: { reference: pinnedReference(kept) } };
+  const query = { work, waitMs: LIST_WAIT_MS };
+  const { images, unasked } = await askAll(modules, holders, query, reporter.signal);
   let reason = unasked[0]?.reason ?? "no node has it. Next: build and deploy it again";
   for (const source of images)
     try {

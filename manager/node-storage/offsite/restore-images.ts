@@ -5,14 +5,11 @@ import { deadline } from "../../../lib/deadline.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { make } from "../../../proto/codec.ts";
 import type { KeptImage, NodeImage } from "../../../proto/generated.ts";
-import { copiesOf } from "../../images/image-sources.ts";
 import type { ImageCopies } from "../../images/images.ts";
-import { targetsFor } from "../../images/keep-plan.ts";
-import { engineNodes, listImages } from "../../images/list-images.ts";
 import { warn, type Reporter } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { listSnapshots, OFFSITE, requireSite, siteOf, type Site } from "./copies.ts";
-import { presentReferences, shownName } from "./copy-images.ts";
+import { pinnedReference, presentReferences, shownName } from "./copy-images.ts";
 
 /** How many nodes are tried for one copy, and how long an image may take. */
 const TARGETS_MAX = 3;
@@ -21,13 +18,15 @@ const IMAGE_LIMIT_MS = 6 * 3_600_000;
 const RETRY_MS = 60_000;
 const FAILURES_MAX = 1_000;
 
+type Images = Pick<ImageCopies, "list" | "keepersFor" | "loadArchive">;
+
 export class ImageRestorer {
   readonly #modules: DataModules;
-  readonly #images: Pick<ImageCopies, "loadArchive">;
+  readonly #images: Images;
   /** By the image's id. The times are monotonic. */
   readonly #failures = new BoundedMap<string, { error: SwarmError; atMs: number }>(FAILURES_MAX);
 
-  constructor(modules: DataModules, images: Pick<ImageCopies, "loadArchive">) {
+  constructor(modules: DataModules, images: Images) {
     this.#modules = modules;
     this.#images = images;
   }
@@ -62,8 +61,7 @@ export class ImageRestorer {
     const failures: string[] = [];
     for (const kept of all)
       try {
-        const nodes = engineNodes(store.view);
-        const { images } = await listImages(this.#modules, copiesOf(kept), nodes, signal);
+        const { images } = await this.#images.list(pinnedReference(kept), signal);
         const { nodeId } = images[0] ?? (await this.#restore(kept, site, copies, reporter));
         const node = this.#modules.nodes.nameOf(nodeId);
         reporter.report({ step: "image-restored", subject: shownName(kept), node });
@@ -83,12 +81,12 @@ export class ImageRestorer {
     copies: readonly ImageSnapshot[],
     { signal, report }: Reporter,
   ): Promise<NodeImage> {
-    const { store, clock } = this.#modules;
+    const { clock } = this.#modules;
     using limit = deadline(clock, IMAGE_LIMIT_MS, signal);
     let reason = "the off-site repository has no copy of it";
     for (const copy of copies.filter(({ image }) => image.id === kept.imageId)) {
       const image = make("NodeImage", { ...copy.image, nodeId: OFFSITE });
-      const targets = targetsFor(image, engineNodes(store.view), { images: [], unasked: [] });
+      const targets = this.#images.keepersFor(image);
       reason = `its off-site copy is for ${image.os}/${image.architecture}, which no node is ready to run`;
       for (const { id: nodeId } of targets.slice(0, TARGETS_MAX))
         try {
