@@ -76,6 +76,7 @@ export type ErrorReason =
   | "bad-join-token"
   | "bad-unlock-key"
   | "drill-failed"
+  | "files-changed"
   | "locked"
   /** With `kind`. */
   | "name-taken"

@@ -20,7 +20,7 @@ export function keepsFewer(rule: VolumeBackup, old: VolumeBackup): boolean {
 }
 
 /** Whether sets may go sooner under `rule`. Another schedule may make them faster. */
-function mayExpireSooner(rule: Rule, old: Rule): boolean {
+export function mayExpireSooner(rule: Rule, old: Rule): boolean {
   if (!rule || !old) return Boolean(rule) !== Boolean(old);
   return rule.cron !== old.cron || rule.timeZone !== old.timeZone || keepsFewer(rule, old);
 }
@@ -37,8 +37,12 @@ export function withRuleChangeNoted(
 }
 
 /** Sets from before this time were made under another rule, or by an earlier service with this name or data. */
-export function ruleChangedAtMs({ backupRuleChangedAtMs, meta }: Service): number {
-  return Math.max(backupRuleChangedAtMs, meta?.createdAtMs ?? 0);
+export function ruleChangedAtMs(
+  { backupRuleChangedAtMs, meta, spec }: Service,
+  cluster?: Cluster,
+): number {
+  const ofSwarmMs = spec?.volumeBackup ? 0 : (cluster?.backupRuleChangedAtMs ?? 0);
+  return Math.max(backupRuleChangedAtMs, ofSwarmMs, meta?.createdAtMs ?? 0);
 }
 
 /** How old an off-site copy must be before it expires. */

@@ -31,6 +31,7 @@ export const NODE_FEATURES = [
   "fixed-addresses",
   "stopped-sets",
   "incremental-sets",
+  "shared-pause",
 ] as const;
 
 /** A node with an engine also lists one of these, from 0.6.0 on. They depend on its machine, and not on its version. */

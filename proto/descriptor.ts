@@ -1673,11 +1673,42 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "BackupCoverage": {
+       "fields": {
+        "swarmRule": {
+         "type": "VolumeBackup",
+         "id": 1
+        },
+        "setAtMs": {
+         "type": "int64",
+         "id": 2
+        },
+        "savers": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
+        },
+        "imageVolumes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 4
+        },
+        "outOfReach": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 5
+        }
+       }
+      },
       "GetServiceResponse": {
        "fields": {
         "service": {
          "type": "Service",
          "id": 1
+        },
+        "backups": {
+         "type": "BackupCoverage",
+         "id": 1100
         }
        }
       },
@@ -1707,6 +1738,11 @@ export const descriptor = JSON.parse(`{
         "next": {
          "type": "string",
          "id": 2
+        },
+        "backups": {
+         "keyType": "string",
+         "type": "BackupCoverage",
+         "id": 1100
         }
        }
       },
@@ -5159,6 +5195,10 @@ export const descriptor = JSON.parse(`{
         "isDone": {
          "type": "bool",
          "id": 4
+        },
+        "place": {
+         "type": "string",
+         "id": 1100
         }
        }
       },
@@ -5678,6 +5718,10 @@ export const descriptor = JSON.parse(`{
          "type": "bool",
          "id": 432
         },
+        "imagePath": {
+         "type": "string",
+         "id": 1100
+        },
         "restoredVersion": {
          "type": "uint64",
          "id": 670
@@ -6087,6 +6131,14 @@ export const descriptor = JSON.parse(`{
         "accessPort": {
          "type": "AccessPort",
          "id": 450
+        },
+        "backupScheduleSetAtMs": {
+         "type": "int64",
+         "id": 1100
+        },
+        "backupRuleChangedAtMs": {
+         "type": "int64",
+         "id": 1101
         }
        }
       },
@@ -8008,6 +8060,10 @@ export const descriptor = JSON.parse(`{
         "offsiteMinAgeNs": {
          "type": "OptionalInt64",
          "id": 1080
+        },
+        "volumeBackup": {
+         "type": "VolumeBackup",
+         "id": 1100
         }
        }
       },
@@ -10161,6 +10217,11 @@ export const descriptor = JSON.parse(`{
         "keepsTraffic": {
          "type": "bool",
          "id": 6
+        },
+        "otherServiceIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1100
         }
        }
       },

@@ -1152,8 +1152,22 @@ export interface GetServiceRequest {
   readonly insertDefaults: boolean;
 }
 
+/** What a service's spec does not show about its backups. */
+export interface BackupCoverage {
+  /** Null unless the swarm's schedule applies to the service, and it has volumes. */
+  readonly swarmRule: VolumeBackup | null;
+  readonly setAtMs: number;
+  /** With `swarm_rule`: the names of the services whose sets have its volumes. */
+  readonly savers: readonly string[];
+  /** The volumes with files that only its images declare. */
+  readonly imageVolumes: readonly string[];
+  /** While the swarm has a schedule: the sources of its mounts with data that no schedule can save. */
+  readonly outOfReach: readonly string[];
+}
+
 export interface GetServiceResponse {
   readonly service: Service | null;
+  readonly backups: BackupCoverage | null;
 }
 
 export interface ListServicesRequest {
@@ -1165,6 +1179,8 @@ export interface ListServicesRequest {
 export interface ListServicesResponse {
   readonly services: readonly Service[];
   readonly next: string;
+  /** By the id of the service. */
+  readonly backups: { readonly [key: string]: BackupCoverage };
 }
 
 export interface CreateServiceRequest {
@@ -2395,7 +2411,7 @@ export interface Service {
   readonly imported: Imported | null;
   /** Added and released by manager/node-storage; the orchestrator removes a released one when it starts the replica again. */
   readonly holds: readonly SlotHold[];
-  /** Null until spec.volume_backup was first due. Written only by manager/node-storage. */
+  /** Null until a backup was first due. Written only by manager/node-storage. */
   readonly backupStatus: BackupStatus | null;
   /** Whether `swarm run` created the service for one task. It is removed when its client disconnects. */
   readonly isOneOff: boolean;
@@ -2415,7 +2431,7 @@ export interface Service {
   readonly starts: number;
   /** `ServiceSpec.stop_timeout_ns` of the stop before the last start, for tasks that have yet to end. Written by control. */
   readonly lastStopTimeoutNs: OptionalInt64 | null;
-  /** When the times of spec.volume_backup were last changed; 0 = not known. Written with the spec. */
+  /** When the times of spec.volume_backup were last changed, or the swarm's schedule began to apply; 0 = not known. Written with the spec. */
   readonly backupScheduleSetAtMs: number;
   /** When its backup rule last changed so that sets may expire sooner; 0 = never. Written with the spec. */
   readonly backupRuleChangedAtMs: number;
@@ -2437,6 +2453,7 @@ export interface PreStartStatus {
 
 /** Keeps a replica stopped while its volumes are copied. */
 export interface SlotHold {
+  /** 0 = the task of a global service on `node_id`. */
   readonly slot: number;
   /** The node that has all its data, where it starts again. */
   readonly nodeId: string;
@@ -2541,6 +2558,8 @@ export interface RestoreOperation {
   readonly isExact: boolean;
   /** All volumes are replaced, and the replicas are released. */
   readonly isDone: boolean;
+  /** For a set of a global service: the node in its ID. Empty = all nodes. */
+  readonly place: string;
 }
 
 /** As RecoverWork, whose passphrase is never stored. */
@@ -2769,6 +2788,8 @@ export interface VolumeCopy {
   /** From the latest report of its node: whether a label shares it with all teams, and whether it refers to a directory or device there. */
   readonly isShared: boolean;
   readonly isBound: boolean;
+  /** For a volume that only an image declares: the path at which it does. It outlasts the node, for a recovery. */
+  readonly imagePath: string;
   /** The record is from this version of a state that may have gone back in time, and has not been compared with the disks yet; 0 = it has. */
   readonly restoredVersion: number;
   /** Whether such a comparison has ever included the copy. Until then, one without claims may have been made after that state. */
@@ -2939,6 +2960,10 @@ export interface Cluster {
   readonly vxlanUdpPort: number;
   /** Null = closed. It is not in the spec, which Docker's clients rewrite. */
   readonly accessPort: AccessPort | null;
+  /** When the times of spec.volume_backup were last changed; 0 = when the swarm was created. Written with the spec. */
+  readonly backupScheduleSetAtMs: number;
+  /** When spec.volume_backup last changed so that sets may expire sooner. Written with the spec. */
+  readonly backupRuleChangedAtMs: number;
 }
 
 export interface Secret {
@@ -3613,6 +3638,8 @@ export interface ClusterSpec {
   readonly processAccounts: readonly string[];
   /** How old an off-site copy must be before it expires; null = the default. */
   readonly offsiteMinAgeNs: OptionalInt64 | null;
+  /** For the services that have no setting of their own. Only its times, its retention and its pause limit are set. */
+  readonly volumeBackup: VolumeBackup | null;
 }
 
 export interface SecretSpec {
@@ -4435,6 +4462,8 @@ export interface FreezeWork {
   readonly limitNs: number;
   /** Whether the tasks stay in the load balancers, so that their clients wait. */
   readonly keepsTraffic: boolean;
+  /** Further services whose tasks are paused like those of `service_id`. It needs the node feature `shared-pause`. */
+  readonly otherServiceIds: readonly string[];
 }
 
 export interface SessionRequest {
@@ -5689,6 +5718,7 @@ export interface Messages {
   EvictNodesRequest: EvictNodesRequest;
   EvictNodesResponse: EvictNodesResponse;
   GetServiceRequest: GetServiceRequest;
+  BackupCoverage: BackupCoverage;
   GetServiceResponse: GetServiceResponse;
   ListServicesRequest: ListServicesRequest;
   ListServicesResponse: ListServicesResponse;

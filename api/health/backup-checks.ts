@@ -2,7 +2,12 @@ import { isInComposeMode } from "../../client/stack/planner/mode.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { byTime } from "../../client/views/by-time.ts";
 import { operationText } from "../../client/views/data-operation.ts";
-import { localVolumes } from "../../client/views/volumes.ts";
+import {
+  hasSwarmSchedule,
+  storageText,
+  SWARM_SCHEDULE_COMMAND,
+  unsavedVolumes,
+} from "../../client/views/backups.ts";
 import type { DataOperation } from "../../contract/api/data-types.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
@@ -26,23 +31,19 @@ const OPERATIONS = "swarm volume operations";
 /** A step is named when it has lasted this long. */
 const SLOW_STEP_MS = 60_000;
 
-/** How many services a finding lists. */
-const NAMED_MAX = 10;
-
-function scheduleOf({ Spec: { Labels } }: Service): Schedule | undefined {
+/** The schedule by which sets are made under the service's name. */
+function scheduleOf(service: Service): Schedule | undefined {
+  const { Labels } = service.Spec;
   const cron = Labels?.["skep.backup.schedule"];
-  return cron === undefined
-    ? undefined
-    : { cron, timeZone: Labels?.["skep.backup.time-zone"] ?? "" };
+  if (cron !== undefined) return { cron, timeZone: Labels?.["skep.backup.time-zone"] ?? "" };
+  const { Schedule: ofSwarm, TimeZone = "", SavedWith } = service.BackupCoverage ?? {};
+  return ofSwarm && SavedWith?.includes(serviceName(service))
+    ? { cron: ofSwarm, timeZone: TimeZone }
+    : undefined;
 }
 
 export function isScheduled(service: Service): boolean {
   return scheduleOf(service) !== undefined;
-}
-
-/** Whether the service could have a schedule. Until it has one or needs none, its volumes are in `volumes-without-backup`. */
-export function canBeScheduled({ Spec }: Service): boolean {
-  return Spec.Mode?.Replicated !== undefined;
 }
 
 function msOf(time: string | undefined): number | undefined {
@@ -58,7 +59,8 @@ function lateness(
 ): string {
   const { LastSuccessAt, TriedAt } = service.BackupStatus ?? {};
   // One that was created stopped has nothing to back up yet.
-  if (!service.BackupStatus && isStopped(service.Spec)) return "";
+  if (!service.BackupStatus && isStopped(service.Spec) && !service.BackupCoverage?.Schedule)
+    return "";
   if (isAhead(msOf(LastSuccessAt) ?? 0, nowMs))
     return "its time is in the future, so a clock was wrong, and its age is not known";
   const lastMs = msOf(LastSuccessAt ?? TriedAt);
@@ -147,7 +149,8 @@ function halfRestored(
   if (!service.HalfRestoredSlots || restores.some(({ Phase }) => Phase === "running")) return [];
   const name = serviceName(service);
   // Other replicas may be sound, and must not be taken back with it.
-  const replica = `${name}.${service.HalfRestoredSlots[0]}`;
+  const [slot] = service.HalfRestoredSlots;
+  const replica = slot === 0 ? name : `${name}.${slot}`;
   const last = restores.toSorted((a, b) => byTime(a.CreatedAt, b.CreatedAt)).at(-1);
   return [
     {
@@ -181,28 +184,18 @@ function slowSteps({ operations = [], nowMs, ...facts }: Facts): readonly KnownF
 }
 
 /** One finding for all volumes that no schedule saves. */
-function unsaved(services: readonly Service[]): readonly KnownFinding[] {
-  const isSettled = (service: Service): boolean =>
-    scheduleOf(service) !== undefined || service.Spec.Labels?.["skep.backup.none"] === "true";
-  const settled = new Set(services.filter(isSettled).flatMap(({ Spec }) => localVolumes(Spec)));
-  const lacking = services
-    .filter(canBeScheduled)
-    .map((service) => ({
-      name: serviceName(service),
-      // Only Compose mode keeps a schedule that the files do not have.
-      needsFiles: Boolean(service.Spec.Labels?.[STACK_LABEL]) && !isInComposeMode(service.Spec),
-      volumes: localVolumes(service.Spec).filter((one) => !settled.has(one)),
-    }))
-    .filter(({ volumes }) => volumes.length > 0);
-  const [first] = lacking;
-  if (!first) return [];
-  const named = lacking
-    .slice(0, NAMED_MAX)
-    .map(({ name, volumes }) => `${volumes.join(", ")} (${name})`);
-  const more =
-    lacking.length > NAMED_MAX ? `, and those of ${lacking.length - NAMED_MAX} more services` : "";
-  const inFiles = first.needsFiles
-    ? ". Add the labels to deploy.labels in the Compose file too, or the next deployment removes them"
+function unsaved({ services = [], swarm }: Facts): readonly KnownFinding[] {
+  if (hasSwarmSchedule(swarm.Cluster?.Spec.Labels)) return [];
+  const lacking = unsavedVolumes(services);
+  const first = lacking.find(({ service }) => service.Spec.Mode?.Replicated)?.service;
+  if (lacking.length === 0) return [];
+  // Only Compose mode keeps a schedule that the files do not have.
+  const needsFiles = first?.Spec.Labels?.[STACK_LABEL] && !isInComposeMode(first.Spec);
+  const forOne = first
+    ? `To back up only one service: swarm service update --label-add 'skep.backup.schedule=0 3 * * *' --label-add skep.backup.stop=true ${shellWord(serviceName(first))}. `
+    : "";
+  const inFiles = needsFiles
+    ? ". Add such labels to deploy.labels in the Compose file too, or the next deployment removes them"
     : "";
   return [
     {
@@ -210,8 +203,27 @@ function unsaved(services: readonly Service[]): readonly KnownFinding[] {
       Level: "note",
       Subject: CLUSTER,
       Cause: "some volumes have no backup schedule",
-      Evidence: `${named.join(", ")}${more}. If a service needs none, set the label skep.backup.none=true${inFiles}`,
-      Next: `swarm service update --label-add 'skep.backup.schedule=0 3 * * *' --label-add skep.backup.stop=true ${shellWord(first.name)}`,
+      Evidence: `${storageText(lacking)}. ${forOne}If a service needs none, set the label skep.backup.none=true${inFiles}`,
+      Next: SWARM_SCHEDULE_COMMAND,
+    },
+  ];
+}
+
+/** One finding for all data that the swarm's schedule seems to cover, and cannot. */
+function outOfReach({ services = [] }: Facts): readonly KnownFinding[] {
+  const lacking = services
+    .map((service) => ({ service, volumes: service.BackupCoverage?.OutOfReach ?? [] }))
+    .filter(({ volumes }) => volumes.length > 0);
+  const [first] = lacking;
+  if (!first) return [];
+  return [
+    {
+      Code: "data-not-backed-up",
+      Level: "note",
+      Subject: CLUSTER,
+      Cause: "the backup schedule cannot save bind mounts, plugin volumes and network volumes",
+      Evidence: `${storageText(lacking)}. Move that data into named local volumes, or back it up by other means`,
+      Next: `swarm service inspect --pretty ${shellWord(serviceName(first.service))}`,
     },
   ];
 }
@@ -224,5 +236,8 @@ export const backups: Check = (facts) => {
     const own = byService.get(service.ID) ?? [];
     return [...findingsOf(service, own, facts), ...halfRestored(service, own)];
   });
-  return { well: "", findings: [...ofServices, ...slowSteps(facts), ...unsaved(services)] };
+  return {
+    well: "",
+    findings: [...ofServices, ...slowSteps(facts), ...unsaved(facts), ...outOfReach(facts)],
+  };
 };

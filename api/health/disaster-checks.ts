@@ -1,6 +1,6 @@
 /** What would be gone if all machines were lost now. */
 import { serviceName } from "../../client/views/swarm.ts";
-import { needsNoBackup, outsideBackups } from "../../client/views/unsaved-data.ts";
+import { outsideBackups } from "../../client/views/unsaved-data.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
 import type { FindingCode } from "../../contract/api/finding-codes.ts";
 import { nameIn } from "../../contract/api/image.ts";
@@ -8,7 +8,7 @@ import type { OffsiteContents } from "../../contract/api/offsite-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
-import { backups, canBeScheduled, isScheduled } from "./backup-checks.ts";
+import { backups, isScheduled } from "./backup-checks.ts";
 import { CLUSTER, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 
@@ -37,7 +37,6 @@ function copyCommand({ offsite }: Facts, { IsSet }: OffsiteContents): string {
 /** Why no off-site set has the latest backup of the service; undefined if one has, or if another finding says so. */
 function backupLoss(service: Service, facts: Facts, contents: OffsiteContents): Loss | undefined {
   const { LastSuccessAt } = service.BackupStatus ?? {};
-  if (!isScheduled(service)) return { text: "no backup can be scheduled" };
   if (LastSuccessAt === undefined)
     return {
       text: "no backup yet",
@@ -54,20 +53,12 @@ function volumeLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] 
   const told = new Set(
     backups(facts)?.findings.flatMap(({ Code, Subject }) => (TOLD.has(Code) ? Subject.ID : [])),
   );
-  const isLeftOut = (service: Service): boolean =>
-    !isScheduled(service) && (needsNoBackup(service) || canBeScheduled(service));
-  // A shared volume is judged by the first of its services, so those with a schedule lead.
-  const ordered = new Set([
-    ...services.filter(isScheduled),
-    ...services.filter(isLeftOut),
-    ...services,
-  ]);
   const judged = new Set<string>();
-  return [...ordered].flatMap((service) => {
+  // Volumes without a schedule are in `volumes-without-backup`.
+  return services.filter(isScheduled).flatMap((service) => {
     const volumes = localVolumes(service.Spec).filter((one) => !judged.has(one));
     for (const one of volumes) judged.add(one);
-    const loss =
-      !isLeftOut(service) && !told.has(service.ID) && backupLoss(service, facts, contents);
+    const loss = !told.has(service.ID) && backupLoss(service, facts, contents);
     if (!loss) return [];
     const user = `${serviceName(service)}: ${loss.text}`;
     return volumes.map((one) => ({ ...loss, text: `the volume ${one} (${user})` }));

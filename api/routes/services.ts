@@ -8,6 +8,7 @@ import {
   UpdateServiceRequestRollback,
   type CreateServiceRequest,
   type ListFilter,
+  type ListServicesResponse,
   type Service,
   type ServiceSpec,
   type UpdateServiceRequest,
@@ -64,11 +65,14 @@ export async function findService(
 async function withCounts(
   request: ApiRequest,
   services: readonly Service[],
+  backups: ListServicesResponse["backups"],
 ): Promise<Docker.Service[]> {
   const serviceIds = services.map(({ id }) => id);
   const { statuses } = await request.control().listServiceStatuses({ serviceIds }, request.call);
   const counts = new Map(statuses.map((status) => [status.serviceId, status]));
-  return services.map((service) => serviceJson(service, counts.get(service.id)));
+  return services.map((service) =>
+    serviceJson(service, counts.get(service.id), backups[service.id]),
+  );
 }
 
 async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /services">> {
@@ -76,14 +80,22 @@ async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /services">> {
   const status = can(request.version, "service status") && strictFlag(query, "status");
   const control = request.control();
   const filter = readFilter(query);
-  const { services } = await control.listServices({ filter, page: null, consistency }, call);
-  if (status) return list(services, (slice) => withCounts(request, slice));
-  return list(services, (slice) => slice.map((service) => serviceJson(service)));
+  const { services, backups } = await control.listServices(
+    { filter, page: null, consistency },
+    call,
+  );
+  if (status) return list(services, (slice) => withCounts(request, slice, backups));
+  return list(services, (slice) =>
+    slice.map((service) => serviceJson(service, undefined, backups[service.id])),
+  );
 }
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /services/:id">> {
   const insertDefaults = strictFlag(request.query, "insertDefaults");
-  return json(serviceJson(await findService(request, param(request, "id"), insertDefaults)));
+  const asked = { ref: param(request, "id"), consistency: request.consistency, insertDefaults };
+  const { service, backups } = await request.control().getService(asked, request.call);
+  assert(service, "a response to getService has a service");
+  return json(serviceJson(service, undefined, backups));
 }
 
 /** `spec` with the change that replaces all tasks, or starts a run of a job. */

@@ -88,7 +88,11 @@ export const volumeBackupRoutes = {
     const which = make(
       "RestoreOperation",
       set
-        ? { slot: Number(set.slot), latestMs: set.madeAtMs, isExact: true }
+        ? {
+            ...(/^\d{1,15}$/.test(set.slot) ? { slot: Number(set.slot) } : { place: set.slot }),
+            latestMs: set.madeAtMs,
+            isExact: true,
+          }
         : { slot: body.Slot, latestMs: atMs },
     );
     const asked = { service: id, which, force: body.Force, passphrase: body.Passphrase };

@@ -5,6 +5,7 @@ import { stepJobName } from "../../model/pre-start.ts";
 import { isWaiting, releaseOf } from "../../model/release.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import {
+  type BackupCoverage,
   UpdateStatusState,
   type Imported,
   type Service,
@@ -67,8 +68,19 @@ function jobStatusJson(service: Service): Docker.Service["JobStatus"] {
   };
 }
 
-function backupStatusJson({ spec, backupStatus: status }: Service): Docker.Service["BackupStatus"] {
-  if (!status || !spec?.volumeBackup) return undefined;
+function coverageJson(coverage: BackupCoverage | null): Docker.Service["BackupCoverage"] {
+  if (!coverage) return undefined;
+  return {
+    Schedule: coverage.swarmRule?.cron,
+    TimeZone: some(coverage.swarmRule?.timeZone ?? ""),
+    SavedWith: some(coverage.savers),
+    ImageVolumes: some(coverage.imageVolumes),
+    OutOfReach: some(coverage.outOfReach),
+  };
+}
+
+function backupStatusJson({ backupStatus: status }: Service): Docker.Service["BackupStatus"] {
+  if (!status) return undefined;
   const LastSuccessAt = status.madeAtMs === 0 ? undefined : timeText(status.madeAtMs);
   return {
     TriedAt: timeText(status.triedAtMs),
@@ -139,9 +151,14 @@ function countsJson(counts: ServiceTaskCounts | undefined): Docker.Service["Serv
 }
 
 /** A service as `GET /services/{id}` prints it. `counts` adds the fields of a list with `status=true`. */
-export function serviceJson(service: Service, counts?: ServiceTaskCounts): Docker.Service {
+export function serviceJson(
+  service: Service,
+  counts?: ServiceTaskCounts,
+  coverage: BackupCoverage | null = null,
+): Docker.Service {
   const spec = scaledSpec(service);
-  const setAtMs = spec?.volumeBackup ? scheduleSetAtMs(service) : 0;
+  const makesSets = spec?.volumeBackup || coverage?.savers.includes(spec?.annotations?.name ?? "");
+  const setAtMs = makesSets ? (coverage?.setAtMs ?? scheduleSetAtMs(service)) : 0;
   return {
     ID: service.id,
     ...metaJson(service.meta),
@@ -154,7 +171,8 @@ export function serviceJson(service: Service, counts?: ServiceTaskCounts): Docke
     PreStart: preStartJson(service),
     StepOf: some(service.stepOf),
     BackupScheduleSetAt: setAtMs === 0 ? undefined : timeText(setAtMs),
-    BackupStatus: backupStatusJson(service),
+    BackupCoverage: coverageJson(coverage),
+    BackupStatus: makesSets ? backupStatusJson(service) : undefined,
     DrillStatus: drillStatusJson(service),
     HeldSlots: some(service.holds.map(({ slot }) => slot)),
     HalfRestoredSlots: some(service.holds.filter((one) => one.isPinned).map(({ slot }) => slot)),

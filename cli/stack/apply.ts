@@ -30,6 +30,7 @@ import { watchSites } from "../sites/watch-sites.ts";
 import { watchStack } from "./watch-stack.ts";
 import { confirmImageVolumes, noteImageVolumes } from "./image-volumes.ts";
 import { copyEngineVolumes, engineVolumesOf } from "./engine-volumes.ts";
+import { noteBackups } from "./note-backups.ts";
 
 /** How a stack is deployed; the flags of `stack deploy` and `apply`. */
 export interface ApplyFlags {
@@ -136,6 +137,8 @@ export async function applyStack(
     planned = plan.ID;
   }
   let knownNotes: readonly string[] = [];
+  // Whether a service is deployed for the first time.
+  let isFirst = false;
   const deploy = (given: Answers): Promise<readonly Deployed[]> =>
     deployStack(work, stack, {
       ...options,
@@ -152,6 +155,7 @@ export async function applyStack(
         );
         const isConfirmed = planned !== undefined || (await confirmEffects(open, flags, context));
         if (stack.compose) knownNotes = await confirmImageVolumes(api, prepared, flags, context);
+        isFirst = prepared.services.some(({ service }) => !service);
         await copyDirectories(api, prepared, given, context);
         await copyEngineVolumes(api, prepared, context);
         await placeVolumes(api, prepared, context);
@@ -161,21 +165,25 @@ export async function applyStack(
     });
   const [deployed] = await withAnswers(answers, context, deploy);
   await noteUnpinned(api, stack, context);
-  if (!flags.detach) await watch(api, stack, deployed, { ...flags, knownNotes }, context);
+  if (!flags.detach) await watch(api, stack, deployed, { ...flags, knownNotes, isFirst }, context);
 }
 
 async function watch(
   api: Api,
   { name, compose }: Stack,
   deployed: readonly Deployed[],
-  flags: ApplyFlags & { readonly knownNotes?: readonly string[] },
+  flags: ApplyFlags & { readonly knownNotes?: readonly string[]; readonly isFirst?: boolean },
   context: Context,
 ): Promise<void> {
   const { isInProject, waitTimeout, startedAtMs, knownNotes = [] } = flags;
   const hasNotes = compose && deployed.some(({ Changed }) => Changed);
+  const writeNotes = async (): Promise<void> => {
+    await noteImageVolumes(api, name, knownNotes, context);
+    if (flags.isFirst) await noteBackups(api, name, context);
+  };
   await watchStack(api, deployed, context, {
     isBrief: Boolean(compose),
-    beforeResult: hasNotes ? () => noteImageVolumes(api, name, knownNotes, context) : undefined,
+    beforeResult: hasNotes ? writeNotes : undefined,
     stack: name,
     isInProject,
     limitSeconds: waitTimeout,

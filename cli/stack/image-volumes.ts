@@ -17,6 +17,7 @@ import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { nodeVersion } from "../../client/views/node-versions.ts";
 import type { Node } from "../../contract/api/types.ts";
+import { isBackedUp } from "../../client/views/backups.ts";
 
 interface ImageVolume {
   readonly serviceId: string;
@@ -63,8 +64,9 @@ function notesOn(
   if (paths.length === 0) return [];
   const unsaved =
     Spec.Labels?.["skep.backup.none"] !== "true" &&
+    !isBackedUp(service) &&
     `${Spec.Name} keeps ${paths.join(", ")} in a volume of its image, which has no scheduled backups and is left behind with a lost node. ` +
-      'If those files matter, name the path under volumes. If not, add skep.backup.none: "true" to its deploy.labels.';
+      'If those files matter, set a backup schedule, or name the path under volumes. If not, add skep.backup.none: "true" to its deploy.labels.';
   // Such a task stops first whatever its spec says. If the spec says so too, the deployment has the note.
   const interrupted = startsFirst(Spec) && interruptionNote(Spec, runningCount, paths);
   return [unsaved, interrupted].flatMap((note) => note || []);

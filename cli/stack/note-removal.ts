@@ -1,8 +1,10 @@
 import { isInComposeMode } from "../../client/stack/planner/mode.ts";
-import { BACKUP_LABEL, sitesIn } from "../../client/stack/planner/settings.ts";
+import { sitesIn } from "../../client/stack/planner/settings.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Context } from "../context.ts";
+import { isBackedUp } from "../../client/views/backups.ts";
+import { serviceName } from "../../client/views/swarm.ts";
 
 /** Says what stays of services that have been removed, and what rests until they are deployed again. */
 export function noteRemoval(
@@ -15,9 +17,9 @@ export function noteRemoval(
   if (hasVolumes && specs.some((spec) => localVolumes(spec).length > 0))
     err.write(`The volumes of stack ${stack} stay. "swarm volume ls" lists them\n`);
   const remembered = specs.filter(isInComposeMode);
-  const saved = remembered.flatMap(({ Name, Labels }) =>
-    Labels?.[BACKUP_LABEL] ? (Name ?? []) : [],
-  );
+  const saved = services
+    .filter((one) => isInComposeMode(one.Spec) && isBackedUp(one))
+    .map(serviceName);
   if (saved.length > 0)
     err.write(`Until the next swarm up, no backups are made of ${saved.join(", ")}\n`);
   const sites = remembered.flatMap(sitesIn);

@@ -15,6 +15,7 @@ import { needsNoBackup, outsideBackups } from "../views/unsaved-data.ts";
 import { hostnameOf, successions, toPromote } from "./heirs.ts";
 import { changeNode, listNodes } from "./membership.ts";
 import { until, type HostWork } from "./until.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
 
 /** On a new node: the ID of the lost node whose place it has taken. */
 const HEIR_LABEL = "skep.replaces";
@@ -104,13 +105,17 @@ export async function recoverVolumes(work: DataWork, api: Api): Promise<readonly
   );
   const isAwaited = ({ NodeID, Users }: NodeVolume): boolean =>
     !nodes.some(({ ID }) => ID === NodeID) && Users.some(({ HasLeft }) => !HasLeft);
-  const awaited = (await listVolumes(api, { recorded: true, size: false })).Volumes.filter(
-    isAwaited,
+  const { Volumes } = await listVolumes(api, { recorded: true, size: false });
+  const awaited = Volumes.filter(isAwaited);
+  // A replica does not wait for the volume of its image, so it may have left that already.
+  const ofImages = Volumes.filter(
+    ({ Name, NodeID, Users }) =>
+      isImageVolume(Name) && Users.length > 0 && !nodes.some(({ ID }) => ID === NodeID),
   );
   const failures: string[] = [];
   const attempt = async (step: Promise<void>): Promise<void> =>
     void failures.push(...(await failuresOf(work, step)));
-  for (const id of new Set(awaited.map(({ NodeID }) => NodeID)))
+  for (const id of new Set([...awaited, ...ofImages].map(({ NodeID }) => NodeID)))
     await attempt(
       operate(work, "POST /skep/v1/nodes/:id/recover-volumes", {
         id,

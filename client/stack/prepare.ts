@@ -43,6 +43,7 @@ import type { StackObjects } from "./stack-objects.ts";
 import { validate } from "./validate.ts";
 import { REQUESTS_MAX, type Prepared, type PreparedService } from "./prepared.ts";
 import { STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
+import { readSwarmBackups } from "./swarm-backups.ts";
 
 /** When to resolve image tags at the registry. */
 export type ResolveImage = "always" | "changed" | "never";
@@ -264,6 +265,7 @@ async function makePlan(
     recordedVolumes,
     networkNames,
     volumes,
+    swarmBackups: await readSwarmBackups(work.api, present.services, [...live, ...removed]),
   };
   const plan = planDeployment({ loaded, names, stack, ...state, filled, engineVolumes }, options);
   if (!recorded.canStore) checkLooseReplicas(plan.stack);

@@ -52,6 +52,18 @@ export interface Service extends Stored {
   readonly StepOf?: string;
   /** Since when its backup schedule counts. Absent if an earlier version has set it and made a backup. */
   readonly BackupScheduleSetAt?: string;
+  /** What its spec does not show about its backups. */
+  readonly BackupCoverage?: {
+    /** The swarm's backup schedule, if that applies to the service and it has volumes. */
+    readonly Schedule?: string;
+    readonly TimeZone?: string;
+    /** With `Schedule`: the services whose sets have its volumes. Only those have a `BackupStatus`. */
+    readonly SavedWith?: readonly string[];
+    /** The volumes with files that only its images declare. */
+    readonly ImageVolumes?: readonly string[];
+    /** While the swarm has a schedule: its bind mounts, plugin and network volumes with data, which no schedule can save. */
+    readonly OutOfReach?: readonly string[];
+  };
   /** Of the scheduled backups of its volumes. */
   readonly BackupStatus?: {
     readonly TriedAt: string;

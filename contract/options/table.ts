@@ -401,7 +401,7 @@ export const SERVICE_OPTIONS: OptionTable = {
   "skep.backup.none": {
     field: "needsNoBackup",
     type: values.BOOLEAN,
-    help: "Its volumes need no backup, so the doctor does not list them",
+    help: "Its volumes need no backup, so the swarm's schedule and the doctor leave them out",
   },
   "skep.backup.schedule": {
     field: "volumeBackup.cron",
@@ -536,6 +536,54 @@ export const SWARM_OPTIONS: OptionTable = {
     type: values.MIN_AGE,
     flag: "offsite-min-age",
     help: "How long off-site copies are kept at least, whatever services say (default 168h)",
+  },
+  "skep.backup.schedule": {
+    field: "volumeBackup.cron",
+    type: values.TEXT,
+    flag: "backup-schedule",
+    help: 'Cron expression for backups of all volumes whose services have no setting of their own, or "" for none',
+  },
+  "skep.backup.time-zone": {
+    field: "volumeBackup.timeZone",
+    type: values.TEXT,
+    flag: "backup-time-zone",
+    help: "IANA name of the backup schedule's time zone, UTC by default",
+    needs: "skep.backup.schedule",
+  },
+  "skep.backup.keep": {
+    field: "volumeBackup.keep",
+    type: values.count(1, 9999),
+    flag: "backup-keep",
+    help: "Number of latest backups to keep, 7 by default",
+    needs: "skep.backup.schedule",
+  },
+  "skep.backup.keep-daily": {
+    field: "volumeBackup.keepDaily",
+    type: values.count(0, 999),
+    flag: "backup-keep-daily",
+    help: "Number of days whose last backup is kept too",
+    needs: "skep.backup.schedule",
+  },
+  "skep.backup.keep-weekly": {
+    field: "volumeBackup.keepWeekly",
+    type: values.count(0, 999),
+    flag: "backup-keep-weekly",
+    help: "Number of weeks whose last backup is kept too",
+    needs: "skep.backup.schedule",
+  },
+  "skep.backup.keep-monthly": {
+    field: "volumeBackup.keepMonthly",
+    type: values.count(0, 999),
+    flag: "backup-keep-monthly",
+    help: "Number of months whose last backup is kept too",
+    needs: "skep.backup.schedule",
+  },
+  "skep.backup.pause-limit": {
+    field: "volumeBackup.pauseLimitNs",
+    type: { ...values.DURATION, format: briefDuration },
+    flag: "backup-pause-limit",
+    help: "How long a backup may keep containers paused, 1m by default",
+    needs: "skep.backup.schedule",
   },
   "skep.process-accounts": {
     field: "processAccounts",

@@ -127,7 +127,7 @@ export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
             columns={SET_COLUMNS}
             rows={sets}
             idOf={({ ID }) => ID}
-            empty="No backups. The label skep.backup.schedule of a service schedules them."
+            empty="No backups. An admin schedules them with swarm update --backup-schedule."
           />
         )}
       </Card>

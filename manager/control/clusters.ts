@@ -19,6 +19,8 @@ import { EXTERNAL_CA_REFUSAL } from "../../model/external-ca.ts";
 import { isDeepStrictEqual } from "node:util";
 import { createRoot, type CaModules } from "../../ca/root.ts";
 import { beginRotation } from "../../ca/rotation.ts";
+import { swarmScheduleSetAtMs } from "../../model/backup-schedule.ts";
+import { mayExpireSooner } from "../../model/backup-retention.ts";
 
 /**
  * The cluster's CA after an update to `wanted`. A rotation starts when `wanted` brings a new signing certificate,
@@ -88,7 +90,7 @@ export function withoutSigningKey(spec: ClusterSpec): ClusterSpec {
 }
 
 const updateCluster: Rpc<"updateCluster"> = async (modules, request, call) => {
-  const { store, random } = modules;
+  const { store, random, clock } = modules;
   const before = clusterOf(store.view);
   const spec = checkCluster(request.spec, before.spec);
   checkVersion(before, request.version);
@@ -99,6 +101,10 @@ const updateCluster: Rpc<"updateCluster"> = async (modules, request, call) => {
     const cluster: Cluster = {
       ...stored,
       spec: withoutSigningKey(spec),
+      backupScheduleSetAtMs: swarmScheduleSetAtMs(spec, stored, clock.now()),
+      backupRuleChangedAtMs: mayExpireSooner(spec.volumeBackup, stored.spec?.volumeBackup)
+        ? clock.now()
+        : stored.backupRuleChangedAtMs,
       rootCa: rotateTokens(rootCa, request.rotation, random),
       unlockKey: nextUnlockKey(stored, spec, request.rotation, random),
     };

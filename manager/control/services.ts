@@ -37,18 +37,26 @@ import { checkKeptVolumes } from "./stacks/kept-volumes.ts";
 import { noteRemoval } from "./stacks/record.ts";
 import { listStacks, updateStack } from "./stacks/update-stack.ts";
 import { steered } from "./steer-update.ts";
+import { Coverage } from "../store/backup-coverage.ts";
 
 const getService: Rpc<"getService"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
-  const service = redactService(view.service.resolve(request.ref));
-  if (!request.insertDefaults || !service.spec) return { service };
-  return { service: { ...service, spec: withServiceDefaults(service.spec) } };
+  const stored = view.service.resolve(request.ref);
+  const service = redactService(stored);
+  const backups = new Coverage(view).of(stored);
+  if (!request.insertDefaults || !service.spec) return { service, backups };
+  return { service: { ...service, spec: withServiceDefaults(service.spec) }, backups };
 };
 
 const listServices: Rpc<"listServices"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
   const { items, next } = await listObjects(modules, view, "service", request, redactService);
-  return { services: items, next };
+  const coverage = new Coverage(modules.store.view);
+  const backups = items.flatMap((service) => {
+    const own = coverage.of(service);
+    return own ? [[service.id, own] as const] : [];
+  });
+  return { services: items, next, backups: Object.fromEntries(backups) };
 };
 
 /** The service as stored now, or as written if it has been removed since. */

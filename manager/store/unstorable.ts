@@ -31,6 +31,9 @@ export const LACKS_ROOM_FIELD: FieldKey = "Task.651";
 /** `StoreObject.stack`. While it is held back, clients deploy service by service, and keep a stack's files in configs. */
 export const STACK_FIELD: FieldKey = "StoreObject.900";
 
+/** `ClusterSpec.volume_backup`. While it is held back, a manager may not know holds of global services, so none is taken. */
+export const SWARM_BACKUP_FIELD: FieldKey = "ClusterSpec.1100";
+
 /** `StoreObject.handover`. While it is held back, a site or port changes hands at once. */
 export const HANDOVER_FIELD: FieldKey = "StoreObject.920";
 
@@ -63,6 +66,7 @@ const PROGRESS: Readonly<Record<FieldKey, readonly FieldKey[]>> = {
   "TaskSpec.501": ["Service.560", "Service.561"],
   "ServiceSpec.650": ["Node.650"],
   "VolumeBackup.663": ["Service.670"],
+  "ClusterSpec.1100": ["Cluster.1100", "Cluster.1101", "Service.1030"],
   "ServiceSpec.1010": [...STARTS, "Service.1012"],
 };
 
@@ -99,10 +103,10 @@ export function heldBack(status: RaftStatus, view: StoreView): Unstorable {
 }
 
 /**
- * These keep no older manager out. The generations of volumes only add checks, and nodes report them again. The name
+ * These keep no older manager out. The generations of volumes only add checks, and nodes report them again, like the paths of images' volumes. The name
  * beside a login's subject decides nothing.
  */
-const DISPENSABLE = /^(VolumeCopy\.67[0-3]|AccessTokenSpec\.680)$/;
+const DISPENSABLE = /^(VolumeCopy\.(67[0-3]|1100)|RestoreOperation\.1100|AccessTokenSpec\.680)$/;
 
 /** The `keys` that are in use in a specification or as a kind of object, each with an example. */
 export function inUse(keys: ReadonlySet<FieldKey>, view: StoreView): ReadonlyMap<FieldKey, string> {

@@ -795,6 +795,23 @@ describe("an edit of a project", function () {
       assert.deepEqual(await rig.findings(), ["warning stack-ended-backups"]);
     });
 
+    it("says when the swarm's schedule takes over or ends", async () => {
+      await rig.up(db());
+      await backUp();
+      await rig.swarm("update --backup-schedule @daily --backup-keep-weekly 4");
+      try {
+        const worker = (more = "") => web("worker", `volumes: ["./data:/data"]${more}`);
+        await rig.up(db() + worker());
+        assert.match(await rig.up(worker(), "--prune"), /swarm's schedule \(@daily\) takes over/);
+        assert.match(await rig.swarm("service inspect shop_worker"), /"Schedule": "@daily"/);
+        const none = worker(`, ${labelled('skep.backup.none: "true"')}`);
+        assert.match(await rig.up(none, "--plan"), /The backups of shop_worker \(@daily\) end/);
+      } finally {
+        await rig.swarm("update --backup-schedule=");
+      }
+      assert.doesNotMatch(await rig.swarm("service inspect shop_worker"), /BackupCoverage/);
+    });
+
     it("says that a shared volume loses its backups with the service that had the schedule", async () => {
       const worker = web("worker", 'volumes: ["./data:/data"]');
       await rig.up(db() + worker);

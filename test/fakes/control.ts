@@ -275,7 +275,10 @@ export class FakeControl implements Partial<ControlApi> {
     return {};
   };
 
-  getService: ControlApi["getService"] = async ({ ref }) => ({ service: this.services.find(ref) });
+  getService: ControlApi["getService"] = async ({ ref }) => ({
+    service: this.services.find(ref),
+    backups: null,
+  });
 
   listServices: ControlApi["listServices"] = async ({ filter, page }) => {
     const { items, next } = this.services.list(
@@ -285,7 +288,7 @@ export class FakeControl implements Partial<ControlApi> {
         has(filter?.runtimes ?? [], (runtime) => spec?.task?.runtime === runtime) &&
         has(filter?.modes ?? [], (mode) => spec?.mode === mode),
     );
-    return { services: items, next };
+    return { services: items, next, backups: {} };
   };
 
   createService: ControlApi["createService"] = async ({ spec }) => {

@@ -75,6 +75,13 @@ const DAEMON = {
 const AVAILABILITY = { "--availability drain": "Availability:drain" };
 const SWARM = {
   "--autolock": "AutoLockManagers:true",
+  "--backup-keep 3": "skep.backup.keep:3",
+  "--backup-keep-daily 7": "skep.backup.keep-daily:7",
+  "--backup-keep-monthly 6": "skep.backup.keep-monthly:6",
+  "--backup-keep-weekly 4": "skep.backup.keep-weekly:4",
+  "--backup-pause-limit 7m": "skep.backup.pause-limit:7m",
+  "--backup-schedule @daily": "skep.backup.schedule:@daily",
+  "--backup-time-zone Europe/Paris": "skep.backup.time-zone:Europe/Paris",
   "--cert-expiry 2h": "NodeCertExpiry:7200000000000",
   "--dispatcher-heartbeat 7s": "HeartbeatPeriod:7000000000",
   "--rebalance-interval 7m": "skep.rebalance.interval:7m",

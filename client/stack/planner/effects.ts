@@ -10,7 +10,7 @@ import { isSpread } from "../../../contract/spread.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { hasSeveralCopies, localDirectories, localVolumes } from "../../views/volumes.ts";
 import { questionText, type DataQuestion } from "./questions.ts";
-import { BACKUP_LABEL, sitesIn } from "./settings.ts";
+import { BACKUP_LABEL, NO_BACKUP_LABEL, sitesIn } from "./settings.ts";
 import {
   contentOf,
   imageOwnerOf,
@@ -23,6 +23,7 @@ import {
   writesOf,
 } from "./storage.ts";
 import type { Twins } from "./twins.ts";
+import type { SwarmBackups } from "./facts.ts";
 
 export interface Change {
   /** The deployed services, and the removed ones that this brings back or replaces. */
@@ -40,6 +41,8 @@ export interface Change {
   /** Those of `live` and `removed` whose names go to other services. @default none */
   readonly displaced?: ReadonlySet<ServiceSpec>;
   readonly volumes: readonly NodeVolume[] | undefined;
+  /** @default the swarm has no schedule */
+  readonly swarmBackups?: SwarmBackups | undefined;
   /** The labels of each wanted service that do not come from the files. */
   readonly isBesideFiles: (service: string, label: string) => boolean;
 }
@@ -195,6 +198,15 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
   const successors = new Map([...renames].map(([name, former]) => [nameOf(former), name]));
   const savers = holdersOf([...after.values()].filter(scheduleOf), localVolumes);
   const users = holdersOf([...after.values()], localVolumes);
+  const { schedule: ofSwarm = "", services: covered = [] } = change.swarmBackups ?? {};
+  const isLeftToSwarm = (spec: ServiceSpec): boolean =>
+    ofSwarm !== "" && !scheduleOf(spec) && spec.Labels?.[NO_BACKUP_LABEL] !== "true";
+  for (const name of covered) {
+    const next = after.get(name) ?? after.get(successors.get(name) ?? "");
+    if (!next || scheduleOf(next) || isLeftToSwarm(next)) continue;
+    const text = `The backups of ${name} (${ofSwarm}) end, because of ${NO_BACKUP_LABEL}. Those that were made stay`;
+    yield effect("backups", "end", "risky")(nameOf(next), ofSwarm, text);
+  }
   for (const spec of [...live, ...removed].filter(scheduleOf)) {
     const name = nameOf(spec);
     const own = displaced?.has(spec) ? undefined : after.get(name);
@@ -205,6 +217,12 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
       // The doctor's advice has to name a service that still exists.
       const volume = localVolumes(spec).find((one) => users.has(one) && !savers.has(one)) ?? "";
       const user = next ? undefined : users.get(volume);
+      const heir = next ?? user;
+      if (heir && isLeftToSwarm(heir)) {
+        const text = `The swarm's schedule (${ofSwarm}) takes over the backups of ${name} (${scheduleOf(spec)}), with its own retention`;
+        yield effect("backups", "hand-over", "risky")(nameOf(heir), ofSwarm, text);
+        continue;
+      }
       const rest = user ? `, although ${nameOf(user)} still uses the volume ${volume}` : "";
       const text = `The backups of ${name} (${scheduleOf(spec)}) end${rest}. Those that were made stay`;
       yield effect("backups", "end", "risky")(nameOf(next ?? user ?? spec), scheduleOf(spec), text);
@@ -212,7 +230,7 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
     }
     for (const volume of localVolumes(spec).filter((one) => !savers.has(one))) {
       const user = users.get(volume);
-      if (!user) continue;
+      if (!user || isLeftToSwarm(user)) continue;
       const text = `The backups of the volume ${volume} (${scheduleOf(spec)}) end, because ${nameOf(user)} has no schedule. Those that were made stay`;
       yield effect("backups", "end", "risky")(nameOf(user), scheduleOf(spec), text);
     }

@@ -35,6 +35,12 @@ export interface RunningTask {
   readonly spec: ServiceSpec;
 }
 
+/** The swarm's backup schedule, and the deployed services whose volumes it saves. */
+export interface SwarmBackups {
+  readonly schedule: string;
+  readonly services: readonly string[];
+}
+
 export interface Facts {
   /** The stack as its files describe it. */
   readonly loaded: Stack;
@@ -54,6 +60,8 @@ export interface Facts {
   readonly networkNames: ReadonlyMap<string, string>;
   /** The swarm's volumes; undefined unless {@link needsVolumes}, or if they cannot be listed. */
   readonly volumes: readonly NodeVolume[] | undefined;
+  /** @default the swarm has no schedule */
+  readonly swarmBackups?: SwarmBackups | undefined;
   /** Of the client's machine: the project's directories that have files, and the volumes that Compose has left. */
   readonly filled: ReadonlySet<string>;
   readonly engineVolumes: ReadonlySet<string>;

@@ -168,6 +168,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     isInactive: cast.isInactive,
     renames,
     displaced: cast.displaced,
+    swarmBackups: facts.swarmBackups,
     volumes,
     isBesideFiles: (name, label) => inFiles.get(name)?.Labels?.[label] === undefined,
   }).filter(({ Kind, Action, Subject }) => {

@@ -20,7 +20,7 @@ import { usesOf } from "./storage.ts";
 export const GIVEN_SITES_LABEL = "com.docker.stack.https";
 
 export const BACKUP_LABEL = "skep.backup.schedule";
-const NO_BACKUP_LABEL = "skep.backup.none";
+export const NO_BACKUP_LABEL = "skep.backup.none";
 const COMMAND_LABELS = ["skep.backup.command", "skep.backup.check"];
 
 const isSiteLabel = (label: string): boolean => /^skep\.https(\.|$)/.test(label);
@@ -110,8 +110,12 @@ function gainsAccess(before: ServiceSpec, spec: ServiceSpec, networkNames: Names
 }
 
 function backupLabels(spec: ServiceSpec, source: Source, around: Surroundings): Labels {
-  if (!around.isCompose || isJobSpec(spec) || localVolumes(spec).length === 0) return {};
+  if (!around.isCompose) return {};
   const { [NO_BACKUP_LABEL]: none, ...labels } = besideFiles(source, isBackupLabel);
+  // A schedule of a service that never had a named volume is for the volumes of its image.
+  const hasLostVolumes = localVolumes(spec).length === 0 && localVolumes(source.spec).length > 0;
+  if (hasLostVolumes) return {};
+  if (isJobSpec(spec)) return none ? { [NO_BACKUP_LABEL]: none } : {};
   const hasCommand = COMMAND_LABELS.some((label) => labels[label] && !spec.Labels?.[label]);
   if (hasCommand && gainsAccess(source.spec, spec, around.networkNames)) return {};
   // What the files say about having backups at all wins.

@@ -10,6 +10,7 @@ import type { Stack, StackNotice } from "../../../proto/generated.ts";
 import { hasData } from "../../store/stack-data.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { servicesOf } from "./record.ts";
+import { ruleOf } from "../../store/backup-coverage.ts";
 
 /** How long the doctor repeats a notice whose end the swarm cannot see. */
 const NOTICE_MS = 7 * 24 * 3_600_000;
@@ -24,16 +25,16 @@ export function withoutOutdated(view: StoreView, stack: Stack, nowMs: number): S
     ),
   );
   const byName = new Map(services.map((service) => [nameOf(service), service]));
-  const saving = services.filter((one) => one.spec?.volumeBackup);
+  const saving = services.filter((one) => ruleOf(view, one));
   const saved = new Set(saving.flatMap((one) => volumeSources(one.spec?.task ?? null)));
   /** Whether the service has backups. If it is gone, those count that its volumes have now. */
   const isSaved = (name: string): boolean => {
-    if (byName.has(name)) return Boolean(byName.get(name)?.spec?.volumeBackup);
+    if (byName.has(name)) return Boolean(ruleOf(view, byName.get(name)));
     const last = stack.removed.find((one) => nameOf({ spec: one }) === name);
     const own = last ? volumeSources(last.task) : [];
     if (last) return own.length > 0 && own.every((one) => saved.has(one));
     return spec.services.some(
-      (heir) => heir.formerNames.includes(name) && byName.get(heir.name)?.spec?.volumeBackup,
+      (heir) => heir.formerNames.includes(name) && ruleOf(view, byName.get(heir.name)),
     );
   };
   const holds = ({ kind, subject, service, timeMs }: StackNotice): boolean => {

@@ -11,6 +11,7 @@ import { checkEnum } from "./check.ts";
 import { checkGrace } from "./grace.ts";
 import { checkNumbers } from "./numbers.ts";
 import { CLUSTER_NAME, CLUSTER_NAME_REFUSAL } from "../../../model/cluster-name.ts";
+import { checkSwarmBackup } from "./service.ts";
 
 const ACCOUNT = /^([a-z][a-z0-9-]*:)?(?!(root|0+)$)\w[\w.@-]{0,63}$/;
 
@@ -76,6 +77,7 @@ export function checkCluster(
   checkGrace(spec.graces?.restart, "the grace period for a restart");
   checkGrace(spec.graces?.reboot, "the grace period for a reboot");
   checkEnum(spec.volumePolicy, VolumePolicy, "volume policy");
+  checkSwarmBackup(spec.volumeBackup);
   const account = spec.processAccounts.find((entry) => !ACCOUNT.test(entry));
   if (account !== undefined)
     throw invalid(`invalid process account "${account}": use ACCOUNT or TEAM:ACCOUNT, except root`);

@@ -47,6 +47,8 @@ import { checkPriority } from "./priority.ts";
 import { checkProbes } from "./probes.ts";
 import { checkRequirements, checkSwap } from "./resources.ts";
 import { checkExtraContainers, checkServiceSteps } from "./extra-containers.ts";
+import { imageVolumeOwner } from "../../../contract/image-volume.ts";
+import { checkRuns } from "./unusable.ts";
 
 function checkRestart(restart: RestartPolicy | null): void {
   if (!restart) return;
@@ -202,10 +204,24 @@ function checkMode(spec: ServiceSpec): void {
 
 const PAUSE_LIMIT_NS = { min: 1e9, max: 3_600e9 };
 
-function checkVolumeBackup({ volumeBackup: backup, task, mode }: ServiceSpec): void {
+/** The swarm's schedule has no task to run a command in, and chooses its means for each replica. */
+export function checkSwarmBackup(backup: VolumeBackup | null): void {
+  if (!backup) return;
+  const schedule = make("Schedule", { cron: backup.cron, timeZone: backup.timeZone });
+  checkSchedule(schedule);
+  checkRuns(schedule);
+  if (backup.command || backup.check || backup.timeoutNs || backup.stop || backup.pause)
+    throw invalid("a command, a check, a stop or a pause can be set only for a service");
+  checkPauseLimit(backup.pauseLimitNs);
+}
+
+function checkVolumeBackup({ volumeBackup: backup, task, mode, annotations }: ServiceSpec): void {
   if (!backup) return;
   checkSchedule(make("Schedule", { cron: backup.cron, timeZone: backup.timeZone }));
-  if (!hasLocalVolume(task)) throw invalid("a backup schedule needs a named local volume");
+  const keepsImageVolumes =
+    task?.runtime === "container" && imageVolumeOwner(annotations?.name ?? "", annotations?.labels);
+  if (!hasLocalVolume(task) && !keepsImageVolumes)
+    throw invalid("a backup schedule needs a named local volume");
   if (backup.check !== "" && task?.runtime !== "container")
     throw invalid("skep.backup.check needs a container: a process cannot be kept off the network");
   if (mode !== "replicated" && (backup.stop || mode !== "global"))
@@ -225,7 +241,11 @@ function checkBackupPause(backup: VolumeBackup, task: TaskSpec | null): void {
     );
   if (limitNs === 0) return;
   if (!pause) throw invalid("skep.backup.pause-limit needs skep.backup.pause=true");
-  if (limitNs < PAUSE_LIMIT_NS.min || limitNs > PAUSE_LIMIT_NS.max)
+  checkPauseLimit(limitNs);
+}
+
+function checkPauseLimit(limitNs: number): void {
+  if (limitNs !== 0 && (limitNs < PAUSE_LIMIT_NS.min || limitNs > PAUSE_LIMIT_NS.max))
     throw invalid("skep.backup.pause-limit must be between 1s and 1h");
 }
 

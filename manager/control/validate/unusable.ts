@@ -7,7 +7,7 @@ import { MountType, type ServiceSpec } from "../../../proto/generated.ts";
 const ANY_TIME_MS = Date.UTC(2024, 0);
 const VOLUME_NAME = /^[a-zA-Z0-9][\w.-]*$/;
 
-function checkRuns({ cron }: Schedule): void {
+export function checkRuns({ cron }: Schedule): void {
   let reason = "no such date exists, so it would never run";
   try {
     if (nextRunAt({ cron: cron.trim(), timeZone: "" }, ANY_TIME_MS) < Infinity) return;

@@ -18,7 +18,7 @@ import type { Scheduled } from "./back-up.ts";
 import { readCatalog } from "./catalog.ts";
 import { underAllNames } from "./former-names.ts";
 import { hasEnded } from "./operation-table.ts";
-import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
+import { Coverage, ruleOf, type ReplicaVolumes } from "../../store/backup-coverage.ts";
 import { ScheduledSet } from "./store-set.ts";
 
 export interface SwarmState {
@@ -67,8 +67,8 @@ export async function backUpService(
 ): Promise<void> {
   const { store, clock } = modules;
   const service = store.view.service.get(operation.serviceId);
-  const rule = service?.spec?.volumeBackup;
-  if (!rule)
+  const rule = ruleOf(store.view, service);
+  if (!service || !rule)
     throw new SwarmError(
       "cancelled",
       `service ${operation.subject} or its backup schedule was removed`,
@@ -78,7 +78,7 @@ export async function backUpService(
   const lastMs = service.backupStatus?.madeAtMs ?? 0;
   if (operation.attempts > 0 && operation.dueAtMs < lastMs && lastMs <= triedAtMs) return;
   await untilConfirmed(service, modules, attempt.signal);
-  const replicas = replicaVolumesOf(store.view, service);
+  const replicas = new Coverage(store.view).setsOf(service);
   const catalog = await underAllNames(modules, service, (name) =>
     readCatalog(modules, name, attempt.signal),
   );
@@ -97,6 +97,7 @@ export async function backUpService(
     const scheduled = {
       replica: { serviceId: service.id, slot: own.slot },
       exec: execFor(service, modules),
+      isOfSwarm: !service.spec?.volumeBackup,
     };
     const set = new ScheduledSet(
       {

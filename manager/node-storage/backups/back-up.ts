@@ -34,12 +34,15 @@ import { mustSupportPause, PausedReplicas } from "./paused-replicas.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 import { archiveOf, tarOf, type Source } from "./transfer.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
+import { meansFor, writersOf } from "./writers.ts";
 
-/** The schedule that requests a backup. It has rights only over its own service. */
+/** The schedule that requests a backup. That of a service has rights only over its own service. */
 export interface Scheduled {
   readonly replica: ServiceSlot;
   /** Runs the command, and records it in the audit log. */
   readonly exec: (ask: AccessRequest, signal: AbortSignal) => AsyncIterable<AccessOutput>;
+  /** The swarm's schedule holds all writers, by the means that suits them, and never keeps a copy of changing files. */
+  readonly isOfSwarm?: boolean;
 }
 
 export interface BackupOptions
@@ -64,7 +67,9 @@ export class Backup {
     client: Client,
   ) {
     this.#volumes = volumes;
-    this.#options = options;
+    this.#options = options.scheduled?.isOfSwarm
+      ? { ...options, ...meansFor(modules, volumes) }
+      : options;
     this.#modules = modules;
     this.#client = client;
   }
@@ -85,35 +90,35 @@ export class Backup {
     using stopped = new StoppedReplicas(modules, this.#client);
     using paused = new PausedReplicas(modules, this.#client);
     for (const found of stop ? this.#volumes : []) mustOwnAlone(modules, found);
-    if (scheduled && (stop || pause)) this.#mustHaveStarted(scheduled);
+    if (scheduled && (stop || pause)) this.#mustHaveStarted();
     for (const found of pause ? this.#volumes : []) mustSupportPause(modules, found.nodeId);
     for (const found of stop || pause || command !== "" ? this.#volumes : [])
       await this.#mustBeReadable(found);
     await prepare();
     // That may have taken hours.
-    if (scheduled && (stop || pause)) this.#mustHaveStarted(scheduled);
+    if (scheduled && (stop || pause)) this.#mustHaveStarted();
     const hasDump = command !== "" && (await this.#runCommand());
     // Another service may have started on them meanwhile.
     for (const found of stop ? this.#volumes : []) mustOwnAlone(modules, found);
-    const isOwn = (task: Task): boolean =>
-      !scheduled || task.serviceId === scheduled.replica.serviceId;
+    const own = this.#held();
     const sources = this.#volumes.map((found) => {
-      const others = stop || pause ? tasksOn(modules, found).filter((task) => !isOwn(task)) : [];
-      if (others.length > 0)
+      const isOther = ({ id }: Task): boolean => !own.some((task) => task.id === id);
+      const others = stop || pause ? tasksOn(modules, found).filter(isOther) : [];
+      if (others.length > 0 && !scheduled?.isOfSwarm)
         this.#warn(
           [found],
           `it was in use by ${others.map(replicaName).join(", ")}: a schedule ${stop ? "stops" : "pauses"} only its own service`,
         );
       return { ...found, requireUnmounted: stop && others.length === 0 };
     });
-    const own = this.#users().filter(isOwn);
     // 2. Stop or pause once for all volumes, so that they are from one moment. If a later step throws, the disposal of
     // `paused` and `stopped` lets the replicas run again.
     await stopped.stop(stop ? own : []);
     const started = own.filter((task) => stateOf(task) >= TaskState.STARTING);
     const freezeId = await paused.pause(pause ? started : [], this.#volumes, pauseLimitNs);
     // A command is how users get a dump, which is consistent whatever the other files do.
-    const isLive = !stop && freezeId === undefined && (pause || !hasDump);
+    const isStopped = stop && (!scheduled?.isOfSwarm || own.length > 0);
+    const isLive = !isStopped && freezeId === undefined && (pause || !hasDump);
     // 3. Read. Where nothing keeps the files consistent, changes during the read lead to a warning.
     const before = isLive ? await this.#fingerprints() : [];
     for (const source of sources) await read({ ...source, freezeId });
@@ -122,11 +127,18 @@ export class Backup {
     await stopped.start();
   }
 
-  /** A database that is interrupted while it sets itself up may stay broken for good. */
-  #mustHaveStarted({ replica }: Scheduled): void {
-    const starting = this.#users().find(
-      (task) => task.serviceId === replica.serviceId && stateOf(task) === TaskState.STARTING,
+  /** The tasks that a stop or a pause applies to. */
+  #held(): readonly Task[] {
+    const { scheduled } = this.#options;
+    if (scheduled?.isOfSwarm) return writersOf(this.#modules, this.#volumes);
+    return this.#users().filter(
+      ({ serviceId }) => !scheduled || serviceId === scheduled.replica.serviceId,
     );
+  }
+
+  /** A database that is interrupted while it sets itself up may stay broken for good. */
+  #mustHaveStarted(): void {
+    const starting = this.#held().find((task) => stateOf(task) === TaskState.STARTING);
     if (!starting) return;
     const text = `${replicaName(starting)} is still starting: try again when it is ready`;
     throw new Busy("failed-precondition", text);
@@ -152,6 +164,11 @@ export class Backup {
     const after = await this.#fingerprints();
     const changed = this.#volumes.filter((_, at) => before[at] !== after[at]);
     if (changed.length === 0) return;
+    if (this.#options.scheduled?.isOfSwarm)
+      throw failedPrecondition(
+        `files of volume ${namesOf(changed).join(", ")} have changed while they were read, so the backup was not kept. A task has started meanwhile, or is a job that can be neither paused nor stopped. Choose a time at which it does not run`,
+        { details: { reason: "files-changed" } },
+      );
     const remedy = this.#options.scheduled ? "skep.backup.pause or skep.backup.stop" : "--stop";
     this.#warn(
       changed,

@@ -29,6 +29,8 @@ export interface DrillSite {
   readonly home: Node | undefined;
   /** The names of the scratch volumes, by the sources of the mounts that they replace. */
   readonly volumes: ReadonlyMap<string, string>;
+  /** The paths of those among them that only the image declares. */
+  readonly imagePaths?: ReadonlyMap<string, string>;
   readonly bridgeId: string;
 }
 
@@ -67,7 +69,10 @@ export function drillSpec(service: Service, site: DrillSite): ServiceSpec {
   const own = base.task?.runtime === "container" ? base.task.container : make("ContainerSpec");
   const replica = { ...replicaOf(service, slot), id, nodeId: home?.id ?? nodeId };
   const scope = taskScope(replica, nodeScopeOf(home));
-  const mounts = workloadOf(original.task)?.mounts ?? [];
+  const ofImage = [...(site.imagePaths ?? [])].map(([source, target]) =>
+    make("Mount", { type: MountType.VOLUME, source, target }),
+  );
+  const mounts = [...(workloadOf(original.task)?.mounts ?? []), ...ofImage];
   const isLive = ({ type, target, readOnly }: Mount): boolean =>
     type === MountType.BIND &&
     !readOnly &&

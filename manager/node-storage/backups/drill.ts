@@ -27,7 +27,9 @@ import { readCatalog, type Catalog } from "./catalog.ts";
 import { underAllNames } from "./former-names.ts";
 import { runCheck } from "./drill-check.ts";
 import { drillStatusOf, noteDrill } from "./drill-status.ts";
-import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
+import { replicaVolumesOf, type ReplicaVolumes } from "../../store/backup-coverage.ts";
+import { isImageVolume, replicaInName } from "../../../contract/image-volume.ts";
+import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
 import { ScratchVolumes } from "./scratch-volumes.ts";
 
@@ -66,7 +68,9 @@ class Drill {
         const volumes = this.#volumesOf(own);
         const files = this.#latestFiles(own, [...new Set(volumes.values())], catalog);
         // Besides its own set, a replica may mount a volume that is saved with another one.
-        const ownFile = files.find(({ id }) => parseBackupId(id)?.slot === own.place);
+        const ownFile = files.find(
+          ({ id }) => own.slot === 0 || parseBackupId(id)?.slot === own.place,
+        );
         const set = ownFile ? setOf(ownFile) : "";
         const copies = files.map(({ id }) => catalog.backups.filter((one) => one.id === id));
         const failure = await this.#test(own, volumes, copies);
@@ -83,11 +87,26 @@ class Drill {
     return { passedSets };
   }
 
-  /** The names of the replica's volumes, by the sources of its mounts. */
-  #volumesOf({ slot, nodeId }: ReplicaVolumes): ReadonlyMap<string, string> {
+  /** The volumes that only the image of the replica's main container declares, with their paths. */
+  #imagePathsOf({ nodeId, volumes }: ReplicaVolumes): ReadonlyMap<string, string> {
+    const { view } = this.#modules.store;
+    const paths = volumes
+      .filter(({ name }) => isImageVolume(name))
+      .map((one) => [one.name, view.volumeCopy.get(copyId(nodeId, one))?.imagePath ?? ""] as const);
+    return new Map(
+      paths.filter(([name, path]) => name === imageVolumeAt(replicaInName(name), "", path)),
+    );
+  }
+
+  /** The names of the replica's volumes, by the sources of its mounts. The volume of an image stands for itself. */
+  #volumesOf(own: ReplicaVolumes): ReadonlyMap<string, string> {
+    const { slot, nodeId } = own;
     const task = replicaOf(this.#service, slot);
     const scope = nodeScopeOf(this.#modules.store.view.node.get(nodeId), { nodeId, hostname: "" });
-    return new Map(volumeSources(task.spec).map((one) => [one, volumeAt(one, task, scope).name]));
+    return new Map([
+      ...volumeSources(task.spec).map((one) => [one, volumeAt(one, task, scope).name] as const),
+      ...[...this.#imagePathsOf(own).keys()].map((name) => [name, name] as const),
+    ]);
   }
 
   /** A file for each of `volumes`. An older set never stands in for the latest one. */
@@ -107,7 +126,10 @@ class Drill {
       return all.filter(({ id, dataId }) => {
         const name = parseBackupId(id);
         const isOwn = dataId !== "" && dataId === copy?.dataId;
-        return isOwn && name?.volume === volume && name.slot === (saver ?? own).place;
+        // The data of a global service may have been saved on the node whose place this one has taken.
+        return (
+          isOwn && name?.volume === volume && (own.slot === 0 || name.slot === (saver ?? own).place)
+        );
       });
     };
     const chosen = chooseFiles(new Map(volumes.map((volume) => [volume, filesOf(volume)])));
@@ -161,6 +183,7 @@ class Drill {
       slot: own.slot,
       home: store.view.node.get(own.nodeId),
       volumes: new Map([...volumes].map(([source, name]) => [source, scratch.nameFor(name)])),
+      imagePaths: this.#imagePathsOf(own),
       bridgeId: store.view.network.resolve("bridge").id,
     };
     return await runCheck(this.#service, site, this.#modules, this.#attempt.signal);

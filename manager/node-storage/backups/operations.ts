@@ -37,6 +37,8 @@ const RETRY_MS = { first: 30_000, max: 60 * MINUTE_MS };
 const AGAIN_MS = 5_000;
 /** How many operations run at once. A team gets a part, so that its commands cannot hold up all others. */
 const RUNNING_MAX = { all: 64, team: 16 };
+/** How many backups of the swarm's schedule run at once. They are all due at the same time, and each interrupts a service. */
+const SWARM_BACKUPS_MAX = 2;
 
 /** Makes one attempt at an operation, and throws if that fails. */
 export type Handler = (
@@ -186,7 +188,7 @@ export class Operations {
       );
       const team = ownerOf(store.view.service.get(serviceId)?.spec ?? null);
       if (waitMs > 0) nextMs = Math.min(nextMs, waitMs);
-      else if (this.#hasRoomFor(team) && !this.#runsAlike(operation)) {
+      else if (this.#hasRoomFor(team) && !this.#runsAlike(operation) && this.#hasTurn(operation)) {
         this.#running.set(id, team);
         this.#notBeforeMs.delete(id);
         scope.run((signal) => this.#run(operation, signal));
@@ -199,6 +201,17 @@ export class Operations {
   #runsAlike(operation: DataOperation): boolean {
     const running = [...this.#running.keys()].flatMap((id) => this.table.get(id) ?? []);
     return !isStream(operation) && running.some((one) => isAlike(one, operation));
+  }
+
+  #hasTurn(operation: DataOperation): boolean {
+    const { view } = this.#modules.store;
+    const isOfSwarm = ({ id, backup, serviceId }: DataOperation): boolean =>
+      Boolean(backup) &&
+      !this.#followers.has(id) &&
+      !view.service.get(serviceId)?.spec?.volumeBackup;
+    if (!isOfSwarm(operation)) return true;
+    const running = [...this.#running.keys()].flatMap((id) => this.table.get(id) ?? []);
+    return running.filter(isOfSwarm).length < SWARM_BACKUPS_MAX;
   }
 
   #hasRoomFor(team: string): boolean {

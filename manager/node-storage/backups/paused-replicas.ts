@@ -22,7 +22,7 @@ export function mustSupportPause({ store, nodes }: DataModules, nodeId: string):
   throw new SwarmError("unimplemented", text);
 }
 
-/** Replicas of one service on one node that are paused for a backup. Their node resumes them on disposal at the latest. */
+/** Replicas on one node that are paused for a backup. Their node resumes them on disposal at the latest. */
 export class PausedReplicas implements Disposable {
   readonly #modules: DataModules;
   readonly #client: Client;
@@ -51,17 +51,22 @@ export class PausedReplicas implements Disposable {
     const [first] = tasks;
     if (!first) return undefined;
     mustStayAvailable(this.#modules, tasks);
-    const others = [...store.view.task.by("service", first.serviceId)].filter(
-      (other) => !tasks.some(({ id }) => id === other.id),
-    );
+    const serviceIds = [...new Set(tasks.map(({ serviceId }) => serviceId))];
+    if (serviceIds.length > 1 && !hasFeature(store.view.node.get(first.nodeId), "shared-pause"))
+      throw new SwarmError("aborted", "another service has started on the volumes: try again");
+    const isServedElsewhere = (serviceId: string): boolean =>
+      [...store.view.task.by("service", serviceId)]
+        .filter((other) => !tasks.some(({ id }) => id === other.id))
+        .some((other) => serves(other, (id) => store.view.node.get(id)));
     const freeze = {
       id: newId(random),
       serviceId: first.serviceId,
+      otherServiceIds: serviceIds.slice(1),
       runtime: volumes[0]?.volume.runtime ?? "",
       volumes: volumes.map(({ volume }) => volume.name),
       limitNs: limitNs || DEFAULTS.backupPauseMs * NS_PER_MS,
       // If no other replica can answer, waiting is better for clients than being refused.
-      keepsTraffic: !others.some((other) => serves(other, (id) => store.view.node.get(id))),
+      keepsTraffic: !serviceIds.every(isServedElsewhere),
     };
     this.#tasks = tasks;
     this.#report("pause");

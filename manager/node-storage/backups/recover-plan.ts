@@ -45,7 +45,11 @@ import type { PlacedVolume } from "../records/copy-draft.ts";
 import { inUseBy, neededBy } from "../records/needs.ts";
 import { sameVolumesAs } from "../records/node-report.ts";
 import { obstacleIn } from "../replicas.ts";
-import { isImageVolume } from "../../../contract/image-volume.ts";
+import { IMAGE_PATH_LABEL, isImageVolume } from "../../../contract/image-volume.ts";
+import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
+import { TEAM_ID_LABEL } from "../../../model/data/volume-access.ts";
+import { nameOf } from "../../../model/owner.ts";
+import { mayHaveBackups } from "../../store/backup-coverage.ts";
 
 /** Volumes that must be recovered to the same node, because replicas share them. */
 export interface Group {
@@ -81,7 +85,10 @@ export function replicasLackingOn(view: StoreView, nodeId: string): readonly Rep
 export function mustLackAll(view: StoreView, nodeId: string, replica: Replica): void {
   const intact = [...view.volumeCopy.by("node", nodeId)].find(
     (copy) =>
-      isUsedBy(copy, replica) && holdsData(copy) && !copy.isEmpty && !isImageVolume(copy.name),
+      isUsedBy(copy, replica) &&
+      holdsData(copy) &&
+      !copy.isEmpty &&
+      (!isImageVolume(copy.name) || whySkipped(view, copy) === ""),
   );
   if (intact)
     throw failedPrecondition(
@@ -141,20 +148,42 @@ export function sourceOf(view: StoreView, task: Task, copy: VolumeCopy): string 
   return volumeSources(task.spec).find((source) => namesCopy(source, task, copy, lookup));
 }
 
+/** A global service's own data follows no other replica: it goes only to a node that takes the place of its own. */
 function tasksNeeding(view: StoreView, copy: VolumeCopy): readonly Task[] {
   const lookup = volumeLookupOf(view);
-  return neededBy(view, copy).flatMap(({ service: name, slot }) => {
-    const service = slot === 0 ? undefined : lookup.service(name);
+  const all = neededBy(view, copy).flatMap(({ service: name, slot }) => {
+    const service = lookup.service(name);
     return service ? [replicaOf(service, slot)] : [];
   });
+  return all.some(({ slot }) => slot > 0) ? all.filter(({ slot }) => slot > 0) : all;
+}
+
+export function isGlobal({ tasks }: Pick<Group, "tasks">): boolean {
+  return tasks.every(({ slot }) => slot === 0);
+}
+
+/** Whether the replica has its named volumes on another node only. The volume of its image must not draw it away from them. */
+function hasGoneOn(view: StoreView, task: Task, copy: VolumeCopy): boolean {
+  const replica = replicaOfTask(task);
+  const named = [...volumeLookupOf(view).claimedBy(replica)].filter(
+    (one) => !isImageVolume(one.name),
+  );
+  const isOpen = (one: VolumeCopy): boolean =>
+    one.nodeId === copy.nodeId && whySkipped(view, one) === "";
+  return task.slot > 0 && named.some((one) => isUsedBy(one, replica)) && !named.some(isOpen);
 }
 
 function whySkipped(view: StoreView, copy: VolumeCopy): string {
-  if (neededBy(view, copy).length === 0) return "no service uses it";
   const tasks = tasksNeeding(view, copy);
-  if (tasks.length === 0) return "it is that node's own data of a global service";
-  if (isImageVolume(copy.name) && !tasks.some((task) => sourceOf(view, task, copy)))
-    return "only an image declares it, so it has no scheduled backup";
+  if (tasks.length === 0) return "no service uses it";
+  const isSaved = tasks.some(({ serviceId }) => mayHaveBackups(view, view.service.get(serviceId)));
+  if (isGlobal({ tasks }) && !isSaved) return "it is that node's own data of a global service";
+  if (isImageVolume(copy.name) && !tasks.some((task) => sourceOf(view, task, copy))) {
+    if (!isSaved) return "only an image declares it, and its service has no backup schedule";
+    const isAway = isLost(view.node.get(copy.nodeId));
+    if (isAway && tasks.some((task) => hasGoneOn(view, task, copy)))
+      return "only an image declares it, and its replica has its other volumes on another node";
+  }
   const needsNone = ({ serviceId }: Task): boolean => {
     const spec = view.service.get(serviceId)?.spec;
     return spec?.needsNoBackup === true && !spec.volumeBackup;
@@ -216,12 +245,27 @@ export function placeOn(
   return { nodeId: node.id, volume };
 }
 
+/** The labels that a node gives the volume of an image; none for any other. Without its team's, the task would be refused. */
+export function imageLabelsOf(
+  view: StoreView,
+  copy: VolumeCopy | undefined,
+): Readonly<Record<string, string>> {
+  if (!copy?.imagePath) return {};
+  const team = view.team.get(copy.teamId);
+  return {
+    [STACK_LABEL]: copy.owner,
+    [IMAGE_PATH_LABEL]: copy.imagePath,
+    ...(team && { [TEAM_LABEL]: nameOf(team), [TEAM_ID_LABEL]: team.id }),
+  };
+}
+
 /** The labels that the group's first task would give the volume if it created it. */
 export function labelsOf(
   view: StoreView,
   { tasks }: Group,
   copy: VolumeCopy,
 ): Readonly<Record<string, string>> {
+  if (copy.imagePath !== "") return imageLabelsOf(view, copy);
   const mounts = tasks.flatMap((task) => {
     const own = sourceOf(view, task, copy);
     return taskMounts(task.spec).filter(({ source }) => source === own);
@@ -234,7 +278,7 @@ export function isIn({ tasks }: Group, replica: Replica): boolean {
 }
 
 /** The copies on `node` that the group's data would replace. */
-function replacedOn(view: StoreView, group: Group, node: Node): readonly VolumeCopy[] {
+export function replacedOn(view: StoreView, group: Group, node: Node): readonly VolumeCopy[] {
   return group.copies.flatMap((copy) => {
     const there = view.volumeCopy.get(copyId(node.id, placeOn(view, group, copy, node).volume));
     return there ? [there] : [];

@@ -13,9 +13,10 @@ import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { type PlacedVolume, placeOf } from "../records/copy-draft.ts";
 import { handOver, noteGivenUp, noteWithdrawn } from "../records/handover.ts";
-import { leaseReplica, replicaName, untilMoved } from "../replicas.ts";
+import { canBeHeld, leaseReplica, replicaName, untilMoved } from "../replicas.ts";
 import { untilStored } from "../../node-work/until-stored.ts";
-import { isIn, mustBeLost, sourceOf, type Group } from "./recover-plan.ts";
+import { isImageVolume } from "../../../contract/image-volume.ts";
+import { isGlobal, isIn, mustBeLost, sourceOf, type Group } from "./recover-plan.ts";
 
 const OCCASION = "a recovery of volumes";
 
@@ -40,15 +41,17 @@ function orphanLost(tx: Transaction, replica: Task, nowMs: number): void {
 function supersede(tx: Transaction, group: Group, { copy, to }: Refilled): readonly VolumeCopy[] {
   const lookup = volumeLookupOf(tx.view);
   const used = new Set(
-    group.tasks.flatMap((task) => {
+    // The copies of a global service on other nodes are those nodes' own.
+    (isGlobal(group) ? [] : group.tasks).flatMap((task) => {
       const replica = replicaOfTask(task);
       const source = sourceOf(tx.view, task, copy);
       return [...lookup.claimedBy(replica)].filter(
         (other) =>
           ![copy.nodeId, to.nodeId].includes(other.nodeId) &&
           isUsedBy(other, replica) &&
-          source !== undefined &&
-          namesCopy(source, task, other, lookup),
+          (source === undefined
+            ? isImageVolume(copy.name) && other.name === copy.name
+            : namesCopy(source, task, other, lookup)),
       );
     }),
   );
@@ -74,12 +77,11 @@ export class Switch implements Disposable {
   /** Stops the replicas. Those that wait for the lost node are held too, so that none starts empty at the last moment. */
   async stop(lostId: string): Promise<void> {
     const { store, nodes } = this.#modules;
-    for (const replica of this.#replicated())
-      this.#leases.add(leaseReplica(this.#modules, replica));
+    for (const replica of this.#holdable()) this.#leases.add(leaseReplica(this.#modules, replica));
     this.#held = await store.update(
       (tx) => {
         mustBeLost(tx.view, lostId);
-        const held = this.#replicated().flatMap((replica) => {
+        const held = this.#holdable().flatMap((replica) => {
           const wanted = tasksInSlot(tx.view, replica).find(isWanted);
           const nodeId = wanted && tx.view.node.get(wanted.nodeId || lostId)?.id;
           return nodeId ? [{ ...replica, nodeId }] : [];
@@ -120,7 +122,7 @@ export class Switch implements Disposable {
 
   /**
    * Gives the replicas their recovered volumes and releases them, in one write. The lost copies are marked as left
-   * behind, so nothing deletes their newer data if the node returns.
+   * behind, so nothing deletes their newer data if the node returns. Those of a global service are on a removed node.
    */
   async handOver(all: readonly Refilled[]): Promise<void> {
     const { store, clock } = this.#modules;
@@ -129,10 +131,10 @@ export class Switch implements Disposable {
         for (const { copy, to } of all) {
           if (!tx.view.volumeCopy.get(copy.id))
             throw new SwarmError("aborted", `volume ${copy.name} was removed meanwhile`);
-          handOver(tx, placeOf(copy), to, clock.now(), { isLeftBehind: true });
+          handOver(tx, placeOf(copy), to, clock.now(), { isLeftBehind: !isGlobal(this.#group) });
         }
         // Besides those that it has stopped: replicas that wait for a restore which has lost its node.
-        releaseHolds(tx, this.#replicated(), this.#targetId);
+        releaseHolds(tx, isGlobal(this.#group) ? this.#held : this.#holdable(), this.#targetId);
         for (const replica of this.#held) orphanLost(tx, replica, clock.now());
         return all.flatMap((one) => supersede(tx, this.#group, one));
       },
@@ -144,7 +146,7 @@ export class Switch implements Disposable {
 
   /** Waits until the replicas run on the target. Throws if one does not. */
   untilRunning(): Promise<void> {
-    return untilMoved(this.#modules, this.#replicated(), this.#targetId, this.#client);
+    return untilMoved(this.#modules, this.#holdable(), this.#targetId, this.#client);
   }
 
   [Symbol.dispose](): void {
@@ -152,10 +154,9 @@ export class Switch implements Disposable {
   }
 
   /** A job finds the recovered volume at its next run. */
-  #replicated(): readonly Task[] {
-    const { view } = this.#modules.store;
-    return this.#group.tasks.filter(
-      ({ serviceId }) => view.service.get(serviceId)?.spec?.mode === "replicated",
-    );
+  #holdable(): readonly Task[] {
+    return this.#group.tasks
+      .filter((task) => canBeHeld(this.#modules.store, task))
+      .map((task) => (task.slot === 0 ? { ...task, nodeId: this.#targetId } : task));
   }
 }

@@ -2,7 +2,7 @@
 import { humanDuration } from "../../../lib/ago.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { claimantsOf } from "../../../model/data/volume-copies.ts";
+import { claimantsOf, isNodeOwn } from "../../../model/data/volume-copies.ts";
 import type {
   DataOperation,
   Node,
@@ -20,6 +20,7 @@ import { replicaName } from "../replicas.ts";
 import { findBackups } from "./catalog.ts";
 import { fillFromSets } from "./fill-set.ts";
 import {
+  isGlobal,
   labelsOf,
   mustBeLost,
   obstacleFor,
@@ -33,7 +34,11 @@ import {
 import { Switch, type Refilled } from "./recover-switch.ts";
 import { commitIncoming, refreshRecords } from "./restore.ts";
 import { backupsOf, latestPlausibleMs, madeAtMs } from "./retention.ts";
-import { completeAmong, misfitOf } from "../../../model/backup-sets.ts";
+import { completeAmong, misfitOf, volumeOf } from "../../../model/backup-sets.ts";
+import { isImageVolume } from "../../../contract/image-volume.ts";
+import { heirFor } from "./recover-heir.ts";
+import { roleOf } from "../../../model/data/copy-state.ts";
+import { isLost } from "../../../model/task-state.ts";
 
 /** Maximum number of nodes tried for one group, if their disks are too small. */
 const TARGETS_MAX = 3;
@@ -62,18 +67,25 @@ class Recovery {
   }
 
   /** Recovers a group. Throws unless all its volumes are recovered, and its replicas run. */
-  async recover(whole: Group): Promise<void> {
+  async recover(planned: Group): Promise<void> {
+    const whole = { ...planned, copies: planned.copies.filter((copy) => !this.#isOvertaken(copy)) };
+    const only = isGlobal(whole) ? this.#heirFor(whole)?.id : this.#request.to;
+    if (only === undefined) return;
     for (const copy of whole.copies) this.#refuseIfOutdone(copy);
     const lacking = whole.copies.filter((copy) => this.#filesOf(copy).length === 0);
     const group = { ...whole, copies: whole.copies.filter((copy) => !lacking.includes(copy)) };
-    const lack = lacking.map(noBackup).join(", ");
+    // Many images declare a volume that they never fill, and earlier releases did not save them.
+    const isNeeded = ({ name }: VolumeCopy): boolean => !isImageVolume(name);
+    const missed = lacking.filter((copy) => isNeeded(copy) || !copy.isEmpty);
+    const lack = missed.map(noBackup).join(", ");
+    if (group.copies.length === 0 && lack === "") return;
     if (group.copies.length === 0) throw new SwarmError("not-found", lack);
-    if (lack !== "" && !this.#request.partial) {
+    if (lacking.some(isNeeded) && !this.#request.partial) {
       const others = group.copies.map(({ name }) => name).join(", ");
       const text = `${lack}, and its replicas use ${others} too. To recover that and start them without the rest, add --partial`;
       throw new SwarmError("not-found", text);
     }
-    const targets = targetsFor(this.#modules.store, group, this.#request.to).slice(0, TARGETS_MAX);
+    const targets = targetsFor(this.#modules.store, group, only).slice(0, TARGETS_MAX);
     for (const target of targets)
       try {
         await this.#recoverTo(group, target);
@@ -83,6 +95,43 @@ class Recovery {
         warn(this.#client, error.message);
       }
     if (lack !== "") throw new SwarmError("not-found", lack);
+  }
+
+  /**
+   * A replica leaves the volume of its image behind whenever it changes its node. If the next node is lost too, the backups from
+   * there are the ones to recover, in whichever order the nodes are named. The user is told.
+   */
+  #isOvertaken(copy: VolumeCopy): boolean {
+    if (!isImageVolume(copy.name) || isNodeOwn(copy) || roleOf(copy) === "in-use") return false;
+    const [own] = this.#filesOf(copy);
+    const later = this.#backups.find(
+      (file) =>
+        volumeOf(file) === copy.name &&
+        file.sourceNodeId !== copy.nodeId &&
+        isLost(this.#modules.store.view.node.get(file.sourceNodeId)) &&
+        madeAtMs(file) > (own ? madeAtMs(own) : 0),
+    );
+    if (later)
+      warn(
+        this.#client,
+        `Volume ${copy.name} is left out, because its replica went on to node ${later.sourceHostname}, and has later backups from there.`,
+      );
+    return later !== undefined;
+  }
+
+  /** The node for the data of a global service. If there is none, the user is told, and the backups stay. */
+  #heirFor(group: Group): Node | undefined {
+    const madeAt = group.copies.flatMap((copy) => this.#filesOf(copy).slice(0, 1)).map(madeAtMs);
+    const lost = {
+      ...this.#request,
+      savedAtMs: Math.max(0, ...madeAt),
+      nowMs: this.#modules.clock.now(),
+    };
+    const heir = heirFor(this.#modules.store.view, group, lost, this.#backups);
+    if (typeof heir !== "string") return heir;
+    const names = group.copies.map(({ name }) => name).join(", ");
+    warn(this.#client, `Volume ${names} of a global service is not placed, because ${heir}.`);
+    return undefined;
   }
 
   /** Throws if a move left newer data on another node than the backups have. Only the user may revert to that copy. */
@@ -108,7 +157,7 @@ class Recovery {
     const claimants = claimantsOf(copy).flatMap(({ service }) => [
       ...store.view.service.named(service),
     ]);
-    return backupsOf(copy, this.#backups, latestPlausibleMs(claimants, clock.now()));
+    return backupsOf(copy, this.#backups, latestPlausibleMs(store.view, claimants, clock.now()));
   }
 
   async #recoverTo(group: Group, target: Node): Promise<void> {
@@ -188,7 +237,7 @@ class Recovery {
       });
     await refreshRecords(modules, target.id, client);
     await change.untilRunning();
-    for (const { copy, to } of all)
+    for (const { copy, to } of isGlobal(group) ? [] : all)
       warn(
         client,
         `The copy on ${copy.hostname} may be newer, and stays protected. To give it up: swarm volume choose ${shellWord(to.volume.name)} --node ${shellWord(hostnameOf(target))}`,

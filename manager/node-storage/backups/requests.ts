@@ -25,6 +25,9 @@ import { recoverNode } from "./recover.ts";
 import { restoreService } from "./restore-service.ts";
 import { restoreVolume } from "./restore.ts";
 import { backupOf } from "./schedule.ts";
+import type { Service } from "../../../proto/generated.ts";
+import { Coverage, ruleOf } from "../../store/backup-coverage.ts";
+import { writersOf } from "./writers.ts";
 
 /** The work of the operations that any leader can make an attempt at. */
 export function handlerOf(leader: LeaderParts): Handler {
@@ -65,7 +68,10 @@ async function refill(
   for (const replica of replicasLackingOn(view, nodeId)) {
     // A replica may lack several volumes, and several replicas may share one.
     if (!replicasLackingOn(view, nodeId).some((one) => isSameReplica(one, replica))) continue;
-    const which = make("RestoreOperation", { slot: replica.slot });
+    const which = make("RestoreOperation", {
+      slot: replica.slot,
+      place: replica.slot === 0 ? nodeId : "",
+    });
     const restoreService = { service: replica.service, which, force: false, passphrase };
     try {
       mustLackAll(view, nodeId, replica);
@@ -78,6 +84,29 @@ async function refill(
   if (failures.length === 0) return;
   const text = `not all volumes of node ${node} are back:\n${[...new Set(failures)].join("")}"swarm doctor" says how to go on without them`;
   throw failedPrecondition(text);
+}
+
+/** The services whose backups save the volumes of `service`. Throws unless the caller may interrupt all that those do. */
+function saversOf(service: Service, modules: DataModules): readonly Service[] {
+  const { view } = modules.store;
+  if (service.spec?.volumeBackup) return [service];
+  if (!ruleOf(view, service))
+    throw failedPrecondition(
+      service.spec?.needsNoBackup
+        ? `service ${nameOf(service)} has the label skep.backup.none. Remove that, or use swarm volume backup`
+        : `service ${nameOf(service)} has no backup schedule. Set the label skep.backup.schedule or swarm update --backup-schedule, or use swarm volume backup`,
+    );
+  const coverage = new Coverage(view);
+  const savers = [...new Set(coverage.setsWith(service).map((set) => set.service))];
+  if (savers.length === 0)
+    throw failedPrecondition(`no replica of service ${nameOf(service)} has a local volume`);
+  const sets = savers.flatMap((saver) => coverage.setsOf(saver));
+  const volumes = sets
+    .filter(({ nodeId }) => view.node.get(nodeId))
+    .flatMap(({ nodeId, volumes: own }) => own.map((volume) => ({ nodeId, volume })));
+  const writers = writersOf(modules, volumes).map(({ serviceId }) => view.service.get(serviceId));
+  mustOwnServices(modules, [...savers, ...writers]);
+  return savers;
 }
 
 /** Stores the operation for a request, and follows it to its end. */
@@ -122,18 +151,16 @@ export async function performWork(
     case "backUpService": {
       const service = view.service.resolve(work.backUpService.service);
       mustOwnServices(modules, [service]);
-      if (!service.spec?.volumeBackup)
-        throw failedPrecondition(
-          `service ${nameOf(service)} has no backup schedule. Set the label skep.backup.schedule, or use swarm volume backup`,
-        );
       // It runs with the rights of the schedule, which the caller could set anyway.
-      return operations.perform(
-        {
-          ...backupOf(service, modules.team ? "team" : "user"),
-          isForced: work.backUpService.force,
-        },
-        client,
-      );
+      for (const saver of saversOf(service, modules))
+        await operations.perform(
+          {
+            ...backupOf(saver, modules.team ? "team" : "user"),
+            isForced: work.backUpService.force,
+          },
+          client,
+        );
+      return;
     }
     case "drillService": {
       const service = view.service.resolve(work.drillService.service);

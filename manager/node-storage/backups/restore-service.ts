@@ -1,6 +1,6 @@
 /** Restores a set of scheduled backups over the volumes of a service's replicas. */
 import { parseBackupId } from "../../../contract/backup-id.ts";
-import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { nameOf, ownerOf } from "../../../model/owner.ts";
 import { isLost, isWanted } from "../../../model/task-state.ts";
@@ -16,29 +16,42 @@ import type {
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { tasksInSlot } from "../../store/volume-lookup.ts";
-import { putHolds, releaseHolds } from "../holds.ts";
+import { mustNotBeHalfRestored, putHolds, releaseHolds } from "../holds.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
 import { warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { inUseBy } from "../records/needs.ts";
-import { leaseReplica, mustBeHoldable, mustStayAvailable, untilRunsAgain } from "../replicas.ts";
+import {
+  canBeHeld,
+  leaseReplica,
+  mustBeHoldable,
+  mustStayAvailable,
+  untilRunsAgain,
+} from "../replicas.ts";
 import { mustOwnAlone } from "../team-scope.ts";
 import type { Attempt } from "./attempt.ts";
-import { findBackups } from "./catalog.ts";
+import { findBackups, type Catalog } from "./catalog.ts";
 import { fillFromSets } from "./fill-set.ts";
 import { underAllNames } from "./former-names.ts";
-import { replicaVolumesOf, type ReplicaVolumes } from "./replica-volumes.ts";
+import { Coverage, replicaVolumesOf, type ReplicaVolumes } from "../../store/backup-coverage.ts";
+import { isImageVolume } from "../../../contract/image-volume.ts";
 import { commitIncoming, noteRestore, refreshRecords } from "./restore.ts";
 import { hasUnknownOrigin, madeAtMs, newestFirst } from "./retention.ts";
 import { chooseFiles, completeAmong, misfitOf } from "../../../model/backup-sets.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
+import { imageLabelsOf } from "./recover-plan.ts";
 
 /** `SlotHold.is_pinned`; see `Store.heldBack`. */
 const PIN_FIELD = "SlotHold.660";
 
 type Candidates = Map<PlacedVolume, readonly StoredBackup[]>;
+
+interface ChosenSet {
+  readonly own: ReplicaVolumes;
+  readonly files: Candidates;
+}
 
 function replicasToRestore(
   service: Service,
@@ -46,10 +59,6 @@ function replicasToRestore(
   { store, nodes }: DataModules,
 ): readonly ReplicaVolumes[] {
   const name = nameOf(service);
-  if (service.spec?.mode !== "replicated")
-    throw failedPrecondition(
-      `service ${name} is not replicated. Restore each volume with "swarm volume backups save" and "swarm volume restore"`,
-    );
   const replicas = replicaVolumesOf(store.view, service).filter(
     (own) => slot === 0 || own.slot === slot,
   );
@@ -59,7 +68,8 @@ function replicasToRestore(
       `${slot === 0 ? name : `${name}.${slot}`} does not exist, or has no local volumes. Next: swarm volume ls`,
     );
   const lost = replicas.find(({ nodeId }) => isLost(store.view.node.get(nodeId)));
-  if (!lost) return replicas;
+  // The nodes of a global service are restored one by one, so one that is down holds up no other.
+  if (!lost || lost.slot === 0) return replicas;
   const node = nodes.nameOf(lost.nodeId);
   throw failedPrecondition(
     `the volumes of ${name}.${lost.slot} are on node ${node}, which is down. If it is lost: swarm volume recover ${shellWord(node)}`,
@@ -73,6 +83,7 @@ function filesFor(
   which: RestoreOperation,
   { all, view }: { readonly all: readonly StoredBackup[]; readonly view: StoreView },
 ): Candidates {
+  const sets = new Coverage(view).setsWith(service).filter(({ nodeId }) => nodeId === own.nodeId);
   const [team] = view.team.named(ownerOf(service.spec));
   const isMeant = (file: StoredBackup, volume: VolumeName): boolean => {
     const name = parseBackupId(file.id);
@@ -82,16 +93,21 @@ function filesFor(
       hasUnknownOrigin(file) ||
       file.teamId === (team?.id ?? "") ||
       (copy?.isBound && file.teamId === "");
-    // What was saved under a former name may be another service's by now.
+    const savedAs = sets.filter(({ volumes }) => volumes.some((one) => one.name === volume.name));
+    const hasName = [{ service, place: own.place }, ...savedAs].some(
+      (one) => name?.service === nameOf(one.service) && name.slot === one.place,
+    );
+    // What was saved under any other name may be another service's, unless it has the lineage of this data.
     const isOwn =
-      (name?.service === nameOf(service) && (isOfOwner || which.isExact)) ||
+      (hasName && (isOfOwner || which.isExact)) ||
       (file.dataId !== "" && file.dataId === copy?.dataId);
     // Before sets, the volumes of a replica were saved one after the other, so none has the exact time of another.
     const isInTime =
       which.isExact && file.setVolumes.length > 0
         ? madeAtMs(file) === which.latestMs
         : madeAtMs(file) <= which.latestMs;
-    return isOwn && name?.slot === own.place && name.volume === volume.name && isInTime;
+    const isInPlace = which.place === "" || which.place === name?.slot;
+    return isOwn && name?.volume === volume.name && isInTime && isInPlace;
   };
   const candidates: Candidates = new Map(
     own.volumes.map((volume) => [
@@ -104,8 +120,13 @@ function filesFor(
     (file) => !which.isExact || madeAtMs(file) === which.latestMs,
   );
   for (const [to, files] of candidates) {
+    // Earlier releases did not save the volumes of images, and an earlier image may not have had this one.
+    if (isFound && !chosen.has(to) && isImageVolume(to.volume.name)) {
+      candidates.delete(to);
+      continue;
+    }
     if (!chosen.has(to) || !isFound) {
-      const text = `${nameOf(service)}.${own.slot} has no such backup of volume ${to.volume.name}. Next: swarm volume backups`;
+      const text = `${nameOf(service)}.${own.place} has no such backup of volume ${to.volume.name}. Next: swarm volume backups`;
       throw new SwarmError("not-found", text);
     }
     candidates.set(
@@ -128,17 +149,24 @@ function idleOn(
     const copy = view.volumeCopy.get(copyId(nodeId, volume));
     for (const claim of copy ? inUseBy(view, copy) : []) {
       const [service] = view.service.named(claim.service);
-      if (service?.spec?.mode !== "replicated") continue;
+      if (!service || !canBeHeld(store, replicaOf(service, claim.slot))) continue;
       if (held.some((one) => one.serviceId === service.id && one.slot === claim.slot)) continue;
       const replica = replicaOf(service, claim.slot);
       const isStopped = service.holds.some(
         (hold) => hold.slot === claim.slot && hold.nodeId !== "",
       );
-      const isWaiting = isStopped || tasksInSlot(view, replica).some(isWanted);
+      // The hold of a global service always names its node.
+      const isWaiting = claim.slot === 0 || isStopped || tasksInSlot(view, replica).some(isWanted);
       idle.set(replicaKey(claim), { ...replica, nodeId: isWaiting ? nodeId : "" });
     }
   }
   return [...idle.values()];
+}
+
+/** A global service has one hold. That of a node which is half restored must not be replaced by another node's. */
+function mustNotBeHeldElsewhere(replicas: readonly Task[], { store }: DataModules): void {
+  const global = replicas.filter(({ slot }) => slot === 0);
+  mustNotBeHalfRestored(store.view, global);
 }
 
 /** An older manager would drop the pin, and start the replica on a part of its set. */
@@ -163,7 +191,9 @@ function pinnedOn(volumes: readonly PlacedVolume[], { store }: DataModules): rea
     const slots = replicaVolumesOf(store.view, service)
       .filter(isRestored)
       .map(({ slot }) => slot);
-    const holds = service.holds.filter(({ slot, isPinned }) => isPinned && slots.includes(slot));
+    const holds = service.holds
+      .filter(({ slot, isPinned }) => isPinned && slots.includes(slot))
+      .filter(({ slot, nodeId }) => slot > 0 || volumes.some((one) => one.nodeId === nodeId));
     return holds.map(({ slot, nodeId }) => ({ ...replicaOf(service, slot), nodeId }));
   });
 }
@@ -190,32 +220,103 @@ export async function restoreService(
   modules: DataModules,
   client: Attempt,
 ): Promise<void> {
-  const { store, clock, nodes } = modules;
+  const { store, clock } = modules;
   if (which.isDone) return;
   const service = store.view.service.get(serviceId);
   if (!service) throw new SwarmError("cancelled", `service ${subject} was removed`);
   // Without its user, a restore only finishes what it has begun. Otherwise it could undo hours of later writes.
-  const isPinned = ({ slot }: ReplicaVolumes): boolean =>
-    service.holds.some((hold) => hold.slot === slot && hold.isPinned);
+  const isPinned = ({ slot, nodeId }: ReplicaVolumes): boolean =>
+    service.holds.some(
+      (hold) => hold.slot === slot && hold.isPinned && (slot > 0 || hold.nodeId === nodeId),
+    );
   const meant = replicasToRestore(service, which, modules);
   const replicas = meant.filter((own) => client.hasClient || isPinned(own));
   if (replicas.length === 0) return await giveUp(meant, modules);
   // 1. Choose the sets and check. A refusal here has changed nothing.
   mustBePinnable(replicas, modules);
-  const { backups, unasked } = await underAllNames(modules, service, (name) =>
-    findBackups(modules, name, client.signal),
-  );
+  const read = (name: string): Promise<Catalog> => findBackups(modules, name, client.signal);
+  // The swarm's schedule may have saved a shared volume under the name of any service that had it then.
+  const { backups, unasked } = service.spec?.volumeBackup
+    ? await underAllNames(modules, service, read)
+    : await read("");
   for (const { reason } of unasked) warn(client, `There may be other backups, but ${reason}.`);
   const all = newestFirst(completeAmong(backups), clock.now());
-  const sets = replicas.map((own) => ({
+  const choose = (own: ReplicaVolumes): ChosenSet => ({
     own,
     files: filesFor(own, service, which, { all, view: store.view }),
-  }));
+  });
+  if (replicas.every(({ slot }) => slot > 0))
+    return await exchange(
+      subject,
+      replicas.map(choose),
+      { ...which, isDone: true },
+      modules,
+      client,
+    );
+  // A global service has one hold, so a node that is half restored comes first.
+  const inTurn = replicas.toSorted((a, b) => Number(isPinned(b)) - Number(isPinned(a)));
+  const lacking = await restoreNodes(
+    inTurn,
+    choose,
+    (set) => exchange(subject, [set], which, modules, client),
+    modules,
+  );
+  // A named set is of one node.
+  const isWhole = which.place === "" ? lacking.length === 0 : lacking.length < replicas.length;
+  if (!isWhole)
+    throw new SwarmError(
+      "cancelled",
+      `${replicas.length - lacking.length} of ${replicas.length} nodes were restored:\n  ${lacking.join("\n  ")}`,
+    );
+  if (which.place === "" && replicas.length < meant.length)
+    await giveUp(
+      meant.filter((own) => !replicas.includes(own)),
+      modules,
+    );
+}
+
+/** Restores the nodes of a global service one after the other. Returns why some could not even begin. */
+async function restoreNodes(
+  replicas: readonly ReplicaVolumes[],
+  choose: (own: ReplicaVolumes) => ChosenSet,
+  restore: (set: ChosenSet) => Promise<void>,
+  modules: DataModules,
+): Promise<readonly string[]> {
+  const lacking: string[] = [];
+  for (const own of replicas) {
+    let set: ChosenSet;
+    try {
+      if (isLost(modules.store.view.node.get(own.nodeId))) throw failedPrecondition("it is down");
+      set = choose(own);
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      lacking.push(`node ${modules.nodes.nameOf(own.nodeId)}: ${error.message}`);
+      continue;
+    }
+    await restore(set);
+  }
+  return lacking;
+}
+
+/** Gives the replicas their sets, at one moment. `result` is stored when they are released. */
+async function exchange(
+  subject: string,
+  sets: readonly ChosenSet[],
+  result: RestoreOperation,
+  modules: DataModules,
+  client: Attempt,
+): Promise<void> {
+  const { store, clock, nodes } = modules;
+  for (const { own, files } of sets)
+    for (const { name } of own.volumes)
+      if (![...files.keys()].some(({ volume }) => volume.name === name))
+        warn(client, `Volume ${name} stays as it is, because it has no such backup.`);
   const volumes = sets.flatMap(({ files }) => [...files.keys()]);
   const users = (): readonly Task[] => [...new Set(volumes.flatMap((to) => tasksOn(modules, to)))];
   for (const to of volumes) mustOwnAlone(modules, to);
   const pinned = pinnedOn(volumes, modules);
   for (const task of users()) mustBeHoldable(modules, task);
+  mustNotBeHeldElsewhere(idleOn(volumes, pinned, modules), modules);
   mustStayAvailable(modules, users());
 
   using stopped = new StoppedReplicas(modules, client);
@@ -231,7 +332,7 @@ export async function restoreService(
       for (const { own, files } of sets) {
         const filled = await fillFromSets(files, modules, client);
         for (const [to, file] of filled) restored.set(to, file);
-        const misfit = misfitOf(`${subject}.${own.slot}`, [...filled.values()]);
+        const misfit = misfitOf(`${subject}.${own.place}`, [...filled.values()]);
         if (misfit !== "") warn(client, misfit);
       }
       for (const to of volumes) mustOwnAlone(modules, to);
@@ -246,7 +347,11 @@ export async function restoreService(
       client.mustFinish();
       await client.record((tx) => putHolds(tx, held, "pinned"));
       for (const [to, file] of restored) {
-        await commitIncoming(to, { overwrite: true }, modules, client);
+        const labels = imageLabelsOf(
+          store.view,
+          store.view.volumeCopy.get(copyId(to.nodeId, to.volume)),
+        );
+        await commitIncoming(to, { overwrite: true, labels }, modules, client);
         await noteRestore(
           {
             ...to,
@@ -272,7 +377,7 @@ export async function restoreService(
   for (const nodeId of new Set(volumes.map((to) => to.nodeId)))
     await refreshRecords(modules, nodeId, client);
   // Once a replica may write again, the restore must never be repeated. So both are one write.
-  await client.record((tx) => releaseHolds(tx, held), { restore: { ...which, isDone: true } });
+  await client.record((tx) => releaseHolds(tx, held), { restore: result });
   for (const task of held.filter(({ nodeId }) => nodeId !== ""))
     await untilRunsAgain(modules, { task, nodeId: task.nodeId }, client).catch((error: unknown) => {
       if (!client.signal.aborted)

@@ -21,6 +21,7 @@ import {
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { keptOf, type Dated, type Policy } from "./kept-sets.ts";
+import { ruleOf } from "../../store/backup-coverage.ts";
 
 /** When the backup was made, by the leader's clock at that time. */
 export function madeAtMs({ id }: StoredBackup): number {
@@ -40,9 +41,13 @@ export function newestFirst(
  * The time beyond which a backup of these services counts as old and wrongly dated. There is none if the last scheduled
  * backup is itself dated in the future: this clock is behind the one that made it, and none was made since.
  */
-export function latestPlausibleMs(services: readonly Service[], nowMs: number): number {
+export function latestPlausibleMs(
+  view: StoreView,
+  services: readonly Service[],
+  nowMs: number,
+): number {
   const isBehind = services.some(
-    ({ spec, backupStatus }) => spec?.volumeBackup && (backupStatus?.madeAtMs ?? 0) > nowMs,
+    (service) => ruleOf(view, service) && (service.backupStatus?.madeAtMs ?? 0) > nowMs,
   );
   return isBehind ? Infinity : nowMs;
 }
@@ -109,7 +114,8 @@ export function retentionOf(
   };
   const isKept = (file: StoredBackup): boolean => mayBeLastSound(view, service, file, nowMs);
   const policy = { counts: countsOf(rule), timeZone: rule.timeZone, minAgeMs: 0, nowMs };
-  return { ...policy, changedAtMs: ruleChangedAtMs(service), made, lostOn, isKept };
+  const [cluster] = view.cluster.all();
+  return { ...policy, changedAtMs: ruleChangedAtMs(service, cluster), made, lostOn, isKept };
 }
 
 /** The replica and the volume of a backup. */

@@ -1,6 +1,5 @@
 /** Which backups of services are due. */
 import { isDue } from "../../../lib/schedule.ts";
-import { scheduleSetAtMs } from "../../../model/backup-schedule.ts";
 import { nameOf } from "../../../model/owner.ts";
 import {
   DataOperationPhase as Phase,
@@ -8,7 +7,7 @@ import {
   type Service,
 } from "../../../proto/generated.ts";
 import type { DataModules } from "../modules.ts";
-import { replicaVolumesOf } from "./replica-volumes.ts";
+import { Coverage, ruleOf } from "../../store/backup-coverage.ts";
 import type { Run } from "./schedule-loop.ts";
 import type { Isolation } from "../../store/isolation.ts";
 
@@ -31,18 +30,25 @@ export function* dueBackups(
   for (const one of all)
     if (one.kind === "backup" && isLater(one, latest.get(one.serviceId)))
       latest.set(one.serviceId, one);
-  const scheduled = [...store.view.service.all()].filter(({ spec }) => spec?.volumeBackup);
+  const { view } = store;
+  const scheduled = [...view.service.all()].filter((service) => ruleOf(view, service));
+  const coverage = new Coverage(view);
   const needsBackup = (service: Service): boolean => {
-    const rule = service.spec?.volumeBackup;
+    const rule = ruleOf(view, service);
+    const isOwn = Boolean(service.spec?.volumeBackup);
     const last = latest.get(service.id);
     if (!rule || last?.phase === Phase.RUNNING) return false;
+    // One that waits for its turn keeps its place, or the last in a long queue would never get there.
+    if (!isOwn && last?.phase === Phase.WAITING && last.attempts === 0) return false;
     const lastMs = last?.dueAtMs ?? service.backupStatus?.triedAtMs;
-    if (!isDue({ rule, lastMs, setAtMs: scheduleSetAtMs(service) }, clock.now())) return false;
-    // One that was created stopped has no data yet.
-    return !service.spec?.stopped || replicaVolumesOf(store.view, service).length > 0;
+    if (!isDue({ rule, lastMs, setAtMs: coverage.setAtMs(service) }, clock.now())) return false;
+    // One that was created stopped has no data yet, and most services that the swarm's schedule applies to never have any.
+    return (isOwn && !service.spec?.stopped) || coverage.setsOf(service).length > 0;
   };
-  for (const service of scheduled)
-    if (isolation.attempt(service.id, () => needsBackup(service))) yield backupOf(service);
+  // The store changes between two runs, so all are found before the first begins.
+  yield* scheduled
+    .filter((service) => isolation.attempt(service.id, () => needsBackup(service)))
+    .map(backupOf);
 }
 
 /** By the versions in the store, which no clock affects. Operations that are not stored are listed in their order. */

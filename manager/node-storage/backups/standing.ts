@@ -16,6 +16,7 @@ import {
   retentionOf,
   type Retention,
 } from "./retention.ts";
+import { ruleOf } from "../../store/backup-coverage.ts";
 
 /** The names whose backups expire by the service's rule. A former name that another service has taken is that one's. */
 export function ownNamesOf(view: StoreView, service: Service): readonly string[] {
@@ -38,10 +39,10 @@ export function* retentionsIn(
   const byName = groupBy(files, ({ id }) => parseBackupId(id)?.service ?? "");
   for (const [name, current] of byName) {
     const [service] = view.service.named(name);
-    const rule = service?.spec?.volumeBackup;
-    if (!rule) continue;
+    const rule = ruleOf(view, service);
+    if (!service || !rule) continue;
     // A clock that is behind must not take the latest set for the oldest.
-    const latestMs = latestPlausibleMs([service], nowMs);
+    const latestMs = latestPlausibleMs(view, [service], nowMs);
     const byVolume = groupBy(newestFirst(completeAmong(current), latestMs), directoryOf);
     const made = [...byVolume.values()].map(([newest]) => newest);
     const own = ownNamesOf(view, service).flatMap((one) => byName.get(one) ?? []);

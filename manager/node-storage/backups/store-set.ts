@@ -13,12 +13,13 @@ import { Backup, type Scheduled } from "./back-up.ts";
 import { removeFile, type Catalog, type BackupNode } from "./catalog.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { isTrusted, rankKeepers } from "./keepers.ts";
-import type { ReplicaVolumes } from "./replica-volumes.ts";
+import type { ReplicaVolumes } from "../../store/backup-coverage.ts";
 import { expired, retentionOf } from "./retention.ts";
 import { ownNamesOf } from "./standing.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
 import { SetWriter } from "./set-writer.ts";
 import type { Source } from "./transfer.ts";
+import { replicasOn } from "./writers.ts";
 
 export interface DueSet {
   readonly service: string;
@@ -124,7 +125,7 @@ export class ScheduledSet {
     const how = {
       passphrase,
       isEncrypted: passphrase !== undefined,
-      isBrief: rule.stop || rule.pause,
+      isBrief: rule.stop || rule.pause || Boolean(scheduled.isOfSwarm),
     };
     let first: BackupNode | undefined;
     let writer: SetWriter | undefined;
@@ -143,7 +144,8 @@ export class ScheduledSet {
     };
     const read = async (source: Source): Promise<void> => {
       // The volumes are leased by now, so no restore is changing them.
-      mustNotBeHalfRestored(modules.store.view, [scheduled.replica]);
+      const sharers = scheduled.isOfSwarm ? replicasOn(modules.store.view, volumes) : [];
+      mustNotBeHalfRestored(modules.store.view, [scheduled.replica, ...sharers]);
       // A set is dated by the moment that it holds.
       set ??= this.#describe(volumes, how.isEncrypted);
       for (const file of set.filter((one) => volumeOf(one) === source.volume.name))
@@ -154,6 +156,7 @@ export class ScheduledSet {
       await backup.make(read, prepare).catch((error: unknown) => {
         if (client.signal.aborted || writer?.readCount !== volumes.length || !isSwarmError(error))
           throw error;
+        if (error.details.reason === "files-changed") throw error;
         // With all volumes read, only a later step has failed, such as the start of the replica. The set counts.
         this.startError = new SwarmError(error.code, `the set was stored, but ${error.message}`);
       });

@@ -154,7 +154,13 @@ export function mustBeMovable(modules: DataModules, group: Group): void {
         `${name}${shares} is stopped or a job, which can be moved only when all managers are upgraded. Next: swarm info`,
       );
   }
-  for (const task of heldTasks(group)) mustBeHoldable(modules, task);
+  for (const task of heldTasks(group)) {
+    if (task.slot === 0)
+      throw failedPrecondition(
+        `${replicaName(task)} cannot be stopped: it does not belong to a replicated service`,
+      );
+    mustBeHoldable(modules, task);
+  }
   mustStayAvailable(modules, heldTasks(group));
   if (group.copied.length === 0 && heldTasks(group).length === 0)
     throw failedPrecondition(`${first?.name} does not run, and has no volume that can be copied`);

@@ -39,7 +39,7 @@ import type { StoreView } from "../../store/tables.ts";
 import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
 import type { CopyDraft, Moment } from "./copy-draft.ts";
 import { TEAM_ID_LABEL } from "../../../model/data/volume-access.ts";
-import { isImageVolume } from "../../../contract/image-volume.ts";
+import { IMAGE_PATH_LABEL, isImageVolume } from "../../../contract/image-volume.ts";
 
 export const RECORD_CHANGES_MAX = 250;
 
@@ -65,7 +65,17 @@ function found(copy: VolumeCopy, listed: NodeVolume, { newId }: Moment): VolumeC
   // Backups of new data must not displace those of the deleted data.
   const dataId = isDeleted(copy) && !isEmpty ? newId() : copy.dataId;
   const owner = copy.owner || (labels[STACK_LABEL] ?? "");
-  const next = { ...copy, owner, dataId, isPresent: true, isEmpty, isRemote, instanceId };
+  const imagePath = (isImageVolume(copy.name) && labels[IMAGE_PATH_LABEL]) || copy.imagePath;
+  const next = {
+    ...copy,
+    owner,
+    dataId,
+    imagePath,
+    isPresent: true,
+    isEmpty,
+    isRemote,
+    instanceId,
+  };
   // Nothing was left behind in a copy that a task has never filled.
   const hasNothing = isRemote || (isEmpty && copy.lastUsedAtMs === 0);
   return hasNothing ? withClaims(next, activeClaims(next)) : next;

@@ -10,7 +10,7 @@ import {
 } from "../../../model/data/copy-state.ts";
 import { canListVolumes } from "../../../model/data/locator.ts";
 import { hasFeature } from "../../../model/node-features.ts";
-import { isNodeOwn } from "../../../model/data/volume-copies.ts";
+import { isNodeOwn, type Replica } from "../../../model/data/volume-copies.ts";
 import { generationsDigest, volumesDigest } from "../../../proto/volumes-digest.ts";
 import { ChangeKind, type Inventory, type Task } from "../../../proto/generated.ts";
 import { decidedBy, type Occasion } from "../../store/asker.ts";
@@ -27,6 +27,7 @@ import { neededBy } from "./needs.ts";
 import { noteReport, RECORD_CHANGES_MAX, rejoined, type NodeReport } from "./node-report.ts";
 import { RestoredRecords } from "./restored-records.ts";
 import { hasNewUse, noteUse } from "./task-use.ts";
+import { mayHaveBackups } from "../../store/backup-coverage.ts";
 
 /** The field of `StoreObject` with a record. */
 const RECORD_FIELD = "StoreObject.12";
@@ -297,19 +298,22 @@ export class VolumeRecords implements Controller {
 
   /**
    * Drops the records of deleted copies that no service needs, and those on removed nodes. Records claimed by a replica
-   * that could run elsewhere are kept, for a recreated service and for recovery from backups, or pass to their machine if
+   * that could run elsewhere or has backups are kept, for a recreated service and for recovery from backups, or pass to their machine if
    * it has joined again.
    */
   #dropUnneeded(tx: Transaction): boolean {
     const draft = new CopyDraft(tx.view);
     const all = [...tx.view.volumeCopy.all()];
+    const endsWithNode = ({ service, slot }: Replica): boolean =>
+      slot === 0 &&
+      ![...tx.view.service.named(service)].some((one) => mayHaveBackups(tx.view, one));
     const removed = new Set(
       all.filter(({ nodeId }) => !tx.view.node.get(nodeId)).map(({ instanceId }) => instanceId),
     );
     for (const copy of all) {
       const isUnneeded = isDeleted(copy)
         ? neededBy(tx.view, copy).length === 0
-        : copy.claims.every(({ slot }) => slot === 0) && !tx.view.node.get(copy.nodeId);
+        : !tx.view.node.get(copy.nodeId) && copy.claims.every(endsWithNode);
       if (isUnneeded) draft.remove(copy);
       else if (removed.has(copy.instanceId)) draft.put(rejoined(copy, draft));
       if (draft.size >= RECORD_CHANGES_MAX) break;

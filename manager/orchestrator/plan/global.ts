@@ -24,9 +24,11 @@ export function planGlobal(
   draft: Draft,
   view: StoreView,
 ): void {
+  if (planNodeHolds(ctx, slots, draft, view)) return;
   const kept: Slot[] = [];
   const resting: Slot[] = [];
   for (const node of view.node.all()) {
+    if (ctx.service.holds.some(({ nodeId }) => nodeId === node.id)) continue;
     const slot = slotAt(slots, BY_NODE, node.id);
     const own = contextAt(ctx, slot);
     if (!belongsOn(own, node)) leave(own, slot, node, draft);
@@ -37,6 +39,31 @@ export function planGlobal(
   }
   for (const slot of slots.values()) if (!view.node.get(slot.nodeId)) forget(slot, draft);
   reconcileSlots(ctx, { ...unsorted(kept), resting }, draft);
+}
+
+/**
+ * Stops the task of a node that is held, and starts it again once the hold is released.
+ * @returns whether the service's holds have changed, so that nothing else may write it in this step
+ */
+function planNodeHolds(
+  ctx: ServiceContext,
+  slots: ServiceSlots["slots"],
+  draft: Draft,
+  view: StoreView,
+): boolean {
+  const { service } = ctx;
+  for (const { nodeId, isReleased } of service.holds) {
+    const slot = slotAt(slots, BY_NODE, nodeId);
+    const node = view.node.get(nodeId);
+    const own = contextAt(ctx, slot);
+    if (!isReleased)
+      for (const task of slot.wanted) stop(ctx, slot, { cause: "copy", task, minimum: 0 }, draft);
+    else if (node && slot.wanted.length === 0 && belongsOn(own, node)) placeTask(own, slot, draft);
+  }
+  const holds = service.holds.filter((hold) => !hold.isReleased && view.node.get(hold.nodeId));
+  if (holds.length === service.holds.length) return false;
+  draft.updateService({ ...service, holds });
+  return true;
 }
 
 /** Stops the tasks of a node that the service no longer belongs on. They have no successor, but the service may have a limit. */

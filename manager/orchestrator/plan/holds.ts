@@ -21,6 +21,8 @@ import { BY_NUMBER, slotAt, type Slots } from "./slot.ts";
 export function planHolds(ctx: ServiceContext, slots: Slots, draft: Draft): boolean {
   const { service } = ctx;
   for (const { slot: number, nodeId, isReleased } of service.holds) {
+    // That of a global service gets here only while the service is stopped, so it has nothing to stop or to start.
+    if (number === 0) continue;
     const slot = slotAt(slots, BY_NUMBER, number);
     // The rule was asked about the service's limit when the hold was taken, and a user may have overruled that.
     for (const task of isReleased ? [] : slot.wanted)

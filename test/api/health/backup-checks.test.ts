@@ -189,7 +189,24 @@ describe("the finding volumes-without-backup", () => {
     assert.deepEqual(others, []);
     assert.equal(only?.Level, "note");
     assert.match(only.Evidence, /^pgdata \(db\), pages \(wiki\)\. .*skep\.backup\.none=true$/);
-    assert.match(only.Next, /^swarm service update --label-add 'skep\.backup\.schedule=.* db$/);
+    assert.match(only.Evidence, /swarm service update --label-add 'skep\.backup\.schedule=.* db\./);
+    assert.equal(only.Next, "swarm update --backup-schedule '0 3 * * *'");
+  });
+
+  it("includes the volumes of images, and leaves out what the swarm's schedule saves", () => {
+    const ofImage = service("db", { BackupCoverage: { ImageVolumes: ["db.1.data.skep-image"] } });
+    assert.match(unsaved(ofImage)[0]?.Evidence ?? "", /^db\.1\.data\.skep-image \(db\)/);
+    const BackupCoverage = { Schedule: "0 3 * * *", SavedWith: ["app"] };
+    assert.deepEqual(findingsDuring([], { ...mounting("cron", "files"), BackupCoverage }), []);
+  });
+
+  it("gives way to a finding about what no schedule can save", () => {
+    const [only] = findingsDuring(
+      [],
+      service("db", { BackupCoverage: { OutOfReach: ["/srv/db"] } }),
+    );
+    assert.equal(only?.Code, "data-not-backed-up");
+    assert.match(only.Evidence, /^\/srv\/db \(db\)/);
   });
 
   it("names ten services, and counts the others", () => {

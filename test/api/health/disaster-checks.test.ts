@@ -86,7 +86,6 @@ describe("the finding not-off-site", () => {
     assert.deepEqual(finding?.Evidence.split(". Move")[0]?.split(", "), [
       "the volume new-data (new: no backup yet)",
       "the volume db-data (db: its last backup is not off-site yet)",
-      "the volume results (job: no backup can be scheduled)",
       "the image shop:1",
       "the bind mount /srv/files (files)",
       "the volume a on rexray (files)",

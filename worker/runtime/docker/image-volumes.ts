@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { posix } from "node:path";
 import type {
@@ -9,7 +8,7 @@ import type {
 } from "dockerode";
 import { CONTAINER_LABEL } from "../../../contract/api/extra-containers.ts";
 import { STACK_LABEL, TASK_ID_LABEL } from "../../../contract/api/labels.ts";
-import { IMAGE_PATH_LABEL, imageVolumeName } from "../../../contract/image-volume.ts";
+import { IMAGE_PATH_LABEL } from "../../../contract/image-volume.ts";
 import { isAnonymousName } from "../../../contract/local-volume.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { failedPrecondition, onCode, unavailable } from "../../../lib/errors.ts";
@@ -24,10 +23,7 @@ import type { ContainerView } from "./container-view.ts";
 import type { DockerModules } from "./docker-modules.ts";
 import { engineCall } from "./engine-client.ts";
 import { EngineVolumeStore } from "./volume-store.ts";
-
-/** How much of a container's name and path a volume's name shows. The digest tells the rest apart. */
-const SHOWN_CHARS = 40;
-const DIGEST_CHARS = 8;
+import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 
 type Modules = Pick<DockerModules, "docker" | "clock" | "log" | "startingVolumes">;
 
@@ -139,10 +135,7 @@ export class ImageVolumes {
 
   #nameAt(target: string): string {
     const container = this.#task.annotations?.labels[CONTAINER_LABEL] ?? "";
-    const shown = `${container}${target}`.replaceAll(/\W+/g, "-").slice(-SHOWN_CHARS);
-    const digest = createHash("sha256").update(`${container}:${target}`).digest("hex");
-    const place = `${shown.replace(/^-/, "")}-${digest.slice(0, DIGEST_CHARS)}`;
-    return imageVolumeName(this.#replica, place);
+    return imageVolumeAt(this.#replica, container, target);
   }
 
   #mountsOf({ Mounts, HostConfig: config }: ContainerInspectInfo): readonly Mounted[] {

@@ -185,10 +185,14 @@ export class Pauses {
     return [...this.#held].find(({ note }) => note.taskIds.includes(taskId));
   }
 
-  /** The running and paused containers of those tasks of the service that mount one of the volumes. */
+  /** The running and paused containers of those tasks of the services that mount one of the volumes. */
   async #containersOf(work: FreezeWork, signal: AbortSignal): Promise<readonly ContainerInfo[]> {
-    const filters = { label: [`com.docker.swarm.service.id=${work.serviceId}`] };
-    const all = await engineCall(() => this.#modules.docker.listContainers({ filters }), signal);
+    const all: ContainerInfo[] = [];
+    for (const id of [work.serviceId, ...work.otherServiceIds]) {
+      const filters = { label: [`com.docker.swarm.service.id=${id}`] };
+      const list = () => this.#modules.docker.listContainers({ filters });
+      all.push(...(await engineCall(list, signal)));
+    }
     const users = all.filter(({ Mounts }) =>
       Mounts.some(({ Name = "" }) => work.volumes.includes(Name)),
     );

@@ -19,7 +19,7 @@ import {
 import { runSchedule } from "../../../../manager/node-storage/backups/schedule-loop.ts";
 import { dueBackups } from "../../../../manager/node-storage/backups/schedule.ts";
 import { ScheduledSet } from "../../../../manager/node-storage/backups/store-set.ts";
-import { runReplicated } from "../../../../manager/orchestrator/service-modes.ts";
+import { runGlobal, runReplicated } from "../../../../manager/orchestrator/service-modes.ts";
 import { runScheduler } from "../../../../manager/scheduler/scheduler.ts";
 import { runController } from "../../../../manager/store/controller.ts";
 import { Leases } from "../../../../manager/node-work/leases.ts";
@@ -139,6 +139,7 @@ export class BackupWorld {
         ? [
             runSchedule(dueBackups, operations, modules, signal),
             runReplicated(modules, signal),
+            runGlobal(modules, signal),
             runScheduler(modules, signal),
             ...[modules.leases, modules.records, agents].map((one) =>
               runController(one, modules, signal),
@@ -329,7 +330,7 @@ export class BackupWorld {
 
   copy(nodeId: string, name: string): VolumeCopy {
     return (
-      this.store.view.volumeCopy.get(copyId(nodeId, volumeOf(name))) ??
+      this.store.view.volumeCopy.get(copyId(nodeId, { runtime: this.runtime, name })) ??
       assert.fail(`${nodeId} has no ${name}`)
     );
   }

@@ -8,6 +8,7 @@ import {
 } from "../../../../manager/node-storage/backups/retention.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import type { StoredBackup } from "../../../../proto/generated.ts";
+import { Tables } from "../../../../manager/store/tables.ts";
 
 const DAY_MS = 86_400_000;
 const NOW_MS = 10 * DAY_MS;
@@ -106,7 +107,11 @@ describe("the retention of backups", () => {
     const bestAfter = (day: number): number | undefined => {
       const spec = make("ServiceSpec", { volumeBackup: make("VolumeBackup") });
       const backupStatus = make("BackupStatus", { madeAtMs: day * DAY_MS });
-      const limitMs = latestPlausibleMs([make("Service", { spec, backupStatus })], NOW_MS);
+      const limitMs = latestPlausibleMs(
+        new Tables().view,
+        [make("Service", { spec, backupStatus })],
+        NOW_MS,
+      );
       return days(backupsOf(copy, [on(11), on(9)], limitMs))[0];
     };
     assert.deepEqual([11, 9].map(bestAfter), [11, 9]);

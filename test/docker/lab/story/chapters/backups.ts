@@ -15,7 +15,9 @@ export function backups(story: Story): void {
     it("follows the doctor's advice about backups, and deploys again", async () => {
       for (const volume of ["the database", "the uploads"]) {
         const findings = await story.findings();
-        const advice = findings.find(({ Code }) => Code === "volumes-without-backup")?.Next;
+        // The story keeps to schedules of single services, which renames and deployments have to carry along.
+        const note = findings.find(({ Code }) => Code === "volumes-without-backup");
+        const [, advice] = /only one service: (.*?)\. If /.exec(note?.Evidence ?? "") ?? [];
         assert.ok(advice, `no advice for ${volume}: ${JSON.stringify(findings)}`);
         await story.type(advice);
         story.scheduled = [...story.scheduled, advice.split(" ").at(-1) ?? ""];

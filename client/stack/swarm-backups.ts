@@ -1,0 +1,18 @@
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import { send, type Api } from "../api.ts";
+import { serviceName } from "../views/swarm.ts";
+import type { SwarmBackups } from "./planner/facts.ts";
+import { BACKUP_LABEL } from "./planner/settings.ts";
+
+/** The swarm's backup schedule. It is asked for only if a service has one of its own, which it could take over. */
+export async function readSwarmBackups(
+  api: Api,
+  deployed: readonly Service[],
+  earlier: readonly ServiceSpec[],
+): Promise<SwarmBackups | undefined> {
+  const covered = deployed.filter(({ BackupCoverage }) => BackupCoverage?.Schedule);
+  let schedule = covered[0]?.BackupCoverage?.Schedule;
+  if (!schedule && earlier.some(({ Labels }) => Labels?.[BACKUP_LABEL]))
+    schedule = (await send(api, "GET /info")).Swarm.Cluster?.Spec.Labels?.[BACKUP_LABEL];
+  return schedule ? { schedule, services: covered.map(serviceName) } : undefined;
+}

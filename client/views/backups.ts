@@ -1,0 +1,49 @@
+/** Which volumes of services have scheduled backups. */
+import type { Labels } from "../../contract/api/base-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import { serviceName } from "./swarm.ts";
+import { localVolumes } from "./volumes.ts";
+
+export const SWARM_SCHEDULE_COMMAND = "swarm update --backup-schedule '0 3 * * *'";
+
+/** How many services a text lists. */
+const NAMED_MAX = 10;
+
+export interface ServiceStorage {
+  readonly service: Service;
+  readonly volumes: readonly string[];
+}
+
+/** Whether the swarm whose spec has these labels backs up the services that have no setting of their own. */
+export function hasSwarmSchedule(labels: Labels | null | undefined): boolean {
+  return Boolean(labels?.["skep.backup.schedule"]);
+}
+
+/** Whether the service's own schedule or the swarm's saves its volumes. */
+export function isBackedUp({ Spec, BackupCoverage }: Service): boolean {
+  return Boolean(Spec.Labels?.["skep.backup.schedule"] ?? BackupCoverage?.Schedule);
+}
+
+/** The volumes that no schedule saves, and that no label declares to need none. */
+export function unsavedVolumes(services: readonly Service[]): readonly ServiceStorage[] {
+  const volumesOf = ({ Spec, BackupCoverage }: Service): readonly string[] => [
+    ...localVolumes(Spec),
+    ...(BackupCoverage?.ImageVolumes ?? []),
+  ];
+  const isSettled = (service: Service): boolean =>
+    isBackedUp(service) || service.Spec.Labels?.["skep.backup.none"] === "true";
+  const settled = new Set(services.filter(isSettled).flatMap(volumesOf));
+  return services
+    .map((service) => ({ service, volumes: volumesOf(service).filter((one) => !settled.has(one)) }))
+    .filter(({ volumes }) => volumes.length > 0);
+}
+
+/** `pgdata (db), pages (wiki)`. */
+export function storageText(all: readonly ServiceStorage[]): string {
+  const named = all
+    .slice(0, NAMED_MAX)
+    .map(({ service, volumes }) => `${volumes.join(", ")} (${serviceName(service)})`);
+  const more =
+    all.length > NAMED_MAX ? `, and those of ${all.length - NAMED_MAX} more services` : "";
+  return named.join(", ") + more;
+}

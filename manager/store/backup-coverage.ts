@@ -1,0 +1,191 @@
+/** Which schedule saves which volume, and in which set (docs/volume-backups.md). */
+import { isImageVolume } from "../../contract/image-volume.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { backupRuleOf, scheduleSetAtMs } from "../../model/backup-schedule.ts";
+import { hasFiles } from "../../model/data/copy-state.ts";
+import { isSharedCopy, storageOf } from "../../model/data/task-storage.ts";
+import { copyId, volumeKey } from "../../model/data/volume-copies.ts";
+import { nameOf, ownerOf } from "../../model/owner.ts";
+import type {
+  BackupCoverage,
+  Service,
+  VolumeBackup,
+  VolumeCopy,
+  VolumeName,
+} from "../../proto/generated.ts";
+import type { StoreView } from "./tables.ts";
+import { volumeLookupOf } from "./volume-lookup.ts";
+import { usesOf, type CopyUse } from "./volume-uses.ts";
+
+export interface ReplicaVolumes {
+  readonly slot: number;
+  /** The slot as it is written in the IDs of backups: for a global service, the id of the node. */
+  readonly place: string;
+  readonly nodeId: string;
+  readonly volumes: readonly VolumeName[];
+}
+
+/** The volumes that are saved at one moment, under the name of one replica of `service`. */
+export interface PlannedSet extends ReplicaVolumes {
+  readonly service: Service;
+}
+
+const copyOf = ({ nodeId, volume }: CopyUse): string => copyId(nodeId, volume);
+const replicaIn = ({ service, slot, nodeId }: CopyUse): string => `${service.id}/${slot}/${nodeId}`;
+
+/** The rule for the service's backups: its own, or the swarm's. */
+export function ruleOf(view: StoreView, service: Service | undefined): VolumeBackup | undefined {
+  const [cluster] = view.cluster.all();
+  return service && backupRuleOf(service, cluster);
+}
+
+/** Whether the service is being backed up, or once was. */
+export function mayHaveBackups(view: StoreView, service: Service | undefined): boolean {
+  return ruleOf(view, service) !== undefined || (service?.backupStatus?.madeAtMs ?? 0) > 0;
+}
+
+function setOf(saver: CopyUse, uses: readonly CopyUse[]): PlannedSet {
+  const { service, slot, nodeId } = saver;
+  const place = slot === 0 ? nodeId : String(slot);
+  return { service, slot, place, nodeId, volumes: uses.map(({ volume }) => volume) };
+}
+
+/** The volumes of each replica. A copy that several of them mount is listed once, with the lowest slot that has a task there. */
+export function replicaVolumesOf(view: StoreView, service: Service): readonly PlannedSet[] {
+  const once = [...groupBy(usesOf(view, service), copyOf).values()].map(([first]) => first);
+  return [...groupBy(once, replicaIn).values()].map((uses) => setOf(uses[0], uses));
+}
+
+/** The oldest service first, so that the name of a set stays when others join it. */
+function bySeniority(a: CopyUse, b: CopyUse): number {
+  const ageOf = ({ service }: CopyUse): number => service.meta?.createdAtMs ?? 0;
+  if (a.service.id === b.service.id) return a.slot - b.slot;
+  return ageOf(a) - ageOf(b) || (nameOf(a.service) < nameOf(b.service) ? -1 : 1);
+}
+
+/**
+ * Divides the copies into sets. Replicas that write to one copy get one set with all their volumes, so that each finds its data
+ * from one moment. Readers and other teams join no sets, or any tenant could make another's backups slow or fail.
+ * @param copies for each copy, its users
+ */
+function divided(copies: readonly (readonly CopyUse[])[]): readonly PlannedSet[] {
+  const seniors = new Map<string, CopyUse>();
+  const headOf = (use: CopyUse): CopyUse => {
+    let head = use;
+    for (let next; (next = seniors.get(replicaIn(head)));) head = next;
+    return head;
+  };
+  const homes = copies.flatMap((users) => {
+    const writers = users.filter(({ isWritten }) => isWritten);
+    const [home] = (writers.length > 0 ? writers : users).toSorted(bySeniority);
+    if (!home) return [];
+    const team = ownerOf(home.service.spec);
+    for (const writer of writers.filter(({ service }) => ownerOf(service.spec) === team)) {
+      const [a, b] = [headOf(home), headOf(writer)];
+      const [senior, junior] = bySeniority(a, b) <= 0 ? [a, b] : [b, a];
+      if (replicaIn(a) !== replicaIn(b)) seniors.set(replicaIn(junior), senior);
+    }
+    return home;
+  });
+  const bySet = groupBy(homes, (home) => replicaIn(headOf(home)));
+  return [...bySet.values()].map((uses) => setOf(headOf(uses[0]), uses));
+}
+
+/** Answers for one state of the store. It remembers what it has worked out, since many services may share a volume. */
+export class Coverage {
+  readonly #view: StoreView;
+  /** By service: the sets of all services that it is linked to through volumes. */
+  readonly #linked = new Map<string, readonly PlannedSet[]>();
+
+  constructor(view: StoreView) {
+    this.#view = view;
+  }
+
+  /** The sets that are made under the service's name. */
+  setsOf(service: Service): readonly PlannedSet[] {
+    return this.setsWith(service).filter((set) => set.service.id === service.id);
+  }
+
+  /** The sets that have volumes of the service. With the swarm's schedule, they may be another service's. */
+  setsWith(service: Service): readonly PlannedSet[] {
+    const view = this.#view;
+    if (service.spec?.volumeBackup) return replicaVolumesOf(view, service);
+    const own = new Set(ruleOf(view, service) ? usesOf(view, service).map(copyOf) : []);
+    if (own.size === 0) return [];
+    return (this.#linked.get(service.id) ?? this.#plan(service)).filter(({ nodeId, volumes }) =>
+      volumes.some((volume) => own.has(copyId(nodeId, volume))),
+    );
+  }
+
+  /** Since when the service's schedule counts. For the swarm's, that is not before the service had a volume. */
+  setAtMs(service: Service): number {
+    if (service.spec?.volumeBackup) return scheduleSetAtMs(service);
+    const [cluster] = this.#view.cluster.all();
+    const copies = service.backupStatus ? [] : this.#copiesOf(service);
+    const firstMs = Math.min(...copies.map(({ meta }) => meta?.createdAtMs ?? 0));
+    return Math.max(
+      cluster?.backupScheduleSetAtMs ?? 0,
+      service.meta?.createdAtMs ?? 0,
+      service.backupScheduleSetAtMs,
+      copies.length > 0 ? firstMs : 0,
+    );
+  }
+
+  /** What the service's spec does not show; null if there is nothing. */
+  of(service: Service): BackupCoverage | null {
+    const view = this.#view;
+    const { spec } = service;
+    const rule = ruleOf(view, service);
+    const [cluster] = view.cluster.all();
+    const sets = spec?.volumeBackup ? [] : this.setsWith(service);
+    const copies = this.#copiesOf(service);
+    const imageVolumes = copies.filter((copy) => isImageVolume(copy.name) && hasFiles(copy));
+    const { directories, shared } = storageOf(spec?.task);
+    const remote = copies.filter((copy) => isSharedCopy(copy, spec?.task)).map(({ name }) => name);
+    const outOfReach =
+      rule && cluster?.spec?.volumeBackup ? [...directories, ...shared, ...remote] : [];
+    if (sets.length + imageVolumes.length + outOfReach.length === 0) return null;
+    return {
+      swarmRule: sets.length > 0 ? (rule ?? null) : null,
+      setAtMs: this.setAtMs(service),
+      savers: [...new Set(sets.map((set) => nameOf(set.service)))],
+      imageVolumes: [...new Set(imageVolumes.map(({ name }) => name))],
+      outOfReach: [...new Set(outOfReach)],
+    };
+  }
+
+  #copiesOf(service: Service): readonly VolumeCopy[] {
+    const ids = new Set(usesOf(this.#view, service).map(copyOf));
+    return [...ids].flatMap((id) => this.#view.volumeCopy.get(id) ?? []);
+  }
+
+  #plan(first: Service): readonly PlannedSet[] {
+    const view = this.#view;
+    const lookup = volumeLookupOf(view);
+    const services = new Map([[first.id, first]]);
+    const volumes = new Set<string>();
+    const uses: CopyUse[] = [];
+    // The loop also visits the services that it adds.
+    for (const service of services.values())
+      for (const use of usesOf(view, service)) {
+        uses.push(use);
+        if (volumes.has(volumeKey(use.volume))) continue;
+        volumes.add(volumeKey(use.volume));
+        for (const other of lookup.mounting(use.volume))
+          if (ruleOf(view, other)) services.set(other.id, other);
+      }
+    // A service's own schedule saves all that it mounts.
+    const ownSets = [...services.values()]
+      .filter(({ spec }) => spec?.volumeBackup)
+      .flatMap((service) => replicaVolumesOf(view, service));
+    const isOpen = (users: readonly CopyUse[]): boolean =>
+      users.every((use) => {
+        const { spec } = use.service;
+        const copy = view.volumeCopy.get(copyOf(use));
+        return !spec?.volumeBackup && !(copy && isSharedCopy(copy, spec?.task));
+      });
+    const sets = [...ownSets, ...divided([...groupBy(uses, copyOf).values()].filter(isOpen))];
+    for (const id of services.keys()) this.#linked.set(id, sets);
+    return sets;
+  }
+}

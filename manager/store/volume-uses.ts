@@ -1,0 +1,100 @@
+/** Which replica of a service has its data in which copy of a local volume. */
+import { isImageVolume, ownerInName } from "../../contract/image-volume.ts";
+import {
+  imageOwnerOf,
+  imageVolumesOf,
+  mayMountImageVolume,
+} from "../../model/data/image-volumes.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
+import { activeClaims, namesCopy } from "../../model/data/volume-copies.ts";
+import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../model/data/volume-mounts.ts";
+import { nameOf } from "../../model/owner.ts";
+import { isCompleted, isWanted, stateOf } from "../../model/task-state.ts";
+import {
+  TaskState,
+  type Node,
+  type Service,
+  type Task,
+  type VolumeCopy,
+  type VolumeName,
+} from "../../proto/generated.ts";
+import type { StoreView } from "./tables.ts";
+import { tasksInSlot, volumeLookupOf } from "./volume-lookup.ts";
+
+export interface VolumeMount {
+  readonly volume: VolumeName;
+  readonly isWritten: boolean;
+}
+
+/** A copy of a volume, and a replica that uses it. */
+export interface CopyUse extends VolumeMount {
+  readonly service: Service;
+  readonly slot: number;
+  readonly nodeId: string;
+}
+
+/** The local volumes that the task is known to mount on `node`: those of its spec, and of its images. */
+export function mountsOf(task: Task, node: Node): readonly VolumeMount[] {
+  const { volumes, written } = storageOf(task.spec);
+  const named = volumes.map((source) => ({
+    volume: volumeAt(source, task, nodeScopeOf(node)),
+    isWritten: written.includes(source),
+  }));
+  const ofImages = imageVolumesOf(task).map((name) => ({
+    volume: { runtime: "docker", name },
+    isWritten: true,
+  }));
+  return [...named.filter(({ volume }) => volume.name !== ""), ...ofImages];
+}
+
+function mountedBy(view: StoreView, service: Service): readonly CopyUse[] {
+  const isJob = service.spec?.mode === "replicatedJob" || service.spec?.mode === "globalJob";
+  return [...view.task.by("service", service.id)].flatMap((task) => {
+    // The data of a finished run may have been moved or removed since. The records know.
+    const isCurrent = isWanted(task) && !(isJob && isCompleted(task));
+    const node = isCurrent ? view.node.get(task.nodeId) : undefined;
+    const { slot, nodeId } = task;
+    return (node ? mountsOf(task, node) : []).map((one) => ({ ...one, service, slot, nodeId }));
+  });
+}
+
+/** A claim stays when the replica's image or mounts change, so that a rollback finds the volume again. */
+function keepsImageVolume(
+  view: StoreView,
+  service: Service,
+  slot: number,
+  { name, nodeId }: VolumeCopy,
+): boolean {
+  if (!isImageVolume(name) || ownerInName(name) !== imageOwnerOf(service)) return false;
+  return tasksInSlot(view, { serviceId: service.id, slot, nodeId })
+    .filter((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING)
+    .every((task) => task.nodeId === nodeId && mayMountImageVolume(task, name));
+}
+
+/** The copies that the service's replicas currently use, including stopped replicas. */
+function claimedBy(view: StoreView, service: Service): readonly CopyUse[] {
+  const lookup = volumeLookupOf(view);
+  return [...view.volumeCopy.by("service", nameOf(service))].flatMap((copy) =>
+    activeClaims(copy).flatMap(({ service: name, slot }) => {
+      // The replica of a global service ends with its node.
+      if (name !== nameOf(service) || (slot === 0 && !view.node.get(copy.nodeId))) return [];
+      const task = replicaOf(service, slot);
+      const sources = volumeSources(task.spec).filter((one) => namesCopy(one, task, copy, lookup));
+      if (sources.length === 0 && !keepsImageVolume(view, service, slot, copy)) return [];
+      const isWritten =
+        sources.length === 0 || sources.some((one) => storageOf(task.spec).written.includes(one));
+      const volume = { runtime: copy.runtime, name: copy.name };
+      return { service, slot, nodeId: copy.nodeId, volume, isWritten };
+    }),
+  );
+}
+
+/** Those of tasks come first, and lower slots before higher ones. Tasks count as well as records, because there may be no records yet. */
+export function usesOf(view: StoreView, service: Service): readonly CopyUse[] {
+  if (volumeSources(service.spec?.task).length === 0 && imageOwnerOf(service) === "") return [];
+  const bySlot = (a: CopyUse, b: CopyUse): number => a.slot - b.slot;
+  return [
+    ...mountedBy(view, service).toSorted(bySlot),
+    ...claimedBy(view, service).toSorted(bySlot),
+  ];
+}

@@ -1,0 +1,329 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { COMPOSE_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../../contract/api/labels.ts";
+import { IMAGE_PATH_LABEL } from "../../../../contract/image-volume.ts";
+import { deferred } from "../../../../lib/deferred.ts";
+import { hasEnded as isOver } from "../../../../manager/node-storage/backups/operation-table.ts";
+import { dueBackups } from "../../../../manager/node-storage/backups/schedule.ts";
+import { Coverage } from "../../../../manager/store/backup-coverage.ts";
+import { Isolation } from "../../../../manager/store/isolation.ts";
+import { swarmScheduleSetAtMs, withScheduleNoted } from "../../../../model/backup-schedule.ts";
+import { imageVolumeAt } from "../../../../contract/image-volume-at.ts";
+import { make, type Fields } from "../../../../proto/codec.ts";
+import {
+  DataOperationPhase as Phase,
+  MountType,
+  type FreezeWork,
+  type RestoreOperation,
+  type ServiceSpec,
+} from "../../../../proto/generated.ts";
+import { Volumes } from "../../../../worker/runtime/process/volumes.ts";
+import { aService } from "../../../fakes/objects.ts";
+import { BackupWorld } from "./backup-world.ts";
+
+const DAY_MS = 86_400_000;
+const GLOBAL = { mode: "global", global: {} } as const;
+const JOB = {
+  mode: "replicatedJob",
+  replicatedJob: { maxConcurrent: 1, totalCompletions: 1 },
+} as const;
+
+describe("the swarm's backup schedule", () => {
+  let world: BackupWorld;
+  let hasEnded: boolean;
+
+  const view = () => world.store.view;
+  const until = async (holds: () => unknown) => {
+    while (!holds() && !hasEnded) await sleep(1);
+  };
+  const running = (name: string) => [...view().task.by("running", name)];
+  const operations = () => [...view().dataOperation.all()];
+  const warnings = () => world.told.flatMap(({ message }) => message || []).join("\n");
+  const write = (node: string, volume: string, rows: string) =>
+    fs.writeFileSync(world.path(node, "volumes", volume, "_data/rows"), rows);
+  const backUp = (service: string, more = {}) =>
+    world.ask({ kind: "backUpService", backUpService: { service, force: false } }, more);
+  const restore = (service: string, fields: Fields<RestoreOperation> = {}) => {
+    const which = make("RestoreOperation", fields);
+    const restoreService = make("RestoreServiceWork", { service, which });
+    return world.ask({ kind: "restoreService", restoreService });
+  };
+  const due = () =>
+    [...dueBackups([], world.modules, new Isolation({ loop: "", kind: "" }, world.modules))].map(
+      ({ subject }) => subject,
+    );
+  /** The directories of the backups on the manager: `SERVICE.SLOT/VOLUME`. */
+  const saved = () => world.backupsOn("m1").map((file) => file.split("/").slice(-3, -1).join("/"));
+
+  /** A volume that ends in `:ro` is mounted read-only. */
+  async function add(name: string, volumes: readonly string[], more: Fields<ServiceSpec> = {}) {
+    const mounts = volumes.map((text) => {
+      const [source = "", mode] = text.split(":");
+      const type = source.startsWith("/") ? MountType.BIND : MountType.VOLUME;
+      return make("Mount", { type, source, target: "/data", readOnly: mode === "ro" });
+    });
+    const constraints = [more.mode === "global" ? "node.role==worker" : "node.id==w1"];
+    const task = make("TaskSpec", {
+      ...(world.runtime === "docker"
+        ? { runtime: "container", container: make("ContainerSpec", { image: "db", mounts }) }
+        : { runtime: "process", process: make("ProcessSpec", { command: ["sleep"], mounts }) }),
+      placement: make("Placement", { constraints }),
+    });
+    await world.store.update((tx) =>
+      tx.create("service", aService(name, { spec: { task, ...more } })),
+    );
+  }
+
+  /** Runs services on w1, each volume with "row 1". */
+  async function run(services: Readonly<Record<string, readonly string[]>>) {
+    const volumes = new Set(Object.values(services).flat());
+    for (const name of volumes) if (!name.includes(":")) await world.fill("w1", name, "row 1");
+    for (const [name, own] of Object.entries(services)) await add(name, own);
+    await world.lead(true);
+    await until(() => Object.keys(services).every((name) => running(name).length === 1));
+  }
+
+  function setSchedule(cron: string): Promise<void> {
+    const volumeBackup = cron === "" ? null : make("VolumeBackup", { cron, keep: 2 });
+    const spec = make("ClusterSpec", { volumeBackup });
+    return world.store.update((tx) => {
+      const stored = tx.view.cluster.resolve("cluster");
+      const backupScheduleSetAtMs = swarmScheduleSetAtMs(spec, stored, world.clock.now());
+      tx.update("cluster", { ...stored, spec, backupScheduleSetAtMs });
+    });
+  }
+
+  async function night(): Promise<void> {
+    world.clock.set(DAY_MS - ((world.clock.now() - 3 * 3_600_000) % DAY_MS));
+    await world.clock.advance(10_000);
+  }
+
+  async function remove(nodeId: string): Promise<void> {
+    await world.store.update((tx) => {
+      const tasks = [...tx.view.task.by("node", nodeId)];
+      for (const task of tasks) tx.remove("task", task);
+      tx.remove("node", tx.view.node.resolve(nodeId));
+    });
+    await world.clock.advance(1_000);
+  }
+
+  beforeEach(async () => {
+    world = new BackupWorld();
+    hasEnded = false;
+    await world.addNodes("m1", "w1");
+    await world.store.update((tx) => tx.create("cluster", make("Cluster", { id: "cluster" })));
+    await setSchedule("0 3 * * *");
+  });
+  afterEach(() => {
+    hasEnded = true;
+    return world.close();
+  });
+
+  it("covers the services that have volumes and no setting, from the change on", async () => {
+    await setSchedule("");
+    for (const [name, more] of Object.entries({
+      db: {},
+      job: JOB,
+      cache: { needsNoBackup: true },
+    })) {
+      await add(name, [name], more);
+      await world.fill("w1", name, "row 1", name);
+    }
+    await add("web", []);
+    world.clock.set(3 * DAY_MS);
+    assert.deepEqual(due(), []);
+    await setSchedule("0 3 * * *");
+    assert.deepEqual(due(), []);
+    world.clock.set(DAY_MS);
+    assert.deepEqual(due(), ["db", "job"]);
+    await add("later", ["later"]);
+    await world.fill("w1", "later", "row 1", "later");
+    await world.store.update((tx) => {
+      const cache = tx.view.service.resolve("cache");
+      const next = { ...cache, spec: { ...cache.spec!, needsNoBackup: false } };
+      tx.update("service", withScheduleNoted(next, cache, world.clock.now()));
+    });
+    assert.deepEqual(due(), ["db", "job"]);
+    world.clock.set(DAY_MS);
+    assert.deepEqual(new Set(due()), new Set(["cache", "db", "job", "later"]));
+  });
+
+  it("saves a shared volume once, in one set with its writers' other volumes, and stops no reader", async () => {
+    await run({ app: ["files", "config"], cron: ["files", "spool"], proxy: ["files:ro"] });
+    const [reader] = running("proxy");
+    const writers = new Set<number>();
+    world.beforeWork = (_, work) =>
+      work.kind === "volume" &&
+      work.volume.requireUnmounted &&
+      writers.add(running("app").length + running("cron").length);
+    const before = [...running("app"), ...running("cron")].map(({ id }) => id);
+    await night();
+    await until(() => operations().some(isOver));
+    assert.deepEqual(
+      operations().map(({ subject, error }) => [subject, error]),
+      [["app", ""]],
+    );
+    assert.deepEqual(saved(), ["app.1/config", "app.1/files", "app.1/spool"]);
+    assert.ok([...running("app"), ...running("cron")].every(({ id }) => !before.includes(id)));
+    assert.deepEqual([...writers], [0]);
+    assert.equal(running("proxy")[0]?.id, reader?.id);
+
+    for (const name of ["files", "config", "spool"]) write("w1", name, "row 2");
+    await restore("cron");
+    const { files, config, spool } = world.rowsOn("w1");
+    assert.deepEqual([files, config, spool], ["row 1", "row 2", "row 1"]);
+  });
+
+  it("pauses the containers of all writers together, and restarts none", async () => {
+    world.runtime = "docker";
+    await run({ app: ["files"], cron: ["files"], proxy: ["files:ro"] });
+    const freezes: FreezeWork[] = [];
+    world.beforeWork = (_, work) => work.kind === "freeze" && freezes.push(work.freeze);
+    // These nodes cannot pause, which must not lead to a copy of live files.
+    await assert.rejects(backUp("cron"), /only containers can be paused/);
+    const paused = freezes.flatMap((one) => [one.serviceId, ...one.otherServiceIds]);
+    assert.deepEqual(paused.toSorted(), ["app", "cron"]);
+    assert.deepEqual(saved(), []);
+    assert.equal(view().task.size, 3);
+  });
+
+  it("lets a team's request interrupt no service of another", async () => {
+    await world.fill("w1", "files", "row 1");
+    await add("app", ["files"], { annotations: { name: "app", labels: { [TEAM_LABEL]: "shop" } } });
+    await run({ other: ["files"] });
+    await until(() => running("app").length === 1);
+    const annotations = { name: "shop", labels: {} };
+    const team = make("Team", { id: "shop", spec: make("TeamSpec", { annotations }) });
+    await assert.rejects(backUp("app", { team }), { code: "denied" });
+    assert.deepEqual(operations(), []);
+  });
+
+  it("keeps no set of files that have changed while they were read", async () => {
+    await add("job", ["data", "wal"], JOB);
+    for (const name of ["data", "wal"]) await world.fill("w1", name, "row 1", "job");
+    await world.start("job", "w1");
+    let size = 10;
+    world.beforeWork = (_, work) =>
+      work.kind === "volume" &&
+      work.volume.volume?.name === "wal" &&
+      write("w1", "data", "x".repeat(++size));
+    await assert.rejects(backUp("job"), /files of volume data have changed/);
+    assert.deepEqual(saved(), []);
+    world.beforeWork = () => {};
+    await backUp("job");
+    assert.deepEqual(saved(), ["job.1/data", "job.1/wal"]);
+  });
+
+  it("makes two backups at a time", async () => {
+    await run({ a: ["a"], b: ["b"], c: ["c"], d: ["d"] });
+    const gate = deferred<void>();
+    world.beforeWork = () => gate.promise;
+    await night();
+    const begun = () => operations().filter(({ phase }) => phase !== Phase.WAITING);
+    await until(() => operations().length === 4 && begun().length >= 2);
+    await world.clock.advance(1_000);
+    assert.equal(begun().length, 2);
+    gate.resolve();
+    await until(() => operations().every(isOver));
+    assert.deepEqual(saved(), ["a.1/a", "b.1/b", "c.1/c", "d.1/d"]);
+  });
+
+  it("expires sets by its own count, and deletes none when it is switched off", async () => {
+    await run({ db: ["data"] });
+    for (let count = 1; count <= 3; count++) {
+      await night();
+      await until(() => operations().filter(isOver).length === count);
+    }
+    assert.equal(saved().length, 2);
+    await setSchedule("");
+    await night();
+    await assert.rejects(backUp("db"), /has no backup schedule/);
+    assert.equal(saved().length, 2);
+    write("w1", "data", "row 2");
+    await restore("db");
+    assert.equal(world.rowsOn("w1")["data"], "row 1");
+  });
+
+  it("names the data that it cannot save", async () => {
+    await add("db", ["/srv/db"]);
+    const coverage = new Coverage(view()).of(view().service.resolve("db"));
+    assert.deepEqual([coverage?.swarmRule, coverage?.outOfReach], [null, ["/srv/db"]]);
+  });
+
+  it("saves and recovers a volume that only the image declares", async () => {
+    world.runtime = "docker";
+    const name = imageVolumeAt("shop_db.1", "", "/data");
+    const labels = { [STACK_LABEL]: "shop", [IMAGE_PATH_LABEL]: "/data" };
+    const annotations = {
+      name: "shop_db",
+      labels: { [COMPOSE_LABEL]: "true", [STACK_LABEL]: "shop" },
+    };
+    await world.store.update((tx) =>
+      tx.create("service", aService("shop_db", { spec: { annotations } })),
+    );
+    await new Volumes(world.path("w1/volumes")).create(name, labels);
+    await world.fill("w1", name, "row 1", "shop_db");
+    await backUp("shop_db");
+    await world.lose("w1");
+    await world.recover();
+    assert.deepEqual(world.rowsOn("m1"), { [name]: "row 1" });
+    assert.equal(world.copy("m1", name).imagePath, "/data");
+  });
+
+  describe("with a global service", () => {
+    async function join(id: string, rows: string): Promise<void> {
+      await world.addNodes(id);
+      await world.fill(id, "own", rows);
+      await until(() => running("agent").some(({ nodeId }) => nodeId === id));
+    }
+
+    beforeEach(async () => {
+      await add("agent", ["own"], GLOBAL);
+      await world.fill("w1", "own", "of w1");
+      await world.lead(true);
+      await join("w2", "of w2");
+      await until(() => running("agent").length === 2);
+      await world.clock.advance(5_000);
+      await backUp("agent");
+      await world.clock.advance(5_000);
+    });
+
+    it("gives each node its own set back", async () => {
+      assert.deepEqual(saved(), ["agent.w1/own", "agent.w2/own"]);
+      for (const node of ["w1", "w2"]) write(node, "own", "damaged");
+      await restore("agent", { place: "w2" });
+      assert.deepEqual(
+        [world.rowsOn("w1")["own"], world.rowsOn("w2")["own"]],
+        ["damaged", "of w2"],
+      );
+      await join("w3", "of w3");
+      await world.clock.advance(5_000);
+      await assert.rejects(restore("agent"), /2 of 3 nodes were restored:\n {2}node w3: /);
+      assert.deepEqual(
+        ["w1", "w2", "w3"].map((node) => world.rowsOn(node)["own"]),
+        ["of w1", "of w2", "of w3"],
+      );
+      assert.equal(running("agent").length, 3);
+    });
+
+    it("recovers a removed node's data only onto a newcomer, and never two nodes' onto one", async () => {
+      await remove("w1");
+      await world.recover();
+      assert.match(warnings(), /no node takes the place of w1/);
+      await world.recover({ to: "w2" });
+      assert.match(warnings(), /node w2 has data of its own/);
+      assert.deepEqual(world.rowsOn("w2"), { own: "of w2" });
+
+      await join("w3", "fresh");
+      await world.recover({ to: "w3" });
+      assert.deepEqual(world.rowsOn("w3"), { own: "of w1", "own.skep-replaced": "fresh" });
+      assert.equal(running("agent").length, 2);
+
+      await remove("w2");
+      await world.recover({ node: "w2", to: "w3" });
+      assert.match(warnings(), /node w3 has data of its own/);
+      assert.equal(world.rowsOn("w3")["own"], "of w1");
+    });
+  });
+});
