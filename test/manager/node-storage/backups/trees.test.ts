@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
+import { Readable } from "node:stream";
+import { END, paxMember, tarMember } from "../../../../contract/volume-archive/tar-blocks.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
 import { BackupFileWorkStep as Step, type StoredBackup } from "../../../../proto/generated.ts";
+import { unpack } from "../../../../worker/data/tar.ts";
 import { LabDisk } from "../../../lab/disk.ts";
 import { skipWhere } from "../../../skip-where.ts";
 import { isLastPass, pictureOf, TreeWorld } from "./tree-world.ts";
@@ -69,6 +72,33 @@ describe("incremental sets", function () {
       await world.mustRestore(await world.save());
       await world.mustRestore(first, before);
     });
+
+  it("never change the attributes of a shared file, and may be empty", async () => {
+    await open("m1");
+    const write = (value: string, user: number) => {
+      const records = {
+        mtime: "1000",
+        "SCHILY.xattr.user.tag": value,
+        "SCHILY.acl.access": `user::rw-,user:${user}:r--,group::r--,mask::r--,other::r--`,
+      };
+      const pax = new Map(Object.entries(records).map(([key, text]) => [key, Buffer.from(text)]));
+      const archive = [paxMember(pax), tarMember("rows", "0", Buffer.from("row 1")), END];
+      return unpack(world.volume, Readable.from(archive), new AbortController().signal);
+    };
+    const saved: [StoredBackup, string][] = [];
+    const changes = [
+      () => write("a", 7),
+      () => write("b", 7),
+      () => write("b", 8),
+      async () => world.sh("rm rows; chmod 710 ."),
+    ];
+    for (const change of changes) {
+      await change();
+      saved.push([await world.save(), pictureOf(world.volume)]);
+    }
+    assert.match((await world.archiveOf(saved[1]![0])).toString(), /user:7:r--[^]*user\.tag=b/);
+    for (const [set, picture] of saved) await world.mustRestore(set, picture);
+  });
 
   it("of format 1 are still read", async () => {
     await open("m1");
