@@ -6,7 +6,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { buildCommit } from "../test/system/releases.ts";
-import type { CommandLine } from "./options.ts";
+import { TAKES_CHECKOUT, type CommandLine } from "./options.ts";
 import { compared, type CaseResult, type Report } from "./report.ts";
 import type { BenchModules } from "./suite.ts";
 
@@ -51,9 +51,8 @@ export async function runAgainst(
 ): Promise<readonly CaseResult[]> {
   const other = checkoutOf(against, say);
   const args = [name, ...given, "--rounds=1"];
-  // The releases lack the failover suite, which needs only their swarmd.
   const measure = (checkout: string): Promise<readonly CaseResult[]> =>
-    name === "failover"
+    TAKES_CHECKOUT.includes(name)
       ? run(ROOT, [...args, `--checkout=${checkout}`], signal)
       : run(checkout, args, signal);
   const ours: (readonly CaseResult[])[] = [];

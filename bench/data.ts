@@ -17,7 +17,6 @@ import type { BenchModules, BenchOptions } from "./suite.ts";
 const DATA_MB = 1_024;
 const SAMPLE_MS = 100;
 const VOLUME = "/var/lib/docker/volumes/pgdata/_data";
-const BACKUPS = "/var/lib/skep/backups/volumes";
 
 /** One move or backup of the database, and `tar` over `ssh` between the same machines, in megabytes a second. */
 interface Round {
@@ -52,19 +51,6 @@ async function measureBackup(lab: Lab, { tar, speedOf }: Source): Promise<Round>
   const m1 = lab.member("m1").host;
   const peer = await speedOf(m1.run(`${tar} >/dev/null`));
   return { peer, ours: await speedOf(m1.run("swarm volume backup -q pgdata - >/dev/null")) };
-}
-
-/** A whole scheduled backup, beside an archive that is synced to the same disk. There is no other node for a second copy. */
-async function measureScheduled(lab: Lab, { tar, speedOf }: Source): Promise<Round> {
-  const m1 = lab.member("m1").host;
-  const label = "skep.backup.schedule=0 0 29 2 *";
-  await swarm(lab, "service", "update", "--quiet", "--label-add", label, "db");
-  const peer = await speedOf(m1.run(`${tar} >copy.tar && sync copy.tar`));
-  await m1.run("rm copy.tar && sync");
-  const ours = await speedOf(m1.run("swarm service backup db"));
-  // Fails unless the manager has the archive.
-  await m1.run(`rm ${BACKUPS}/db.1/pgdata/*.tar && sync`);
-  return { peer, ours };
 }
 
 async function measureMove(
@@ -129,7 +115,6 @@ export async function dataSuite(
   const cases: Record<string, (source: Source) => Promise<Round>> = {
     move: (source) => measureMove(lab, db, source, "directly"),
     backup: (source) => measureBackup(lab, source),
-    scheduled: (source) => measureScheduled(lab, source),
     relayed: (source) => measureMove(lab, db, source, "through the leader"),
   };
   const results: CaseResult[] = [];

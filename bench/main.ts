@@ -25,6 +25,7 @@ import { processesSuite } from "./processes/suite.ts";
 import { raftSuite } from "./raft/suite.ts";
 import { movingSuite } from "./moving.ts";
 import { releaseSuite } from "./release.ts";
+import { setsSuite } from "./sets.ts";
 import { stacksSuite } from "./stacks.ts";
 import { startupSuite } from "./startup.ts";
 import { storeSuite } from "./store/suite.ts";
@@ -50,6 +51,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["containers", containersSuite],
   ["nomad", nomadSuite],
   ["data", dataSuite],
+  ["sets", setsSuite],
   ["networks", networksSuite],
   ["https", httpsSuite],
   ["stacks", stacksSuite],

@@ -15,6 +15,8 @@ const RUNS_MAX = 1000;
 const NODES_MAX = 10_000;
 const TASKS_MAX = 1_000_000;
 const MEGABYTES_MAX = 10_000;
+/** The releases lack these suites, which need only their swarmd. */
+export const TAKES_CHECKOUT: readonly string[] = ["failover", "sets"];
 const STORES: readonly string[] = ["classic", "containerd", "mixed"];
 
 function upTo(most: number): (value: string) => number {
@@ -64,7 +66,7 @@ export function parseCommandLine(argv: readonly string[], names: readonly string
     )
     .addOption(new Option("--minutes <n>", "cluster: of churn").argParser(count).default(0))
     .addOption(new Option("--profile <dir>", "cluster: write CPU profiles there").default(""))
-    .addOption(new Option("--checkout <dir>", "failover: measure its swarmd").default(""))
+    .addOption(new Option("--checkout <dir>", "failover, sets: measure its swarmd").default(""))
     .addOption(
       new Option("--stores <list>", "release: image stores")
         .argParser(storesIn)
@@ -76,6 +78,11 @@ export function parseCommandLine(argv: readonly string[], names: readonly string
         .default([200, 1_000]),
     )
     .addOption(
+      new Option("--percent <n>", "sets: of 10 GB in files, and of a database of 2 GB")
+        .argParser(upTo(100))
+        .default(100),
+    )
+    .addOption(
       new Option("--against <commit>", "alternate with a build of that commit")
         .default("")
         .conflicts(["profile", "checkout"]),
@@ -85,8 +92,8 @@ export function parseCommandLine(argv: readonly string[], names: readonly string
   if (!name || !names.includes(name))
     command.error(`there is no benchmark "${name}": use one of ${names.join(", ")}`);
   const options = command.opts<Omit<CommandLine, "name" | "given">>();
-  if (options.checkout !== "" && name !== "failover")
-    command.error("--checkout is for the suite failover");
+  if (options.checkout !== "" && !TAKES_CHECKOUT.includes(name ?? ""))
+    command.error(`--checkout is for the suites ${TAKES_CHECKOUT.join(" and ")}`);
   const given = Object.entries(options)
     .filter(
       ([key]) => command.getOptionValueSource(key) === "cli" && !["json", "against"].includes(key),

@@ -18,11 +18,13 @@ export interface BenchOptions {
   readonly minutes: number;
   /** Directory for CPU profiles of that suite; empty for none. */
   readonly profile: string;
-  /** The built checkout whose swarmd the suites `failover` and `footprint` measure; empty for this one. */
+  /** The built checkout whose swarmd the suites `failover`, `sets` and `footprint` measure; empty for this one. */
   readonly checkout: string;
   /** The engines' image stores in the suite `release`, and the sizes of its image. */
   readonly stores: readonly string[];
   readonly megabytes: readonly number[];
+  /** Size of the volumes in the suite `sets`. */
+  readonly percent: number;
 }
 
 /** The environment of a suite. */

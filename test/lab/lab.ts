@@ -47,6 +47,7 @@ export interface LabOptions {
   readonly timeoutFactor?: number;
   /** The built checkout whose package is installed. @default this one */
   readonly checkout?: string;
+  readonly beforeBoot?: (machine: Machine, dir: string) => void;
 }
 
 /** A machine of the swarm, and its swarmd. */
@@ -72,6 +73,7 @@ export class Lab {
       Array.from({ length: count }, (_, i) => `${prefix}${i + 1}`);
     for (const name of [...names("m", managers), ...names("w", workers)]) {
       const host = await site.add(name);
+      options.beforeBoot?.(host, site.dir);
       const swarmd = new SwarmdService(host);
       this.members.push({ host, swarmd });
       this.cluster.nodes.push(swarmd);
