@@ -120,7 +120,12 @@ async function measurePostgres(
     "db",
   );
   const server = ["-h", lab.member("w1").host.address, "-U", "postgres"];
-  const [program = "", ...args] = lab.outside(postgresProgram("pgbench"), ...server);
+  const [program = "", ...args] = lab.outside(
+    "env",
+    "PGDATABASE=postgres",
+    postgresProgram("pgbench"),
+    ...server,
+  );
   const scale = String(Math.ceil((SCALE * percent) / 100));
   await db.ask("select 1");
   execFileSync(program, [...args, "-iq", "-I", "dtGvp", "-s", scale], { stdio: "pipe" });

@@ -41,7 +41,7 @@ describe("incremental sets under writes", function () {
   const server = (sockets: string) =>
     `${asPostgres} ${postgresProgram("postgres")} -D pg -h '' -k ${sockets} -c fsync=off -c shared_buffers=2MB`;
   const client = (name: string, sockets: string) =>
-    `${postgresProgram(name)} -h ${sockets} -U postgres`;
+    `PGDATABASE=postgres ${postgresProgram(name)} -h ${sockets} -U postgres`;
 
   beforeEach(async () => (world = await new TreeWorld().open("m1")));
   afterEach(() => world.close());
