@@ -19,9 +19,14 @@ export const BRIEF = { timeoutMs: 60_000 } as const;
 export const LENGTHY = { timeoutMs: 6 * 3_600_000 } as const;
 
 /** A time limit or a signal is required. `killSignal` is SIGKILL by default. The children of a `detached` program end with it. */
-export type ProgramOptions = Pick<SpawnOptions, "env" | "stdio" | "detached" | "killSignal"> & {
+export type ProgramOptions = Pick<
+  SpawnOptions,
+  "cwd" | "env" | "stdio" | "detached" | "killSignal"
+> & {
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
+  /** SIGKILL follows `killSignal` after this time. Until then the program can print, and so clean up. */
+  readonly graceMs?: number;
 } & ({ readonly timeoutMs: number } | { readonly signal: AbortSignal });
 
 export interface Program {
@@ -41,7 +46,7 @@ function killGroup(pid: number | undefined): void {
 /** Starts a program. Without `onOutput`, the caller reads its standard output, also after the exit. */
 export function startProgram(
   [file = "", ...args]: readonly string[],
-  { signal, timeoutMs, killSignal = "SIGKILL", ...options }: ProgramOptions,
+  { signal, timeoutMs, graceMs, killSignal = "SIGKILL", ...options }: ProgramOptions,
   onOutput?: (text: string) => void,
 ): Program {
   const child = spawn(file, args, options);
@@ -52,11 +57,19 @@ export function startProgram(
   // A broken pipe is followed by the exit code, which is more informative.
   for (const stream of child.stdio ?? []) stream?.on("error", () => {});
   if (options.detached) child.once("exit", () => killGroup(child.pid));
-  const stop = (reason: unknown): void => {
-    failure ??= reason;
-    if (child.pid !== undefined) child.kill(killSignal);
+  const kill = (how: NodeJS.Signals | number): void => {
+    if (child.pid !== undefined) child.kill(how);
     // Its children may keep the pipes open.
     for (const pipe of read) pipe?.destroy();
+  };
+  let endGrace: (() => void) | undefined;
+  const stop = (reason: unknown): void => {
+    failure ??= reason;
+    const isRunning = child.pid !== undefined && child.exitCode === null && !child.signalCode;
+    if (graceMs === undefined || !isRunning) return kill(killSignal);
+    if (endGrace) return;
+    child.kill(killSignal);
+    endGrace = systemClock.after(graceMs, () => kill("SIGKILL"));
   };
   const late = (): void => stop(new SwarmError("deadline", `${file} did not end in time`));
   const cancel = timeoutMs === undefined ? undefined : systemClock.after(timeoutMs, late);
@@ -68,6 +81,7 @@ export function startProgram(
   const exit = ended
     .finally(cancel)
     .finally(release)
+    .finally(() => endGrace?.())
     .then(() => (failure === undefined ? child.exitCode : Promise.reject(failure)));
   // The caller may be busy with the streams until later.
   exit.catch(() => {});

@@ -1,4 +1,4 @@
-/** Finds the cause of a failure in restic's standard error. */
+/** Reads restic's standard error: the cause of a failure, and what its exit status does not tell. */
 
 /** Leaves room for other words in the 1,000 characters that the swarm stores of an error. */
 const QUOTED_CHARS_MAX = 800;
@@ -7,6 +7,8 @@ const QUOTED_CHARS_MAX = 800;
 const FRAME = /^.*\n\t.*:\d+.*$/gm;
 
 const RETRY = / returned error, retrying after /;
+
+const URL_PASSWORD = /(:\/\/[^\s/@:]*:)[^\s/@]*@/g;
 
 const UNLOCK_ADVICE = "the `unlock` command can be used to remove stale locks";
 const OWN_ADVICE =
@@ -29,6 +31,7 @@ export function causeIn(messages: string): string {
     .map(plain)
     .join("\n")
     .replaceAll(FRAME, "")
+    .replaceAll(URL_PASSWORD, "$1***@")
     .replace(UNLOCK_ADVICE, OWN_ADVICE)
     .split("\n")
     .map((line) => line.trim());
@@ -40,9 +43,38 @@ export function causeIn(messages: string): string {
   return kept.join("; ");
 }
 
-/** Whether the storage has forbidden to delete a snapshot, as opposed to failing at it. */
-export function refusesDeletion(messages: string): boolean {
-  return /Remove\(<snapshot\/.*(\b40[13]\b|forbidden|denied|not permitted|unauthorized|not authorized)/i.test(
-    messages,
-  );
+/** Stored data is wrong or missing. A storage that does not answer causes none of these. */
+const DAMAGE = [
+  /ciphertext verification failed|invalid data returned|not found in (repository|index)/,
+  /(pack|blob) ID does not match|hash of data does not match|unexpected pack id|wrong hash/i,
+  /pack \w+: (does not exist|unexpected file size)/,
+  /ReadFull\(<data\/.*(no such file|not exist|too short|unexpected EOF)/,
+];
+const PACK = /(?:pack|want) ([0-9a-f]{64})/;
+const REFUSAL =
+  /Remove\(<snapshot\/\w+>\).*(\(40[13]\)|forbidden|denied|not permitted|unauthorized|not authorized)/i;
+const SKIPPED = /could not load snapshot|^Ignoring /;
+
+/** As many as one command line takes. The next check names the rest. */
+const PACKS_MAX = 500;
+
+/** What one run of restic has said. Each line is read, because the telling one may be far from the end. */
+export class Signs {
+  /** The first line that shows damage; empty if none does. */
+  damage = "";
+  readonly damagedPacks: Set<string> = new Set();
+  /** The storage has forbidden to delete a snapshot, as opposed to failing at it. */
+  refusesDeletion = false;
+  /** The first line about a snapshot that a list leaves out. */
+  skipped = "";
+
+  read(line: string): void {
+    const quoted = (): string => causeIn(line).slice(0, QUOTED_CHARS_MAX / 2);
+    this.refusesDeletion ||= REFUSAL.test(line);
+    if (SKIPPED.test(line)) this.skipped ||= quoted();
+    if (RETRY.test(line) || !DAMAGE.some((pattern) => pattern.test(line))) return;
+    this.damage ||= quoted();
+    const [, pack] = PACK.exec(line) ?? [];
+    if (pack && this.damagedPacks.size < PACKS_MAX) this.damagedPacks.add(pack);
+  }
 }

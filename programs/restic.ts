@@ -1,9 +1,12 @@
 /** Drives stock restic, 0.14 or later. Credentials are in its environment, and data goes through pipes. */
-import { homedir } from "node:os";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { linked } from "../lib/abort.ts";
 import { isErrnoException } from "../lib/errno.ts";
-import { failedPrecondition, isSwarmError, SwarmError } from "../lib/errors.ts";
+import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../lib/errors.ts";
 import { installAdvice } from "../contract/host-advice.ts";
 import { localPackageManager } from "../contract/local-package-manager.ts";
 import { startProgram, type Program, type ProgramOptions } from "../lib/run-program.ts";
@@ -11,13 +14,16 @@ import { write } from "../lib/stream-write.ts";
 import {
   APPEND_ONLY,
   checkAccess,
+  type Damage,
+  type Part,
   type Repository,
   type RepositoryAccess,
   type Saved,
   type Snapshot,
   type SnapshotLabel,
 } from "../contract/offsite/repository.ts";
-import { causeIn, refusesDeletion } from "./restic-messages.ts";
+import { callFor, type ResticCall } from "./restic-call.ts";
+import { causeIn, Signs } from "./restic-messages.ts";
 
 /** The list of about 50,000 snapshots fits. */
 const OUTPUT_CHARS_MAX = 64 << 20;
@@ -29,6 +35,23 @@ const IDS_AT_ONCE = 500;
 const OPEN_MS = 30_000;
 const LIST_MS = 10 * 60_000;
 
+/** After SIGINT, restic has this long to remove its lock. */
+const GRACE_MS = 5_000;
+
+/** Minor versions of 0.x. The first reads today's repositories, and the second has `repair packs`. */
+const VERSION = { oldest: 14, repairing: 17 };
+
+type Options = Pick<ProgramOptions, "cwd" | "timeoutMs"> & { readonly signal: AbortSignal };
+
+interface Result {
+  readonly output: string;
+  readonly signs: Signs;
+}
+
+interface Run extends Program {
+  readonly signs: Signs;
+}
+
 /** An entry of `restic snapshots --json`. */
 interface Listed {
   readonly id: string;
@@ -39,7 +62,7 @@ interface Listed {
   readonly tags?: readonly string[];
 }
 
-async function ended(program: Program): Promise<void> {
+async function ended(program: Run): Promise<void> {
   const code = await program.exit.catch((error: unknown) => {
     if (isErrnoException(error, "ENOENT"))
       throw failedPrecondition(
@@ -49,19 +72,25 @@ async function ended(program: Program): Promise<void> {
     const text = `the repository does not answer (${causeIn(program.messages()) || error.message})`;
     throw new SwarmError("deadline", text);
   });
-  if (code !== 0)
-    throw failedPrecondition(`restic failed: ${causeIn(program.messages()) || "it was killed"}`);
+  if (code === 0) return;
+  if (program.signs.damage !== "") throw damaged(program.signs);
+  throw failedPrecondition(`restic failed: ${causeIn(program.messages()) || "it was killed"}`);
+}
+
+function damaged({ damage }: Signs): SwarmError {
+  return invalid(`the off-site repository is damaged: ${damage}`);
 }
 
 export class Restic implements Repository {
-  readonly #access: RepositoryAccess;
+  readonly #call: ResticCall;
 
   constructor(access: RepositoryAccess) {
     checkAccess(access);
-    this.#access = access;
+    this.#call = callFor(access);
   }
 
   async open(signal: AbortSignal): Promise<void> {
+    await this.#version(signal);
     await this.#run(["cat", "config", "--no-lock"], { signal, timeoutMs: OPEN_MS }).catch(
       (error: unknown) => {
         // Before 0.17, restic has no exit status for a missing repository.
@@ -76,11 +105,18 @@ export class Restic implements Repository {
     await this.#run(["init"], { signal, timeoutMs: OPEN_MS });
   }
 
-  async list(anyOf: readonly string[], signal: AbortSignal): Promise<readonly Snapshot[]> {
+  async list(
+    anyOf: readonly string[],
+    signal: AbortSignal,
+    isStrict: boolean = false,
+  ): Promise<readonly Snapshot[]> {
     const args = ["snapshots", "--json", "--no-lock", ...anyOf.map((tag) => `--tag=${tag}`)];
-    const listed = JSON.parse(await this.#run(args, { signal, timeoutMs: LIST_MS })) as
-      | readonly Listed[]
-      | null;
+    const { output, signs } = await this.#run(args, { signal, timeoutMs: LIST_MS });
+    if (isStrict && signs.skipped !== "")
+      throw signs.damage === ""
+        ? failedPrecondition(`restic failed: ${signs.skipped}`)
+        : damaged(signs);
+    const listed = JSON.parse(output) as readonly Listed[] | null;
     return (listed ?? []).map(({ id, tree, time, hostname, paths: [path = ""], tags = [] }) => ({
       id,
       tree,
@@ -105,10 +141,10 @@ export class Restic implements Repository {
       `--host=${label.host}`,
       ...label.tags.map((tag) => `--tag=${tag}`),
     ];
-    const output = await this.#runLocking(args, { signal }, content);
+    const { output } = await this.#runLocking(args, { signal }, content);
     const [, id] = /"snapshot_id":"(\w+)"/.exec(output) ?? [];
     if (id) return { id, file: label.file };
-    throw failedPrecondition("restic has not named the new snapshot: install 0.14 or later");
+    throw failedPrecondition("restic has not named the new snapshot");
   }
 
   async *read({ id, file }: Saved, signal: AbortSignal): AsyncIterable<Uint8Array> {
@@ -128,14 +164,22 @@ export class Restic implements Repository {
       await this.#unlock(signal);
       const program = this.#start(["forget", ...some], { signal, timeoutMs: LIST_MS }, () => {});
       program.child.stdin?.end();
+      const refusal = failedPrecondition(
+        "the off-site repository is append-only: it refuses to delete snapshots",
+        {
+          details: { reason: APPEND_ONLY },
+        },
+      );
+      // 0.14 would repeat a refused request for most of a minute.
+      program.child.stderr?.on(
+        "data",
+        () => program.signs.refusesDeletion && program.stop(refusal),
+      );
       // Its status says little: 0.18 ends with 0 when it has deleted nothing.
       await ended(program).catch(() => signal.throwIfAborted());
-      const left = await this.list([], signal);
+      if (program.signs.refusesDeletion) throw refusal;
+      const left = await this.list([], signal, true);
       if (!left.some((one) => some.some((id) => one.id.startsWith(id)))) continue;
-      if (refusesDeletion(program.messages()))
-        throw failedPrecondition("the repository is append-only: it refuses to delete snapshots", {
-          details: { reason: APPEND_ONLY },
-        });
       await ended(program);
       throw failedPrecondition(
         `restic has not deleted the snapshots: ${causeIn(program.messages()) || "it gave no reason"}`,
@@ -143,9 +187,95 @@ export class Restic implements Repository {
     }
   }
 
-  async pruneAndCheck(signal: AbortSignal): Promise<void> {
-    await this.#runLocking(["prune", "--quiet"], { signal });
-    await this.#runLocking(["check", "--quiet"], { signal });
+  async prune(signal: AbortSignal, isThorough: boolean = false): Promise<void> {
+    await this.#runLocking(["prune", "--quiet", ...(isThorough ? ["--max-unused=0"] : [])], {
+      signal,
+    });
+  }
+
+  async countPacks(signal: AbortSignal): Promise<number> {
+    let count = 0;
+    const onOutput = (text: string): void => void (count += text.split("\n").length - 1);
+    await ended(
+      this.#start(["list", "packs", "--no-lock"], { signal, timeoutMs: LIST_MS }, onOutput),
+    );
+    return count;
+  }
+
+  async check({ number, count }: Part, signal: AbortSignal): Promise<Damage | undefined> {
+    await this.#unlock(signal);
+    const args = ["check", "--quiet", `--read-data-subset=${number}/${count}`];
+    const { damage: cause, damagedPacks } = await this.#examine(args, signal);
+    return cause === "" ? undefined : { cause, packs: [...damagedPacks].sort() };
+  }
+
+  async isIntact({ id, file }: Saved, signal: AbortSignal): Promise<boolean> {
+    const args = ["dump", "--no-lock", "--no-cache", id, `/${file}`];
+    const program = this.#start(args, { signal });
+    program.child.stdout?.resume();
+    try {
+      await ended(program);
+      return true;
+    } catch (error) {
+      if (isSwarmError(error, "invalid")) return false;
+      throw error;
+    }
+  }
+
+  async repair({ packs }: Damage, signal: AbortSignal): Promise<boolean> {
+    const canSalvage = (await this.#version(signal)) >= VERSION.repairing;
+    await this.#unlock(signal);
+    // Rebuilding the index drops the packs that are missing or cut off. A check that reads no data names those.
+    const { damagedPacks: dropped } = await this.#examine(["check", "--quiet"], signal);
+    const { output: present } = await this.#run(["list", "packs", "--no-lock"], {
+      signal,
+      timeoutMs: LIST_MS,
+    });
+    const changed: string[] = [];
+    // `repair packs` gives up what it cannot read at that moment, so each pack must prove wrong a second time.
+    for (const pack of packs.filter((id) => present.includes(id))) {
+      const { damage } = await this.#examine(
+        ["cat", "pack", pack, "--no-lock", "--no-cache"],
+        signal,
+      );
+      if (damage !== "") changed.push(pack);
+    }
+    if (canSalvage && changed.length > 0) await this.#salvage(changed, signal);
+    await this.#runLocking([...(canSalvage ? ["repair", "index"] : ["rebuild-index"]), "--quiet"], {
+      signal,
+    });
+    return canSalvage || changed.every((pack) => dropped.has(pack));
+  }
+
+  async #salvage(packs: readonly string[], signal: AbortSignal): Promise<void> {
+    // Restic leaves a copy of each pack in its working directory.
+    const cwd = await mkdtemp(join(tmpdir(), "skep-repair-"));
+    try {
+      await this.#runLocking(["repair", "packs", "--quiet", ...packs], { signal, cwd });
+    } finally {
+      await rm(cwd, { recursive: true, force: true });
+    }
+  }
+
+  /** Runs a command that looks for damage. Throws if it fails for another reason. */
+  async #examine(args: readonly string[], signal: AbortSignal): Promise<Signs> {
+    const program = this.#start(args, { signal }, () => {});
+    program.child.stdin?.end();
+    await ended(program).catch((error: unknown) => {
+      if (!isSwarmError(error, "invalid")) throw error;
+    });
+    return program.signs;
+  }
+
+  /** The minor version, or Infinity from 1.0 on. Throws if restic is too old. */
+  async #version(signal: AbortSignal): Promise<number> {
+    const { output } = await this.#run(["version"], { signal, timeoutMs: OPEN_MS });
+    const [found = "this restic", major, minor] = /^restic (\d+)\.(\d+)\S*/.exec(output) ?? [];
+    const version = Number(major) > 0 ? Infinity : Number(minor);
+    if (version >= VERSION.oldest) return version;
+    throw failedPrecondition(
+      `${found} is too old: Skep needs 0.${VERSION.oldest} or later. Next: install it from https://github.com/restic/restic/releases`,
+    );
   }
 
   async #unlock(signal: AbortSignal): Promise<void> {
@@ -159,26 +289,25 @@ export class Restic implements Repository {
    */
   async #runLocking(
     args: readonly string[],
-    options: ProgramOptions & { readonly signal: AbortSignal },
+    options: Options,
     input?: AsyncIterable<Uint8Array>,
-  ): Promise<string> {
+  ): Promise<Result> {
     await this.#unlock(options.signal);
     return this.#run(args, options, input);
   }
 
-  /** Returns restic's output. */
   async #run(
     args: readonly string[],
-    options: ProgramOptions,
+    options: Options,
     input: AsyncIterable<Uint8Array> | readonly Uint8Array[] = [],
-  ): Promise<string> {
+  ): Promise<Result> {
     let output = "";
     const program = this.#start(args, options, (text) => {
       if (output.length < OUTPUT_CHARS_MAX) output += text;
       else program.stop(new SwarmError("exhausted", "the repository has too many snapshots"));
     });
     const stdin = program.child.stdin as Writable;
-    using running = linked(options.signal ?? new AbortController().signal);
+    using running = linked(options.signal);
     const end = ended(program).finally(() => running.abort());
     end.catch(() => {}); // it is awaited below
     try {
@@ -191,28 +320,21 @@ export class Restic implements Repository {
       throw error;
     }
     await end;
-    return output;
+    return { output, signs: program.signs };
   }
 
-  #start(
-    args: readonly string[],
-    options: ProgramOptions,
-    onOutput?: (text: string) => void,
-  ): Program {
-    const { repository, password, env } = this.#access;
-    const variables = {
-      ...env,
-      PATH: process.env["PATH"],
-      // For its cache, which is encrypted, and for the keys of ssh.
-      HOME: homedir(),
-      RESTIC_REPOSITORY: repository,
-      RESTIC_PASSWORD: password,
-    };
+  #start(args: readonly string[], options: Options, onOutput?: (text: string) => void): Run {
+    const { flags, env } = this.#call;
+    // Only a restic with a lock has something to clean up.
+    const gently = args.includes("--no-lock")
+      ? {}
+      : ({ killSignal: "SIGINT", graceMs: GRACE_MS } as const);
     // Without a terminal, ssh fails instead of asking a question.
-    return startProgram(
-      ["restic", ...args],
-      { ...options, env: variables, detached: true },
-      onOutput,
-    );
+    const all = { ...options, ...gently, env, detached: true };
+    const program = startProgram(["restic", ...args, ...flags], all, onOutput);
+    const signs = new Signs();
+    if (program.child.stderr)
+      createInterface(program.child.stderr).on("line", (line) => signs.read(line));
+    return { ...program, signs };
   }
 }

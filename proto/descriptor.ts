@@ -5039,6 +5039,14 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 9
+        },
+        "offsiteAtMs": {
+         "type": "int64",
+         "id": 1060
+        },
+        "wasOffsite": {
+         "type": "bool",
+         "id": 1061
         }
        }
       },
@@ -5199,6 +5207,10 @@ export const descriptor = JSON.parse(`{
         "place": {
          "type": "string",
          "id": 1100
+        },
+        "mayFallBack": {
+         "type": "bool",
+         "id": 1060
         }
        }
       },
@@ -8321,6 +8333,79 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 1120
+        },
+        "isAppendOnly": {
+         "type": "bool",
+         "id": 1060
+        },
+        "deletionTriedAtMs": {
+         "type": "int64",
+         "id": 1061
+        },
+        "readAtMs": {
+         "rule": "repeated",
+         "type": "int64",
+         "id": 1062
+        },
+        "damage": {
+         "type": "OffsiteDamage",
+         "id": 1063
+        },
+        "repairedAtMs": {
+         "type": "int64",
+         "id": 1064
+        },
+        "lost": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1065
+        }
+       }
+      },
+      "OffsiteDamage": {
+       "fields": {
+        "foundAtMs": {
+         "type": "int64",
+         "id": 1
+        },
+        "cause": {
+         "type": "string",
+         "id": 2
+        },
+        "packs": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
+        },
+        "isSurveyed": {
+         "type": "bool",
+         "id": 4
+        },
+        "readSerial": {
+         "type": "int64",
+         "id": 5
+        },
+        "unreadable": {
+         "keyType": "string",
+         "type": "string",
+         "id": 6
+        }
+       }
+      },
+      "OffsiteInheritance": {
+       "fields": {
+        "host": {
+         "type": "string",
+         "id": 1
+        },
+        "serial": {
+         "type": "int64",
+         "id": 2
+        },
+        "names": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
         }
        }
       },
@@ -8354,6 +8439,11 @@ export const descriptor = JSON.parse(`{
         "isRestoring": {
          "type": "bool",
          "id": 7
+        },
+        "inherited": {
+         "rule": "repeated",
+         "type": "OffsiteInheritance",
+         "id": 1060
         }
        }
       },
@@ -9423,6 +9513,14 @@ export const descriptor = JSON.parse(`{
         "damage": {
          "type": "string",
          "id": 1043
+        },
+        "isDamaged": {
+         "type": "bool",
+         "id": 1060
+        },
+        "isInherited": {
+         "type": "bool",
+         "id": 1061
         },
         "requestedBy": {
          "type": "string",

@@ -2492,6 +2492,9 @@ export interface DrillStatus {
   readonly failure: DrillFailure | null;
   /** The sets that have failed a drill, with any check, and have not passed one since. The latest is last. */
   readonly failedSets: readonly string[];
+  /** When a drill last read its sets from the off-site repository, and whether the latest result is from such a drill. */
+  readonly offsiteAtMs: number;
+  readonly wasOffsite: boolean;
 }
 
 /** A set that has failed its drill. */
@@ -2560,6 +2563,8 @@ export interface RestoreOperation {
   readonly isDone: boolean;
   /** For a set of a global service: the node in its ID. Empty = all nodes. */
   readonly place: string;
+  /** Whether an older set may stand in for a damaged off-site copy: the user has named neither a set nor a time. */
+  readonly mayFallBack: boolean;
 }
 
 /** As RecoverWork, whose passphrase is never stored. */
@@ -3731,6 +3736,38 @@ export interface OffsiteStatus {
   readonly warning: string;
   /** Of the kept images, those that the repository had after the latest run. */
   readonly imageIds: readonly string[];
+  /** Whether the repository has refused to delete, and when that was last tried; 0 = never. */
+  readonly isAppendOnly: boolean;
+  readonly deletionTriedAtMs: number;
+  /** For each part of the data, when a check last read it. See manager/node-storage/offsite/rotation.ts. */
+  readonly readAtMs: readonly number[];
+  /** Null unless damage was found, and no check of all data has passed since. */
+  readonly damage: OffsiteDamage | null;
+  /** When that last happened, and the backups that the damage has cost. */
+  readonly repairedAtMs: number;
+  readonly lost: readonly string[];
+}
+
+export interface OffsiteDamage {
+  readonly foundAtMs: number;
+  /** In restic's words. */
+  readonly cause: string;
+  /** The damaged files that new snapshots may rely on. */
+  readonly packs: readonly string[];
+  /** Whether each snapshot has been read since, and the highest serial that was. */
+  readonly isSurveyed: boolean;
+  readonly readSerial: number;
+  /** The snapshots that cannot be read: what users call each, by its ID. */
+  readonly unreadable: { readonly [key: string]: string };
+}
+
+/** What a restored swarm inherits from one of its ancestors, which may have written more since. */
+export interface OffsiteInheritance {
+  /** The ancestor, as its snapshots name it. */
+  readonly host: string;
+  /** Its snapshots up to this serial. Format 1 has no order, so those are named. */
+  readonly serial: number;
+  readonly names: readonly string[];
 }
 
 /** A swarm has at most one. Written by manager/node-storage, and by a restore of the swarm's state. */
@@ -3745,6 +3782,8 @@ export interface Offsite {
   readonly restoredAtMs: readonly number[];
   /** The swarm is being brought back from the repository. Nothing is copied until it is set again. */
   readonly isRestoring: boolean;
+  /** Settled when the restored swarm first lists the repository. */
+  readonly inherited: readonly OffsiteInheritance[];
 }
 
 export interface SetOffsiteWork {
@@ -4154,6 +4193,9 @@ export interface StoredBackup {
   readonly fullReason: string;
   /** For a tree: the damage that its node has found in it. */
   readonly damage: string;
+  /** For an off-site copy: whether it is known to be unreadable, and whether an ancestor of this swarm wrote it. */
+  readonly isDamaged: boolean;
+  readonly isInherited: boolean;
   /** Who asked for it: "team" for the member of a team, else "user". Empty for the schedule's, and for all before Skep 0.6.0. */
   readonly requestedBy: string;
   /** Why it has not expired; empty if it is about to. Added by the leader to listings. */
@@ -6044,6 +6086,8 @@ export interface Messages {
   JoinTokenSpec: JoinTokenSpec;
   OffsiteSpec: OffsiteSpec;
   OffsiteStatus: OffsiteStatus;
+  OffsiteDamage: OffsiteDamage;
+  OffsiteInheritance: OffsiteInheritance;
   Offsite: Offsite;
   SetOffsiteWork: SetOffsiteWork;
   CopyOffsiteWork: CopyOffsiteWork;

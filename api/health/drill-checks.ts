@@ -10,7 +10,7 @@ import { aboutService, type Check } from "./check.ts";
 const GRACE_MS = 12 * 3_600_000;
 
 function findingsOf(service: Service, nowMs: number): readonly KnownFinding[] {
-  const { DueSince, Error: error, PassedAt, Failure } = service.DrillStatus ?? {};
+  const { DueSince, Error: error, PassedAt, Failure, WasOffsite } = service.DrillStatus ?? {};
   const name = serviceName(service);
   const last = PassedAt === undefined ? "none has passed yet" : `the last passed at ${PassedAt}`;
   const Subject = aboutService(service);
@@ -22,7 +22,7 @@ function findingsOf(service: Service, nowMs: number): readonly KnownFinding[] {
   const again = `swarm service drill ${shellWord(name)}`;
   if (Failure) {
     const printed = Failure.Output ? `: ${Failure.Output.replace(/\s+/g, " ")}` : "";
-    const evidence = `set ${Failure.Set}: ${Failure.Reason}${printed}`;
+    const evidence = `set ${Failure.Set}${WasOffsite ? ", read off-site" : ""}: ${Failure.Reason}${printed}`;
     add("volume-drill-failed", "has failed", evidence, again);
   }
   const dueForMs = DueSince === undefined ? 0 : nowMs - Date.parse(DueSince);

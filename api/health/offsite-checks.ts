@@ -1,5 +1,6 @@
 import { ago } from "../../lib/ago.ts";
 import type { FindingCode } from "../../contract/api/finding-codes.ts";
+import type { Offsite } from "../../contract/api/offsite-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { CLUSTER, type Check } from "./check.ts";
@@ -7,13 +8,48 @@ import { CLUSTER, type Check } from "./check.ts";
 /** A copy is made every hour, and a large one may take longer. */
 const OVERDUE_MS = 6 * 3_600_000;
 
+/** For this long after a repair, users are told that their storage has lost data. */
+const REPAIR_SHOWN_MS = 3 * 24 * 3_600_000;
+const NAMED_MAX = 5;
+
 const COPY = "swarm backup offsite copy";
 
 function warning(Code: FindingCode, Cause: string, Evidence: string, Next: string): KnownFinding {
   return { Code, Level: "warning", Subject: CLUSTER, Cause, Evidence, Next };
 }
 
-/** Finds off-site copies that are missing or old. */
+function named(names: readonly string[]): string {
+  const more = names.length - NAMED_MAX;
+  return names.slice(0, NAMED_MAX).join(", ") + (more > 0 ? ` and ${more} more` : "");
+}
+
+function damageFindings(
+  { Damage, IsAppendOnly, RepairedAt, Lost = [] }: Offsite,
+  nowMs: number,
+): readonly KnownFinding[] {
+  if (Damage) {
+    const { Cause, Unreadable } = Damage;
+    const which = Unreadable.length > 0 ? `. Unreadable: ${named(Unreadable)}` : "";
+    const advice = IsAppendOnly
+      ? 'Skep cannot repair an append-only repository. On a machine that may delete there, run "restic check --read-data" and the repair that it names, and then copy again'
+      : 'Skep repairs what the nodes still have. Remove what stays unreadable with "swarm volume backups rm --node off-site" or "restic forget". Restic before 0.17 cannot repair all damage';
+    const cause = "the off-site repository is damaged, so some backups may not restore";
+    return [
+      {
+        ...warning("offsite-damaged", cause, `${Cause}${which}. ${advice}`, COPY),
+        Level: "broken",
+      },
+    ];
+  }
+  if (!RepairedAt || Math.abs(nowMs - Date.parse(RepairedAt)) > REPAIR_SHOWN_MS) return [];
+  const cause =
+    "the off-site repository was damaged and is repaired, but its storage may be failing";
+  const lost = Lost.length > 0 ? `. Lost: ${named(Lost)}` : "";
+  const evidence = `a check of all data passed ${ago(RepairedAt, nowMs).toLowerCase()}${lost}`;
+  return [warning("offsite-repaired", cause, evidence, "swarm backup offsite show")];
+}
+
+/** Finds off-site copies that are missing, old or damaged. */
 export const offsiteCopies: Check = ({ offsite, nowMs }) => {
   const { Repository, SetAt = "", CopiedAt, Error: error, Warning, RestoringSince } = offsite ?? {};
   if (Repository === undefined) return { well: "", findings: [] };
@@ -27,7 +63,7 @@ export const offsiteCopies: Check = ({ offsite, nowMs }) => {
   const last = CopiedAt
     ? `the last whole copy was made ${since(CopiedAt)}`
     : "there is no whole copy yet";
-  const findings: KnownFinding[] = [];
+  const findings = [...damageFindings(offsite ?? {}, nowMs)];
   if (error) {
     const cause = `copying the backups off-site has failed; ${last}`;
     findings.push(warning("offsite-copy-failed", cause, error, COPY));

@@ -1,9 +1,9 @@
 /** The off-site copies of backups. The leader does the work (`manager/node-storage/offsite`). */
-import type { OffsiteRequest } from "../../contract/api/offsite-types.ts";
+import type { Offsite, OffsiteRequest } from "../../contract/api/offsite-types.ts";
 import { checkAccess } from "../../contract/offsite/repository.ts";
 import { briefDuration } from "../../lib/units.ts";
 import { offsiteMinAgeMs } from "../../model/backup-retention.ts";
-import type { OffsiteSpec } from "../../proto/generated.ts";
+import type { OffsiteSpec, OffsiteStatus } from "../../proto/generated.ts";
 import type { Decoded } from "../route-input.ts";
 import { empty, json, type Handlers } from "../route.ts";
 import { some } from "../translate/common.ts";
@@ -15,6 +15,27 @@ export function readOffsite({ Repository, Password, Env }: Decoded<OffsiteReques
   const spec = { repository: Repository, password: Password, env: Env };
   checkAccess(spec);
   return spec;
+}
+
+function upkeepJson({ readAtMs, damage, ...status }: OffsiteStatus): Offsite {
+  const latestMs = Math.max(...readAtMs);
+  const lastRead = readAtMs.filter((ms) => ms === latestMs);
+  return {
+    ...(readAtMs.length > 0 && {
+      ReadPercent: Math.round((100 * lastRead.length) / readAtMs.length),
+      AllReadSince: timeOf(Math.min(...readAtMs)),
+    }),
+    IsAppendOnly: status.isAppendOnly || undefined,
+    Damage: damage
+      ? {
+          FoundAt: new Date(damage.foundAtMs).toISOString(),
+          Cause: damage.cause,
+          Unreadable: [...new Set(Object.values(damage.unreadable))].sort(),
+        }
+      : undefined,
+    RepairedAt: timeOf(status.repairedAtMs),
+    Lost: some(status.lost),
+  };
 }
 
 export const offsiteRoutes = {
@@ -29,6 +50,7 @@ export const offsiteRoutes = {
       CopiedAt: timeOf(status?.copiedAtMs ?? 0),
       CheckedAt: timeOf(status?.checkedAtMs ?? 0),
       MinAge: briefDuration(offsiteMinAgeMs(cluster) * 1e6),
+      ...(status && upkeepJson(status)),
       Error: some(status?.error ?? ""),
       Warning: some(status?.warning ?? ""),
       RestoringSince: isRestoring ? timeOf(restoredAtMs.at(-1) ?? 0) : undefined,

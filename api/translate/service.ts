@@ -103,6 +103,7 @@ function drillStatusJson({ spec, drillStatus: status }: Service): Docker.Service
     PassedAt: passedAtMs === 0 ? undefined : timeText(passedAtMs),
     PassedSets: some(status.passedSets),
     FailedSets,
+    WasOffsite: status.wasOffsite || undefined,
     Failure: failure
       ? {
           Set: failure.set,

@@ -45,7 +45,10 @@ const TEXTS: Readonly<Record<string, (progress: WorkProgress) => string>> = {
   "offsite-state": () => "Copying the swarm's state",
   "offsite-image": ({ Subject }) => `Copying the image ${Subject}`,
   "image-restored": ({ Subject, Node }) => `The image ${Subject} is back on ${Node}.`,
-  "offsite-check": () => "Pruning and checking the repository",
+  "offsite-check": ({ Subject }) =>
+    `Checking the repository${Subject ? `, and reading ${Subject}` : ""}`,
+  "offsite-repair": () => "Repairing the repository, and reading each snapshot",
+  "offsite-drill": ({ Subject }) => `Reading set ${Subject} from the off-site repository`,
   replaced: ({ Subject, Node }) => `The replaced data is kept as volume ${Subject} on ${Node}.`,
   recovered: ({ Subject, Node, Backup, Age = 0 }) =>
     `Volume ${Subject} is recovered on ${Node} from backup ${Backup}. ${ageText(Age / NS_PER_MS)}`,

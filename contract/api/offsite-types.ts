@@ -14,10 +14,23 @@ export interface Offsite {
   readonly SetAt?: string | undefined;
   /** The swarm's state and all backups of this time are in the repository. */
   readonly CopiedAt?: string | undefined;
-  /** When the repository was last pruned and checked. */
+  /** When the repository was last checked. */
   readonly CheckedAt?: string | undefined;
   /** No copy expires before it is this old, such as `168h`. */
   readonly MinAge?: string | undefined;
+  /** The share of its data that the latest check has read, in percent. */
+  readonly ReadPercent?: number | undefined;
+  /** All its data has been read since this time, except what was written later. */
+  readonly AllReadSince?: string | undefined;
+  /** Whether it refuses to delete, so that nothing expires. */
+  readonly IsAppendOnly?: boolean | undefined;
+  /** Set from when damage is found until a check of all data passes. `Unreadable` names the backups and other snapshots. */
+  readonly Damage?:
+    | { readonly FoundAt: string; readonly Cause: string; readonly Unreadable: readonly string[] }
+    | undefined;
+  /** When damage was last repaired, and the backups that it has cost. */
+  readonly RepairedAt?: string | undefined;
+  readonly Lost?: readonly string[] | undefined;
   /** Why the latest attempt has failed. */
   readonly Error?: string | undefined;
   /** Why some manager could not make the copies as the leader. */

@@ -86,6 +86,8 @@ export interface Service extends Stored {
     readonly PassedSets?: readonly string[];
     /** The latest 100 sets that have failed a drill, also with an earlier check, and have not passed one since. */
     readonly FailedSets?: readonly string[];
+    /** Whether the latest result is from the off-site copies of the sets. */
+    readonly WasOffsite?: boolean;
     /** The latest result, if it is a failure. `Output` is the end of what the check has printed. */
     readonly Failure?: {
       readonly Set: string;

@@ -1,15 +1,35 @@
 /** Reads and writes the record of which snapshots are complete. See snapshots.ts for its format. */
 import { Readable } from "node:stream";
 import { failedPrecondition } from "../../lib/errors.ts";
-import type { Repository, Saved } from "./repository.ts";
-import { entriesOf, FORMAT_TAGS, markerLabel, type Entry, type Writer } from "./snapshots.ts";
+import type { Repository, Saved, SnapshotLabel } from "./repository.ts";
+import {
+  chooseState,
+  entriesOf,
+  FORMAT_TAGS,
+  markerLabel,
+  statesAmong,
+  type Entry,
+  type StateSnapshot,
+  type Writer,
+} from "./snapshots.ts";
 
 /** The snapshots of all writers. */
 export async function listEntries(
   repository: Repository,
   signal: AbortSignal,
+  isStrict: boolean = false,
 ): Promise<readonly Entry[]> {
-  return entriesOf(await repository.list(FORMAT_TAGS, signal));
+  return entriesOf(await repository.list(FORMAT_TAGS, signal, isStrict));
+}
+
+/** Saves a snapshot whose tags say everything. Restic refuses empty input, and snapshots with the same `text` would share damage. */
+export function saveNote(
+  repository: Repository,
+  label: SnapshotLabel,
+  text: string,
+  signal: AbortSignal,
+): Promise<Saved> {
+  return repository.save(label, Readable.from([Buffer.from(`${text}\n`)]), signal);
 }
 
 /**
@@ -31,8 +51,26 @@ export async function markWhole(
     });
   const before = await listEntries(repository, signal);
   const label = markerLabel(writer, savedAmong(before), before);
-  // Restic refuses empty input.
-  await repository.save(label, Readable.from([Buffer.from("See this snapshot's tags.\n")]), signal);
+  await saveNote(repository, label, label.tags.join("\n"), signal);
   const after = await listEntries(repository, signal);
   return savedAmong(after.filter(({ kind }) => kind === "whole"));
+}
+
+/** Like {@link chooseState}. If the latest state is damaged, it is the same writer's latest intact one, unless the user has named it. */
+export async function chooseIntactState(
+  repository: Repository,
+  id: string,
+  warn: (message: string) => void,
+  signal: AbortSignal,
+): Promise<StateSnapshot> {
+  const states = statesAmong(await listEntries(repository, signal));
+  const chosen = chooseState(states, id);
+  for (const state of id === "" ? states.filter(({ host }) => host === chosen.host) : [chosen]) {
+    if (await repository.isIntact(state, signal)) return state;
+    const time = new Date(state.takenAtMs).toISOString();
+    warn(`The state of ${time} (snapshot ${state.id.slice(0, 8)}) is damaged, and cannot be used.`);
+  }
+  throw failedPrecondition(
+    `${id === "" ? "no copy of this swarm's state can" : "that state cannot"} be read. Next: restic check, which says what to repair, or choose another copy with --snapshot`,
+  );
 }

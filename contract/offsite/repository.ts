@@ -28,12 +28,33 @@ export type Saved = Pick<Snapshot, "id" | "file">;
 /** The reason of the error with which a repository refuses to delete. */
 export const APPEND_ONLY = "append-only";
 
+/** One of `count` parts of the stored data. The first has the number 1. */
+export interface Part {
+  readonly number: number;
+  readonly count: number;
+}
+
+export interface Damage {
+  /** In restic's words. */
+  readonly cause: string;
+  /** The files of data that are missing or changed, and that new snapshots would still rely on. Sorted. */
+  readonly packs: readonly string[];
+}
+
+/** A call that fails because stored data is damaged throws `invalid`. */
 export interface Repository {
   /** Throws `not-found` if there is no repository at that place, and another error if it cannot be opened. */
   open(signal: AbortSignal): Promise<void>;
   create(signal: AbortSignal): Promise<void>;
-  /** The snapshots that have one of the tags. */
-  list(tags: readonly string[], signal: AbortSignal): Promise<readonly Snapshot[]>;
+  /**
+   * The snapshots that have one of the tags.
+   * @param isStrict whether to throw if some snapshot cannot be loaded, instead of leaving it out
+   */
+  list(
+    tags: readonly string[],
+    signal: AbortSignal,
+    isStrict?: boolean,
+  ): Promise<readonly Snapshot[]>;
   /** If this process dies meanwhile, a snapshot with only the beginning of `content` may be left. */
   save(
     label: SnapshotLabel,
@@ -43,8 +64,16 @@ export interface Repository {
   read(snapshot: Saved, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Returns only if the snapshots are gone. The error has the reason {@link APPEND_ONLY} if the storage forbids that. */
   forget(ids: readonly string[], signal: AbortSignal): Promise<void>;
-  /** Deletes the data of forgotten snapshots, and checks that the others have theirs. */
-  pruneAndCheck(signal: AbortSignal): Promise<void>;
+  /** Deletes the data of forgotten snapshots. Unless `isThorough`, a little may stay to save traffic. */
+  prune(signal: AbortSignal, isThorough?: boolean): Promise<void>;
+  /** How many files of data there are. Most have about 16 MiB. */
+  countPacks(signal: AbortSignal): Promise<number>;
+  /** Checks that all snapshots have their data, and reads a part of it. Throws if it cannot tell. */
+  check(part: Part, signal: AbortSignal): Promise<Damage | undefined>;
+  /** Reads all of a snapshot, and nothing from a cache. Throws if it cannot tell. */
+  isIntact(snapshot: Saved, signal: AbortSignal): Promise<boolean>;
+  /** Takes damaged data out, so that it is stored again. False if some stays for as long as snapshots use it. */
+  repair(damage: Damage, signal: AbortSignal): Promise<boolean>;
 }
 
 export type OpenRepository = (access: RepositoryAccess) => Repository;

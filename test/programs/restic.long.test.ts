@@ -1,10 +1,14 @@
 import assert from "node:assert/strict";
-import { spawn, type ChildProcess } from "node:child_process";
+import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { listEntries } from "../../contract/offsite/entries.ts";
+import { statesAmong } from "../../contract/offsite/snapshots.ts";
+import { backupsAmong } from "../../manager/node-storage/offsite/copies.ts";
 import { Restic } from "../../programs/restic.ts";
 import { until } from "../system/until.ts";
 
@@ -53,4 +57,26 @@ describe("the locks of real restic", function () {
       await (kind === "shared" ? restic.forget([saved.id], signal) : save());
       assert.deepEqual(locks(), []);
     });
+});
+
+describe("the golden off-site repository", () => {
+  it("has a state and a backup in each of formats 1 and 2, and two snapshots that were cut off", async () => {
+    const { signal } = new AbortController();
+    const dir = fs.mkdtempSync(join(tmpdir(), "skep-restic-"));
+    try {
+      execFileSync("tar", ["-xzf", "test/golden/offsite-2/repository.tar.gz", "-C", dir]);
+      const env = { RESTIC_CACHE_DIR: join(dir, "cache") };
+      const restic = new Restic({ repository: join(dir, "repository"), password: "golden", env });
+      const entries = await listEntries(restic, signal);
+      const states = statesAmong(entries).map((one) => text(restic.read(one, signal)));
+      assert.deepEqual(await Promise.all(states), ["state 2", "state 1"]);
+      assert.deepEqual(
+        backupsAmong(entries).map(({ id, dataId }) => `${id} ${dataId}`),
+        ["db.1/data/20270101T030000Z.tar d1", "db.1/data/20270102T030000Z.tar d1"],
+      );
+      assert.equal(entries.filter(({ kind }) => kind === "debris").length, 2);
+    } finally {
+      fs.rmSync(dir, { recursive: true });
+    }
+  });
 });

@@ -17,6 +17,7 @@ const LOCKED = [
 const STAND_IN = `#!/bin/sh
 cd "$RESTIC_REPOSITORY"
 case "$*" in
+  version) exec echo "restic 0.14.0 compiled with go1.19.8" ;;
   unlock) exec rm -f stale ;;
   unlock*) exec rm -f stale live ;;
   snapshots*) if [ -e live ]; then echo '[{"id":"abc","paths":[]}]'; else echo "[]"; fi; exit ;;
@@ -36,7 +37,8 @@ describe("restic's locks", () => {
   const calls = {
     save: () => restic.save(label, Readable.from([Buffer.from("row")]), signal),
     forget: () => restic.forget(["abc"], signal),
-    pruneAndCheck: () => restic.pruneAndCheck(signal),
+    prune: () => restic.prune(signal),
+    check: () => restic.check({ number: 1, count: 1 }, signal),
   };
 
   beforeEach(() => {
@@ -71,6 +73,84 @@ describe("restic's locks", () => {
     assert.equal((await restic.list(["tag"], signal)).length, 1);
     const read = Readable.from(restic.read({ id: "abc", file: "rows" }, signal));
     assert.equal((await read.toArray()).join(""), "[]\n");
+  });
+});
+
+describe("restic", () => {
+  const { signal } = new AbortController();
+  const { PATH } = process.env;
+  let dir: string;
+  const file = (name: string) => fs.readFileSync(join(dir, name), "utf8");
+  function standIn(script: string, repository = "/r", env = {}): Restic {
+    fs.writeFileSync(join(dir, "restic"), `#!/bin/sh\ncd ${dir}\n${script}`, { mode: 0o755 });
+    return new Restic({ repository, password: "sesame", env });
+  }
+
+  beforeEach(() => {
+    dir = fs.mkdtempSync(join(tmpdir(), "skep-restic-"));
+    process.env["PATH"] = `${dir}:${PATH}`;
+  });
+  afterEach(() => {
+    process.env["PATH"] = PATH;
+    fs.rmSync(dir, { recursive: true });
+  });
+
+  it("is refused if it is too old", async () => {
+    await assert.rejects(
+      standIn("echo restic 0.12.1 compiled").open(signal),
+      /restic 0.12.1 is too old.*0.14 or later/,
+    );
+  });
+
+  it("gets a REST server's login in its environment and certificates as flags, and shows no password", async () => {
+    const env = {
+      RESTIC_REST_USERNAME: "m@e",
+      RESTIC_REST_PASSWORD: "p/$&:%",
+      RESTIC_CACERT: "/ca",
+      RESTIC_TLS_CLIENT_CERT: "/own",
+    };
+    const restic = standIn(
+      'echo "$* $RESTIC_REPOSITORY" | tee call >&2; exit 1',
+      "rest:https://host/r",
+      env,
+    );
+    await assert.rejects(restic.create(signal), /m%40e:\*\*\*@host/);
+    assert.equal(
+      file("call"),
+      "init --cacert=/ca --tls-client-cert=/own rest:https://m%40e:p%2F%24%26%3A%25@host/r\n",
+    );
+  });
+
+  it("is not believed if it ends with 0 and the snapshot is still there", async () => {
+    const restic = standIn(
+      `echo '[{"id":"abc","paths":[]}]'; echo "Remove(<snapshot/abc>) failed: (500)" >&2`,
+    );
+    await assert.rejects(restic.forget(["abc"], signal), /has not deleted the snapshots.*500/);
+  });
+
+  it("gives no strict list that lacks a snapshot", async () => {
+    const restic = standIn(`echo "[]"; echo "could not load snapshot abc: timeout" >&2`);
+    assert.deepEqual(await restic.list([], signal), []);
+    await assert.rejects(restic.list([], signal, true), /could not load snapshot abc/);
+  });
+
+  it("does not take a storage that is down for damage", async () => {
+    const restic = standIn(
+      `[ $1 = unlock ] && exit; echo "ReadFull(<data/ab>): connection refused; repository contains errors" >&2; exit 1`,
+    );
+    await assert.rejects(restic.check({ number: 1, count: 1 }, signal), {
+      code: "failed-precondition",
+    });
+    await assert.rejects(restic.isIntact({ id: "a", file: "f" }, signal), {
+      code: "failed-precondition",
+    });
+  });
+
+  it("can print and remove its lock when it is stopped", async () => {
+    const restic = standIn(`trap 'echo bye >&2 && echo done >cleaned; exit 130' INT
+      case $1 in forget) echo "Remove(<snapshot/abc>) failed: denied" >&2; while :; do sleep 0.01; done; esac`);
+    await assert.rejects(restic.forget(["abc"], signal), /append-only/);
+    assert.equal(file("cleaned"), "done\n");
   });
 });
 

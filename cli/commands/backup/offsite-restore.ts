@@ -15,8 +15,7 @@ import { ago } from "../../../lib/ago.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import type { RepositoryAccess } from "../../../contract/offsite/repository.ts";
 import { Restic } from "../../../programs/restic.ts";
-import { listEntries } from "../../../contract/offsite/entries.ts";
-import { chooseState, statesAmong } from "../../../contract/offsite/snapshots.ts";
+import { chooseIntactState } from "../../../contract/offsite/entries.ts";
 import {
   accessBody,
   addRepositoryFlags,
@@ -62,10 +61,8 @@ async function restoreState(
   }
   const repository = context.openRepository?.(access) ?? new Restic(access);
   await repository.open(signal);
-  const state = chooseState(
-    statesAmong(await listEntries(repository, signal)),
-    flags.snapshot ?? "",
-  );
+  const warn = (message: string): void => context.err.write(`${message}\n`);
+  const state = await chooseIntactState(repository, flags.snapshot ?? "", warn, signal);
   const age = ago(new Date(state.takenAtMs).toISOString(), clock.now()).toLowerCase();
   out.write(
     `Restoring the state of swarm ${state.clusterId}, which was saved ${age} (snapshot ${state.id.slice(0, 8)})\n`,
@@ -114,6 +111,8 @@ export function addOffsiteRestore(command: SwarmCommand, context: Context): void
       const work = hostWorkOf(context);
       using data = dataWorkOf(api, context, {});
       const { RestoringSince = "" } = await send(api, "GET /skep/v1/offsite");
+      // The first listing settles which backups this swarm inherits. The original may still run, and make more.
+      await send(api, "GET /skep/v1/volume-backups", { query: {} });
       if (hosts.length > 0) {
         work.onStep("Adding nodes");
         await about("adding nodes", addNodes(work, hosts, api, joining), AGAIN);

@@ -16,16 +16,23 @@ import { printable } from "../../render/printable.ts";
 
 const COPIED = "The swarm's state and the backups of its volumes are off-site.\n";
 
-function offsiteText(
-  { Repository, CopiedAt, CheckedAt, MinAge, Error: error, Warning }: Offsite,
-  nowMs: number,
-): string {
+function offsiteText(offsite: Offsite, nowMs: number): string {
+  const { Repository, CopiedAt, CheckedAt, MinAge, Error: error, Warning } = offsite;
+  const { ReadPercent, AllReadSince, IsAppendOnly, Damage, RepairedAt, Lost = [] } = offsite;
   const since = (time: string | undefined): string => (time ? ago(time, nowMs) : "never");
   const lines = [
     `Repository:  ${Repository}`,
     `Copied:      ${since(CopiedAt)}`,
-    `Checked:     ${since(CheckedAt)}`,
+    `Checked:     ${since(CheckedAt)}${CheckedAt && ReadPercent ? `, reading ${ReadPercent}% of the data` : ""}`,
+    `All read:    ${AllReadSince ? `since ${since(AllReadSince).toLowerCase()}` : "not yet"}`,
     ...(MinAge ? [`Minimum age: ${MinAge}`] : []),
+    ...(IsAppendOnly ? ["Append-only: yes, so Skep deletes nothing there"] : []),
+    ...(Damage
+      ? [`Damaged:     found ${since(Damage.FoundAt).toLowerCase()}: ${Damage.Cause}`]
+      : []),
+    ...(Damage?.Unreadable ?? []).map((name) => `Unreadable:  ${name}`),
+    ...(RepairedAt && !Damage ? [`Repaired:    ${since(RepairedAt)}`] : []),
+    ...Lost.map((name) => `Lost:        ${name}`),
     ...(error ? [`Error:       ${error}`] : []),
     ...(Warning ? [`Warning:     ${Warning}`] : []),
   ];
@@ -55,15 +62,17 @@ function addCopy(command: SwarmCommand, context: Context): void {
 }
 
 function addShow(command: SwarmCommand, context: Context): void {
-  command.description("Show the repository, and when the last copy was made").action(async () => {
-    const offsite = await send(await apiOf(command, context), "GET /skep/v1/offsite");
-    if (offsite.Repository === undefined)
-      throw new SwarmError(
-        "not-found",
-        "this swarm has no off-site repository. Next: swarm backup offsite set --help",
-      );
-    context.out.write(offsiteText(offsite, context.clock.now()));
-  });
+  command
+    .description("Show the repository, and when it was last written and read")
+    .action(async () => {
+      const offsite = await send(await apiOf(command, context), "GET /skep/v1/offsite");
+      if (offsite.Repository === undefined)
+        throw new SwarmError(
+          "not-found",
+          "this swarm has no off-site repository. Next: swarm backup offsite set --help",
+        );
+      context.out.write(offsiteText(offsite, context.clock.now()));
+    });
 }
 
 function addRm(command: SwarmCommand, context: Context): void {

@@ -55,14 +55,23 @@ const LISTING: Listing<VolumeBackup> = {
 
 /** The result of the backup's own drill, or else when its service has last passed one. */
 function drillText(backup: VolumeBackup, service: Service | undefined, nowMs: number): string {
-  const { PassedAt, PassedSets = [], FailedSets = [], Failure } = service?.DrillStatus ?? {};
+  const {
+    PassedAt,
+    PassedSets = [],
+    FailedSets = [],
+    Failure,
+    WasOffsite,
+  } = service?.DrillStatus ?? {};
   const set = backup.Set ?? backup.ID;
   const when = (time: string): string => ago(time, nowMs).toLowerCase();
-  if (Failure?.Set === set) return `failed ${when(Failure.At)}`;
+  const source = WasOffsite ? " (off-site)" : "";
+  if (Failure?.Set === set) return `failed ${when(Failure.At)}${source}`;
   if (FailedSets.includes(set)) return "failed";
   if (!service?.Spec.Labels?.["skep.backup.check"]) return "-";
   if (PassedAt === undefined) return "- (none has passed)";
-  return PassedSets.includes(set) ? `passed ${when(PassedAt)}` : `- (last pass ${when(PassedAt)})`;
+  return PassedSets.includes(set)
+    ? `passed ${when(PassedAt)}${Failure ? "" : source}`
+    : `- (last pass ${when(PassedAt)})`;
 }
 
 function kindOf({ StoredOn }: VolumeBackup): { readonly Added: string; readonly Kind: string } {

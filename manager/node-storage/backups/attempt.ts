@@ -31,6 +31,7 @@ const LASTING_STEPS: ReadonlySet<string> = new Set([
   "offsite-state",
   "offsite-image",
   "offsite-check",
+  "offsite-repair",
 ]);
 
 /** The lasting steps in which a node sends data. */

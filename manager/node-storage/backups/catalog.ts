@@ -1,7 +1,14 @@
 /** The scheduled backups on all nodes. The files are the only record of them, so they outlive the cluster's state. */
 import { parseBackupId, parseSetId } from "../../../contract/backup-id.ts";
+import { APPEND_ONLY } from "../../../contract/offsite/repository.ts";
 import { deadline } from "../../../lib/deadline.ts";
-import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import {
+  failedPrecondition,
+  hasReason,
+  invalid,
+  isSwarmError,
+  SwarmError,
+} from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
 import { setOf } from "../../../model/backup-sets.ts";
 import { hasFeature } from "../../../model/node-features.ts";
@@ -18,14 +25,7 @@ import {
 import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { hostnameOf, type End } from "../../node-work/node-calls.ts";
-import {
-  backupsAmong,
-  listSnapshots,
-  OFFSITE,
-  readCopy,
-  requireSite,
-  siteOf,
-} from "../offsite/copies.ts";
+import { listCopies, OFFSITE, readCopy, requireSite, siteOf } from "../offsite/copies.ts";
 import { minAgeMsIn } from "../offsite/plan.ts";
 import { madeAtMs } from "./retention.ts";
 import { withReasons } from "./standing.ts";
@@ -122,7 +122,9 @@ async function listOffsite(
   const isWanted = ({ id, teamId }: StoredBackup): boolean =>
     (service === "" || parseBackupId(id)?.service === service) && (!team || teamId === team.id);
   try {
-    return { backups: backupsAmong(await listSnapshots(site, limit.signal)).filter(isWanted) };
+    const copies = (await listCopies(site, limit.signal)).filter(isWanted);
+    // A backup that was copied again is read from its intact copy.
+    return { backups: copies.toSorted((a, b) => Number(a.isDamaged) - Number(b.isDamaged)) };
   } catch (error) {
     if (signal.aborted || !isSwarmError(error)) throw error;
     // Restic's messages name the repository, which only admins may know.
@@ -170,14 +172,28 @@ export async function listBackups(
   modules: DataModules,
   client: Client,
 ): Promise<void> {
-  const { backups: found, unasked } = await findBackups(modules, "", client.signal);
+  const { backups, unasked } = await findBackups(modules, "", client.signal);
+  const found = backups.filter(({ isDamaged }) => !isDamaged);
+  const isMeant = ({ id }: StoredBackup): boolean =>
+    volume === "" || parseBackupId(id)?.volume === volume;
   const { store, clock } = modules;
   const all = [
     { files: found.filter(({ nodeId }) => nodeId !== OFFSITE), minAgeMs: 0 },
     { files: found.filter(({ nodeId }) => nodeId === OFFSITE), minAgeMs: minAgeMsIn(store.view) },
   ].flatMap((place) => withReasons(store.view, place, clock.now()));
-  const wanted = all.filter(({ id }) => volume === "" || parseBackupId(id)?.volume === volume);
-  await client.send({ kind: "inventory", inventory: make("Inventory", { unasked }) });
+  const wanted = all.filter(isMeant);
+  const damaged = backups
+    .filter((one) => one.isDamaged && isMeant(one))
+    .slice(0, LISTED_AT_ONCE)
+    .map(({ id }) => ({
+      nodeId: OFFSITE,
+      reason: `the off-site copy of ${id} is damaged`,
+      isOlder: false,
+    }));
+  await client.send({
+    kind: "inventory",
+    inventory: make("Inventory", { unasked: [...unasked, ...damaged] }),
+  });
   for (let at = 0; at < wanted.length; at += LISTED_AT_ONCE) {
     const backups = wanted.slice(at, at + LISTED_AT_ONCE);
     await client.send({ kind: "inventory", inventory: make("Inventory", { backups }) });
@@ -242,9 +258,7 @@ export async function removeBackup(
 ): Promise<void> {
   const { files, silent } = await filesOf(request, modules, client);
   // After a rehearsal of a restore, the original swarm still relies on the copies from before it.
-  const sinceMs = siteOf(modules)?.writer.sinceMs ?? 0;
-  const isInherited = ({ id, nodeId }: StoredBackup): boolean =>
-    nodeId === OFFSITE && request.node !== OFFSITE && (parseBackupId(id)?.madeAtMs ?? 0) < sinceMs;
+  const isInherited = (file: StoredBackup): boolean => file.isInherited && request.node !== OFFSITE;
   // One wrong command must not delete a set everywhere.
   const minAgeMs = minAgeMsIn(modules.store.view);
   const isYoung = (file: StoredBackup): boolean =>
@@ -252,8 +266,17 @@ export async function removeBackup(
     request.node !== OFFSITE &&
     minAgeMs > 0 &&
     modules.clock.now() - madeAtMs(file) < minAgeMs;
-  for (const file of files)
-    if (!isInherited(file) && !isYoung(file)) await removeFile(modules, file, client.signal);
+  const going = files.filter((file) => !isInherited(file) && !isYoung(file));
+  for (const file of going)
+    await removeFile(modules, file, client.signal).catch((cause: unknown) => {
+      if (!hasReason(cause, APPEND_ONLY)) throw cause;
+      // The nodes' files come first.
+      const done = going.some(({ nodeId }) => nodeId !== OFFSITE)
+        ? "is deleted on the nodes, but "
+        : "";
+      const text = `${request.id} ${done}stays off-site, because the repository is append-only. Only a machine that may delete there can remove it`;
+      throw failedPrecondition(text, { cause });
+    });
   const reason = `its off-site copy is from before this swarm was restored, and another swarm may need it. To delete it, add --node ${OFFSITE}`;
   const kept = files.some(isInherited) ? [{ nodeId: OFFSITE, reason, isOlder: false }] : [];
   if (files.some(isYoung))

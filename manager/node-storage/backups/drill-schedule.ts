@@ -10,6 +10,7 @@ import { decidedBy } from "../../store/asker.ts";
 import { Isolation } from "../../store/isolation.ts";
 import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
+import { awaitsOffsiteCopy } from "./drill-source.ts";
 import { drillStatusOf, isDrillDue, noteDrill } from "./drill-status.ts";
 import { hasEnded } from "./operation-table.ts";
 import type { Operations } from "./operations.ts";
@@ -78,6 +79,7 @@ export async function runDrillSchedules(
       // Its drill may have ended while those before it were stored.
       const service = store.view.service.get(id);
       if (!service || !isDrillDue(service, clock.now())) continue;
+      if (awaitsOffsiteCopy(service, store, clock.now())) continue;
       await beginDrill(service, operations, modules, signal).catch((error) =>
         notBegun(error, drillOf(service), modules, signal),
       );

@@ -21,11 +21,14 @@ import type {
   Service,
   StoredBackup,
 } from "../../../proto/generated.ts";
+import { warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
+import { OFFSITE } from "../offsite/copies.ts";
 import { TEXT_CHARS_MAX, type Attempt } from "./attempt.ts";
-import { readCatalog, type Catalog } from "./catalog.ts";
+import { findBackups, readCatalog, type Catalog } from "./catalog.ts";
 import { underAllNames } from "./former-names.ts";
 import { runCheck } from "./drill-check.ts";
+import { isOffsiteTurn } from "./drill-source.ts";
 import { drillStatusOf, noteDrill } from "./drill-status.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "../../store/backup-coverage.ts";
 import { isImageVolume, replicaInName } from "../../../contract/image-volume.ts";
@@ -42,12 +45,16 @@ interface Result {
 }
 
 class Drill {
+  /** Whether each set that was tested came from the off-site repository. */
+  wasOffsite: boolean;
   readonly #service: Service;
   readonly #replicas: readonly ReplicaVolumes[];
   readonly #modules: DataModules;
   readonly #attempt: Attempt;
 
   constructor(service: Service, modules: DataModules, attempt: Attempt) {
+    this.wasOffsite =
+      !attempt.hasClient && isOffsiteTurn(service, modules.store, modules.clock.now());
     this.#service = service;
     this.#replicas = replicaVolumesOf(modules.store.view, service);
     this.#modules = modules;
@@ -58,9 +65,17 @@ class Drill {
   async make(): Promise<Result> {
     const { signal, report } = this.#attempt;
     if (this.#replicas.length === 0) throw failedPrecondition("none of its replicas has a volume");
-    const catalog = await underAllNames(this.#modules, this.#service, (name) =>
-      readCatalog(this.#modules, name, signal),
+    const read = this.wasOffsite ? findBackups : readCatalog;
+    const found = await underAllNames(this.#modules, this.#service, (name) =>
+      read(this.#modules, name, signal),
     );
+    const isOnNode = ({ nodeId }: { readonly nodeId: string }): boolean => nodeId !== OFFSITE;
+    const catalog = {
+      ...found,
+      backups: found.backups.filter(isOnNode),
+      unasked: found.unasked.filter(isOnNode),
+    };
+    const offsite = found.backups.filter((one) => !isOnNode(one) && !one.isDamaged);
     const passedSets: string[] = [];
     const errors: unknown[] = [];
     for (const own of this.#replicas)
@@ -73,7 +88,7 @@ class Drill {
         );
         const set = ownFile ? setOf(ownFile) : "";
         const copies = files.map(({ id }) => catalog.backups.filter((one) => one.id === id));
-        const failure = await this.#test(own, volumes, copies);
+        const failure = await this.#test(own, volumes, copies, offsite);
         const atMs = this.#modules.clock.now();
         if (failure)
           return { passedSets, failure: make("DrillFailure", { ...failure, set, atMs }) };
@@ -161,20 +176,66 @@ class Drill {
     throw failedPrecondition(text);
   }
 
+  /**
+   * Restores the set from its off-site copies, and returns the node. Returns nothing if that cannot be done, which says nothing
+   * about the set itself.
+   */
+  async #fillFromOffsite(
+    scratch: ScratchVolumes,
+    copies: readonly (readonly StoredBackup[])[],
+    offsite: readonly StoredBackup[],
+    nodeIds: readonly string[],
+  ): Promise<string | undefined> {
+    const files = copies.flatMap(([file]) => offsite.find(({ id }) => id === file?.id) ?? []);
+    if (!files[0] || files.length < copies.length) return undefined;
+    this.#attempt.report({ step: "offsite-drill", subject: setOf(files[0]) });
+    try {
+      return await scratch.fill(
+        files.map((file) => [file]),
+        nodeIds,
+      );
+    } catch (error) {
+      if (this.#attempt.signal.aborted || !isSwarmError(error)) throw error;
+      // Restic's messages name the repository, which only admins may know.
+      warn(
+        this.#attempt,
+        `The off-site copy of ${setOf(files[0])} could not be restored, so the drill uses the nodes' files.`,
+      );
+      return undefined;
+    }
+  }
+
   async #test(
     own: ReplicaVolumes,
     volumes: ReadonlyMap<string, string>,
     copies: readonly (readonly StoredBackup[])[],
+    offsite: readonly StoredBackup[],
   ): Promise<Fields<DrillFailure> | undefined> {
-    const { store, nodes } = this.#modules;
+    const nodeIds = this.#nodesFor(own, copies.flat());
+    if (offsite.length > 0) {
+      await using scratch = new ScratchVolumes(this.#modules, this.#attempt);
+      const nodeId = await this.#fillFromOffsite(scratch, copies, offsite, nodeIds);
+      if (nodeId) return await this.#check(own, volumes, scratch, nodeId);
+    }
+    this.wasOffsite = false;
     await using scratch = new ScratchVolumes(this.#modules, this.#attempt);
     let nodeId: string;
     try {
-      nodeId = await scratch.fill(copies, this.#nodesFor(own, copies.flat()));
+      nodeId = await scratch.fill(copies, nodeIds);
     } catch (error) {
       if (!isSwarmError(error, "invalid")) throw error;
       return { reason: error.message.slice(0, TEXT_CHARS_MAX) };
     }
+    return await this.#check(own, volumes, scratch, nodeId);
+  }
+
+  async #check(
+    own: ReplicaVolumes,
+    volumes: ReadonlyMap<string, string>,
+    scratch: ScratchVolumes,
+    nodeId: string,
+  ): Promise<Fields<DrillFailure> | undefined> {
+    const { store, nodes } = this.#modules;
     const subject = `a restored copy of ${nameOf(this.#service)}.${own.place}`;
     this.#attempt.report({ step: "command", subject, node: nodes.nameOf(nodeId) });
     const site = {
@@ -208,17 +269,23 @@ export async function drillService(
     attempt.record((tx) =>
       noteDrill(tx, service, (status) => ({ ...status, ...tried, ...change })),
     );
-  const { passedSets, failure } = await new Drill(service, modules, attempt)
-    .make()
-    .catch(async (error: unknown) => {
-      attempt.signal.throwIfAborted();
-      await note({ error: messageOf(error).slice(0, TEXT_CHARS_MAX) });
-      throw error;
-    });
+  const drill = new Drill(service, modules, attempt);
+  const { passedSets, failure } = await drill.make().catch(async (error: unknown) => {
+    attempt.signal.throwIfAborted();
+    await note({ error: messageOf(error).slice(0, TEXT_CHARS_MAX) });
+    throw error;
+  });
   const failedSets = drillStatusOf(store.view.service.get(serviceId) ?? service)
     .failedSets.filter((set) => set !== failure?.set && !passedSets.includes(set))
     .concat(failure?.set ?? []);
-  const done = { dueSinceMs: 0, error: "", failedSets: failedSets.slice(-FAILED_SETS_MAX) };
+  const { wasOffsite } = drill;
+  const source = { wasOffsite, ...(wasOffsite && { offsiteAtMs: clock.now() }) };
+  const done = {
+    ...source,
+    dueSinceMs: 0,
+    error: "",
+    failedSets: failedSets.slice(-FAILED_SETS_MAX),
+  };
   if (!failure) return note({ ...done, failure: null, passedAtMs: clock.now(), passedSets });
   await note({ ...done, failure });
   const printed = failure.output === "" ? "" : `:\n${failure.output}`;

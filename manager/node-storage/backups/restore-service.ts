@@ -21,6 +21,7 @@ import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
 import { warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
+import { OFFSITE } from "../offsite/copies.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { inUseBy } from "../records/needs.ts";
 import {
@@ -119,6 +120,9 @@ function filesFor(
   const isFound = [...chosen.values()].some(
     (file) => !which.isExact || madeAtMs(file) === which.latestMs,
   );
+  // Off-site is the last resort, so an older set is better than none.
+  const mayFallBack =
+    which.mayFallBack && [...chosen.values()].some(({ nodeId }) => nodeId === OFFSITE);
   for (const [to, files] of candidates) {
     // Earlier releases did not save the volumes of images, and an earlier image may not have had this one.
     if (isFound && !chosen.has(to) && isImageVolume(to.volume.name)) {
@@ -129,10 +133,11 @@ function filesFor(
       const text = `${nameOf(service)}.${own.place} has no such backup of volume ${to.volume.name}. Next: swarm volume backups`;
       throw new SwarmError("not-found", text);
     }
-    candidates.set(
-      to,
-      files.filter(({ id }) => id === chosen.get(to)?.id),
-    );
+    if (!mayFallBack)
+      candidates.set(
+        to,
+        files.filter(({ id }) => id === chosen.get(to)?.id),
+      );
   }
   return candidates;
 }

@@ -1,12 +1,16 @@
 /** The copies of volumes' backups in the off-site repository, as files of the catalog. */
 import { parseBackupId } from "../../../contract/backup-id.ts";
-import { SwarmError } from "../../../lib/errors.ts";
+import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { listEntries } from "../../../contract/offsite/entries.ts";
 import type { Repository, SnapshotLabel } from "../../../contract/offsite/repository.ts";
 import { hostOf, labelOf, type Entry, type Writer } from "../../../contract/offsite/snapshots.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
+import { decidedBy } from "../../store/asker.ts";
+import type { Store } from "../../store/store.ts";
 import type { DataModules } from "../modules.ts";
+import { inheritanceOf, visibleTo } from "./inheritance.ts";
+import { noteStatus } from "./status.ts";
 
 /** In place of a node's ID and name. No node has this ID. */
 export const OFFSITE = "off-site";
@@ -15,8 +19,11 @@ export const OFFSITE = "off-site";
 export interface Site {
   readonly repository: Repository;
   readonly writer: Writer;
-  /** The hosts of this writer and of its ancestors. */
-  readonly hosts: ReadonlySet<string>;
+  /** The original swarm first, and `writer` last. */
+  readonly line: readonly Writer[];
+  readonly store: Store;
+  /** The IDs of snapshots that are treated as missing. */
+  readonly ignored?: ReadonlySet<string>;
 }
 
 /** Undefined if the swarm makes no off-site copies. */
@@ -28,7 +35,8 @@ export function siteOf({ store, openRepository }: DataModules): Site | undefined
   return {
     repository: openRepository(offsite.spec),
     writer: { clusterId, sinceMs: offsite.restoredAtMs.at(-1) ?? 0 },
-    hosts: new Set([0, ...offsite.restoredAtMs].map((sinceMs) => hostOf({ clusterId, sinceMs }))),
+    line: [0, ...offsite.restoredAtMs].map((sinceMs) => ({ clusterId, sinceMs })),
+    store,
   };
 }
 
@@ -42,12 +50,45 @@ export function requireSite(modules: DataModules): Site {
   );
 }
 
-/** The snapshots that the swarm may read. */
-export async function listSnapshots(
-  { repository, hosts }: Site,
+/** Stores what a restored swarm inherits, if that is still open. Afterwards, nothing that its ancestors write concerns it. */
+export async function settleInheritance(
+  { repository, line, store }: Site,
   signal: AbortSignal,
+): Promise<void> {
+  const [seen] = store.view.offsite.all();
+  if (!seen || seen.inherited.length >= line.length - 1) return;
+  try {
+    // A snapshot that is missing from the list would be hidden for good.
+    const all = await listEntries(repository, signal, true);
+    await store.update(
+      (tx) => {
+        const [offsite] = tx.view.offsite.all();
+        const inherited = [...inheritanceOf(line, offsite?.inherited ?? [], all)];
+        if (offsite && inherited.length > offsite.inherited.length)
+          tx.update("offsite", { ...offsite, inherited });
+      },
+      decidedBy("a restore of the swarm", signal),
+    );
+  } catch (error) {
+    // Backups must be readable in spite of damage, or of a store that takes no writes. The next listing tries again.
+    if (signal.aborted || !isSwarmError(error)) throw error;
+  }
+}
+
+/**
+ * The snapshots that the swarm may read.
+ * @param isStrict see {@link Repository.list}
+ */
+export async function listSnapshots(
+  site: Site,
+  signal: AbortSignal,
+  isStrict: boolean = false,
 ): Promise<readonly Entry[]> {
-  return (await listEntries(repository, signal)).filter(({ host }) => hosts.has(host));
+  await settleInheritance(site, signal);
+  const all = await listEntries(site.repository, signal, isStrict);
+  const [offsite] = site.store.view.offsite.all();
+  const inherited = inheritanceOf(site.line, offsite?.inherited ?? [], all);
+  return visibleTo(site.writer, inherited, all).filter(({ id }) => !site.ignored?.has(id));
 }
 
 /** Some versions of restic cannot save a file in a directory from standard input. Only restic encrypts the archive. */
@@ -84,13 +125,50 @@ export function backupsAmong(snapshots: readonly Entry[]): readonly StoredBackup
   });
 }
 
-export function readCopy(
+/** The copies of backups as the catalog has them. */
+export async function listCopies(
+  site: Site,
+  signal: AbortSignal,
+): Promise<readonly StoredBackup[]> {
+  const entries = await listSnapshots(site, signal);
+  const [offsite] = site.store.view.offsite.all();
+  const unreadable = offsite?.status?.damage?.unreadable ?? {};
+  return entries.flatMap((entry) =>
+    backupsAmong([entry]).map((copy) => ({
+      ...copy,
+      isDamaged: entry.id in unreadable,
+      isInherited: entry.host !== hostOf(site.writer),
+    })),
+  );
+}
+
+/** Throws `invalid` if the copy is damaged. That is a finding from then on, and the next run repairs it. */
+export async function* readCopy(
   modules: DataModules,
   file: StoredBackup,
   signal: AbortSignal,
 ): AsyncIterable<Uint8Array> {
-  return requireSite(modules).repository.read(
-    { id: file.snapshotId, file: fileNameOf(file) },
-    signal,
-  );
+  const { store, clock } = modules;
+  try {
+    yield* requireSite(modules).repository.read(
+      { id: file.snapshotId, file: fileNameOf(file) },
+      signal,
+    );
+  } catch (error) {
+    if (!isSwarmError(error, "invalid")) throw error;
+    const damage = make("OffsiteDamage", {
+      foundAtMs: clock.now(),
+      cause: `backup ${file.id} cannot be read`,
+    });
+    await store
+      .update(
+        (tx) => {
+          const [offsite] = tx.view.offsite.all();
+          if (offsite && !offsite.status?.damage) noteStatus(tx, offsite, { damage, lost: [] });
+        },
+        decidedBy("a damaged off-site copy", signal),
+      )
+      .catch(() => {}); // the reader must learn of the damage, and the daily check finds it too
+    throw error;
+  }
 }

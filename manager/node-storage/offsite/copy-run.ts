@@ -1,24 +1,31 @@
 /** One attempt to bring the off-site repository up to date. */
 import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
-import { failedPrecondition, isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
-import { markWhole } from "../../../contract/offsite/entries.ts";
+import {
+  failedPrecondition,
+  hasReason,
+  isSwarmError,
+  messageOf,
+  SwarmError,
+} from "../../../lib/errors.ts";
+import { markWhole, saveNote } from "../../../contract/offsite/entries.ts";
 import {
   aboutImages,
   expiredImages,
   imagesAmong,
 } from "../../../contract/offsite/image-snapshots.ts";
-import type { Saved } from "../../../contract/offsite/repository.ts";
+import { APPEND_ONLY, type Saved } from "../../../contract/offsite/repository.ts";
 import {
   entriesOf,
   expiredStates,
   hostOf,
+  labelOf,
   stateLabel,
   statesAmong,
+  type Entry,
 } from "../../../contract/offsite/snapshots.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
 import { nameOf } from "../../../model/owner.ts";
-import { make } from "../../../proto/codec.ts";
-import type { Offsite, OffsiteStatus, StoredBackup } from "../../../proto/generated.ts";
+import type { StoredBackup } from "../../../proto/generated.ts";
 import { TEXT_CHARS_MAX, type Attempt } from "../backups/attempt.ts";
 import type { LeaderParts } from "../backups/back-up-service.ts";
 import { readCatalog, type Catalog } from "../backups/catalog.ts";
@@ -31,13 +38,21 @@ import {
   listSnapshots,
   OFFSITE,
   requireSite,
+  settleInheritance,
   type Site,
 } from "./copies.ts";
 import { copyImages, neededImageIds } from "./copy-images.ts";
 import { expiredCopies, minAgeMsIn, setsToCopy } from "./plan.ts";
 import { tryOnManagers } from "./settings.ts";
+import { RunStatus } from "./status.ts";
+import { Upkeep } from "./upkeep.ts";
 
 const CHECK_EVERY_MS = 24 * 3_600_000;
+
+/** A time in the future is from a clock that was wrong. */
+function isDayAgo(timeMs: number, nowMs: number): boolean {
+  return Math.abs(nowMs - timeMs) >= CHECK_EVERY_MS;
+}
 
 /** A file on a node cannot be read. That does not keep other files from being copied. */
 class Unreadable extends Error {}
@@ -47,19 +62,25 @@ class CopyRun {
   readonly #modules: DataModules & LeaderParts;
   readonly #attempt: Attempt;
 
-  constructor(modules: DataModules & LeaderParts, attempt: Attempt) {
-    this.#site = requireSite(modules);
+  /** @param ignored the IDs of snapshots whose content is copied again */
+  constructor(
+    modules: DataModules & LeaderParts,
+    attempt: Attempt,
+    ignored: ReadonlySet<string> = new Set(),
+  ) {
+    this.#site = { ...requireSite(modules), ignored };
     this.#modules = modules;
     this.#attempt = attempt;
   }
 
   /** Copies the state, its images and the new sets. Returns why something is not off-site; empty if all is. */
-  async copy(offsite: Offsite): Promise<string> {
+  async copy(status: RunStatus): Promise<string> {
     const { store, clock } = this.#modules;
     const { signal } = this.#attempt;
     await this.#site.repository.open(signal);
+    await settleInheritance(this.#site, signal);
     // The state goes before the sets. It is small, and no volume can be brought back without it.
-    const imageProblems = await this.#copyStateWithImages(offsite);
+    const imageProblems = await this.#copyStateWithImages(status);
     const copies = backupsAmong(await listSnapshots(this.#site, signal));
     const catalog = await readCatalog(this.#modules, "", signal);
     const problems = [...imageProblems, ...this.#outOfReach(catalog, copies)];
@@ -77,17 +98,29 @@ class CopyRun {
   }
 
   /** Forgets what this swarm has written and no longer keeps, and what its failed attempts have left. */
-  async expire(): Promise<void> {
+  async expire(status: RunStatus): Promise<void> {
     const { store, clock } = this.#modules;
-    const { signal } = this.#attempt;
-    const host = hostOf(this.#site.writer);
-    const all = await listSnapshots(this.#site, signal);
-    const own = all.filter((snapshot) => snapshot.host === host);
-    const surplus = new Set([
-      ...expiredCopies(store.view, backupsAmong(all), clock.now()).map(
+    const { signal, hasClient } = this.#attempt;
+    const { isAppendOnly, deletionTriedAtMs } = status.now;
+    if (isAppendOnly && !hasClient && !isDayAgo(deletionTriedAtMs, clock.now())) return;
+    const { repository, writer } = this.#site;
+    // If a marker were missing from the list, its snapshots would pass for debris.
+    const all = await listSnapshots(this.#site, signal, true);
+    const own = all.filter(({ host }) => host === hostOf(writer));
+    const expiredAmong = (entries: readonly Entry[]): readonly string[] => [
+      ...expiredCopies(store.view, backupsAmong(entries), clock.now()).map(
         ({ snapshotId }) => snapshotId,
       ),
-      ...expiredStates(statesAmong(own), clock.now() - minAgeMsIn(store.view)).map(({ id }) => id),
+      ...expiredStates(
+        statesAmong(entries.filter(({ host }) => host === hostOf(writer))),
+        clock.now() - minAgeMsIn(store.view),
+      ).map(({ id }) => id),
+    ];
+    // An unreadable snapshot expires like any other, but replaces none.
+    const { unreadable } = status;
+    const surplus = new Set([
+      ...expiredAmong(all.filter(({ id }) => !unreadable.has(id))),
+      ...expiredAmong(all).filter((id) => unreadable.has(id)),
     ]);
     const states = statesAmong(own).filter(({ id }) => !surplus.has(id));
     for (const { id } of expiredImages(imagesAmong(own), states, neededImageIds(store.view)))
@@ -95,27 +128,33 @@ class CopyRun {
     const kept = entriesOf(own.filter(({ id }) => !surplus.has(id)));
     // Judged without the surplus, so that its markers go with it.
     const debris = kept.filter(({ kind }) => kind === "debris");
-    const going = [...own.filter(({ id }) => surplus.has(id)), ...debris];
-    await this.#site.repository.forget(
-      going.map(({ id }) => id),
-      signal,
-    );
-  }
-
-  async pruneAndCheck(): Promise<void> {
-    this.#attempt.report({ step: "offsite-check" });
-    await this.#site.repository.pruneAndCheck(this.#attempt.signal);
+    const ids = [...own.filter(({ id }) => surplus.has(id)), ...debris].map(({ id }) => id);
+    // A user who asks for a copy may just have changed the storage, and is shown what holds now.
+    if (ids.length === 0 && deletionTriedAtMs !== 0 && !hasClient) return;
+    // Pruning an append-only repository would upload data and free none, so that must be known beforehand.
+    if (ids.length === 0)
+      ids.push(
+        (await saveNote(repository, labelOf(writer, "probe", {}), "Can this be deleted?", signal))
+          .id,
+      );
+    try {
+      await repository.forget(ids, signal);
+      await status.note({ isAppendOnly: false, deletionTriedAtMs: clock.now() });
+    } catch (error) {
+      if (!hasReason(error, APPEND_ONLY)) throw error;
+      await status.note({ isAppendOnly: true, deletionTriedAtMs: clock.now() });
+    }
   }
 
   /** The images go first, so that the latest state can run. Returns why some are missing. */
-  async #copyStateWithImages(offsite: Offsite): Promise<readonly string[]> {
+  async #copyStateWithImages(status: RunStatus): Promise<readonly string[]> {
     const needed = (): string => neededImageIds(this.#modules.store.view).join();
     const before = needed();
     let images = await copyImages(this.#site, this.#modules, this.#attempt);
     await this.#copyState();
     // The state may have a release that came meanwhile.
     if (needed() !== before) images = await copyImages(this.#site, this.#modules, this.#attempt);
-    await note(offsite, { imageIds: images.imageIds }, this.#attempt);
+    await status.note({ imageIds: images.imageIds });
     return images.problems;
   }
 
@@ -191,53 +230,80 @@ class CopyRun {
   }
 }
 
-/** Stores a result, unless the repository has been set again since `offsite` was read. */
-function note(
-  { setAtMs }: Offsite,
-  result: Partial<OffsiteStatus>,
+/** Copies, expires and checks. Returns why some backups are not off-site; empty if all are. */
+async function bringUpToDate(
+  status: RunStatus,
+  isCheckDue: boolean,
+  modules: DataModules & LeaderParts,
   attempt: Attempt,
-): Promise<void> {
-  return attempt.record((tx) => {
-    const [now] = tx.view.offsite.all();
-    const status = make("OffsiteStatus", { ...now?.status, ...result });
-    if (now?.setAtMs === setAtMs) tx.update("offsite", { ...now, status });
-  });
+): Promise<string> {
+  const upkeep = new Upkeep(status, modules, attempt);
+  const beganMs = modules.clock.now();
+  let problem: string | undefined;
+  const noteCopied = async (): Promise<void> => {
+    const { damage, copiedAtMs } = status.now;
+    // A copy may rely on damaged data until that is out of the repository.
+    const isDoubtful = damage && (!damage.isSurveyed || damage.packs.length > 0);
+    if (problem === "" && !isDoubtful && copiedAtMs !== beganMs)
+      await status.note({ copiedAtMs: beganMs });
+  };
+  let isSuspect = false;
+  try {
+    const run = new CopyRun(modules, attempt);
+    problem = await run.copy(status);
+    await noteCopied();
+    await upkeep.readNewSnapshots();
+    // Until the damage is located, a damaged set could replace a good one.
+    if (status.now.damage?.isSurveyed !== false) await run.expire(status);
+  } catch (error) {
+    // Damage can make a copy fail, and only the check leads to its repair.
+    if (!isSwarmError(error, "invalid")) throw error;
+    isSuspect = true;
+    problem = error.message;
+  }
+  const { damage } = status.now;
+  if (isCheckDue || (damage ? attempt.hasClient || !damage.isSurveyed : isSuspect)) {
+    const copyAgain = async (): Promise<void> => {
+      problem = await new CopyRun(modules, attempt, status.unreadable).copy(status);
+    };
+    await upkeep.check(copyAgain, isSuspect);
+    await noteCopied();
+  }
+  return problem;
 }
 
-/** Copies what is new, lets old copies expire, and once a day prunes and checks the repository. */
+/** Copies what is new, lets old copies expire, and once a day checks and prunes the repository. */
 export async function copyOffsite(
   modules: DataModules & LeaderParts,
   attempt: Attempt,
 ): Promise<void> {
   const { store, clock, nodes, nodeId } = modules;
-  const run = new CopyRun(modules, attempt);
+  requireSite(modules);
   const [offsite] = store.view.offsite.all();
   if (!offsite?.spec || offsite.isRestoring)
     throw new SwarmError(
       "cancelled",
       "the swarm is being restored from the repository. Next: swarm doctor",
     );
-  const beganMs = clock.now();
+  const status = new RunStatus(offsite, attempt);
   try {
-    const problem = await run.copy(offsite);
-    if (problem === "") await note(offsite, { copiedAtMs: beganMs }, attempt);
-    await run.expire();
-    // A time in the future is from a clock that was wrong.
-    const isCheckDue = Math.abs(beganMs - (offsite.status?.checkedAtMs ?? 0)) >= CHECK_EVERY_MS;
-    if (isCheckDue) {
-      await run.pruneAndCheck();
-      await note(offsite, { checkedAtMs: beganMs }, attempt);
-    }
-    if (isCheckDue || offsite.status?.warning) {
+    const isCheckDue = isDayAgo(status.now.checkedAtMs, clock.now());
+    const problem = await bringUpToDate(status, isCheckDue, modules, attempt);
+    if (isCheckDue || status.now.warning) {
       const warning = await tryOnManagers(offsite.spec, modules, nodeId, attempt.signal);
-      await note(offsite, { warning: warning.slice(0, TEXT_CHARS_MAX) }, attempt);
+      await status.note({ warning: warning.slice(0, TEXT_CHARS_MAX) });
     }
-    if (problem !== "") throw failedPrecondition(problem);
-    await note(offsite, { error: "" }, attempt);
+    const { damage } = status.now;
+    const problems = [
+      problem,
+      damage && `the repository is still damaged (${damage.cause}). Next: swarm doctor`,
+    ];
+    if (problem !== "" || damage) throw failedPrecondition(problems.filter(Boolean).join("; "));
+    await status.note({ error: "" });
   } catch (cause) {
     attempt.signal.throwIfAborted();
     const error = `node ${nodes.nameOf(nodeId)}: ${messageOf(cause)}`.slice(0, TEXT_CHARS_MAX);
-    await note(offsite, { error }, attempt);
+    await status.note({ error });
     throw failedPrecondition(error, { cause });
   }
 }

@@ -79,7 +79,12 @@ export async function setOffsite(
       if (!spec && !old?.spec)
         throw new SwarmError("not-found", "this swarm has no off-site repository");
       const isSamePlace = old?.spec?.repository === spec?.repository && !old?.isRestoring;
-      const status = make("OffsiteStatus", { ...(isSamePlace && old?.status), warning });
+      // New credentials may have other rights.
+      const status = make("OffsiteStatus", {
+        ...(isSamePlace && old?.status),
+        warning,
+        deletionTriedAtMs: 0,
+      });
       const fields: Partial<Offsite> = { spec, status, setAtMs: clock.now(), isRestoring: false };
       // The object outlives its settings, because it knows which snapshots are this swarm's.
       if (old) tx.update("offsite", { ...old, ...fields });

@@ -7,6 +7,9 @@ import { SwarmError } from "../../../../lib/errors.ts";
 import { runDrillSchedules } from "../../../../manager/node-storage/backups/drill-schedule.ts";
 import { drillSpec } from "../../../../manager/node-storage/backups/drill-spec.ts";
 import { hasEnded } from "../../../../manager/node-storage/backups/operation-table.ts";
+import { OFFSITE_RUN } from "../../../../manager/node-storage/offsite/schedule.ts";
+import { setOffsite } from "../../../../manager/node-storage/offsite/settings.ts";
+import type { Operations } from "../../../../manager/node-storage/backups/operations.ts";
 import { checkService } from "../../../../manager/control/validate/service.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
@@ -37,6 +40,7 @@ describe("restore drills", () => {
   let seen: string[];
   let check: (signal: AbortSignal) => Promise<number>;
   let isOver: boolean;
+  let operations: Operations;
 
   const db = () => world.store.view.service.resolve("db");
   const drills = () =>
@@ -56,7 +60,7 @@ describe("restore drills", () => {
   async function lead(): Promise<void> {
     life.abort();
     life = new AbortController();
-    const operations = await world.lead(true);
+    operations = await world.lead(true);
     const { nodes } = world.modules;
     const ask = nodes.ask.bind(nodes);
     nodes.ask = async function* (nodeId, fields, signal, inputs) {
@@ -150,6 +154,37 @@ describe("restore drills", () => {
     assert.equal(seen.length, 3);
     assert.match(db().drillStatus?.passedSets.join() ?? "", /^db\.1\/\w+$/);
     assert.deepEqual([db().drillStatus?.dueSinceMs, scratch()], [0, []]);
+  });
+
+  it("read their set off-site once a week, when its copy is there, and say so", async () => {
+    await world.store.update((tx) => tx.create("cluster", make("Cluster", { id: "c1" })));
+    await setOffsite(
+      { repository: "/r", password: "p", env: {} },
+      world.modules,
+      "m1",
+      world.client(),
+    );
+    const sources: unknown[] = [];
+    for (const [rows, days] of [
+      ["1", 0],
+      ["2", 1],
+      ["3", 1],
+      ["4", 7],
+    ] as const) {
+      world.clock.set(days * 24 * HOUR_MS);
+      await backUp(rows);
+      await look();
+      await operations.perform(OFFSITE_RUN, world.client());
+      if (rows === "4") world.repository.damage(({ file }) => file.startsWith("db"));
+      await look();
+      sources.push(serviceJson(db()).DrillStatus?.WasOffsite ?? false);
+    }
+    assert.ok([...world.store.view.offsite.all()][0]?.status?.damage);
+    assert.deepEqual(sources, [false, true, false, false]);
+    assert.deepEqual(
+      [seen, db().drillStatus?.failure, scratch()],
+      [["w1: 1,1", "w1: 2,2", "w1: 3,3", "w1: 4,4"], null, []],
+    );
   });
 
   it("do not repeat a check that has failed, until there is a newer set", async () => {

@@ -1,9 +1,14 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { parseBackupId } from "../../../../contract/backup-id.ts";
+import { chooseIntactState } from "../../../../contract/offsite/entries.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
 import { chooseState, statesAmong } from "../../../../contract/offsite/snapshots.ts";
-import { findBackups, removeBackup } from "../../../../manager/node-storage/backups/catalog.ts";
+import {
+  findBackups,
+  listBackups,
+  removeBackup,
+} from "../../../../manager/node-storage/backups/catalog.ts";
 import type { Operations } from "../../../../manager/node-storage/backups/operations.ts";
 import { backupsAmong } from "../../../../manager/node-storage/offsite/copies.ts";
 import {
@@ -12,6 +17,7 @@ import {
   OFFSITE_RUN,
 } from "../../../../manager/node-storage/offsite/schedule.ts";
 import { setOffsite } from "../../../../manager/node-storage/offsite/settings.ts";
+import type { Client } from "../../../../manager/node-work/client.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
   DataOperationPhase as Phase,
@@ -22,6 +28,7 @@ import { BackupWorld } from "./backup-world.ts";
 
 const SPEC = { repository: "/srv/repository", password: "sesame", env: {} };
 const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
 
 describe("off-site copies", () => {
   let world: BackupWorld;
@@ -36,6 +43,26 @@ describe("off-site copies", () => {
       .map(({ id }) => id)
       .sort();
   const onNodes = () => world.backupsOn("m1").map((file) => file.split("/volumes/").at(-1));
+  /** The off-site copies that users are shown. */
+  async function listed(): Promise<readonly string[]> {
+    const ids: string[] = [];
+    const send: Client["send"] = async (output) => {
+      if (output.kind === "inventory")
+        ids.push(
+          ...output.inventory.backups.flatMap(({ id, nodeId }) =>
+            nodeId === "off-site" ? id : [],
+          ),
+        );
+    };
+    await listBackups("", world.modules, { ...world.client(), send });
+    return ids.sort();
+  }
+  /** Damages the copy of a backup, and lets the next check become due. */
+  function damage(id = ""): void {
+    world.repository.damage(({ file }) => file === id.replaceAll("/", "_"));
+    world.clock.set(DAY_MS);
+  }
+  const unreadable = () => Object.values(offsite().status?.damage?.unreadable ?? {}).sort();
   const failAt = (call: string, nth = 1) => {
     let count = 0;
     world.repository.before = (one) => {
@@ -217,14 +244,169 @@ describe("off-site copies", () => {
     }
     assert.deepEqual(world.repository.snapshots.map(({ id }) => id).slice(0, 5), original);
     assert.equal(copies().length, 6);
-    await change({ restoredAtMs: [] });
+    await change({ restoredAtMs: [], inherited: [] });
     const { backups } = await findBackups(world.modules, "db", world.client().signal);
     assert.equal(backups.filter(({ nodeId }) => nodeId === "off-site").length, 2);
   });
 
+  it("that the original makes after a restore are neither read nor deleted by the restored swarm", async () => {
+    await copy();
+    const inherited = copies();
+    await change({ restoredAtMs: [1] });
+    assert.deepEqual(await listed(), inherited);
+    const restored = offsite();
+    await change({ restoredAtMs: [], inherited: [] });
+    await backUp("later");
+    await copy();
+    await change({ restoredAtMs: [1], inherited: restored.inherited });
+    assert.deepEqual(await listed(), inherited);
+    const id = copies().find((one) => !inherited.includes(one)) ?? assert.fail();
+    await assert.rejects(removeBackup({ id, node: "off-site" }, world.modules, world.client()), {
+      code: "not-found",
+    });
+  });
+
+  it("are read in 28 parts if they are large, and no part is left out after a failure", async () => {
+    world.repository.packCount = 1_000;
+    for (let day = 0; day < 30; day++) {
+      if (day === 3) failAt("check");
+      await (day === 3 ? assert.rejects(copy(), /storage is down/) : copy());
+      world.clock.set(DAY_MS);
+    }
+    const expected = Array.from({ length: 29 }, (_, at) => ({ number: (at % 28) + 1, count: 28 }));
+    assert.deepEqual(world.repository.parts, expected);
+  });
+
+  describe("in an append-only repository", () => {
+    beforeEach(() => void (world.repository.isAppendOnly = true));
+
+    it("succeed, and are made once, also after an admin has deleted the expired ones", async () => {
+      await copy();
+      assert.equal(offsite().status?.isAppendOnly, true);
+      const first = backupsAmong(world.repository.entries);
+      for (const rows of ["second", "third", "fourth"]) {
+        world.clock.set(30 * DAY_MS);
+        await backUp(rows);
+        await copy();
+      }
+      assert.deepEqual([copies().length, offsite().status?.error], [8, ""]);
+      world.repository.snapshots = world.repository.snapshots.filter(
+        ({ id }) => !first.some((one) => one.snapshotId === id),
+      );
+      await copy();
+      assert.equal(copies().length, 6);
+      world.repository.isAppendOnly = false;
+      await copy();
+      assert.deepEqual([copies(), offsite().status?.isAppendOnly], [onNodes(), false]);
+    });
+
+    it("are not reported as deleted", async () => {
+      await copy();
+      await assert.rejects(
+        removeBackup({ id: copies()[0] ?? "", node: "off-site" }, world.modules, world.client()),
+        /tar stays off-site, because the repository is append-only/,
+      );
+    });
+
+    it("stay marked as damaged until an admin has repaired it, and are then made again", async () => {
+      await copy();
+      damage(copies()[0]);
+      for (const _ of [1, 2]) await assert.rejects(copy(), /still damaged/);
+      assert.deepEqual(
+        [copies().length, unreadable(), await listed()],
+        [2, [copies()[0]], [copies()[1]]],
+      );
+      await adminRepairs();
+      await copy();
+      assert.deepEqual(
+        [offsite().status?.damage, new Set(await listed())],
+        [null, new Set(onNodes())],
+      );
+    });
+
+    async function adminRepairs(): Promise<void> {
+      world.repository.isAppendOnly = false;
+      await world.repository.repair();
+      world.repository.isAppendOnly = true;
+    }
+  });
+
+  describe("that are damaged", () => {
+    for (const canSalvage of [true, false])
+      it(`are made again and proved, with restic ${canSalvage ? "0.17" : "0.14"}`, async () => {
+        world.repository.canSalvage = canSalvage;
+        await copy();
+        world.repository.damage(() => true);
+        await copy();
+        const { damage: left, repairedAtMs, lost } = offsite().status ?? assert.fail();
+        assert.deepEqual([left, repairedAtMs, lost], [null, world.clock.now(), []]);
+        assert.deepEqual(new Set(await listed()), new Set(onNodes()));
+        assert.equal(await world.repository.check({ number: 1, count: 1 }), undefined);
+      });
+
+    it("are named and kept if no node has them, and replace no good one", async () => {
+      await copy();
+      const good = copies();
+      await backUp("second");
+      await copy();
+      const bad = copies().filter((id) => !good.includes(id));
+      fs.rmSync(world.path("m1/backups"), { recursive: true });
+      for (const id of bad) damage(id);
+      await assert.rejects(copy(), /still damaged/);
+      world.clock.set(30 * DAY_MS);
+      await backUp("third");
+      await assert.rejects(copy(), /still damaged/);
+      assert.deepEqual([unreadable(), await listed()], [bad, [...good, ...onNodes().map(String)].sort()]);
+      for (const id of bad)
+        await removeBackup({ id, node: "off-site" }, world.modules, world.client());
+      await copy();
+      assert.equal(offsite().status?.damage, null);
+    });
+
+    it("are given up for restic 0.14 only once their volume has a newer backup", async () => {
+      world.repository.canSalvage = false;
+      await copy();
+      const [bad] = copies();
+      fs.rmSync(world.path("m1/backups"), { recursive: true });
+      damage(bad);
+      await assert.rejects(copy(), /still damaged/);
+      assert.equal(copies()[0], bad);
+      await backUp("second");
+      await copy();
+      assert.deepEqual([offsite().status?.damage, offsite().status?.lost], [null, [bad]]);
+    });
+
+    it("give way to an older set in a recovery, which reports the damage", async () => {
+      await backUp("second");
+      await copy();
+      fs.rmSync(world.path("m1/backups"), { recursive: true });
+      damage(copies().at(-1));
+      await world.lose("w1");
+      await world.recover({ to: "w2" });
+      assert.deepEqual(world.rowsOn("w2"), { data: "first", wal: "first" });
+      assert.ok(
+        world.told.some(({ message }) => /on off-site cannot be used.*damaged/.test(message ?? "")),
+      );
+      assert.match(offsite().status?.damage?.cause ?? "", /cannot be read/);
+    });
+
+    it("give way to an older state, unless the user has named one", async () => {
+      for (const _ of [1, 2]) await copy();
+      const [newest, older] = statesAmong(world.repository.entries);
+      world.repository.isIntact = async ({ id }) => id !== newest?.id;
+      const warnings: string[] = [];
+      const choose = (id: string) =>
+        chooseIntactState(world.repository, id, (one) => warnings.push(one), world.client().signal);
+      assert.equal((await choose("")).id, older?.id);
+      assert.match(warnings.join(), /is damaged/);
+      await assert.rejects(choose(newest?.id ?? ""), /that state cannot be read/);
+    });
+  });
+
   it("from before a restore are deleted only if they are named", async () => {
     await copy();
-    await change({ restoredAtMs: [world.clock.now() + 1_000] });
+    // The writer decides, although the restoring machine's clock is behind.
+    await change({ restoredAtMs: [1] });
     const id = copies()[0]?.replace(/\/data|\.tar/g, "") ?? "";
     await removeBackup({ id, node: "" }, world.modules, world.client());
     assert.deepEqual([copies().length, onNodes()], [2, []]);
@@ -284,7 +466,7 @@ describe("off-site copies", () => {
   });
 
   it("report a repository that fails its daily check", async () => {
-    failAt("pruneAndCheck");
+    failAt("check");
     await assert.rejects(copy(), /storage is down/);
     assert.equal(offsite().status?.checkedAtMs, 0);
   });

@@ -9,6 +9,8 @@ import { withStopNoted } from "../../../../manager/control/stop-and-start.ts";
 import { putHolds } from "../../../../manager/node-storage/holds.ts";
 import { slotLease } from "../../../../manager/node-work/leases.ts";
 import { hasEnded, isWanted } from "../../../../model/task-state.ts";
+import { OFFSITE_RUN } from "../../../../manager/node-storage/offsite/schedule.ts";
+import { setOffsite } from "../../../../manager/node-storage/offsite/settings.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
   DataOperationPhase as Phase,
@@ -497,6 +499,25 @@ describe("operations on volumes", () => {
       write("row 3");
     });
     const rows = () => [world.rowsOn("w1")["data"], world.rowsOn("w1")["wal"]];
+
+    it("takes an older off-site set for a damaged one, unless the user has named a time", async () => {
+      await world.store.update((tx) => tx.create("cluster", make("Cluster", { id: "c1" })));
+      await setOffsite(
+        { repository: "/r", password: "p", env: {} },
+        world.modules,
+        "m1",
+        world.client(),
+      );
+      await (await world.lead(true)).perform(OFFSITE_RUN, world.client());
+      fs.rmSync(world.path("m1/backups"), { recursive: true });
+      const files = world.repository.snapshots
+        .map(({ file }) => file)
+        .filter((one) => one.includes("_wal_"));
+      world.repository.damage(({ file }) => file === files.toSorted().at(-1));
+      await assert.rejects(restore({ latestMs: world.clock.now() }), /no backup that is sound/);
+      await restore({});
+      assert.deepEqual(rows(), ["row 1", "row 1"]);
+    });
 
     const db = () => world.store.view.service.resolve("db");
     const scale = (replicas: number) =>

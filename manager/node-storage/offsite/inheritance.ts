@@ -1,0 +1,72 @@
+/** Which snapshots of its ancestors a restored swarm may read. An ancestor may still run, and write more. Changes nothing. */
+import {
+  hostOf,
+  statesAmong,
+  type Entry,
+  type Writer,
+} from "../../../contract/offsite/snapshots.ts";
+import type { OffsiteInheritance } from "../../../proto/generated.ts";
+
+/**
+ * What `ancestor` wrote before it was restored. At the first listing after a restore, that is all it has: also the sets that
+ * are newer than the restored state.
+ *
+ * Skep 0.5.0 settled nothing, so there may be later snapshots. That shows in the order of the states. Only then do clocks
+ * decide, because format 1 has nothing else. They cannot hide the last sets of a swarm that was really lost.
+ */
+function writtenBefore(
+  ancestor: Writer,
+  heirs: readonly Writer[],
+  all: readonly Entry[],
+): readonly Entry[] {
+  const host = hostOf(ancestor);
+  const own = all.filter((one) => one.host === host && one.kind === "whole");
+  const states = statesAmong(all).toReversed();
+  const began = states.findIndex((one) => heirs.some((heir) => hostOf(heir) === one.host));
+  const wentOn = states.find((one, at) => began >= 0 && at > began && one.host === host);
+  if (!wentOn) return own;
+  const untilMs = Math.min(wentOn.timeMs, heirs[0]?.sinceMs ?? 0);
+  return own.filter(({ timeMs }) => timeMs < untilMs);
+}
+
+/**
+ * Adds to `settled` the ancestors that it lacks. One without snapshots stays open, since this may be the wrong repository.
+ * @param line the original swarm first, and this one last
+ */
+export function inheritanceOf(
+  line: readonly Writer[],
+  settled: readonly OffsiteInheritance[],
+  all: readonly Entry[],
+): readonly OffsiteInheritance[] {
+  const added = line.slice(0, -1).flatMap((ancestor, at) => {
+    const host = hostOf(ancestor);
+    const isMeant = (one: { readonly host: string }): boolean => one.host === host;
+    if (settled.some(isMeant) || !all.some(isMeant)) return [];
+    const entries = writtenBefore(ancestor, line.slice(at + 1), all);
+    const serial = entries.reduce(
+      (most, one) => Math.max(most, one.format === 2 ? one.serial : 0),
+      0,
+    );
+    return {
+      host,
+      serial,
+      names: entries.filter(({ format }) => format === 1).map(({ name }) => name),
+    };
+  });
+  return [...settled, ...added];
+}
+
+/** The snapshots of `writer`, and those that it has inherited. */
+export function visibleTo(
+  writer: Writer,
+  inherited: readonly OffsiteInheritance[],
+  all: readonly Entry[],
+): readonly Entry[] {
+  const serials = new Map(inherited.map(({ host, serial }) => [host, serial]));
+  const names = new Set(inherited.flatMap((one) => one.names));
+  return all.filter(
+    ({ host, format, name, serial }) =>
+      host === hostOf(writer) ||
+      (format === 1 ? names.has(name) : serial <= (serials.get(host) ?? -1)),
+  );
+}

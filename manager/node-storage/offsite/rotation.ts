@@ -1,0 +1,32 @@
+/** Which part of the repository's data a daily check reads. Changes nothing. */
+import type { Part } from "../../../contract/offsite/repository.ts";
+
+/** Checks are 24 to 25 hours apart, so all parts are read within 30 days. The number is fixed, or data would change its part. */
+const PARTS = 28;
+
+/** Up to about 1 GiB, each check reads everything. */
+const SMALL_PACKS_MAX = 64;
+
+export const EVERYTHING: Part = { number: 1, count: 1 };
+
+/** A time in the future is from a clock that was wrong, and must not spare its part. */
+function timesOf(readAtMs: readonly number[], nowMs: number): readonly number[] {
+  return Array.from({ length: PARTS }, (_, at) => readAtMs[at] ?? 0).map((ms) =>
+    ms > nowMs ? 0 : ms,
+  );
+}
+
+/** The part that has waited longest, so none is left out when checks fail or are missed. */
+export function nextPart(readAtMs: readonly number[], packCount: number, nowMs: number): Part {
+  if (packCount <= SMALL_PACKS_MAX) return EVERYTHING;
+  const times = timesOf(readAtMs, nowMs);
+  return { number: times.indexOf(Math.min(...times)) + 1, count: PARTS };
+}
+
+export function afterReading(
+  readAtMs: readonly number[],
+  { number, count }: Part,
+  nowMs: number,
+): readonly number[] {
+  return timesOf(readAtMs, nowMs).map((ms, at) => (count === 1 || at === number - 1 ? nowMs : ms));
+}

@@ -1,0 +1,35 @@
+/** Writes `Offsite.status`. */
+import { make } from "../../../proto/codec.ts";
+import type { Offsite, OffsiteStatus } from "../../../proto/generated.ts";
+import type { Transaction } from "../../store/transaction.ts";
+import type { Attempt } from "../backups/attempt.ts";
+
+/** Stores a change, unless the repository has been set again since it was `seen`. */
+export function noteStatus(tx: Transaction, seen: Offsite, change: Partial<OffsiteStatus>): void {
+  const [now] = tx.view.offsite.all();
+  const status = make("OffsiteStatus", { ...now?.status, ...change });
+  if (now?.setAtMs === seen.setAtMs) tx.update("offsite", { ...now, status });
+}
+
+/** The status as one run knows it. While an older manager cannot store some fields, they last only as long as the run. */
+export class RunStatus {
+  now: OffsiteStatus;
+  readonly #offsite: Offsite;
+  readonly #attempt: Attempt;
+
+  constructor(offsite: Offsite, attempt: Attempt) {
+    this.now = make("OffsiteStatus", { ...offsite.status });
+    this.#offsite = offsite;
+    this.#attempt = attempt;
+  }
+
+  /** The IDs of the snapshots that cannot be read. */
+  get unreadable(): ReadonlySet<string> {
+    return new Set(Object.keys(this.now.damage?.unreadable ?? {}));
+  }
+
+  note(change: Partial<OffsiteStatus>): Promise<void> {
+    this.now = { ...this.now, ...change };
+    return this.#attempt.record((tx) => noteStatus(tx, this.#offsite, change));
+  }
+}

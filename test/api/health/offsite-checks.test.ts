@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import type { Facts } from "../../../api/health/facts.ts";
+import { offsiteCopies } from "../../../api/health/offsite-checks.ts";
+import type { Offsite } from "../../../contract/api/offsite-types.ts";
+
+const AT = "2027-01-01T00:00:00Z";
+
+function findings(fields: Offsite, days = 0): readonly string[] {
+  const nowMs = Date.parse(AT) + days * 24 * 3_600_000;
+  const offsite = { Repository: "/r", CopiedAt: new Date(nowMs).toISOString(), ...fields };
+  return offsiteCopies({ offsite, nowMs } as Facts)!.findings.map(
+    ({ Level, Evidence }) => `${Level}: ${Evidence}`,
+  );
+}
+
+describe("the doctor and an off-site repository", () => {
+  const Damage = { FoundAt: AT, Cause: "a pack is wrong", Unreadable: ["db.1/data/T.tar"] };
+
+  it("calls damage broken, names the backups, and says who can repair it", () => {
+    assert.match(
+      findings({ Damage }).join(),
+      /^broken: a pack is wrong. Unreadable: db.1.*backups rm/,
+    );
+    assert.match(findings({ Damage, IsAppendOnly: true }).join(), /On a machine that may delete/);
+  });
+
+  it("warns of a repair for three days, and never of being append-only", () => {
+    const repaired = { RepairedAt: AT, Lost: ["old"], IsAppendOnly: true };
+    assert.match(findings(repaired, 2).join(), /^warning: .*Lost: old$/);
+    assert.deepEqual(findings(repaired, 4), []);
+  });
+});
