@@ -48,7 +48,7 @@ export function* dueBackups(
   // The store changes between two runs, so all are found before the first begins.
   yield* scheduled
     .filter((service) => isolation.attempt(service.id, () => needsBackup(service)))
-    .map(backupOf);
+    .map((service) => backupOf(service));
 }
 
 /** By the versions in the store, which no clock affects. Operations that are not stored are listed in their order. */
