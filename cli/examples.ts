@@ -215,6 +215,8 @@ const EXAMPLES: readonly Example[] = [
   ["swarm service ls", "list the services, and how many of their tasks run"],
   ["swarm service backup db", "make a backup before a risky change"],
   ["swarm service drill db", "find out whether it would start from its latest backup"],
+  ["swarm service files --at 24h web /data/uploads", "list what yesterday's backup has there"],
+  ["swarm service files --restore web /data/uploads/a.jpg", "get a deleted file back"],
   ["swarm service restore --at 24h db", "return its volumes to the last backup that is a day old"],
   ["swarm service move db --to node2", "move its only replica, with its volumes"],
   ["swarm service move --leave-data cache", "move it although an anonymous volume is not copied"],

@@ -33,6 +33,7 @@ import { planMoves } from "./node-storage/moves/move-survey.ts";
 import { moveReplica } from "./node-storage/moves/move.ts";
 import { unneededImages } from "./images/needed-images.ts";
 import { ImageRestorer } from "./node-storage/offsite/restore-images.ts";
+import { readFiles, restoreFiles } from "./node-storage/backups/set-files.ts";
 import { copyNow } from "./node-storage/offsite/schedule.ts";
 import { setOffsite } from "./node-storage/offsite/settings.ts";
 import { operate } from "./node-work/operation.ts";
@@ -236,6 +237,10 @@ export class DataWork {
         return listBackups(work.listBackups.volume, modules, client);
       case "readBackup":
         return sendBackup(work.readBackup, modules, client);
+      case "readFiles":
+        return readFiles(work.readFiles, modules, client);
+      case "restoreFiles":
+        return restoreFiles(work.restoreFiles, modules, client);
       case "removeBackup":
         return removeBackup(work.removeBackup, modules, client);
       case "removeVolume":

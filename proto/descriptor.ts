@@ -9367,6 +9367,13 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "ExistingFiles": {
+       "values": {
+        "EXISTING_FILES_REFUSE": 0,
+        "EXISTING_FILES_SKIP": 1,
+        "EXISTING_FILES_REPLACE": 2
+       }
+      },
       "VolumeWork": {
        "fields": {
         "step": {
@@ -9417,6 +9424,10 @@ export const descriptor = JSON.parse(`{
         "mayStage": {
          "type": "bool",
          "id": 1041
+        },
+        "existing": {
+         "type": "ExistingFiles",
+         "id": 1160
         }
        },
        "nested": {
@@ -9434,7 +9445,8 @@ export const descriptor = JSON.parse(`{
           "STEP_REMOVE": 9,
           "STEP_FINGERPRINT": 660,
           "STEP_MARK": 1040,
-          "STEP_SEND_TREE": 1041
+          "STEP_SEND_TREE": 1041,
+          "STEP_MERGE": 1160
          }
         }
        }
@@ -9550,6 +9562,10 @@ export const descriptor = JSON.parse(`{
          "type": "bool",
          "id": 1041
         },
+        "path": {
+         "type": "string",
+         "id": 1160
+        },
         "service": {
          "type": "string",
          "id": 3
@@ -9567,7 +9583,9 @@ export const descriptor = JSON.parse(`{
           "STEP_RECEIVE_TREE": 1041,
           "STEP_FINISH_TREE": 1042,
           "STEP_DISCARD_TREE": 1043,
-          "STEP_SEND_TREE": 1044
+          "STEP_SEND_TREE": 1044,
+          "STEP_LIST_FILES": 1160,
+          "STEP_READ_FILES": 1161
          }
         }
        }
@@ -9997,6 +10015,42 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "SetFilesWork": {
+       "fields": {
+        "service": {
+         "type": "string",
+         "id": 1
+        },
+        "place": {
+         "type": "string",
+         "id": 2
+        },
+        "latestMs": {
+         "type": "int64",
+         "id": 3
+        },
+        "isExact": {
+         "type": "bool",
+         "id": 4
+        },
+        "path": {
+         "type": "string",
+         "id": 5
+        },
+        "passphrase": {
+         "type": "string",
+         "id": 6
+        },
+        "asArchive": {
+         "type": "bool",
+         "id": 7
+        },
+        "existing": {
+         "type": "ExistingFiles",
+         "id": 8
+        }
+       }
+      },
       "DrillServiceWork": {
        "fields": {
         "service": {
@@ -10027,6 +10081,8 @@ export const descriptor = JSON.parse(`{
           "setOffsite",
           "copyOffsite",
           "drillService",
+          "readFiles",
+          "restoreFiles",
           "fillVolume",
           "buildImage",
           "restoreImages"
@@ -10105,6 +10161,14 @@ export const descriptor = JSON.parse(`{
         "drillService": {
          "type": "DrillServiceWork",
          "id": 670
+        },
+        "readFiles": {
+         "type": "SetFilesWork",
+         "id": 1160
+        },
+        "restoreFiles": {
+         "type": "SetFilesWork",
+         "id": 1161
         },
         "fillVolume": {
          "type": "UserVolumeWork",

@@ -356,6 +356,14 @@ export const PruneClass = {
 } as const;
 export type PruneClass = (typeof PruneClass)[keyof typeof PruneClass];
 
+/** What a restore of single files does if the volume has another version of one. */
+export const ExistingFiles = {
+  REFUSE: 0,
+  SKIP: 1,
+  REPLACE: 2,
+} as const;
+export type ExistingFiles = (typeof ExistingFiles)[keyof typeof ExistingFiles];
+
 export const VolumeWorkStep = {
   PREPARE: 0,
   SEND: 1,
@@ -370,6 +378,7 @@ export const VolumeWorkStep = {
   FINGERPRINT: 660,
   MARK: 1040,
   SEND_TREE: 1041,
+  MERGE: 1160,
 } as const;
 export type VolumeWorkStep = (typeof VolumeWorkStep)[keyof typeof VolumeWorkStep];
 
@@ -384,6 +393,8 @@ export const BackupFileWorkStep = {
   FINISH_TREE: 1042,
   DISCARD_TREE: 1043,
   SEND_TREE: 1044,
+  LIST_FILES: 1160,
+  READ_FILES: 1161,
 } as const;
 export type BackupFileWorkStep = (typeof BackupFileWorkStep)[keyof typeof BackupFileWorkStep];
 
@@ -4159,6 +4170,8 @@ export interface VolumeWork {
   readonly mark: string;
   /** SEND_TREE: the node may copy the wanted files aside first. It reports the step `released` when it needs the volume no longer. */
   readonly mayStage: boolean;
+  /** For MERGE. */
+  readonly existing: ExistingFiles;
 }
 
 /** The file of a scheduled backup on one node. For a file written by Skep 0.3.0, only the id and size are known. */
@@ -4210,6 +4223,8 @@ export interface BackupFileWork {
   readonly treeId: string;
   /** RECEIVE_TREE: whether no other pass follows. */
   readonly isLast: boolean;
+  /** Relative to the volume's root. Each character is one byte. */
+  readonly path: string;
   /** LIST: the name of a service; empty = all. */
   readonly service: string;
 }
@@ -4402,6 +4417,23 @@ export interface RestoreServiceWork {
   readonly passphrase: string;
 }
 
+/** Lists, sends or restores a file or folder of a set. */
+export interface SetFilesWork {
+  readonly service: string;
+  /** The replica, as in the IDs of backups; empty = the only one with a volume at `path`. */
+  readonly place: string;
+  /** As in RestoreOperation. */
+  readonly latestMs: number;
+  readonly isExact: boolean;
+  /** As the container sees it, or `VOLUME:/PATH`. */
+  readonly path: string;
+  /** As in RecoverWork. */
+  readonly passphrase: string;
+  /** For reading: the files themselves, instead of their list. */
+  readonly asArchive: boolean;
+  readonly existing: ExistingFiles;
+}
+
 /** Tests the latest sets of a service with its check. */
 export interface DrillServiceWork {
   readonly service: string;
@@ -4410,7 +4442,7 @@ export interface DrillServiceWork {
 /** A request from a user to the leader. */
 export type SwarmWork = {
 
-} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind: "listBackups"; readonly listBackups: ListBackupsWork } | { readonly kind: "readBackup"; readonly readBackup: StoredBackupWork } | { readonly kind: "removeBackup"; readonly removeBackup: StoredBackupWork } | { readonly kind: "recover"; readonly recover: RecoverWork } | { readonly kind: "planMoves"; readonly planMoves: PlanMovesWork } | { readonly kind: "backUpService"; readonly backUpService: BackUpServiceWork } | { readonly kind: "restoreService"; readonly restoreService: RestoreServiceWork } | { readonly kind: "setOffsite"; readonly setOffsite: SetOffsiteWork } | { readonly kind: "copyOffsite"; readonly copyOffsite: CopyOffsiteWork } | { readonly kind: "drillService"; readonly drillService: DrillServiceWork } | { readonly kind: "fillVolume"; readonly fillVolume: UserVolumeWork } | { readonly kind: "buildImage"; readonly buildImage: BuildImageWork } | { readonly kind: "restoreImages"; readonly restoreImages: RestoreImagesWork } | { readonly kind?: undefined });
+} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind: "listBackups"; readonly listBackups: ListBackupsWork } | { readonly kind: "readBackup"; readonly readBackup: StoredBackupWork } | { readonly kind: "removeBackup"; readonly removeBackup: StoredBackupWork } | { readonly kind: "recover"; readonly recover: RecoverWork } | { readonly kind: "planMoves"; readonly planMoves: PlanMovesWork } | { readonly kind: "backUpService"; readonly backUpService: BackUpServiceWork } | { readonly kind: "restoreService"; readonly restoreService: RestoreServiceWork } | { readonly kind: "setOffsite"; readonly setOffsite: SetOffsiteWork } | { readonly kind: "copyOffsite"; readonly copyOffsite: CopyOffsiteWork } | { readonly kind: "drillService"; readonly drillService: DrillServiceWork } | { readonly kind: "readFiles"; readonly readFiles: SetFilesWork } | { readonly kind: "restoreFiles"; readonly restoreFiles: SetFilesWork } | { readonly kind: "fillVolume"; readonly fillVolume: UserVolumeWork } | { readonly kind: "buildImage"; readonly buildImage: BuildImageWork } | { readonly kind: "restoreImages"; readonly restoreImages: RestoreImagesWork } | { readonly kind?: undefined });
 
 /** A node that has not answered. */
 export interface UnaskedNode {
@@ -6142,6 +6174,7 @@ export interface Messages {
   RecoverWork: RecoverWork;
   BackUpServiceWork: BackUpServiceWork;
   RestoreServiceWork: RestoreServiceWork;
+  SetFilesWork: SetFilesWork;
   DrillServiceWork: DrillServiceWork;
   SwarmWork: SwarmWork;
   UnaskedNode: UnaskedNode;

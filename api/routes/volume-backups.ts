@@ -7,7 +7,8 @@ import { namesOf } from "../../model/former-names.ts";
 import { labelOf } from "../../model/owner.ts";
 import { readRecords } from "./stack-records.ts";
 import { make } from "../../proto/codec.ts";
-import type { StoredBackup } from "../../proto/generated.ts";
+import { ExistingFiles, type StoredBackup } from "../../proto/generated.ts";
+import type { ApiRequest } from "../api-request.ts";
 import { badRequest } from "../request-error.ts";
 import { json, type Handlers } from "../route.ts";
 import { dataOperationJson, skippedJson } from "../translate/data.ts";
@@ -50,6 +51,35 @@ function backupsJson(files: readonly StoredBackup[]): readonly VolumeBackup[] {
   return [...backups.values()];
 }
 
+/** `place` is the replica as it is written in IDs, or empty. */
+async function chosenSet(
+  request: ApiRequest,
+  id: string,
+  body: { readonly Set: string; readonly At: string; readonly Slot: number },
+): Promise<{ readonly place: string; readonly latestMs: number; readonly isExact: boolean }> {
+  if (body.Set !== "") {
+    const set = parseSetId(body.Set);
+    const wanted = make("GetServiceRequest", { ref: id });
+    const { service } = await request.control().getService(wanted, request.call);
+    const stackName = labelOf(service?.spec, STACK_LABEL);
+    const [stack] = stackName ? (await readRecords(request, stackName)).stacks : [];
+    if (
+      !(service && set && namesOf(service, stack).includes(set.service)) ||
+      Number(set.slot) === 0 ||
+      body.At !== "" ||
+      (body.Slot > 0 && body.Slot !== Number(set.slot))
+    )
+      throw badRequest(
+        `"${body.Set}" must be the ID of a set of this service or replica, and excludes a time. Next: swarm volume backups`,
+      );
+    return { place: set.slot, latestMs: set.madeAtMs, isExact: true };
+  }
+  const latestMs = body.At === "" ? 0 : Date.parse(body.At);
+  if (body.At !== "" && !(latestMs > 0))
+    throw badRequest(`"${body.At}" is not a time such as 2026-01-31T08:00:00Z`);
+  return { place: body.Slot > 0 ? String(body.Slot) : "", latestMs, isExact: false };
+}
+
 export const volumeBackupRoutes = {
   "POST /skep/v1/volume-backups/read": (request, { query }) =>
     takeOver(request, { kind: "readBackup", readBackup: query }),
@@ -66,37 +96,34 @@ export const volumeBackupRoutes = {
     takeOver(request, { kind: "drillService", drillService: { service } }),
 
   "POST /skep/v1/services/:id/restore": async (request, { id, body }) => {
-    const set = parseSetId(body.Set);
-    if (body.Set !== "") {
-      const wanted = make("GetServiceRequest", { ref: id });
-      const { service } = await request.control().getService(wanted, request.call);
-      const stackName = labelOf(service?.spec, STACK_LABEL);
-      const [stack] = stackName ? (await readRecords(request, stackName)).stacks : [];
-      if (
-        !(service && set && namesOf(service, stack).includes(set.service)) ||
-        !Number(set?.slot) ||
-        body.At !== "" ||
-        (body.Slot > 0 && body.Slot !== Number(set?.slot))
-      )
-        throw badRequest(
-          `"${body.Set}" must be the ID of a set of this service or replica, and excludes a time. Next: swarm volume backups`,
-        );
-    }
-    const atMs = body.At === "" ? 0 : Date.parse(body.At);
-    if (body.At !== "" && !(atMs > 0))
-      throw badRequest(`"${body.At}" is not a time such as 2026-01-31T08:00:00Z`);
-    const which = make(
-      "RestoreOperation",
-      set
-        ? {
-            ...(/^\d{1,15}$/.test(set.slot) ? { slot: Number(set.slot) } : { place: set.slot }),
-            latestMs: set.madeAtMs,
-            isExact: true,
-          }
-        : { slot: body.Slot, latestMs: atMs },
-    );
+    const { place, ...time } = await chosenSet(request, id, body);
+    const replica = /^\d{0,15}$/.test(place) ? { slot: Number(place) } : { place };
+    const which = make("RestoreOperation", { ...time, ...replica });
     const asked = { service: id, which, force: body.Force, passphrase: body.Passphrase };
     return takeOver(request, { kind: "restoreService", restoreService: asked });
+  },
+
+  "POST /skep/v1/services/:id/read-files": async (request, { id, body }) => {
+    const asked = { service: id, path: body.Path, passphrase: body.Passphrase };
+    const readFiles = make("SetFilesWork", {
+      ...asked,
+      ...(await chosenSet(request, id, body)),
+      asArchive: body.Archive,
+    });
+    return takeOver(request, { kind: "readFiles", readFiles });
+  },
+
+  "POST /skep/v1/services/:id/restore-files": async (request, { id, body }) => {
+    if (body.Overwrite && body.SkipExisting)
+      throw badRequest("give either Overwrite or SkipExisting");
+    const asked = { service: id, path: body.Path, passphrase: body.Passphrase };
+    const otherwise = body.SkipExisting ? ExistingFiles.SKIP : ExistingFiles.REFUSE;
+    const restoreFiles = make("SetFilesWork", {
+      ...asked,
+      ...(await chosenSet(request, id, body)),
+      existing: body.Overwrite ? ExistingFiles.REPLACE : otherwise,
+    });
+    return takeOver(request, { kind: "restoreFiles", restoreFiles });
   },
 
   "GET /skep/v1/volume-operations": async ({ control, consistency, call }) => {

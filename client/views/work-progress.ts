@@ -40,6 +40,8 @@ const TEXTS: Readonly<Record<string, (progress: WorkProgress) => string>> = {
   backup: ({ Subject, Node }) => `Reading volume ${Subject} on ${Node}`,
   restore: ({ Subject, Node }) => `Writing volume ${Subject} on ${Node}`,
   restored: ({ Subject, Node }) => `Volume ${Subject} on ${Node} is restored.`,
+  "read-set": ({ Subject, Node }) => `Reading backup ${Subject} on ${Node}`,
+  "files-restored": ({ Message }) => Message,
   "offsite-created": ({ Subject }) => `Created the repository ${Subject}.`,
   "offsite-wait": () => "Waiting for the copy that is under way",
   "offsite-state": () => "Copying the swarm's state",

@@ -226,3 +226,15 @@ export interface MovesPlan {
   }[];
   readonly Left: readonly LeftData[];
 }
+
+/** A file in a set of backups. */
+export interface SetFile {
+  /** As the container sees it. */
+  readonly Path: string;
+  /** A full archive lists the further names of a file as `hardlink`. */
+  readonly Type: "file" | "hardlink" | "directory" | "symlink" | "special";
+  /** In bytes, for a `file`. */
+  readonly Size?: number | undefined;
+  readonly ModifiedAt?: string | undefined;
+  readonly Set: string;
+}

@@ -68,7 +68,7 @@ export interface MoveRequest extends ForceStop {
   readonly LeaveData?: boolean;
 }
 
-export interface RestoreServiceRequest extends ForceStop {
+export interface SetChoice {
   /** Only this replica. */
   readonly Slot?: Count;
   /** The ID of a set. Without it, each replica gets its latest set. */
@@ -77,6 +77,24 @@ export interface RestoreServiceRequest extends ForceStop {
   readonly At?: string;
   /** For encrypted backups, instead of the leader's. */
   readonly Passphrase?: string;
+}
+
+export interface RestoreServiceRequest extends ForceStop, SetChoice {}
+
+export interface ReadFilesRequest extends SetChoice {
+  /** A file or folder as the container sees it, or `VOLUME:/PATH`. By default, all volumes are listed. */
+  readonly Path?: string;
+  /** Sends the files as a tar archive, instead of their list. */
+  readonly Archive?: boolean;
+}
+
+export interface RestoreFilesRequest extends SetChoice {
+  /** A file or folder as the container sees it, or `VOLUME:/PATH`. */
+  readonly Path?: string;
+  /** Files that differ are restored too, and the present ones are kept beside them. */
+  readonly Overwrite?: boolean;
+  /** Files that differ are left as they are. */
+  readonly SkipExisting?: boolean;
 }
 
 export interface RebalanceRequest {

@@ -121,6 +121,16 @@ export const SKEP_ROUTES = {
     "dashboard",
     "upgrades",
   ),
+  /** readSetFiles: Sends a line of JSON for each file of a set, with `Path`, `Type`, `Size`, `ModifiedAt` and `Set`, or the files as an archive. */
+  "POST /skep/v1/services/:id/read-files": route<{ body: Ask.ReadFilesRequest }>(
+    orMembers(ADMIN, operate("service")),
+    "upgrades",
+  ),
+  /** restoreSetFiles: Restores a file or folder of a set into its volume, while the service runs. */
+  "POST /skep/v1/services/:id/restore-files": route<{ body: Ask.RestoreFilesRequest }>(
+    orMembers(ADMIN, operate("service")),
+    "upgrades",
+  ),
   /** drillService: Restores the latest sets of a service into scratch volumes, and runs its check on them. */
   "POST /skep/v1/services/:id/drill": route(orMembers(ADMIN, operate("service")), "upgrades"),
   /** planMove: What moving the replica `slot` to `node` would copy and leave. */

@@ -66,7 +66,7 @@ function originIn(trailer: Buffer): Origin {
 }
 
 /** Joins small parts, since each chunk becomes a message. */
-async function* joined(parts: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+export async function* joined(parts: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   let held: Uint8Array[] = [];
   let bytes = 0;
   for await (const part of parts) {

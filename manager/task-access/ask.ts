@@ -54,6 +54,8 @@ const WORK_ACTIONS = {
   recover: "volume-recover",
   backUpService: "service-backup",
   restoreService: "service-restore",
+  readFiles: "files-read",
+  restoreFiles: "files-restore",
   setOffsite: "offsite-set",
   copyOffsite: "offsite-copy",
   restoreImages: "image-restore",
@@ -167,6 +169,10 @@ function workFields(work: SwarmWork): Pick<AuditEntry, "subject" | "command"> {
   if (work.kind === "backUpService") return { subject: work.backUpService.service };
   if (work.kind === "restoreService") return { subject: work.restoreService.service };
   if (work.kind === "drillService") return { subject: work.drillService.service };
+  if (work.kind === "readFiles" || work.kind === "restoreFiles") {
+    const { service, path } = work.kind === "readFiles" ? work.readFiles : work.restoreFiles;
+    return { subject: auditCommand([`${service}:${path}`]) };
+  }
   if (work.kind !== "backup") return {};
   const { volume, command } = work.backup;
   return { subject: volume?.name, ...(command !== "" && { command: auditCommand([command]) }) };

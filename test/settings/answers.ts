@@ -222,9 +222,11 @@ export function streamFor({ path, query }: Call): readonly Buffer[] {
 export function framesFor({ path }: Call): Buffer {
   if (path === "/skep/v1/restore") return Buffer.from(JSON.stringify(SUMMARY));
   const step = { Step: "move", Subject: "web.1", Node: "alpha", Message: "", Done: 0, Total: 0 };
+  const file = Buffer.from(`${JSON.stringify({ Path: "/data/a", Type: "file", Set: "s1" })}\n`);
   return Buffer.concat([
     encodeFrame(EXEC_FRAMES.progress, Buffer.from(JSON.stringify(step))),
     ...(/backup/.test(path) ? [encodeFrame(EXEC_FRAMES.stdout, ARCHIVE)] : []),
+    ...(path.endsWith("read-files") ? [encodeFrame(EXEC_FRAMES.stdout, file)] : []),
     encodeFrame(EXEC_FRAMES.exit, Buffer.from("0")),
   ]);
 }

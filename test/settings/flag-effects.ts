@@ -391,6 +391,18 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   "service ls": { ...FILTER, ...list("Name", "db", "db") },
   "service backup | web": { "--force": "Force:true", ...NO_PROGRESS },
   "service drill | web": NO_PROGRESS,
+  "service files | web": {
+    ...list("Path", "/data/a", "/data/a"),
+    "--at 2026-01-31T08:00:00Z": "At:2026-01-31T08",
+    "--passphrase-file pass": "Passphrase:from-file",
+    "--set web.1/20260131T080000Z": "Set:web.1/2026",
+  },
+  "service files | web /data/a": { "--restore": "restore-files", "--tar DIR/new": "Archive:true" },
+  "service files | --tar DIR/old web /data/a": { "--force": "Saved /data/a" },
+  "service files | --restore web /data/a": {
+    "--overwrite": "Overwrite:true",
+    "--skip-existing": "SkipExisting:true",
+  },
   "service restore | web": {
     "--at 2026-01-31T08:00:00Z": "At:2026-01-31T08",
     "--force": "Force:true",

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
-import { incomingName } from "../../contract/local-volume.ts";
+import { incomingName, replacedName } from "../../contract/local-volume.ts";
 import { linked, onAbort } from "../../lib/abort.ts";
 import { unreachable } from "../../lib/assert.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -21,6 +21,7 @@ import { freezesOf } from "./freeze-work.ts";
 import { FILLED, prepareNote } from "./generation.ts";
 import { DU_INCOMPLETE, measure } from "./volume-list.ts";
 import { hasEntries, settleSwap, swapData } from "../runtime/volume-swap.ts";
+import { merge } from "./merge.ts";
 import { copyLocally, receive, send } from "./rsync.ts";
 import { pack, unpack } from "./tar.ts";
 import { runTool } from "./tool.ts";
@@ -81,6 +82,8 @@ export class VolumeStep {
         return await unpack(await this.#pathOf(this.#incoming), input, this.#signal);
       case Step.COMMIT:
         return yield await this.#commit();
+      case Step.MERGE:
+        return yield await this.#merge();
       case Step.DISCARD:
         return await this.#store.remove(this.#incoming, this.#signal);
       case Step.REMOVE:
@@ -238,6 +241,19 @@ export class VolumeStep {
 
   async #sync(path: string): Promise<void> {
     await runTool(["sync", "-f", path], this.#signal);
+  }
+
+  async #merge(): Promise<AccessOutput> {
+    const from = await this.#pathOf(this.#incoming);
+    const to = await this.#source();
+    // Flush first: after a power failure, no name in the volume may have a partial file.
+    await this.#sync(from);
+    const suffix = replacedName("", this.#clock.now());
+    const { existing } = this.#work;
+    const message = await merge({ from, to, existing, suffix, signal: this.#signal });
+    await this.#sync(to);
+    const progress = make("WorkProgress", { step: "files-restored", message });
+    return { kind: "progress", progress };
   }
 
   /** Replaces the volume's data with the new data. Lists the volume that now holds the old data, if any. */

@@ -1,4 +1,6 @@
+import type { Option } from "commander";
 import { operate } from "../../../client/calls/operation.ts";
+import type { SetChoice } from "../../../contract/api/request-types.ts";
 import { invalid } from "../../../lib/errors.ts";
 import { knownPassphrase, type PassphraseFlags } from "../../backup/passphrase.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -14,7 +16,7 @@ interface BackupFlags {
   readonly quiet?: boolean;
 }
 
-interface RestoreFlags extends BackupFlags, PassphraseFlags {
+export interface SetFlags extends PassphraseFlags {
   readonly at?: string;
   readonly set?: string;
 }
@@ -49,41 +51,49 @@ export function addServiceDrill(command: SwarmCommand, context: Context): void {
     });
 }
 
+/** The flags that choose a set, and open it. */
+export function setFlags(): readonly Option[] {
+  return [
+    textFlag(
+      "at",
+      "Use the last set up to this time: 2026-01-31T08:00:00Z, or 24h for a day ago (default: now)",
+      "time",
+    ),
+    textFlag(
+      "passphrase-file",
+      "Read the backups' passphrase from a file (default: use the leader's)",
+      "file",
+    ),
+    textFlag("set", "Use this set, as swarm volume backups lists it", "id"),
+  ];
+}
+
+export async function chosenSet(
+  name: string,
+  flags: SetFlags,
+  context: Context,
+): Promise<{ readonly id: string; readonly body: SetChoice }> {
+  const { service, slot } = replicaNamed(name);
+  const { set, at, passphraseFile } = flags;
+  if (set !== undefined && at !== undefined) throw invalid("give either --at or --set");
+  const seconds = at === undefined ? undefined : sinceSeconds(at, context.clock.now());
+  const body = {
+    Slot: slot,
+    ...(set !== undefined && { Set: set }),
+    ...(seconds && { At: new Date(Number(seconds) * 1_000).toISOString() }),
+    ...(passphraseFile !== undefined && { Passphrase: await knownPassphrase("", flags, context) }),
+  };
+  return { id: service, body };
+}
+
 export function addServiceRestore(command: SwarmCommand, context: Context): void {
   command
     .argument("SERVICE", "or SERVICE.SLOT for one of several replicas")
-    .addOptions(
-      textFlag(
-        "at",
-        "Use the last set up to this time: 2026-01-31T08:00:00Z, or 24h for a day ago (default: now)",
-        "time",
-      ),
-      forceStopFlag(),
-      textFlag(
-        "passphrase-file",
-        "Read the backups' passphrase from a file (default: use the leader's)",
-        "file",
-      ),
-      boolFlag("q,quiet", "Suppress progress output"),
-      textFlag("set", "Use this set, as swarm volume backups lists it", "id"),
-    )
-    .action(async (name: string, flags: RestoreFlags) => {
-      const { service, slot } = replicaNamed(name);
-      if (flags.set !== undefined && flags.at !== undefined)
-        throw invalid("give either --at or --set");
-      const seconds =
-        flags.at === undefined ? undefined : sinceSeconds(flags.at, context.clock.now());
-      const body = {
-        Slot: slot,
-        Set: flags.set,
-        At: seconds && new Date(Number(seconds) * 1_000).toISOString(),
-        Force: flags.force,
-        Passphrase:
-          flags.passphraseFile === undefined
-            ? undefined
-            : await knownPassphrase("", flags, context),
-      };
+    .addOptions(...setFlags(), forceStopFlag(), boolFlag("q,quiet", "Suppress progress output"))
+    .action(async (name: string, flags: BackupFlags & SetFlags) => {
+      const { id, body: set } = await chosenSet(name, flags, context);
+      const body = { ...set, Force: flags.force };
       using work = dataWorkOf(await apiOf(command, context), context, flags);
-      await operate(work, "POST /skep/v1/services/:id/restore", { id: service, body });
+      await operate(work, "POST /skep/v1/services/:id/restore", { id, body });
     });
 }

@@ -59,6 +59,13 @@ export function addServiceCommands(service: SwarmCommand, context: Context): voi
     },
   );
   service.later(
+    "files",
+    "List the files in a backup of a service, or restore some of them",
+    async (command) => {
+      (await import("./files.ts")).addServiceFiles(command, context);
+    },
+  );
+  service.later(
     "restore",
     "Return the volumes of a service to a scheduled backup",
     async (command) => {

@@ -19,7 +19,7 @@ import { tasksInSlot } from "../../store/volume-lookup.ts";
 import { mustNotBeHalfRestored, putHolds, releaseHolds } from "../holds.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
-import { warn } from "../../node-work/client.ts";
+import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { OFFSITE } from "../offsite/copies.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
@@ -77,8 +77,23 @@ function replicasToRestore(
   );
 }
 
+/** The backups of whole sets that may be the service's, the best first. */
+export async function restorableOf(
+  service: Service,
+  modules: DataModules,
+  client: Client,
+): Promise<readonly StoredBackup[]> {
+  const read = (name: string): Promise<Catalog> => findBackups(modules, name, client.signal);
+  // The swarm's schedule may have saved a shared volume under the name of any service that had it then.
+  const { backups, unasked } = service.spec?.volumeBackup
+    ? await underAllNames(modules, service, read)
+    : await read("");
+  for (const { reason } of unasked) warn(client, `There may be other backups, but ${reason}.`);
+  return newestFirst(completeAmong(backups), modules.clock.now());
+}
+
 /** The files of the one set that a replica gets. A user who names a time must not get an older set because of damage. */
-function filesFor(
+export function filesFor(
   own: ReplicaVolumes,
   service: Service,
   which: RestoreOperation,
@@ -225,7 +240,7 @@ export async function restoreService(
   modules: DataModules,
   client: Attempt,
 ): Promise<void> {
-  const { store, clock } = modules;
+  const { store } = modules;
   if (which.isDone) return;
   const service = store.view.service.get(serviceId);
   if (!service) throw new SwarmError("cancelled", `service ${subject} was removed`);
@@ -239,13 +254,7 @@ export async function restoreService(
   if (replicas.length === 0) return await giveUp(meant, modules);
   // 1. Choose the sets and check. A refusal here has changed nothing.
   mustBePinnable(replicas, modules);
-  const read = (name: string): Promise<Catalog> => findBackups(modules, name, client.signal);
-  // The swarm's schedule may have saved a shared volume under the name of any service that had it then.
-  const { backups, unasked } = service.spec?.volumeBackup
-    ? await underAllNames(modules, service, read)
-    : await read("");
-  for (const { reason } of unasked) warn(client, `There may be other backups, but ${reason}.`);
-  const all = newestFirst(completeAmong(backups), clock.now());
+  const all = await restorableOf(service, modules, client);
   const choose = (own: ReplicaVolumes): ChosenSet => ({
     own,
     files: filesFor(own, service, which, { all, view: store.view }),

@@ -175,6 +175,8 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "GET /skep/v1/volume-operations": DATA_LIST,
   "POST /skep/v1/services/:id/backup": operate({ needsTeam: true, on: "service" }),
   "POST /skep/v1/services/:id/restore": operate({ needsTeam: true, on: "service" }),
+  "POST /skep/v1/services/:id/read-files": operate({ needsTeam: true, on: "service" }),
+  "POST /skep/v1/services/:id/restore-files": operate({ needsTeam: true, on: "service" }),
   "POST /skep/v1/services/:id/drill": operate({ needsTeam: true, on: "service" }),
   "POST /skep/v1/images/push": DATA_WORK,
   "DELETE /skep/v1/volumes/:name": DATA_WORK,

@@ -79,6 +79,10 @@ describe("docs/volume-backups.md, with a PostgreSQL on three machines", function
     await mustHaveRows();
   });
 
+  it("lists the files of the backup, and restores one", async () => {
+    assert.match(await example("service files"), /^file .*\/PG_VERSION$[^]*folders restored/m);
+  });
+
   it("tests the backup in a drill", async () => {
     assert.match(await example("service drill"), /passed/);
   });

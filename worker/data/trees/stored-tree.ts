@@ -1,9 +1,11 @@
 /** One volume of an incremental set: `data/` has its files, `index.gz` their checksums, and `set.json` its origin. */
 import { existsSync } from "node:fs";
-import { lstat, readFile } from "node:fs/promises";
+import { lstat, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { linked } from "../../../lib/abort.ts";
 import { withManifest } from "../../../contract/volume-archive/archive.ts";
+import { isSelected, isWithin } from "../../../contract/volume-archive/selection.ts";
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { replaceFile } from "../../../lib/durable-file.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
@@ -12,7 +14,16 @@ import { newerFormat } from "../../../lib/file-format.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
 import { backupFrom, orElse, readFacts } from "../backup-directory.ts";
 import { pack } from "../tar.ts";
-import { looksSame, mustBeTree, nameOf, pathIn, readList, type Entry } from "./listing.ts";
+import {
+  looksSame,
+  mustBeTree,
+  nameOf,
+  namesOf,
+  parentOf,
+  pathIn,
+  readList,
+  type Entry,
+} from "./listing.ts";
 import { scan } from "./scan.ts";
 import { membersOf, sumsOf, UNREADABLE_IS_MISSING, type Member } from "./sums.ts";
 
@@ -136,24 +147,41 @@ export class StoredTree {
     return damageOf([...bad], [...byPath.keys()]);
   }
 
-  /** The set as an archive. It gets its end and its manifest only if `onDamage`, which throws, was not needed. */
+  /** A line of JSON for each file at or below `chosen`, and in the directories above it. */
+  async *listing(chosen: string): AsyncIterable<Uint8Array> {
+    for (const { path, type, size, usedBytes, mtime } of await this.index())
+      if (isWithin(path, chosen) || isWithin(chosen, parentOf(path)))
+        yield Buffer.from(`${JSON.stringify({ path, type, size, usedBytes, mtime })}\n`);
+  }
+
+  /**
+   * The set as an archive. It gets its end and its manifest only if `onDamage`, which throws, was not needed.
+   * @param chosen limits it to one file or folder, with the directories above it
+   */
   async *archive(
     onDamage: (damage: Damage) => Promise<never>,
     signal: AbortSignal,
+    chosen = "",
   ): AsyncIterable<Uint8Array> {
-    const index = await this.index();
+    // Names come only from the index, so none leads through a link.
+    const index = (await this.index()).filter(({ path }) => isSelected(path, chosen));
     if (!existsSync(this.data)) await onDamage({ text: "its files are missing", entries: [] });
     const origin = {
       volume: parseBackupId(this.id)?.volume ?? "",
       dataId: (await this.facts()).dataId,
     };
     using link = linked(signal);
+    const scratch = chosen === "" ? undefined : await mkdtemp(join(tmpdir(), "skep-files-"));
     try {
+      const list = scratch && join(scratch, "names");
+      if (list) await writeFile(list, namesOf(index.map(({ path }) => path)));
+      const members = list ? ["--no-recursion", "--null", "--no-unquote", "-T", list] : ["."];
       // A file seems to change when another set links it. The checksums decide.
-      const tar = pack(this.data, () => {}, link.signal, [UNREADABLE_IS_MISSING, "."]);
+      const tar = pack(this.data, () => {}, link.signal, [UNREADABLE_IS_MISSING, ...members]);
       yield* withManifest(verifying(tar, index, onDamage), origin);
     } finally {
       link.abort();
+      if (scratch) await rm(scratch, { recursive: true });
     }
   }
 }

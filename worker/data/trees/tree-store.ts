@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { chmod, lstat, mkdir, readdir, rename } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { parseBackupId } from "../../../contract/backup-id.ts";
+import { joined } from "../../../contract/volume-archive/archive.ts";
 import { replaceFile, syncPath } from "../../../lib/durable-file.ts";
 import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
@@ -16,6 +17,7 @@ import {
   type StoredBackup,
 } from "../../../proto/generated.ts";
 import { checked, factsOf, idsIn, orElse } from "../backup-directory.ts";
+import { dataOf } from "../data-outputs.ts";
 import { removeAll } from "../tool.ts";
 import { assemble } from "./assemble.ts";
 import { Draft, type DraftModules } from "./draft.ts";
@@ -82,12 +84,12 @@ export class TreeStore {
   }
 
   /** The set as an archive. Throws `invalid` before its end if it is damaged. */
-  async *read(id: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+  async *read(id: string, signal: AbortSignal, chosen = ""): AsyncIterable<Uint8Array> {
     const tree = await this.open(id);
     const onDamage = async (damage: Damage): Promise<never> => {
       throw await this.#noteDamage(tree, damage);
     };
-    yield* tree.archive(onDamage, signal);
+    yield* tree.archive(onDamage, signal, chosen);
   }
 
   async remove(id: string): Promise<void> {
@@ -128,6 +130,10 @@ export class TreeStore {
         const tree = await this.open(backup.id);
         return yield* sendStored(tree.data, await tree.index(), input, signal);
       }
+      case Step.LIST_FILES:
+        return yield* dataOf(joined((await this.open(backup.id)).listing(work.path)));
+      case Step.READ_FILES:
+        return yield* dataOf(this.read(backup.id, signal, work.path));
       default:
         throw new SwarmError("unimplemented", "the node does not support this request");
     }

@@ -1,0 +1,169 @@
+/**
+ * Moves restored files into a volume that a running task may change at the same time.
+ * Invariant: each call names one entry of a directory that is held open, and follows no link there. So nothing that the
+ * task does leads out of the volume. A file gets its name in one step, when it is whole, and never takes that of another.
+ */
+import { constants, type Stats } from "node:fs";
+import fs, { type FileHandle } from "node:fs/promises";
+import { CHUNK_BYTES } from "../../lib/chunks.ts";
+import { isErrnoException } from "../../lib/errno.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
+import { ExistingFiles } from "../../proto/generated.ts";
+import { orElse } from "./backup-directory.ts";
+import { nameOf, pathIn } from "./trees/listing.ts";
+
+/** Linux's flag that refers to a file without opening it, which for a device or a pipe would have effects. */
+const O_PATH = 0o10000000;
+/** The system's limit of 255 bytes must leave room for the suffix. */
+const KEPT_NAME_BYTES_MAX = 200;
+const NAMED_MAX = 5;
+
+export interface Merging {
+  /** The restored files, on the volume's file system and out of every task's reach. */
+  readonly from: string;
+  readonly to: string;
+  readonly existing: ExistingFiles;
+  /** Added to the name of a file that has to make way. */
+  readonly suffix: string;
+  readonly signal: AbortSignal;
+}
+
+/** Node has no `openat`. This path stands for the open file itself, wherever it has been moved. */
+const heldPath = ({ fd }: FileHandle): string => `/proc/self/fd/${fd}`;
+
+async function haveSameContent(a: Buffer, b: string, signal: AbortSignal): Promise<boolean> {
+  await using one = await fs.open(a);
+  await using other = await fs.open(b);
+  const next = async (file: FileHandle): Promise<Buffer> => {
+    const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(CHUNK_BYTES), 0, CHUNK_BYTES);
+    return buffer.subarray(0, bytesRead);
+  };
+  for (;;) {
+    signal.throwIfAborted();
+    const [mine, theirs] = [await next(one), await next(other)];
+    if (!mine.equals(theirs)) return false;
+    if (mine.length === 0) return true;
+  }
+}
+
+/** Fails if `to` is taken. Only an empty directory can be replaced, and only by a directory. */
+async function give(from: Buffer, to: Buffer, stats: Stats): Promise<void> {
+  if (stats.isDirectory()) return fs.rename(from, to);
+  await fs.link(from, to);
+  await fs.unlink(from);
+}
+
+/** One walk over the restored files. Without `writes`, it only counts. */
+class Walk {
+  readonly #how: Merging;
+  readonly #writes: boolean;
+  restored = 0;
+  same = 0;
+  replaced = 0;
+  differing = 0;
+  readonly #firstDiffering: string[] = [];
+
+  constructor(how: Merging, writes: boolean) {
+    this.#how = how;
+    this.#writes = writes;
+  }
+
+  get differingNames(): string {
+    const more = this.differing - this.#firstDiffering.length;
+    return this.#firstDiffering.join(", ") + (more > 0 ? ` and ${more} more` : "");
+  }
+
+  async merge(path: string, directory: FileHandle): Promise<void> {
+    for (const name of await fs.readdir(pathIn(this.#how.from, path), "latin1")) {
+      this.#how.signal.throwIfAborted();
+      await this.#mergeEntry(path === "" ? name : `${path}/${name}`, name, directory);
+    }
+  }
+
+  async #mergeEntry(path: string, name: string, directory: FileHandle): Promise<void> {
+    const from = pathIn(this.#how.from, path);
+    const to = pathIn(heldPath(directory), name);
+    const wanted = await fs.lstat(from);
+    await using there = await fs.open(to, O_PATH | constants.O_NOFOLLOW).catch(orElse(undefined));
+    try {
+      if (there) {
+        const found = await there.stat();
+        if (wanted.isDirectory() && found.isDirectory()) return await this.merge(path, there);
+        if (await this.#isSame(from, to, wanted, found, there)) return void this.same++;
+        if (this.#how.existing !== ExistingFiles.REPLACE) return this.#noteDiffering(path);
+        await fs.rename(to, await this.#freeName(directory, name));
+        this.replaced++;
+      }
+      if (this.#writes) await give(from, to, wanted);
+      this.restored++;
+    } catch (error) {
+      // The task has just taken the name.
+      if (!isErrnoException(error, "EEXIST", "ENOTEMPTY", "ENOTDIR")) throw error;
+      this.#noteDiffering(path);
+    }
+  }
+
+  #noteDiffering(path: string): void {
+    if (this.differing++ < NAMED_MAX) this.#firstDiffering.push(nameOf(path));
+  }
+
+  async #isSame(
+    from: Buffer,
+    to: Buffer,
+    wanted: Stats,
+    found: Stats,
+    there: FileHandle,
+  ): Promise<boolean> {
+    // The mode includes the kind of file.
+    const keys = ["mode", "uid", "gid", "size", "rdev"] as const;
+    if (keys.some((key) => wanted[key] !== found[key])) return false;
+    if (wanted.isFile()) return haveSameContent(from, heldPath(there), this.#how.signal);
+    if (!wanted.isSymbolicLink()) return true;
+    return (await fs.readlink(from, "latin1")) === (await fs.readlink(to, "latin1"));
+  }
+
+  async #freeName(directory: FileHandle, name: string): Promise<Buffer> {
+    const start = name.slice(0, KEPT_NAME_BYTES_MAX) + this.#how.suffix;
+    for (let count = 1; ; count++) {
+      this.#how.signal.throwIfAborted();
+      const path = pathIn(heldPath(directory), count === 1 ? start : `${start}-${count}`);
+      if (!(await fs.lstat(path).catch(orElse(undefined)))) return path;
+    }
+  }
+}
+
+function summaryOf(walk: Walk, suffix: string): string {
+  const { restored, same, replaced, differing, differingNames } = walk;
+  return [
+    `Files and whole folders restored: ${restored}.`,
+    same > 0 && `Already as in the set: ${same}.`,
+    replaced > 0 && `Replaced, and kept as NAME${suffix}: ${replaced}.`,
+    differing > 0 && `Left as they are: ${differingNames}.`,
+  ]
+    .filter(Boolean)
+    .join(" ");
+}
+
+/**
+ * Returns what it has done, in words. Directories that exist keep their owners and modes, and all their other files.
+ * @throws SwarmError `exists` if a file differs, unless `existing` says what to do with it
+ */
+export async function merge(how: Merging): Promise<string> {
+  await using root = await fs.open(how.to, O_PATH | constants.O_DIRECTORY);
+  if (how.existing === ExistingFiles.REFUSE) {
+    const trial = new Walk(how, false);
+    await trial.merge("", root);
+    const text = `nothing was restored, because the volume has other versions of ${trial.differingNames}. Add --overwrite to keep those under another name, or --skip-existing to leave them`;
+    if (trial.differing > 0) throw new SwarmError("exists", text);
+  }
+  const walk = new Walk(how, true);
+  await walk.merge("", root).catch((cause: unknown) => {
+    if (!isErrnoException(cause)) throw cause;
+    const code = isErrnoException(cause, "ENOSPC", "EDQUOT") ? "exhausted" : "aborted";
+    const text = `the restore is incomplete (${messageOf(cause)}): run it again. ${summaryOf(walk, how.suffix)}`;
+    throw new SwarmError(code, text, { cause });
+  });
+  const summary = summaryOf(walk, how.suffix);
+  if (walk.differing === 0 || how.existing === ExistingFiles.SKIP) return summary;
+  throw new SwarmError("exists", `a task has written some of the files meanwhile. ${summary}`);
+}
