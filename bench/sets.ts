@@ -24,6 +24,9 @@ const FILE_BYTES = 100_000;
 const SCALE = 135;
 const VOLUMES = "/var/lib/docker/volumes";
 const BACKUPS = "/var/lib/skep/backups";
+const REPOSITORY = `${BACKUPS}/repository`;
+const RESTIC = "/usr/bin/restic";
+const RESTIC_IO = "/var/log/restic-io";
 const LABELS = ["skep.backup.schedule=0 0 29 2 *", "skep.backup.stop=true", "skep.backup.keep=1"];
 /** Files that are younger are always compared by content. */
 const REST_MS = 6_000;
@@ -50,6 +53,45 @@ async function countersOf(keeper: Machine): Promise<readonly number[]> {
   const written = `sync -f ${BACKUPS}; cat /sys/dev/block/$(mountpoint -d ${BACKUPS})/stat | awk '{ printf "%.0f\\n", $7 * 512 }'`;
   const received = `awk '/:/ && !/lo:/ { sum += $2 } END { printf "%.0f\\n", sum }' /proc/net/dev`;
   return (await keeper.run(`${written}; ${received}`)).split("\n").map(Number);
+}
+
+/** Installs a restic that notes how many bytes it has read and written. Its repository is a directory, so it writes what it would send. */
+async function setOffsite(keeper: Machine): Promise<void> {
+  await keeper.copy([RESTIC], "/opt");
+  const counting = `#!/bin/sh\n/opt/restic "$@"; status=$?\ncat /proc/$$/io >>${RESTIC_IO}\nexit $status\n`;
+  fs.writeFileSync(keeper.file("/usr/local/bin/restic"), counting, { mode: 0o755 });
+  await keeper.run(
+    `echo bench >password && swarm backup offsite set ${REPOSITORY} --password-file password`,
+  );
+}
+
+/** The bytes that restic has read and written so far, and the size of the repository. */
+async function offsiteCountersOf(keeper: Machine): Promise<readonly number[]> {
+  const sum = `awk '{ sum[$1] += $2 } END { printf "%.0f\\n%.0f\\n", sum["rchar:"], sum["wchar:"] }' ${RESTIC_IO}`;
+  return (await keeper.run(`${sum}; du -sb ${REPOSITORY} | cut -f1`)).split("\n").map(Number);
+}
+
+/** What the copies cost that follow each `change`, in percent of `bytes`. */
+async function measureOffsite(
+  keeper: Machine,
+  count: number,
+  change: (round: number) => Promise<unknown>,
+  bytes: number,
+): Promise<readonly CaseResult[]> {
+  await setOffsite(keeper);
+  const rounds: (readonly number[])[] = [];
+  for (let round = 0; round < count; round++) {
+    await change(round);
+    const before = await offsiteCountersOf(keeper);
+    await keeper.run("swarm service backup files && swarm backup offsite copy");
+    const after = await offsiteCountersOf(keeper);
+    rounds.push(after.map((total, at) => (100 * (total - (before[at] ?? 0))) / bytes));
+  }
+  await keeper.run("swarm backup offsite rm");
+  return ["read", "sent", "stored"].map((name, at) => {
+    const ours = rounds.map((round) => round[at] ?? 0);
+    return resultOf({ case: `files/offsite-${name}`, unit: "%", better: "lower", ours });
+  });
 }
 
 async function measureFiles(
@@ -84,9 +126,11 @@ async function measureFiles(
   await m1.run(`rm ${BACKUPS}/copy && sync -f ${BACKUPS}`);
   const first = await secondsOf(m1.run("swarm service backup files"), modules);
   const [stored, sent, down]: [number[], number[], number[]] = [[], [], []];
-  for (let round = 0; round < rounds; round++) {
-    await w1.run(`cd ${dir} && for f in d*/?${String(round % 100).padStart(2, "0")}; do
+  const change = (round: number): Promise<string> =>
+    w1.run(`cd ${dir} && for f in d*/?${String(round % 100).padStart(2, "0")}; do
       head -c ${FILE_BYTES} /dev/urandom >$f; done; : >beats`);
+  for (let round = 0; round < rounds; round++) {
+    await change(round);
     const [writtenBefore = 0, receivedBefore = 0] = await countersOf(m1);
     await m1.run("swarm service backup files && sleep 1");
     const [written = 0, received = 0] = await countersOf(m1);
@@ -95,6 +139,7 @@ async function measureFiles(
     const beats = (await w1.run(`cat ${dir}/beats`)).split("\n").map(Number);
     down.push(Math.max(...beats.map((at, i) => at - (beats[i - 1] ?? at))));
   }
+  const offsite = await measureOffsite(m1, rounds, change, bytes);
   await swarm(lab, "service", "rm", "files");
   const speeds = { ours: [bytes / 1e6 / first], peer: [bytes / 1e6 / peer] };
   return [
@@ -102,6 +147,7 @@ async function measureFiles(
     resultOf({ case: "files/written", unit: "%", better: "lower", ours: stored }),
     resultOf({ case: "files/sent", unit: "%", better: "lower", ours: sent }),
     resultOf({ case: "files/down", unit: "s", better: "lower", ours: down }),
+    ...offsite,
   ];
 }
 

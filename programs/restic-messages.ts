@@ -45,7 +45,7 @@ export function causeIn(messages: string): string {
 
 /** Stored data is wrong or missing. A storage that does not answer causes none of these. */
 const DAMAGE = [
-  /ciphertext verification failed|invalid data returned|not found in (repository|index)/,
+  /ciphertext verification failed|invalid data returned|not found in (the )?(repository|index)/,
   /(pack|blob) ID does not match|hash of data does not match|unexpected pack id|wrong hash/i,
   /pack \w+: (does not exist|unexpected file size)/,
   /ReadFull\(<data\/.*(no such file|not exist|too short|unexpected EOF)/,

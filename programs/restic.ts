@@ -38,10 +38,43 @@ const LIST_MS = 10 * 60_000;
 /** After SIGINT, restic has this long to remove its lock. */
 const GRACE_MS = 5_000;
 
+/** Every ten seconds, so that the output of several days stays within its limit. */
+const PROGRESS = { RESTIC_PROGRESS_FPS: "0.1" };
+
 /** Minor versions of 0.x. The first reads today's repositories, and the second has `repair packs`. */
 const VERSION = { oldest: 14, repairing: 17 };
 
-type Options = Pick<ProgramOptions, "cwd" | "timeoutMs"> & { readonly signal: AbortSignal };
+type Options = Pick<ProgramOptions, "cwd" | "timeoutMs"> & {
+  readonly signal: AbortSignal;
+  /** Gets the bytes that a backup has got through, now and then. */
+  readonly onProgress?: (doneBytes: number) => void;
+};
+
+/** What makes restic read a file that its parent snapshot has: another size or mtime, another inode as well, or nothing at all. */
+export type Detection = "times" | "inodes" | "none";
+
+/** Linking a file changes its ctime. */
+const DETECTION_FLAGS: Readonly<Record<Detection, readonly string[]>> = {
+  times: ["--ignore-ctime", "--ignore-inode"],
+  inodes: ["--ignore-ctime"],
+  none: ["--force"],
+};
+
+export interface FileSource {
+  readonly cwd: string;
+  /** Below `cwd`. They have the same names in the snapshot. */
+  readonly names: readonly string[];
+  readonly detection: Detection;
+  /** Needed unless `detection` is `none`. */
+  readonly parentId: string;
+}
+
+export interface SavedFiles {
+  readonly id: string;
+  /** The regular files in the snapshot, whether they were read or not. */
+  readonly files: number;
+  readonly bytes: number;
+}
 
 interface Result {
   readonly output: string;
@@ -147,6 +180,31 @@ export class Restic implements Repository {
     throw failedPrecondition("restic has not named the new snapshot");
   }
 
+  /** Throws if restic has skipped a file, or has found that the parent lacks data. */
+  async saveFiles(
+    { host, tags }: Omit<SnapshotLabel, "file">,
+    { cwd, names, detection, parentId }: FileSource,
+    onProgress: (doneBytes: number) => void,
+    signal: AbortSignal,
+  ): Promise<SavedFiles> {
+    const args = [
+      "backup",
+      "--json",
+      `--host=${host}`,
+      ...tags.map((tag) => `--tag=${tag}`),
+      ...DETECTION_FLAGS[detection],
+      ...(detection === "none" ? [] : [`--parent=${parentId}`]),
+      ...names,
+    ];
+    const { output, signs } = await this.#runLocking(args, { signal, cwd, onProgress });
+    if (signs.damage !== "") throw damaged(signs);
+    const [, id] = /"snapshot_id":"(\w+)"/.exec(output) ?? [];
+    if (!id) throw failedPrecondition("restic has not named the new snapshot");
+    const total = (name: string): number =>
+      Number(new RegExp(`"total_${name}_processed":(\\d+)`).exec(output)?.[1]);
+    return { id, files: total("files"), bytes: total("bytes") };
+  }
+
   async *read({ id, file }: Saved, signal: AbortSignal): AsyncIterable<Uint8Array> {
     const program = this.#start(["dump", "--no-lock", id, `/${file}`], { signal });
     program.child.stdin?.end();
@@ -209,8 +267,8 @@ export class Restic implements Repository {
     return cause === "" ? undefined : { cause, packs: [...damagedPacks].sort() };
   }
 
-  async isIntact({ id, file }: Saved, signal: AbortSignal): Promise<boolean> {
-    const args = ["dump", "--no-lock", "--no-cache", id, `/${file}`];
+  async isIntact({ id }: Saved, signal: AbortSignal): Promise<boolean> {
+    const args = ["dump", "--no-lock", "--no-cache", id, "/"];
     const program = this.#start(args, { signal });
     program.child.stdout?.resume();
     try {
@@ -303,6 +361,8 @@ export class Restic implements Repository {
   ): Promise<Result> {
     let output = "";
     const program = this.#start(args, options, (text) => {
+      const [, doneBytes] = /"bytes_done":(\d+)[,}]/.exec(text) ?? [];
+      if (doneBytes) options.onProgress?.(Number(doneBytes));
       if (output.length < OUTPUT_CHARS_MAX) output += text;
       else program.stop(new SwarmError("exhausted", "the repository has too many snapshots"));
     });
@@ -324,7 +384,8 @@ export class Restic implements Repository {
   }
 
   #start(args: readonly string[], options: Options, onOutput?: (text: string) => void): Run {
-    const { flags, env } = this.#call;
+    const { flags } = this.#call;
+    const env = { ...this.#call.env, ...(options.onProgress && PROGRESS) };
     // Only a restic with a lock has something to clean up.
     const gently = args.includes("--no-lock")
       ? {}

@@ -8359,6 +8359,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 1065
+        },
+        "fullCopies": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1140
         }
        }
       },
@@ -8460,6 +8465,31 @@ export const descriptor = JSON.parse(`{
       },
       "RestoreImagesWork": {
        "fields": {}
+      },
+      "OffsiteTreeWork": {
+       "fields": {
+        "spec": {
+         "type": "OffsiteSpec",
+         "id": 1
+        },
+        "host": {
+         "type": "string",
+         "id": 2
+        },
+        "tags": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
+        },
+        "parentId": {
+         "type": "string",
+         "id": 4
+        },
+        "witnessId": {
+         "type": "string",
+         "id": 5
+        }
+       }
       },
       "ProxySpec": {
        "fields": {
@@ -9541,6 +9571,10 @@ export const descriptor = JSON.parse(`{
         "keptFor": {
          "type": "string",
          "id": 1081
+        },
+        "isTreeCopy": {
+         "type": "bool",
+         "id": 1140
         }
        }
       },
@@ -9553,6 +9587,10 @@ export const descriptor = JSON.parse(`{
         "backup": {
          "type": "StoredBackup",
          "id": 2
+        },
+        "offsite": {
+         "type": "OffsiteTreeWork",
+         "id": 1140
         },
         "treeId": {
          "type": "string",
@@ -9585,7 +9623,8 @@ export const descriptor = JSON.parse(`{
           "STEP_DISCARD_TREE": 1043,
           "STEP_SEND_TREE": 1044,
           "STEP_LIST_FILES": 1160,
-          "STEP_READ_FILES": 1161
+          "STEP_READ_FILES": 1161,
+          "STEP_COPY_TREE_OFFSITE": 1140
          }
         }
        }

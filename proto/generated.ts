@@ -395,6 +395,7 @@ export const BackupFileWorkStep = {
   SEND_TREE: 1044,
   LIST_FILES: 1160,
   READ_FILES: 1161,
+  COPY_TREE_OFFSITE: 1140,
 } as const;
 export type BackupFileWorkStep = (typeof BackupFileWorkStep)[keyof typeof BackupFileWorkStep];
 
@@ -3757,6 +3758,8 @@ export interface OffsiteStatus {
   /** When that last happened, and the backups that the damage has cost. */
   readonly repairedAtMs: number;
   readonly lost: readonly string[];
+  /** The volumes whose latest copy has gone through the leader as an archive, each with the reason. */
+  readonly fullCopies: readonly string[];
 }
 
 export interface OffsiteDamage {
@@ -3806,6 +3809,18 @@ export interface CopyOffsiteWork {}
 
 /** Gives nodes the kept images that only the repository has. */
 export interface RestoreImagesWork {}
+
+/** Only managers get this, because the repository's password opens the swarm's state. Never logged. */
+export interface OffsiteTreeWork {
+  readonly spec: OffsiteSpec | null;
+  /** The label of the new snapshot. */
+  readonly host: string;
+  readonly tags: readonly string[];
+  /** An earlier tree of the same volume; empty = all files are read. */
+  readonly parentId: string;
+  /** A snapshot that the leader has just written. Without it, the address means another repository on this node. */
+  readonly witnessId: string;
+}
 
 export interface ProxySpec {
   /** Where the certificate authority sends its notices; may be empty. */
@@ -4213,12 +4228,15 @@ export interface StoredBackup {
   readonly requestedBy: string;
   /** Why it has not expired; empty if it is about to. Added by the leader to listings. */
   readonly keptFor: string;
+  /** For an off-site copy: whether its snapshot has the files of a tree, instead of an archive. */
+  readonly isTreeCopy: boolean;
 }
 
 /** One request about the backups that a node keeps. It needs the node feature `backups`. */
 export interface BackupFileWork {
   readonly step: BackupFileWorkStep;
   readonly backup: StoredBackup | null;
+  readonly offsite: OffsiteTreeWork | null;
   /** Random, and the same from BEGIN_TREE to FINISH_TREE. */
   readonly treeId: string;
   /** RECEIVE_TREE: whether no other pass follows. */
@@ -6124,6 +6142,7 @@ export interface Messages {
   SetOffsiteWork: SetOffsiteWork;
   CopyOffsiteWork: CopyOffsiteWork;
   RestoreImagesWork: RestoreImagesWork;
+  OffsiteTreeWork: OffsiteTreeWork;
   ProxySpec: ProxySpec;
   Proxy: Proxy;
   ProxyStatus: ProxyStatus;

@@ -35,6 +35,7 @@ function upkeepJson({ readAtMs, damage, ...status }: OffsiteStatus): Offsite {
       : undefined,
     RepairedAt: timeOf(status.repairedAtMs),
     Lost: some(status.lost),
+    FullCopies: some(status.fullCopies),
   };
 }
 

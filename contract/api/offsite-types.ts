@@ -31,6 +31,8 @@ export interface Offsite {
   /** When damage was last repaired, and the backups that it has cost. */
   readonly RepairedAt?: string | undefined;
   readonly Lost?: readonly string[] | undefined;
+  /** The volumes whose latest copy was a full archive through the leader, each with the reason. */
+  readonly FullCopies?: readonly string[] | undefined;
   /** Why the latest attempt has failed. */
   readonly Error?: string | undefined;
   /** Why some manager could not make the copies as the leader. */

@@ -7,7 +7,7 @@ export interface RepositoryAccess {
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** What a snapshot is found by. Each of Skep's has one file. */
+/** What a snapshot is found by. Each of Skep's has one file, except for a tree, whose `file` means nothing. */
 export interface SnapshotLabel {
   readonly host: string;
   readonly file: string;

@@ -33,6 +33,7 @@ function offsiteText(offsite: Offsite, nowMs: number): string {
     ...(Damage?.Unreadable ?? []).map((name) => `Unreadable:  ${name}`),
     ...(RepairedAt && !Damage ? [`Repaired:    ${since(RepairedAt)}`] : []),
     ...Lost.map((name) => `Lost:        ${name}`),
+    ...(offsite.FullCopies ?? []).map((text) => `Full copy:   ${text}`),
     ...(error ? [`Error:       ${error}`] : []),
     ...(Warning ? [`Warning:     ${Warning}`] : []),
   ];

@@ -4,6 +4,8 @@ import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { listEntries } from "../../../contract/offsite/entries.ts";
 import type { Repository, SnapshotLabel } from "../../../contract/offsite/repository.ts";
 import { hostOf, labelOf, type Entry, type Writer } from "../../../contract/offsite/snapshots.ts";
+import { treeArchive } from "../../../contract/offsite/tree-copy.ts";
+import { volumeOf } from "../../../model/backup-sets.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
@@ -111,16 +113,26 @@ const LABEL_FIELDS: readonly (keyof StoredBackup)[] = [
   "requestedBy",
 ];
 
-export function backupLabel(writer: Writer, file: StoredBackup): SnapshotLabel {
+/** @param way that the snapshot is a tree, or else why it is an archive */
+export function backupLabel(
+  writer: Writer,
+  file: StoredBackup,
+  way?: { readonly tree: true } | { readonly detour: string },
+): SnapshotLabel {
   const backup = Object.fromEntries(LABEL_FIELDS.map((field) => [field, file[field]]));
-  return labelOf(writer, fileNameOf(file), { backup });
+  return labelOf(writer, fileNameOf(file), { backup, ...way });
 }
 
 /** The complete copies of backups. */
 export function backupsAmong(snapshots: readonly Entry[]): readonly StoredBackup[] {
   return snapshots.flatMap((snapshot) => {
     const backup = snapshot.about["backup"] as Fields<StoredBackup> | undefined;
-    const place = { nodeId: OFFSITE, hostname: OFFSITE, snapshotId: snapshot.id };
+    const place = {
+      nodeId: OFFSITE,
+      hostname: OFFSITE,
+      snapshotId: snapshot.id,
+      isTreeCopy: snapshot.about["tree"] === true,
+    };
     return parseBackupId(backup?.id ?? "") ? [make("StoredBackup", { ...backup, ...place })] : [];
   });
 }
@@ -150,10 +162,11 @@ export async function* readCopy(
 ): AsyncIterable<Uint8Array> {
   const { store, clock } = modules;
   try {
-    yield* requireSite(modules).repository.read(
-      { id: file.snapshotId, file: fileNameOf(file) },
-      signal,
-    );
+    const { repository } = requireSite(modules);
+    const origin = { volume: volumeOf(file), dataId: file.dataId };
+    yield* file.isTreeCopy
+      ? treeArchive(repository, file.snapshotId, origin, signal)
+      : repository.read({ id: file.snapshotId, file: fileNameOf(file) }, signal);
   } catch (error) {
     if (!isSwarmError(error, "invalid")) throw error;
     const damage = make("OffsiteDamage", {

@@ -42,6 +42,7 @@ import {
   type Site,
 } from "./copies.ts";
 import { copyImages, neededImageIds } from "./copy-images.ts";
+import { DirectCopies, type Detour } from "./direct-copy.ts";
 import { expiredCopies, minAgeMsIn, setsToCopy } from "./plan.ts";
 import { tryOnManagers } from "./settings.ts";
 import { RunStatus } from "./status.ts";
@@ -81,19 +82,26 @@ class CopyRun {
     await settleInheritance(this.#site, signal);
     // The state goes before the sets. It is small, and no volume can be brought back without it.
     const imageProblems = await this.#copyStateWithImages(status);
-    const copies = backupsAmong(await listSnapshots(this.#site, signal));
+    const entries = await listSnapshots(this.#site, signal);
+    const copies = backupsAmong(entries);
+    const direct = new DirectCopies(this.#site, entries, this.#modules, this.#attempt);
     const catalog = await readCatalog(this.#modules, "", signal);
     const problems = [...imageProblems, ...this.#outOfReach(catalog, copies)];
     for (const set of setsToCopy(store.view, catalog.backups, copies, clock.now()))
       try {
         const saved: Saved[] = [];
-        for (const files of set) saved.push(await this.#copyBackup(files));
-        await markWhole(this.#site, saved, signal);
+        for (const files of set) {
+          const result = await direct.copy(files);
+          saved.push("detour" in result ? await this.#copyArchive(files, result) : result);
+        }
+        direct.add(await markWhole(this.#site, saved, signal));
       } catch (error) {
         if (!(error instanceof Unreadable)) throw error;
         // A set may have expired since it was listed.
         if (!isSwarmError(error.cause, "not-found")) problems.push(error.message);
       }
+    const fullCopies = direct.detours(catalog.backups);
+    if (fullCopies.join() !== status.now.fullCopies.join()) await status.note({ fullCopies });
     return problems.join("; ");
   }
 
@@ -173,13 +181,13 @@ class CopyRun {
   }
 
   /** Copies the first of a backup's files that can be read. */
-  async #copyBackup(files: readonly StoredBackup[]): Promise<Saved> {
+  async #copyArchive(files: readonly StoredBackup[], detour: Detour): Promise<Saved> {
     const { repository, writer } = this.#site;
     let failure: unknown;
     for (const file of files)
       try {
         return await repository.save(
-          backupLabel(writer, file),
+          backupLabel(writer, file, detour),
           this.#archiveIn(file),
           this.#attempt.signal,
         );

@@ -26,6 +26,11 @@ function shownName(entry: Entry): string {
   return backupsAmong([entry])[0]?.id ?? `${entry.file} (snapshot ${entry.id.slice(0, 8)})`;
 }
 
+/** The same for twins, although one may be a tree and the other an archive. */
+function contentOf(entry: Entry): string {
+  return backupsAmong([entry])[0]?.id ?? entry.file;
+}
+
 export class Upkeep {
   readonly #site: Site;
   readonly #status: RunStatus;
@@ -212,8 +217,9 @@ export class Upkeep {
   /** Forgets the unreadable states, and the snapshots that have an intact twin. The others stay until they expire. */
   async #forgetReplaced(): Promise<void> {
     const { good, bad } = await this.#sorted();
-    const files = new Set(good.filter(({ kind }) => kind === "whole").map(({ file }) => file));
+    const files = new Set(good.filter(({ kind }) => kind === "whole").map(contentOf));
     const hasState = statesAmong(good).some((one) => this.#isOwn(one));
-    if (hasState) await this.#forget(bad.filter((one) => this.#isOwn(one) && files.has(one.file)));
+    if (hasState)
+      await this.#forget(bad.filter((one) => this.#isOwn(one) && files.has(contentOf(one))));
   }
 }

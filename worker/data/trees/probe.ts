@@ -2,13 +2,14 @@
 import { link, lstat, mkdir, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
+import { membersOf } from "../../../contract/volume-archive/members.ts";
 import { END, paxMember, tarMember } from "../../../contract/volume-archive/tar-blocks.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { unpack } from "../tar.ts";
 import { runTool } from "../tool.ts";
 import { pathIn } from "./listing.ts";
-import { membersOf, sumsOf } from "./sums.ts";
+import { sumsOf } from "./sums.ts";
 
 /** A file with all that a directory may fail to keep: an owner, nanoseconds, an attribute and an odd name. */
 const NAME = "a:\xff\n";

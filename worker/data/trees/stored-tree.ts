@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { linked } from "../../../lib/abort.ts";
 import { withManifest } from "../../../contract/volume-archive/archive.ts";
 import { isSelected, isWithin } from "../../../contract/volume-archive/selection.ts";
+import { membersOf, type Member } from "../../../contract/volume-archive/members.ts";
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { replaceFile } from "../../../lib/durable-file.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
@@ -25,7 +26,7 @@ import {
   type Entry,
 } from "./listing.ts";
 import { scan } from "./scan.ts";
-import { membersOf, sumsOf, UNREADABLE_IS_MISSING, type Member } from "./sums.ts";
+import { sumsOf, UNREADABLE_IS_MISSING } from "./sums.ts";
 
 export const TREE_FORMAT = 1;
 /** The share of a set that the next backup reads again, within limits. */
@@ -39,7 +40,10 @@ export interface Damage {
   readonly entries: readonly Entry[];
 }
 
-function damageOf(entries: readonly Entry[], strays: readonly string[] = []): Damage | undefined {
+export function damageOf(
+  entries: readonly Entry[],
+  strays: readonly string[] = [],
+): Damage | undefined {
   const [first, ...more] = [...entries.map(({ path }) => path), ...strays];
   if (first === undefined) return undefined;
   const others = more.length > 0 ? ` and ${more.length} more` : "";

@@ -1,135 +1,28 @@
-/**
- * The checksums of a tree's files. They are taken from the archive that tar makes of it, so they cover what a restore gets.
- * They do not depend on a file's name, its holes or the version of tar.
- */
-import { createHash, type Hash } from "node:crypto";
+/** The checksums of a tree's files. They are taken from the archive that tar makes of it, so they cover what a restore gets. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import {
-  BLOCK_BYTES,
-  damaged,
-  decodeRecords,
-  numberIn,
-  TarReader,
-  type PaxRecords,
-} from "../../../contract/volume-archive/tar-blocks.ts";
-import { systemClock } from "../../../lib/clock.ts";
+import { membersOf, type Member } from "../../../contract/volume-archive/members.ts";
 import { pack } from "../tar.ts";
 import { namesOf, type Entry } from "./listing.ts";
 
-/** Fields of a header, as start and end. */
-const FIELDS = {
-  name: [0, 100],
-  mode: [100, 108],
-  uid: [108, 116],
-  gid: [116, 124],
-  size: [124, 136],
-  mtime: [136, 148],
-  type: [156, 157],
-  link: [157, 257],
-  major: [329, 337],
-  minor: [337, 345],
-} as const;
-/** Nearly twice as fast as SHA-256 where the processor has no instructions for that. */
-const HASH = "blake2b512";
-const SUM_BYTES = 24;
-const HARD_LINK = "1";
-const ZEROS = Buffer.alloc(1 << 20);
-/** The keeper's own policy sets this attribute. */
-const LABEL = "SCHILY.xattr.security.selinux";
-
 export const UNREADABLE_IS_MISSING = "--ignore-failed-read";
 
-export type Member =
-  | { readonly path: string; readonly sum: string }
-  | { readonly path: string; readonly linksTo: string };
-
-function textIn(header: Buffer, [from, to]: readonly [number, number]): string {
-  return header.toString("latin1", from, to).split("\0")[0] ?? "";
+/** Reads `files` below `root`, in their order. Their list is written to the directory `scratch`. */
+export async function* readMembers(
+  root: string,
+  files: readonly Pick<Entry, "path">[],
+  scratch: string,
+  signal: AbortSignal,
+): AsyncIterable<Member> {
+  if (files.length === 0) return;
+  const list = join(scratch, "to-read");
+  await writeFile(list, namesOf(files.map(({ path }) => path)));
+  const members = [UNREADABLE_IS_MISSING, "--no-recursion", "--null", "--no-unquote", "-T", list];
+  for await (const member of membersOf(pack(root, () => {}, signal, members)))
+    if (member) yield member;
 }
 
-const relative = (name: string): string => name.replace(/^\.\/?|\/$/g, "");
-
-/** Work that yields after each part that it has read. */
-type Reading<T> = AsyncGenerator<undefined, T>;
-
-async function* hashBytes(reader: TarReader, count: number, hash: Hash): Reading<void> {
-  for await (const part of reader.pass(count)) yield void hash.update(part);
-}
-
-/** A sparse file begins with a map of its parts (GNU's format 1.0). Returns the number of bytes that were read. */
-async function* hashSparse(reader: TarReader, size: number, hash: Hash): Reading<number> {
-  const numbers: number[] = [];
-  let bytes = 0;
-  for (let rest = ""; numbers.length <= 2 * (numbers[0] ?? 0); bytes += BLOCK_BYTES) {
-    const lines = (rest + (await reader.take(BLOCK_BYTES)).toString("latin1")).split("\n");
-    rest = lines.pop() ?? "";
-    numbers.push(...lines.map(Number));
-  }
-  numbers.push(size, 0);
-  for (let at = 1, position = 0; at < numbers.length; at += 2) {
-    const [offset = 0, length = 0] = numbers.slice(at, at + 2);
-    while (position < offset) {
-      const zeros = ZEROS.subarray(0, offset - position);
-      hash.update(zeros);
-      position += zeros.length;
-      // A hole may have terabytes.
-      if (zeros.length === ZEROS.length) await systemClock.turn();
-    }
-    yield* hashBytes(reader, length, hash);
-    position += length;
-    bytes += length;
-  }
-  return bytes;
-}
-
-async function* readMember(reader: TarReader, header: Buffer, pax: PaxRecords): Reading<Member> {
-  const record = (key: string): string | undefined => pax.get(key)?.toString("latin1");
-  const number = (key: keyof typeof FIELDS): string =>
-    record(key) ?? String(numberIn(header, FIELDS[key]));
-  const path = relative(record("GNU.sparse.name") ?? record("path") ?? textIn(header, FIELDS.name));
-  const type = textIn(header, FIELDS.type);
-  const link = record("linkpath") ?? textIn(header, FIELDS.link);
-  if (type === HARD_LINK) return { path, linksTo: relative(link) };
-  const attributes = [...pax.keys()]
-    .filter((key) => key.startsWith("SCHILY.xattr.") && key !== LABEL)
-    .toSorted()
-    .map((key) => [key, record(key)]);
-  const numbers = (["mode", "uid", "gid", "mtime", "major", "minor"] as const).map(number);
-  const hash = createHash(HASH).update(JSON.stringify([type, link, numbers, attributes]));
-  const stored = Number(number("size"));
-  const realSize = record("GNU.sparse.realsize");
-  if (realSize === undefined) yield* hashBytes(reader, stored, hash);
-  else if ((yield* hashSparse(reader, Number(realSize), hash)) !== stored)
-    throw damaged("the map of a sparse file is wrong");
-  await reader.take((BLOCK_BYTES - (stored % BLOCK_BYTES)) % BLOCK_BYTES);
-  return { path, sum: hash.digest().toString("base64url", 0, SUM_BYTES) };
-}
-
-/** The members of an archive that GNU tar has just written in the POSIX format. Undefined comes between the parts of a file. */
-export async function* membersOf(
-  archive: AsyncIterable<Uint8Array>,
-): AsyncIterable<Member | undefined> {
-  const reader = new TarReader(archive);
-  try {
-    let pax: PaxRecords = new Map();
-    for (let header; (header = await reader.header());) {
-      if (textIn(header, FIELDS.type) === "x") {
-        const size = numberIn(header, FIELDS.size);
-        const content = await reader.take(Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES);
-        pax = decodeRecords(content.subarray(0, size));
-        continue;
-      }
-      yield yield* readMember(reader, header, pax);
-      pax = new Map();
-    }
-    await reader.skipRest();
-  } finally {
-    await reader.close();
-  }
-}
-
-/** The checksums of `files` below `root`, by their paths. Their list is written to the directory `scratch`. */
+/** The checksums of the files that {@link readMembers} reads, by their paths. */
 export async function sumsOf(
   root: string,
   files: readonly Pick<Entry, "path">[],
@@ -137,12 +30,7 @@ export async function sumsOf(
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, string>> {
   const sums = new Map<string, string>();
-  if (files.length === 0) return sums;
-  const list = join(scratch, "to-read");
-  await writeFile(list, namesOf(files.map(({ path }) => path)));
-  const members = [UNREADABLE_IS_MISSING, "--no-recursion", "--null", "--no-unquote", "-T", list];
-  for await (const member of membersOf(pack(root, () => {}, signal, members)))
-    if (member)
-      sums.set(member.path, "sum" in member ? member.sum : (sums.get(member.linksTo) ?? ""));
+  for await (const member of readMembers(root, files, scratch, signal))
+    sums.set(member.path, "sum" in member ? member.sum : (sums.get(member.linksTo) ?? ""));
   return sums;
 }

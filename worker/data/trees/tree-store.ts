@@ -22,6 +22,7 @@ import { removeAll } from "../tool.ts";
 import { assemble } from "./assemble.ts";
 import { Draft, type DraftModules } from "./draft.ts";
 import { nameOf, writeList, type Entry } from "./listing.ts";
+import { offsiteOutputs } from "./offsite.ts";
 import { distinct, heldOf, type Held } from "./plan.ts";
 import { mustHaveTools, mustHoldTrees } from "./probe.ts";
 import { sendStored } from "./send.ts";
@@ -134,6 +135,12 @@ export class TreeStore {
         return yield* dataOf(joined((await this.open(backup.id)).listing(work.path)));
       case Step.READ_FILES:
         return yield* dataOf(this.read(backup.id, signal, work.path));
+      case Step.COPY_TREE_OFFSITE: {
+        const tree = await this.open(backup.id);
+        const offsite = work.offsite ?? make("OffsiteTreeWork");
+        const noteDamage = (damage: Damage): Promise<SwarmError> => this.#noteDamage(tree, damage);
+        return yield* offsiteOutputs(tree, offsite, noteDamage, signal);
+      }
       default:
         throw new SwarmError("unimplemented", "the node does not support this request");
     }

@@ -181,7 +181,7 @@ export class BackupWorld {
     for (const id of ids) {
       const node = aNode(id, { role: id.startsWith("m") ? NodeRole.MANAGER : NodeRole.WORKER });
       const features = NODE_FEATURES.filter(
-        (one) => one !== "direct-archives" && one !== "incremental-sets",
+        (one) => one !== "direct-archives" && one !== "incremental-sets" && one !== "offsite-trees",
       );
       const description = make("NodeDescription", { ...node.description, features });
       fs.mkdirSync(this.path(id));
@@ -205,6 +205,11 @@ export class BackupWorld {
   /** Lets these nodes make and keep incremental sets. Without this, they have archives. */
   async allowTrees(...ids: readonly string[]): Promise<void> {
     for (const id of ids) await this.#addFeature(id, "incremental-sets");
+  }
+
+  /** Lets these nodes run restic themselves, so the repository must be a real one. */
+  async allowOffsiteTrees(...ids: readonly string[]): Promise<void> {
+    for (const id of ids) await this.#addFeature(id, "offsite-trees");
   }
 
   async #addFeature(id: string, feature: string): Promise<void> {
