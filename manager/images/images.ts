@@ -254,9 +254,9 @@ export class ImageCopies {
 
   async #search(reference: string): Promise<readonly NodeImage[]> {
     const { images } = await this.list(reference, this.#life);
+    if (images.length > 0 || !this.#restore) return images;
     const kept = this.#recordsFor(reference).find(({ id }) => id === reference);
-    if (images.length > 0 || !kept) return images;
-    const restored = await this.#restore?.(kept, this.#life);
+    const restored = kept && (await this.#restore(kept, this.#life));
     return restored ? [restored] : [];
   }
 
