@@ -1692,11 +1692,6 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 4
-        },
-        "outOfReach": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 5
         }
        }
       },

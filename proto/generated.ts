@@ -1173,8 +1173,6 @@ export interface BackupCoverage {
   readonly savers: readonly string[];
   /** The volumes with files that only its images declare. */
   readonly imageVolumes: readonly string[];
-  /** While the swarm has a schedule: the sources of its mounts with data that no schedule can save. */
-  readonly outOfReach: readonly string[];
 }
 
 export interface GetServiceResponse {

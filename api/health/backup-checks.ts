@@ -209,25 +209,6 @@ function unsaved({ services = [], swarm }: Facts): readonly KnownFinding[] {
   ];
 }
 
-/** One finding for all data that the swarm's schedule seems to cover, and cannot. */
-function outOfReach({ services = [] }: Facts): readonly KnownFinding[] {
-  const lacking = services
-    .map((service) => ({ service, volumes: service.BackupCoverage?.OutOfReach ?? [] }))
-    .filter(({ volumes }) => volumes.length > 0);
-  const [first] = lacking;
-  if (!first) return [];
-  return [
-    {
-      Code: "data-not-backed-up",
-      Level: "note",
-      Subject: CLUSTER,
-      Cause: "the backup schedule cannot save bind mounts, plugin volumes and network volumes",
-      Evidence: `${storageText(lacking)}. Move that data into named local volumes, or back it up by other means`,
-      Next: `swarm service inspect --pretty ${shellWord(serviceName(first.service))}`,
-    },
-  ];
-}
-
 /** Finds volumes whose backups are missing, have failed, hang, or would be lost with them. */
 export const backups: Check = (facts) => {
   const { services = [], operations = [] } = facts;
@@ -238,6 +219,6 @@ export const backups: Check = (facts) => {
   });
   return {
     well: "",
-    findings: [...ofServices, ...slowSteps(facts), ...unsaved(facts), ...outOfReach(facts)],
+    findings: [...ofServices, ...slowSteps(facts), ...unsaved(facts)],
   };
 };

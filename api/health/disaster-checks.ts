@@ -56,7 +56,10 @@ function volumeLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] 
   const judged = new Set<string>();
   // Volumes without a schedule are in `volumes-without-backup`.
   return services.filter(isScheduled).flatMap((service) => {
-    const volumes = localVolumes(service.Spec).filter((one) => !judged.has(one));
+    const { ImageVolumes = [] } = service.BackupCoverage ?? {};
+    const volumes = [...localVolumes(service.Spec), ...ImageVolumes].filter(
+      (one) => !judged.has(one),
+    );
     for (const one of volumes) judged.add(one);
     const loss = !told.has(service.ID) && backupLoss(service, facts, contents);
     if (!loss) return [];

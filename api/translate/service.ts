@@ -75,7 +75,6 @@ function coverageJson(coverage: BackupCoverage | null): Docker.Service["BackupCo
     TimeZone: some(coverage.swarmRule?.timeZone ?? ""),
     SavedWith: some(coverage.savers),
     ImageVolumes: some(coverage.imageVolumes),
-    OutOfReach: some(coverage.outOfReach),
   };
 }
 

@@ -56,7 +56,6 @@ export type FindingCode =
   | "restore-unfinished"
   | "volume-operation-slow"
   | "volumes-without-backup"
-  | "data-not-backed-up"
   | "stack-left-data"
   | "stack-ended-backups"
   | "stack-ended-site"

@@ -61,8 +61,6 @@ export interface Service extends Stored {
     readonly SavedWith?: readonly string[];
     /** The volumes with files that only its images declare. */
     readonly ImageVolumes?: readonly string[];
-    /** While the swarm has a schedule: its bind mounts, plugin and network volumes with data, which no schedule can save. */
-    readonly OutOfReach?: readonly string[];
   };
   /** Of the scheduled backups of its volumes. */
   readonly BackupStatus?: {

@@ -3,7 +3,7 @@ import { isImageVolume } from "../../contract/image-volume.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { backupRuleOf, scheduleSetAtMs } from "../../model/backup-schedule.ts";
 import { hasFiles } from "../../model/data/copy-state.ts";
-import { isSharedCopy, storageOf } from "../../model/data/task-storage.ts";
+import { isSharedCopy } from "../../model/data/task-storage.ts";
 import { copyId, volumeKey } from "../../model/data/volume-copies.ts";
 import { nameOf, ownerOf } from "../../model/owner.ts";
 import type {
@@ -136,21 +136,15 @@ export class Coverage {
     const view = this.#view;
     const { spec } = service;
     const rule = ruleOf(view, service);
-    const [cluster] = view.cluster.all();
     const sets = spec?.volumeBackup ? [] : this.setsWith(service);
     const copies = this.#copiesOf(service);
     const imageVolumes = copies.filter((copy) => isImageVolume(copy.name) && hasFiles(copy));
-    const { directories, shared } = storageOf(spec?.task);
-    const remote = copies.filter((copy) => isSharedCopy(copy, spec?.task)).map(({ name }) => name);
-    const outOfReach =
-      rule && cluster?.spec?.volumeBackup ? [...directories, ...shared, ...remote] : [];
-    if (sets.length + imageVolumes.length + outOfReach.length === 0) return null;
+    if (sets.length + imageVolumes.length === 0) return null;
     return {
       swarmRule: sets.length > 0 ? (rule ?? null) : null,
       setAtMs: this.setAtMs(service),
       savers: [...new Set(sets.map((set) => nameOf(set.service)))],
       imageVolumes: [...new Set(imageVolumes.map(({ name }) => name))],
-      outOfReach: [...new Set(outOfReach)],
     };
   }
 

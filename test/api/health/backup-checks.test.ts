@@ -200,15 +200,6 @@ describe("the finding volumes-without-backup", () => {
     assert.deepEqual(findingsDuring([], { ...mounting("cron", "files"), BackupCoverage }), []);
   });
 
-  it("gives way to a finding about what no schedule can save", () => {
-    const [only] = findingsDuring(
-      [],
-      service("db", { BackupCoverage: { OutOfReach: ["/srv/db"] } }),
-    );
-    assert.equal(only?.Code, "data-not-backed-up");
-    assert.match(only.Evidence, /^\/srv\/db \(db\)/);
-  });
-
   it("names ten services, and counts the others", () => {
     const many = Array.from({ length: 12 }, (_, index) => mounting(`s${index}`, `v${index}`));
     assert.match(unsaved(...many)[0]?.Evidence ?? "", /v9 \(s9\), and those of 2 more services\./);

@@ -35,7 +35,14 @@ function saved(name: string, agoMs: number, more: Partial<Service["BackupStatus"
 }
 
 function findings(more: Partial<Facts>) {
-  const facts = { nowMs: NOW, failures: {}, services: [], offsite: {}, offsiteContents: COPIED };
+  const facts = {
+    nowMs: NOW,
+    failures: {},
+    swarm: {},
+    services: [],
+    offsite: {},
+    offsiteContents: COPIED,
+  };
   return disasterLosses({ ...facts, ...more } as Facts)?.findings ?? assert.fail();
 }
 
@@ -68,13 +75,15 @@ describe("the finding not-off-site", () => {
   });
 
   it("lists everything at once, with the first command that helps", () => {
-    const Secrets = [{ SecretID: "s", SecretName: "s", File: { Name: "/app.ini", UID: "0", GID: "0", Mode: 0 } }];
+    const Secrets = [
+      { SecretID: "s", SecretName: "s", File: { Name: "/app.ini", UID: "0", GID: "0", Mode: 0 } },
+    ];
     const TaskTemplate = { ContainerSpec: { Secrets } };
     const Labels = { [CHANGED_FILES_LABEL]: '["/app.ini"]' };
     const [finding, ...others] = findings({
       services: [
         user("new", [volume("new-data")], { Labels: SCHEDULE }),
-        saved("db", 0),
+        { ...saved("db", 0), BackupCoverage: { ImageVolumes: ["db.1.log.skep-image"] } },
         user("job", [volume("results")], { Mode: { ReplicatedJob: {} } }),
         user("files", [bind("/srv/files"), volume("a", on("rexray")), volume("b", on("", "nfs"))]),
         user("web", [], { TaskTemplate }),
@@ -86,6 +95,7 @@ describe("the finding not-off-site", () => {
     assert.deepEqual(finding?.Evidence.split(". Move")[0]?.split(", "), [
       "the volume new-data (new: no backup yet)",
       "the volume db-data (db: its last backup is not off-site yet)",
+      "the volume db.1.log.skep-image (db: its last backup is not off-site yet)",
       "the image shop:1",
       "the bind mount /srv/files (files)",
       "the volume a on rexray (files)",

@@ -356,7 +356,10 @@ describe("off-site copies", () => {
       world.clock.set(30 * DAY_MS);
       await backUp("third");
       await assert.rejects(copy(), /still damaged/);
-      assert.deepEqual([unreadable(), await listed()], [bad, [...good, ...onNodes().map(String)].sort()]);
+      assert.deepEqual(
+        [unreadable(), await listed()],
+        [bad, [...good, ...onNodes().map(String)].sort()],
+      );
       for (const id of bad)
         await removeBackup({ id, node: "off-site" }, world.modules, world.client());
       await copy();

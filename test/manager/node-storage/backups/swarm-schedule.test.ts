@@ -6,7 +6,6 @@ import { IMAGE_PATH_LABEL } from "../../../../contract/image-volume.ts";
 import { deferred } from "../../../../lib/deferred.ts";
 import { hasEnded as isOver } from "../../../../manager/node-storage/backups/operation-table.ts";
 import { dueBackups } from "../../../../manager/node-storage/backups/schedule.ts";
-import { Coverage } from "../../../../manager/store/backup-coverage.ts";
 import { Isolation } from "../../../../manager/store/isolation.ts";
 import { swarmScheduleSetAtMs, withScheduleNoted } from "../../../../model/backup-schedule.ts";
 import { imageVolumeAt } from "../../../../contract/image-volume-at.ts";
@@ -243,12 +242,6 @@ describe("the swarm's backup schedule", () => {
     write("w1", "data", "row 2");
     await restore("db");
     assert.equal(world.rowsOn("w1")["data"], "row 1");
-  });
-
-  it("names the data that it cannot save", async () => {
-    await add("db", ["/srv/db"]);
-    const coverage = new Coverage(view()).of(view().service.resolve("db"));
-    assert.deepEqual([coverage?.swarmRule, coverage?.outOfReach], [null, ["/srv/db"]]);
   });
 
   it("saves and recovers a volume that only the image declares", async () => {
