@@ -1,4 +1,5 @@
 /** What would be gone if all machines were lost now. */
+import { hasSwarmSchedule } from "../../client/views/backups.ts";
 import { serviceName } from "../../client/views/swarm.ts";
 import { outsideBackups } from "../../client/views/unsaved-data.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
@@ -54,14 +55,21 @@ function volumeLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] 
     backups(facts)?.findings.flatMap(({ Code, Subject }) => (TOLD.has(Code) ? Subject.ID : [])),
   );
   const judged = new Set<string>();
+  const byName = new Map(services.map((service) => [serviceName(service), service]));
   // Volumes without a schedule are in `volumes-without-backup`.
-  return services.filter(isScheduled).flatMap((service) => {
-    const { ImageVolumes = [] } = service.BackupCoverage ?? {};
+  return services.flatMap((service) => {
+    const { ImageVolumes = [], SavedWith = [] } = service.BackupCoverage ?? {};
+    const savers = isScheduled(service)
+      ? [service]
+      : SavedWith.flatMap((name) => byName.get(name) ?? []);
+    if (savers.length === 0) return [];
     const volumes = [...localVolumes(service.Spec), ...ImageVolumes].filter(
       (one) => !judged.has(one),
     );
     for (const one of volumes) judged.add(one);
-    const loss = !told.has(service.ID) && backupLoss(service, facts, contents);
+    const [loss] = savers.flatMap(
+      (saver) => (!told.has(saver.ID) && backupLoss(saver, facts, contents)) || [],
+    );
     if (!loss) return [];
     const user = `${serviceName(service)}: ${loss.text}`;
     return volumes.map((one) => ({ ...loss, text: `the volume ${one} (${user})` }));
@@ -93,9 +101,17 @@ export const disasterLosses: Check = (facts) => {
     return { well: "", findings: [] };
   const named = losses.slice(0, NAMED_MAX).map(({ text }) => text);
   const more = losses.length > NAMED_MAX ? `, and ${losses.length - NAMED_MAX} more` : "";
+  // With the swarm's schedule, that label would also end the backups of the service's volumes.
+  const mayLabel = !hasSwarmSchedule(facts.swarm.Cluster?.Spec.Labels);
+  const label = mayLabel
+    ? "set the label skep.backup.none=true"
+    : "and its service has no other data, set the label skep.backup.none=true";
   const advice = losses.some(({ next }) => !next)
-    ? ". Move such data into a volume with backups. If it is saved in another way, set the label skep.backup.none=true"
+    ? `. Move such data into a volume with backups. If it is saved in another way, ${label}`
     : "";
+  const otherwise = mayLabel
+    ? "swarm service update --label-add skep.backup.none=true SERVICE"
+    : "swarm service inspect --pretty SERVICE";
   const finding: KnownFinding = {
     Code: "not-off-site",
     Level: "note",
@@ -105,8 +121,7 @@ export const disasterLosses: Check = (facts) => {
       : "if all machines were lost, nothing would come back, because the swarm makes no off-site copies",
     Evidence: `${named.join(", ")}${more}${advice}`,
     Next: contents.IsSet
-      ? (losses.find(({ next }) => next)?.next ??
-        "swarm service update --label-add skep.backup.none=true SERVICE")
+      ? (losses.find(({ next }) => next)?.next ?? otherwise)
       : copyCommand(facts, contents),
   };
   return { well: "", findings: [finding] };

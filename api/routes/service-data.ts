@@ -70,7 +70,7 @@ export function retentionWarnings(
   ];
 }
 
-/** Warns where the policy `wait` does not cover a new mount, and where it overrules the service's label. */
+/** Warns where the policy `wait` does not cover a new mount, where it overrules the service's label, and where a label ends backups. */
 export async function dataWarnings(
   request: ApiRequest,
   spec: ServiceSpec,
@@ -79,12 +79,20 @@ export async function dataWarnings(
   const known = new Set(excludedMounts(stored).map(({ target }) => target));
   const targets = excludedMounts(spec).flatMap(({ target }) => (known.has(target) ? [] : target));
   const { startsEmpty = false } = spec.task?.placement ?? {};
-  if (targets.length === 0 && !startsEmpty) return [];
+  const optsOut =
+    spec.needsNoBackup &&
+    stored?.needsNoBackup === false &&
+    storageOf(spec.task).volumes.length > 0;
+  if (targets.length === 0 && !startsEmpty && !optsOut) return [];
   const { consistency, call } = request;
   const { cluster } = await request.control().getCluster({ consistency }, call);
   const isSwarmWide = hasWaitPolicy(null, cluster ?? undefined);
   const name = `service ${spec.annotations?.name}`;
   const warnings: string[] = [];
+  if (optsOut && !spec.volumeBackup && cluster?.spec?.volumeBackup)
+    warnings.push(
+      `${name}: with skep.backup.none=true, the swarm's schedule no longer backs up ${storageOf(spec.task).volumes.join(", ")}`,
+    );
   if (startsEmpty && isSwarmWide)
     warnings.push(
       `${name}: skep.volume=start-empty has no effect while the swarm's volume policy is wait`,

@@ -63,6 +63,18 @@ function bySeniority(a: CopyUse, b: CopyUse): number {
   return ageOf(a) - ageOf(b) || (nameOf(a.service) < nameOf(b.service) ? -1 : 1);
 }
 
+/** Those who decide how a copy is saved: its writers of the oldest writer's team, or else its readers of the oldest one's. */
+function ownersAmong(users: readonly CopyUse[]): readonly CopyUse[] {
+  const writers = users.filter(({ isWritten }) => isWritten);
+  const sorted = (writers.length > 0 ? writers : users).toSorted(bySeniority);
+  return sorted.filter(({ service }) => ownerOf(service.spec) === ownerOf(sorted[0]?.service.spec));
+}
+
+/** The schedule of a reader, or of another team, would copy the files while they are written. */
+function hasOwnSchedule(users: readonly CopyUse[]): boolean {
+  return ownersAmong(users).some(({ service }) => service.spec?.volumeBackup);
+}
+
 /**
  * Divides the copies into sets. Replicas that write to one copy get one set with all their volumes, so that each finds its data
  * from one moment. Readers and other teams join no sets, or any tenant could make another's backups slow or fail.
@@ -76,11 +88,10 @@ function divided(copies: readonly (readonly CopyUse[])[]): readonly PlannedSet[]
     return head;
   };
   const homes = copies.flatMap((users) => {
-    const writers = users.filter(({ isWritten }) => isWritten);
-    const [home] = (writers.length > 0 ? writers : users).toSorted(bySeniority);
+    const owners = ownersAmong(users);
+    const [home] = owners;
     if (!home) return [];
-    const team = ownerOf(home.service.spec);
-    for (const writer of writers.filter(({ service }) => ownerOf(service.spec) === team)) {
+    for (const writer of owners.filter(({ isWritten }) => isWritten)) {
       const [a, b] = [headOf(home), headOf(writer)];
       const [senior, junior] = bySeniority(a, b) <= 0 ? [a, b] : [b, a];
       if (replicaIn(a) !== replicaIn(b)) seniors.set(replicaIn(junior), senior);
@@ -168,17 +179,23 @@ export class Coverage {
         for (const other of lookup.mounting(use.volume))
           if (ruleOf(view, other)) services.set(other.id, other);
       }
-    // A service's own schedule saves all that it mounts.
+    const isLocal = (use: CopyUse): boolean => {
+      const copy = view.volumeCopy.get(copyOf(use));
+      return !(copy && isSharedCopy(copy, use.service.spec?.task));
+    };
+    const open = [...groupBy(uses, copyOf).values()]
+      .filter((users) => users.every(isLocal) && !hasOwnSchedule(users))
+      .map((users) => users.filter(({ service }) => !service.spec?.volumeBackup));
+    // Own schedules also save the open copies that they mount, but nobody relies on that.
+    const openIds = new Set(open.flat().map(copyOf));
     const ownSets = [...services.values()]
       .filter(({ spec }) => spec?.volumeBackup)
-      .flatMap((service) => replicaVolumesOf(view, service));
-    const isOpen = (users: readonly CopyUse[]): boolean =>
-      users.every((use) => {
-        const { spec } = use.service;
-        const copy = view.volumeCopy.get(copyOf(use));
-        return !spec?.volumeBackup && !(copy && isSharedCopy(copy, spec?.task));
-      });
-    const sets = [...ownSets, ...divided([...groupBy(uses, copyOf).values()].filter(isOpen))];
+      .flatMap((service) => replicaVolumesOf(view, service))
+      .map((set) => ({
+        ...set,
+        volumes: set.volumes.filter((volume) => !openIds.has(copyId(set.nodeId, volume))),
+      }));
+    const sets = [...ownSets, ...divided(open)];
     for (const id of services.keys()) this.#linked.set(id, sets);
     return sets;
   }

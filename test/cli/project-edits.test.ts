@@ -3,6 +3,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { CREATE_PATHS_LABEL, FORMER_NAME_LABEL } from "../../contract/api/labels.ts";
 import { eventually } from "../fakes/eventually.ts";
+import { until } from "../system/until.ts";
 import { answering, openProjectRig, type ProjectRig } from "./project-rig.ts";
 
 const SCHEDULE = "skep.backup.schedule";
@@ -803,9 +804,14 @@ describe("an edit of a project", function () {
         const worker = (more = "") => web("worker", `volumes: ["./data:/data"]${more}`);
         await rig.up(db() + worker());
         assert.match(await rig.up(worker(), "--prune"), /swarm's schedule \(@daily\) takes over/);
-        assert.match(await rig.swarm("service inspect shop_worker"), /"Schedule": "@daily"/);
+        // A volume is covered once a task has been placed with it.
+        await until("the worker is covered", async () =>
+          (await rig.swarm("service inspect shop_worker")).includes('"Schedule": "@daily"'),
+        );
         const none = worker(`, ${labelled('skep.backup.none: "true"')}`);
         assert.match(await rig.up(none, "--plan"), /The backups of shop_worker \(@daily\) end/);
+        const optOut = "service update --detach --label-add skep.backup.none=true shop_worker";
+        assert.match(await rig.swarm(optOut), /no longer backs up shop_dir\.data/);
       } finally {
         await rig.swarm("update --backup-schedule=");
       }

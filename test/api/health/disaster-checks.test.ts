@@ -104,6 +104,19 @@ describe("the finding not-off-site", () => {
     ]);
   });
 
+  it("judges the volumes of a shared set by the service that saves it", () => {
+    const BackupCoverage = { Schedule: "@daily", SavedWith: ["db"] };
+    const cron = { ...user("cron", [volume("db-data"), volume("spool")]), BackupCoverage };
+    assert.match(findings({ services: [saved("db", 0), cron] })[0]?.Evidence ?? "", /spool \(cron/);
+    assert.deepEqual(findings({ services: [saved("db", 2 * MINUTE), cron] }), []);
+  });
+
+  it("advises no label that would end the backups of the swarm's schedule", () => {
+    const swarm = { Cluster: { Spec: { Labels: { "skep.backup.schedule": "@daily" } } } };
+    const facts = { services: [user("files", [bind("/srv/files")])], swarm } as Partial<Facts>;
+    assert.equal(findings(facts)[0]?.Next, "swarm service inspect --pretty SERVICE");
+  });
+
   it("repeats no other finding", () => {
     const services = [user("bare", [volume("bare")]), saved("failing", 0, { Error: "full" })];
     assert.deepEqual(findings({ services, keptImages: [image("lost", [])] }), []);

@@ -6,6 +6,7 @@ import { IMAGE_PATH_LABEL } from "../../../../contract/image-volume.ts";
 import { deferred } from "../../../../lib/deferred.ts";
 import { hasEnded as isOver } from "../../../../manager/node-storage/backups/operation-table.ts";
 import { dueBackups } from "../../../../manager/node-storage/backups/schedule.ts";
+import { Coverage } from "../../../../manager/store/backup-coverage.ts";
 import { Isolation } from "../../../../manager/store/isolation.ts";
 import { swarmScheduleSetAtMs, withScheduleNoted } from "../../../../model/backup-schedule.ts";
 import { imageVolumeAt } from "../../../../contract/image-volume-at.ts";
@@ -226,6 +227,16 @@ describe("the swarm's backup schedule", () => {
     gate.resolve();
     await until(() => operations().every(isOver));
     assert.deepEqual(saved(), ["a.1/a", "b.1/b", "c.1/c", "d.1/d"]);
+  });
+
+  it("leaves a volume to the schedule of its writer, but not to that of a reader", async () => {
+    const volumeBackup = make("VolumeBackup", { cron: "0 0 1 1 *" });
+    await add("exporter", ["data:ro"], { volumeBackup });
+    await add("app", ["files"], { volumeBackup });
+    await run({ db: ["data"], cron: ["files"] });
+    await until(() => running("exporter").length + running("app").length === 2);
+    const savers = (name: string) => new Coverage(view()).of(view().service.resolve(name))?.savers;
+    assert.deepEqual([savers("db"), savers("cron")], [["db"], ["app"]]);
   });
 
   it("expires sets by its own count, and deletes none when it is switched off", async () => {
