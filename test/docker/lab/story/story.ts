@@ -25,6 +25,14 @@ const STEP_LIMIT_MS = 600_000;
 /** How long the swarm may take to get over a step. */
 const SETTLE_MS = 120_000;
 
+/** The backup that a snapshot's tag describes, if any. Only the path of an archive would name it, not that of a tree. */
+function backupIdIn(tag: string): string | undefined {
+  const [, encoded] = /^about:(.+)/.exec(tag) ?? [];
+  if (!encoded) return undefined;
+  const about = Buffer.from(encoded, "base64url").toString();
+  return (JSON.parse(about) as { backup?: { id: string } }).backup?.id;
+}
+
 export class Story {
   /** The number of machines in the swarm at the beginning. */
   readonly size: number;
@@ -39,7 +47,7 @@ export class Story {
   scheduled: readonly string[] = [];
   /** What the last backup has at least. */
   backedUp: Mark = { rows: 0, files: 0 };
-  /** The names that the files of the last backup get in the repository. */
+  /** The IDs of the last backup's files. */
   #awaitedOffSite: readonly string[] = [];
   #team: Team | undefined;
   #customer: Customer | undefined;
@@ -141,7 +149,7 @@ export class Story {
     await Promise.all(services.map((name) => this.type(`swarm service backup ${name}`)));
     const made = (await this.#backups()).filter(({ ID }) => !before.has(ID));
     assert.deepEqual(made.map(({ Service }) => Service).toSorted(), services.toSorted());
-    this.#awaitedOffSite = made.map(({ ID }) => `/${ID.replaceAll("/", "_")}`);
+    this.#awaitedOffSite = made.map(({ ID }) => ID);
     this.backedUp = mark;
   }
 
@@ -149,9 +157,9 @@ export class Story {
   async assertSetsAreOffSite(): Promise<void> {
     const list = `restic -r ${OFF_SITE.directory} -p ${OFF_SITE.passwordFile} snapshots --no-lock --json`;
     const areCopied = async (): Promise<boolean> => {
-      const snapshots = JSON.parse(await this.team.laptop.run(list)) as { paths: string[] }[];
-      const files = new Set(snapshots.flatMap(({ paths }) => paths));
-      if (this.#awaitedOffSite.every((file) => files.has(file))) return true;
+      const snapshots = JSON.parse(await this.team.laptop.run(list)) as { tags?: string[] }[];
+      const ids = new Set(snapshots.flatMap(({ tags = [] }) => tags.map(backupIdIn)));
+      if (this.#awaitedOffSite.every((id) => ids.has(id))) return true;
       // Each start of restic derives a key, which takes the CPU from the copy.
       return setTimeout(RESTIC_PAUSE_MS, false);
     };
