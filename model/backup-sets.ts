@@ -1,5 +1,6 @@
 /** A set has the backups of all volumes of one replica, from one moment. Changes nothing. */
 import { parseBackupId, setIdOf } from "../contract/backup-id.ts";
+import { isImageVolume } from "../contract/image-volume.ts";
 import type { StoredBackup } from "../proto/generated.ts";
 
 /** The ID of the backup's set. Before Skep 0.5.0, each volume was saved by itself, so such a backup is a set of its own. */
@@ -21,14 +22,40 @@ export function completeAmong(files: readonly StoredBackup[]): readonly StoredBa
 }
 
 /**
+ * The candidates that come after a file of a whole set: one that has lost none of the wanted volumes to damage. A set that
+ * lacks a volume because it never had that one is whole.
+ */
+function outdatedAmong(
+  candidates: readonly (readonly StoredBackup[])[],
+): ReadonlySet<StoredBackup> {
+  const all = candidates.flat();
+  const wanted = new Set(all.map(volumeOf));
+  const present = new Set(all.map((file) => `${setOf(file)}/${volumeOf(file)}`));
+  const isWhole = (file: StoredBackup): boolean =>
+    file.setVolumes.every((name) => !wanted.has(name) || present.has(`${setOf(file)}/${name}`));
+  return new Set(
+    candidates.flatMap((files) => {
+      const index = files.findIndex(isWhole);
+      return index < 0 ? [] : files.slice(index + 1);
+    }),
+  );
+}
+
+/**
  * Chooses one file for each volume so that they fit together: from the set that covers the most of them, and of such sets
  * from the best. Volumes that it does not cover are chosen in the same way. One without any file is left out.
+ * Sets change their shape with schedules and images, so a set comes last if later ones have all its volumes but those of images.
  * @param candidates the files of complete sets for each volume, the best first
  */
 export function chooseFiles<Volume>(
   candidates: ReadonlyMap<Volume, readonly StoredBackup[]>,
 ): ReadonlyMap<Volume, StoredBackup> {
   const chosen = new Map<Volume, StoredBackup>();
+  const outdated = outdatedAmong([...candidates.values()]);
+  const isReplaced = (set: ReadonlyMap<Volume, StoredBackup>): boolean => {
+    const latest = [...set.values()].filter((file) => !outdated.has(file));
+    return latest.length < set.size && latest.every((file) => isImageVolume(volumeOf(file)));
+  };
   for (;;) {
     const sets = new Map<string, Map<Volume, StoredBackup>>();
     for (const [volume, files] of candidates)
@@ -37,7 +64,9 @@ export function chooseFiles<Volume>(
         sets.set(setOf(file), set.has(volume) ? set : set.set(volume, file));
       }
     // The sort is stable, so the order of the candidates decides among sets of one size.
-    const [best] = [...sets.values()].sort((a, b) => b.size - a.size);
+    const [best] = [...sets.values()].sort(
+      (a, b) => Number(isReplaced(a)) - Number(isReplaced(b)) || b.size - a.size,
+    );
     if (!best) return chosen;
     for (const [volume, file] of best) chosen.set(volume, file);
   }
