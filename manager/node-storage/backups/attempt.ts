@@ -108,6 +108,11 @@ export class Attempt implements Client, AsyncDisposable {
     });
   };
 
+  /** Whether the user has stopped waiting. After {@link mustFinish}, `signal` does not tell. */
+  get hasClientLeft(): boolean {
+    return this.#parts.client?.signal.aborted ?? false;
+  }
+
   /** From now on, the operation does not end with its client, and is tried again after a failure. */
   mustFinish(): void {
     this.#parts.leaveClient();

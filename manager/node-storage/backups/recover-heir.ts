@@ -1,6 +1,9 @@
 /** Which node gets the data that a global service had on a lost one. Changes nothing. */
+import { parseBackupId } from "../../../contract/backup-id.ts";
 import { shellWord } from "../../../lib/words.ts";
+import { volumeOf } from "../../../model/backup-sets.ts";
 import { isOutdated } from "../../../model/data/copy-state.ts";
+import { claimantsOf } from "../../../model/data/volume-copies.ts";
 import { isLost } from "../../../model/task-state.ts";
 import type {
   Node,
@@ -11,11 +14,33 @@ import type {
 import { hostnameOf } from "../../node-work/node-calls.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { replacedOn, type Group } from "./recover-plan.ts";
+import { madeAtMs } from "./retention.ts";
 
 const BY_HAND = "To use its backups anyway: swarm volume backups save, and swarm volume restore";
 
 /** For this long after a node has joined, what a global service writes there counts as a fresh start. */
 const NEWCOMER_MS = 24 * 3_600_000;
+
+/** A backup from a lost node that had the host name after the group's own. The host name now stands for that node. */
+function laterNamesake(
+  view: StoreView,
+  { copies }: Group,
+  savedAtMs: number,
+  backups: readonly StoredBackup[],
+): StoredBackup | undefined {
+  // The name of a volume may include the ID of its node, so the service counts too.
+  const isLike = (file: StoredBackup, copy: VolumeCopy): boolean =>
+    file.sourceHostname === copy.hostname &&
+    file.sourceNodeId !== copy.nodeId &&
+    (volumeOf(file) === copy.name ||
+      claimantsOf(copy).some(({ service }) => service === parseBackupId(file.id)?.service));
+  return backups.find(
+    (file) =>
+      copies.some((copy) => isLike(file, copy)) &&
+      madeAtMs(file) > savedAtMs &&
+      isLost(view.node.get(file.sourceNodeId)),
+  );
+}
 
 /**
  * The node that the user has named, or else the one with the lost node's host name; or why there is none. The service starts on
@@ -37,6 +62,9 @@ export function heirFor(
   const again = `swarm volume recover ${shellWord(hostname)}`;
   if (view.node.get(nodeId))
     return `its node may return to it. If that is lost: swarm node rm --force ${nodeId}, add a new node, and run ${again}`;
+  const later = to === "" ? laterNamesake(view, group, savedAtMs, backups) : undefined;
+  if (later)
+    return `node ${later.sourceNodeId} was called ${hostname} after it, and has later backups. To use the earlier ones: swarm volume recover ${nodeId} --to NODE`;
   const namesakes = [...view.node.all()].filter(
     (node) => hostnameOf(node) === hostname && !isLost(node),
   );

@@ -119,7 +119,7 @@ class Recovery {
     return later !== undefined;
   }
 
-  /** The node for the data of a global service. If there is none, the user is told, and the backups stay. */
+  /** The node for the data of a global service. If there is none, the user is told, and the backups stay. Throws if the named one refuses. */
   #heirFor(group: Group): Node | undefined {
     const madeAt = group.copies.flatMap((copy) => this.#filesOf(copy).slice(0, 1)).map(madeAtMs);
     const lost = {
@@ -130,7 +130,12 @@ class Recovery {
     const heir = heirFor(this.#modules.store.view, group, lost, this.#backups);
     if (typeof heir !== "string") return heir;
     const names = group.copies.map(({ name }) => name).join(", ");
-    warn(this.#client, `Volume ${names} of a global service is not placed, because ${heir}.`);
+    const text = `${names} of a global service is not placed, because ${heir}`;
+    // While its node may return, --to is meant for the other volumes.
+    const { to, nodeId } = this.#request;
+    if (to !== "" && madeAt.length > 0 && !this.#modules.store.view.node.get(nodeId))
+      throw new SwarmError("not-found", `volume ${text}`);
+    warn(this.#client, `Volume ${text}.`);
     return undefined;
   }
 

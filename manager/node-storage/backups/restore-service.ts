@@ -40,7 +40,7 @@ import { Coverage, replicaVolumesOf, type ReplicaVolumes } from "../../store/bac
 import { isImageVolume } from "../../../contract/image-volume.ts";
 import { commitIncoming, noteRestore, refreshRecords } from "./restore.ts";
 import { hasUnknownOrigin, madeAtMs, newestFirst } from "./retention.ts";
-import { chooseFiles, completeAmong, misfitOf } from "../../../model/backup-sets.ts";
+import { chooseFiles, completeAmong, misfitOf, setOf } from "../../../model/backup-sets.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 import { imageLabelsOf } from "./recover-plan.ts";
 
@@ -138,9 +138,15 @@ export function filesFor(
   // Off-site is the last resort, so an older set is better than none.
   const mayFallBack =
     which.mayFallBack && [...chosen.values()].some(({ nodeId }) => nodeId === OFFSITE);
+  const isPassedOver = (file: StoredBackup | undefined): boolean =>
+    !file ||
+    [...chosen].some(
+      ([{ volume }, other]) =>
+        file.setVolumes.includes(volume.name) && madeAtMs(other) > madeAtMs(file),
+    );
   for (const [to, files] of candidates) {
-    // Earlier releases did not save the volumes of images, and an earlier image may not have had this one.
-    if (isFound && !chosen.has(to) && isImageVolume(to.volume.name)) {
+    // Earlier releases did not save the volumes of images, and the image of the chosen set may not have had this one.
+    if (isFound && isImageVolume(to.volume.name) && isPassedOver(chosen.get(to))) {
       candidates.delete(to);
       continue;
     }
@@ -274,6 +280,7 @@ export async function restoreService(
     choose,
     (set) => exchange(subject, [set], which, modules, client),
     modules,
+    client,
   );
   // A named set is of one node.
   const isWhole = which.place === "" ? lacking.length === 0 : lacking.length < replicas.length;
@@ -295,11 +302,14 @@ async function restoreNodes(
   choose: (own: ReplicaVolumes) => ChosenSet,
   restore: (set: ChosenSet) => Promise<void>,
   modules: DataModules,
+  client: Attempt,
 ): Promise<readonly string[]> {
   const lacking: string[] = [];
   for (const own of replicas) {
     let set: ChosenSet;
     try {
+      // Only the node that has begun must be finished.
+      if (client.hasClientLeft) throw new SwarmError("cancelled", "the command was interrupted");
       if (isLost(modules.store.view.node.get(own.nodeId))) throw failedPrecondition("it is down");
       set = choose(own);
     } catch (error) {
@@ -310,6 +320,27 @@ async function restoreNodes(
     await restore(set);
   }
   return lacking;
+}
+
+/** Tells of the volumes that other services use, and that were saved at one moment with the restored ones. */
+function warnOfRest(
+  restored: ReadonlyMap<PlacedVolume, StoredBackup>,
+  { store: { view } }: DataModules,
+  client: Client,
+): void {
+  const seen = new Set([...restored.keys()].map(({ nodeId, volume }) => copyId(nodeId, volume)));
+  for (const [{ nodeId, volume }, file] of restored)
+    for (const name of file.setVolumes) {
+      const copy = view.volumeCopy.get(copyId(nodeId, { ...volume, name }));
+      const [user] = copy && !seen.has(copy.id) ? inUseBy(view, copy) : [];
+      if (!copy || !user) continue;
+      seen.add(copy.id);
+      const replica = user.slot === 0 ? user.service : replicaKey(user);
+      warn(
+        client,
+        `Volume ${name} of ${replica} is in the same set but stays as it is, so it may not fit the restored data. To restore it too: swarm service restore --set ${shellWord(setOf(file))} ${shellWord(replica)}`,
+      );
+    }
 }
 
 /** Gives the replicas their sets, at one moment. `result` is stored when they are released. */
@@ -349,6 +380,7 @@ async function exchange(
         const misfit = misfitOf(`${subject}.${own.place}`, [...filled.values()]);
         if (misfit !== "") warn(client, misfit);
       }
+      warnOfRest(restored, modules, client);
       for (const to of volumes) mustOwnAlone(modules, to);
       // 3. Stop and exchange. Idle replicas are held too, or one could start between two volumes.
       const running = users();

@@ -5,6 +5,7 @@ import { COMPOSE_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../../contract/api
 import { IMAGE_PATH_LABEL } from "../../../../contract/image-volume.ts";
 import { deferred } from "../../../../lib/deferred.ts";
 import { hasEnded as isOver } from "../../../../manager/node-storage/backups/operation-table.ts";
+import { recoverNode } from "../../../../manager/node-storage/backups/recover.ts";
 import { dueBackups } from "../../../../manager/node-storage/backups/schedule.ts";
 import { Coverage } from "../../../../manager/store/backup-coverage.ts";
 import { Isolation } from "../../../../manager/store/isolation.ts";
@@ -173,6 +174,26 @@ describe("the swarm's backup schedule", () => {
     await restore("cron");
     const { files, config, spool } = world.rowsOn("w1");
     assert.deepEqual([files, config, spool], ["row 1", "row 2", "row 1"]);
+    assert.match(warnings(), /Volume config of app\.1 .* restore --set app\.1\/\S+ app\.1$/m);
+  });
+
+  it("restores the latest sets after a shared one was divided", async () => {
+    await run({ app: ["files"], cron: ["files", "spool"] });
+    await backUp("app");
+    await world.store.update((tx) => {
+      const app = tx.view.service.resolve("app");
+      const volumeBackup = make("VolumeBackup", { cron: "@yearly", keep: 2 });
+      tx.update("service", { ...app, spec: { ...app.spec!, volumeBackup } });
+    });
+    await world.clock.advance(5_000);
+    for (const name of ["files", "spool"]) write("w1", name, "row 2");
+    for (const name of ["app", "cron"]) await backUp(name);
+    await world.clock.advance(5_000);
+    for (const name of ["files", "spool"]) write("w1", name, "damaged");
+    await restore("cron");
+    const { files, spool } = world.rowsOn("w1");
+    assert.deepEqual([files, spool], ["row 2", "row 2"]);
+    assert.match(warnings(), /not saved at one moment/);
   });
 
   it("pauses the containers of all writers together, and restarts none", async () => {
@@ -315,8 +336,7 @@ describe("the swarm's backup schedule", () => {
       await remove("w1");
       await world.recover();
       assert.match(warnings(), /no node takes the place of w1/);
-      await world.recover({ to: "w2" });
-      assert.match(warnings(), /node w2 has data of its own/);
+      await assert.rejects(world.recover({ to: "w2" }), /node w2 has data of its own/);
       assert.deepEqual(world.rowsOn("w2"), { own: "of w2" });
 
       await join("w3", "fresh");
@@ -325,9 +345,49 @@ describe("the swarm's backup schedule", () => {
       assert.equal(running("agent").length, 2);
 
       await remove("w2");
-      await world.recover({ node: "w2", to: "w3" });
-      assert.match(warnings(), /node w3 has data of its own/);
+      await assert.rejects(world.recover({ node: "w2", to: "w3" }), /node w3 has data of its own/);
       assert.equal(world.rowsOn("w3")["own"], "of w1");
+    });
+
+    it("gives a host name's data to a newcomer only from the last node of that name", async () => {
+      const reinstall = async (old: string, id: string, rows: string) => {
+        await remove(old);
+        await world.addNodes(id);
+        await world.store.update((tx) => {
+          const node = tx.view.node.resolve(id);
+          const description = { ...node.description!, hostname: "w1" };
+          tx.update("node", { ...node, description });
+        });
+        await world.fill(id, "own", rows);
+        await until(() => running("agent").some(({ nodeId }) => nodeId === id));
+        await world.clock.advance(5_000);
+      };
+      await reinstall("w1", "w3", "last night");
+      await backUp("agent");
+      await world.clock.advance(5_000);
+      await reinstall("w3", "w4", "fresh");
+      const request = make("RecoveryOperation", { nodeId: "w1" });
+      await recoverNode(make("DataOperation", {}), request, world.modules, world.client());
+      assert.match(warnings(), /node w3 was called w1 after it/);
+      await world.recover({ node: "w3" });
+      assert.equal(world.rowsOn("w4")["own"], "last night");
+    });
+
+    it("restores no further node after its user has left", async () => {
+      for (const node of ["w1", "w2"]) write(node, "own", "damaged");
+      const user = new AbortController();
+      const client = {
+        ...world.client(),
+        signal: user.signal,
+        report: ({ step = "" }) => void (step === "recovered" && user.abort()),
+      };
+      const restoreService = make("RestoreServiceWork", { service: "agent" });
+      await assert.rejects(
+        world.ask({ kind: "restoreService", restoreService }, {}, client),
+        /1 of 2 nodes were restored:\n.*interrupted/,
+      );
+      const rows = ["w1", "w2"].map((node) => world.rowsOn(node)["own"]);
+      assert.equal(rows.filter((one) => one === "damaged").length, 1);
     });
   });
 });
