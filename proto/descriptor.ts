@@ -1692,6 +1692,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 4
+        },
+        "remoteVolumes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 5
         }
        }
       },

@@ -1173,6 +1173,8 @@ export interface BackupCoverage {
   readonly savers: readonly string[];
   /** The volumes with files that only its images declare. */
   readonly imageVolumes: readonly string[];
+  /** The volumes that nodes report to be on a file server or with a plugin. No schedule can save them. */
+  readonly remoteVolumes: readonly string[];
 }
 
 export interface GetServiceResponse {

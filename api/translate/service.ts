@@ -75,6 +75,7 @@ function coverageJson(coverage: BackupCoverage | null): Docker.Service["BackupCo
     TimeZone: some(coverage.swarmRule?.timeZone ?? ""),
     SavedWith: some(coverage.savers),
     ImageVolumes: some(coverage.imageVolumes),
+    RemoteVolumes: some(coverage.remoteVolumes),
   };
 }
 

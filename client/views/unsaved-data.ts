@@ -13,14 +13,17 @@ export function needsNoBackup({ Spec: { Labels } }: Service): boolean {
 }
 
 /** Empty for a mount without data, and for a local volume. */
-function outsideText(mount: Mount, { Spec }: Service): string {
+function outsideText(mount: Mount, { Spec, BackupCoverage }: Service): string {
   const { Type = "bind", Source = "", ReadOnly, VolumeOptions } = mount;
   if (Type === "bind") return writesData(mount, Spec.Labels) ? `the bind mount ${Source}` : "";
   if (ReadOnly || Source === "") return "";
   if (Type === "cluster") return `the cluster volume ${Source}`;
   const { Name: driver = "", Options } = VolumeOptions?.DriverConfig ?? {};
   const fileSystem = Options?.["type"] ?? "";
-  if (Type !== "volume" || fileSystem === "tmpfs" || isOnDisk({ driver, fileSystem })) return "";
+  if (Type !== "volume" || fileSystem === "tmpfs") return "";
+  // The spec does not say what a volume is that was created on the nodes.
+  if (isOnDisk({ driver, fileSystem }))
+    return BackupCoverage?.RemoteVolumes?.includes(Source) ? `the remote volume ${Source}` : "";
   return `the volume ${Source} on ${driver === "" || driver === "local" ? fileSystem : driver}`;
 }
 

@@ -61,6 +61,8 @@ export interface Service extends Stored {
     readonly SavedWith?: readonly string[];
     /** The volumes with files that only its images declare. */
     readonly ImageVolumes?: readonly string[];
+    /** The volumes that nodes report to be on a file server or with a plugin. No schedule can save them. */
+    readonly RemoteVolumes?: readonly string[];
   };
   /** Of the scheduled backups of its volumes. */
   readonly BackupStatus?: {

@@ -150,12 +150,14 @@ export class Coverage {
     const sets = spec?.volumeBackup ? [] : this.setsWith(service);
     const copies = this.#copiesOf(service);
     const imageVolumes = copies.filter((copy) => isImageVolume(copy.name) && hasFiles(copy));
-    if (sets.length + imageVolumes.length === 0) return null;
+    const remote = copies.filter(({ isRemote }) => isRemote);
+    if (sets.length + imageVolumes.length + remote.length === 0) return null;
     return {
       swarmRule: sets.length > 0 ? (rule ?? null) : null,
       setAtMs: this.setAtMs(service),
       savers: [...new Set(sets.map((set) => nameOf(set.service)))],
       imageVolumes: [...new Set(imageVolumes.map(({ name }) => name))],
+      remoteVolumes: [...new Set(remote.map(({ name }) => name))],
     };
   }
 

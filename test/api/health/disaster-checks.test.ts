@@ -117,6 +117,11 @@ describe("the finding not-off-site", () => {
     assert.equal(findings(facts)[0]?.Next, "swarm service inspect --pretty SERVICE");
   });
 
+  it("names a volume that only its node knows to be on a file server", () => {
+    const web = { ...user("web", [volume("media")]), BackupCoverage: { RemoteVolumes: ["media"] } };
+    assert.match(findings({ services: [web] })[0]?.Evidence ?? "", /^the remote volume media/);
+  });
+
   it("repeats no other finding", () => {
     const services = [user("bare", [volume("bare")]), saved("failing", 0, { Error: "full" })];
     assert.deepEqual(findings({ services, keptImages: [image("lost", [])] }), []);
