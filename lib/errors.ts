@@ -76,7 +76,6 @@ export type ErrorReason =
   | "bad-join-token"
   | "bad-unlock-key"
   | "drill-failed"
-  | "files-changed"
   | "locked"
   /** With `kind`. */
   | "name-taken"

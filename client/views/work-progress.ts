@@ -38,6 +38,7 @@ const TEXTS: Readonly<Record<string, (progress: WorkProgress) => string>> = {
   "wait-drill": ({ Subject }) => `Waiting for the drill of ${Subject} that is under way`,
   checked: ({ Subject }) => `Set ${Subject} has passed the check.`,
   backup: ({ Subject, Node }) => `Reading volume ${Subject} on ${Node}`,
+  "check-files": ({ Subject, Node }) => `Checking the files of volume ${Subject} on ${Node}`,
   restore: ({ Subject, Node }) => `Writing volume ${Subject} on ${Node}`,
   restored: ({ Subject, Node }) => `Volume ${Subject} on ${Node} is restored.`,
   "read-set": ({ Subject, Node }) => `Reading backup ${Subject} on ${Node}`,

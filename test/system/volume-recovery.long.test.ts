@@ -59,7 +59,7 @@ describe("the volumes of a lost node", function () {
     await until("each volume has a backup", haveAll, 150_000);
     assert.match(
       await done("volume backups db"),
-      /^db\.1\/db\/\w+\.tar .* w1 +m1 +db\.1\/\w+ +-$/m,
+      /^db\.1\/db\/\w+\.tar .* w1 +m1 +db\.1\/\w+ +- /m,
     );
     const audit = fs.readFileSync(path.join(cluster.node("m1").dir, "audit.log"), "utf8");
     assert.match(audit, /"client":"backup schedule of db".*"command":"sh -c touch /);

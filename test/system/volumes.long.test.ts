@@ -154,9 +154,13 @@ describe("local volumes of processes", function () {
     await cluster.update("db", shape(labels));
     const isGone = async () => !fs.existsSync(path.join(dir, old[0] ?? "")) || undefined;
     await until("the oldest backup is removed", isGone, 100_000);
-    const [kept, made = "", ...others] = fs.readdirSync(dir).toSorted();
-    assert.deepEqual([kept, others], [old[1], []]);
-    await done("volume restore --node w1 nightly", path.join(dir, made));
+    const [kept, made = "", ...others] = (await done("volume backups -q db"))
+      .trim()
+      .split("\n")
+      .toSorted();
+    assert.deepEqual([kept, others], [`db.1/data/${old[1]}`, []]);
+    await done("volume backups save", made, file("nightly.tar"));
+    await done("volume restore --node w1 nightly", file("nightly.tar"));
     assert.equal(inVolume("w1", DESCRIBE, "nightly"), content);
   });
 });

@@ -84,3 +84,10 @@ export function backupFrom(id: string, facts: Facts): StoredBackup {
     setVolumes: Array.isArray(setVolumes) ? setVolumes.map(String) : [],
   };
 }
+
+const INODES_RESERVED_MAX = 100_000;
+
+/** How many of a disk's `inodes` must stay free. Small files use them up long before its bytes. */
+export function inodeReserveOf(inodes: number): number {
+  return Math.min(Math.floor(inodes / 10), INODES_RESERVED_MAX);
+}

@@ -21,6 +21,7 @@ import {
   idsIn,
   orElse,
   readFacts,
+  inodeReserveOf,
   reserveOf,
 } from "./backup-directory.ts";
 import { TreeStore } from "./trees/tree-store.ts";
@@ -73,7 +74,10 @@ export class BackupFiles implements BackupStore {
     this.#dir = chosenDir ?? usual;
     this.#dirs = [...new Set([this.#dir, usual])];
     this.#modules = modules;
-    const mustHaveRoom = (bytes: number): Promise<void> => this.mustHaveRoom(bytes);
+    const mustHaveRoom = async (bytes: number, count: number): Promise<void> => {
+      await this.mustHaveRoom(bytes);
+      await this.#mustHaveInodes(count);
+    };
     this.#trees = new TreeStore(this.#dir, this.#dirs, { ...modules, mustHaveRoom });
   }
 
@@ -99,6 +103,16 @@ export class BackupFiles implements BackupStore {
     const kept = `${formatBytes(reserve)} must stay free${isShared ? " for the node's state" : ""}`;
     const needs = bytes > CHUNK_BYTES ? `it needs ${formatBytes(bytes)}, ` : "";
     const text = `${this.#dir} has no room for the backup: ${needs}${formatBytes(bavail * bsize)} are free, and ${kept}. Free some space, or give swarmd a --backup-dir on another disk`;
+    throw new SwarmError("exhausted", text);
+  }
+
+  async #mustHaveInodes(count: number): Promise<void> {
+    const { files, ffree } = await statfs(this.#dir);
+    const reserve = inodeReserveOf(files);
+    // A file system without a limit reports none.
+    if (files === 0 || ffree >= count + reserve) return;
+    const needs = count > 0 ? `it needs ${count} inodes, ` : "";
+    const text = `${this.#dir} has no room for the backup: ${needs}${ffree} inodes are free, and ${reserve} must stay free. Remove some files, or give swarmd a --backup-dir on another disk`;
     throw new SwarmError("exhausted", text);
   }
 

@@ -26,6 +26,7 @@ const LASTING_STEPS: ReadonlySet<string> = new Set([
   "resume",
   "backup",
   "copy",
+  "check-files",
   "restore",
   "start",
   "offsite-state",

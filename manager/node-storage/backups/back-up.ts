@@ -55,6 +55,8 @@ export interface BackupOptions
 
 /** The backup of volumes on one node, with one command and one stop or pause for all of them. */
 export class Backup {
+  /** Whether all volumes have been read, and checked for changes where that is needed. */
+  isRead = false;
   readonly #volumes: readonly FoundVolume[];
   readonly #options: BackupOptions;
   readonly #modules: DataModules;
@@ -123,6 +125,7 @@ export class Backup {
     const before = isLive ? await this.#fingerprints() : [];
     for (const source of sources) await read({ ...source, freezeId });
     if (isLive) await this.#warnOfChanges(before);
+    this.isRead = true;
     await paused.resume();
     await stopped.start();
   }
@@ -167,7 +170,6 @@ export class Backup {
     if (this.#options.scheduled?.isOfSwarm)
       throw failedPrecondition(
         `files of volume ${namesOf(changed).join(", ")} have changed while they were read, so the backup was not kept. A task has started meanwhile, or is a job that can be neither paused nor stopped. Choose a time at which it does not run`,
-        { details: { reason: "files-changed" } },
       );
     const remedy = this.#options.scheduled ? "skep.backup.pause or skep.backup.stop" : "--stop";
     this.#warn(

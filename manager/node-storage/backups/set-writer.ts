@@ -18,6 +18,8 @@ export class SetWriter implements AsyncDisposable {
   readonly written: StoredBackup[] = [];
   /** The keeper's earlier backups of these volumes that it knows to be damaged. */
   readonly damaged: StoredBackup[] = [];
+  /** Whether {@link prepare} has failed while it copied, for which the sender or the network may be to blame. */
+  wasInterrupted = false;
   readonly #nodeId: string;
   readonly #modules: DataModules;
   readonly #client: Client;
@@ -32,11 +34,6 @@ export class SetWriter implements AsyncDisposable {
     this.#client = client;
   }
 
-  /** How many volumes have been read. */
-  get readCount(): number {
-    return this.#read.length;
-  }
-
   /** Does all that needs no stop or pause. Throws `exhausted` if the set would not fit. */
   async prepare(
     set: readonly StoredBackup[],
@@ -46,7 +43,11 @@ export class SetWriter implements AsyncDisposable {
     const reason = isEncrypted ? "it is encrypted" : "";
     await this.#tryTrees(set, reason, volumes[0]?.nodeId ?? "", async (tree, file) => {
       for (const found of volumes.filter(({ volume }) => volume.name === volumeOf(file)))
-        await tree.copyAhead(found, isBrief);
+        await tree.copyAhead(found, isBrief).catch((error: unknown) => {
+          this.wasInterrupted =
+            !isSwarmError(error, "exhausted") && !isSwarmError(error, "unimplemented");
+          throw error;
+        });
     });
   }
 
@@ -68,6 +69,8 @@ export class SetWriter implements AsyncDisposable {
 
   /** Stores what has been read. */
   async finish(): Promise<void> {
+    // A pass that ended during the check of another volume would seem to have stalled.
+    for (const tree of this.#trees.values()) await tree.sent();
     for (const file of this.#read.filter(({ isIncremental }) => isIncremental)) {
       await this.#trees.get(volumeOf(file))?.finish(file);
       this.written.push(file);

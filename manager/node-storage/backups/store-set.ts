@@ -134,11 +134,13 @@ export class ScheduledSet {
     // Room is found, and most files are copied, before any replica stops.
     const prepare = async (): Promise<void> => {
       const planned = this.#describe(volumes, how.isEncrypted);
-      first = await this.#firstTo(keepers, async (nodeId) => {
+      const copyAhead = async (nodeId: string): Promise<void> => {
         this.#checkKeeper(nodeId, planned);
         writer = new SetWriter(nodeId, modules, client);
         await writer.prepare(planned, volumes, how);
-      });
+      };
+      // Another keeper would need the whole volume, while the next attempt on this one needs only the changes.
+      first = await this.#firstTo(keepers, copyAhead, () => !writer?.wasInterrupted);
       if (!first)
         throw new SwarmError("exhausted", `no node can store the backup: ${this.#whyNot()}`);
     };
@@ -154,9 +156,7 @@ export class ScheduledSet {
     try {
       const backup = new Backup(volumes, { ...rule, scheduled }, modules, client);
       await backup.make(read, prepare).catch((error: unknown) => {
-        if (client.signal.aborted || writer?.readCount !== volumes.length || !isSwarmError(error))
-          throw error;
-        if (error.details.reason === "files-changed") throw error;
+        if (client.signal.aborted || !backup.isRead || !isSwarmError(error)) throw error;
         // With all volumes read, only a later step has failed, such as the start of the replica. The set counts.
         this.startError = new SwarmError(error.code, `the set was stored, but ${error.message}`);
       });
@@ -215,6 +215,7 @@ export class ScheduledSet {
   async #firstTo(
     keepers: readonly BackupNode[],
     work: (nodeId: string) => Promise<void>,
+    mayTryNext: () => boolean = () => true,
   ): Promise<BackupNode | undefined> {
     for (const keeper of keepers)
       try {
@@ -224,6 +225,7 @@ export class ScheduledSet {
         // A file that is already damaged does not count as a backup.
         if (this.#client.signal.aborted || !isSwarmError(error) || error.code === "invalid")
           throw error;
+        if (!mayTryNext()) throw error;
         this.#refusals.push(error.message);
         if (isTrusted(keeper)) warn(this.#client, error.message);
       }

@@ -26,6 +26,8 @@ import { mayGoDirectly, type Source } from "./transfer.ts";
 /** Passes while the replica runs. Another follows one that was large, and had at most half of the one before. */
 const EARLY_PASSES_MAX = 3;
 const LARGE_BYTES = 64 << 20;
+/** A pass without traffic for this long is comparing files, which may take hours. */
+const QUIET_MS = 60_000;
 /** The wait for the removal of a draft, which goes on without it. After an abort, this manager may want to stop. */
 const DISCARD_MS_MAX = { usual: 60_000, aborted: 2_000 };
 
@@ -53,6 +55,7 @@ export class TreeTransfer implements AsyncDisposable {
   /** Returns the keeper's backups of this volume that are known to be damaged. */
   async begin(): Promise<readonly StoredBackup[]> {
     this.#hasDraft = true;
+    this.#reportCheck();
     const { backups } = await this.#call({ step: Step.BEGIN_TREE });
     return backups.map((backup) => ({ ...backup, nodeId: this.#file.nodeId }));
   }
@@ -61,19 +64,21 @@ export class TreeTransfer implements AsyncDisposable {
   async copyAhead(found: FoundVolume, isBrief: boolean): Promise<void> {
     const { nodeId, volume } = found;
     const { signal } = this.#client;
+    let hasSucceeded = false;
     for (let count = 1, beforeBytes = Infinity; ; count++) {
       const marking = { nodeId, work: volumeWork({ step: VolumeWorkStep.MARK, volume }) };
       for await (const output of this.#modules.nodes.outputs(marking, signal))
         if (output.kind === "stdout") this.#mark = Buffer.from(output.stdout).toString();
       const work = volumeWork({ step: VolumeWorkStep.SEND_TREE, volume, mark: this.#mark });
-      const { wantedBytes, failure } = await this.#pass(
+      const { wantedBytes, failure } = await this.#patientPass(
         { nodeId, work },
         false,
         this.#progress(found),
-        signal,
       );
       const isExhausted = count === EARLY_PASSES_MAX;
-      if (failure !== "" && isExhausted)
+      // Files that change while they are read make some passes fail.
+      hasSucceeded ||= failure === "";
+      if (isExhausted && !hasSucceeded)
         throw new SwarmError("unimplemented", `rsync cannot copy everything: ${failure}`);
       const pays = isBrief && wantedBytes > LARGE_BYTES && wantedBytes <= beforeBytes / 2;
       if (isExhausted || (failure === "" && !pays)) return;
@@ -84,6 +89,7 @@ export class TreeTransfer implements AsyncDisposable {
   /** Begins the last pass, and returns as soon as the volume is no longer read. */
   async readRest(source: Source, mayStage: boolean): Promise<void> {
     const { nodeId, volume, requireUnmounted, freezeId } = source;
+    // A new mark would need a sync during the stop. The old one only gives fewer stamps.
     const fields = { volume, requireUnmounted, freezeId, mayStage, mark: this.#mark };
     const sender = { nodeId, work: volumeWork({ step: VolumeWorkStep.SEND_TREE, ...fields }) };
     const released = deferred<void>();
@@ -94,6 +100,7 @@ export class TreeTransfer implements AsyncDisposable {
         true,
         progress,
         signal,
+        () => {},
         released.resolve,
       );
       if (changed + vanished === 0) return;
@@ -117,14 +124,20 @@ export class TreeTransfer implements AsyncDisposable {
     const node = this.#modules.nodes.nameOf(this.#file.nodeId);
     const sender = onFiles(from.nodeId, { step: Step.SEND_TREE, backup: from });
     const progress = { step: "copy", subject: volumeOf(from), node };
-    const { changed, vanished } = await this.#pass(sender, true, progress, this.#client.signal);
+    const { changed, vanished } = await this.#patientPass(sender, true, progress);
     if (changed + vanished > 0)
       throw invalid(`backup ${from.id} is damaged: it differs from its index`);
   }
 
-  /** Waits for the last pass, and stores its result as `file`. */
-  async finish(file: StoredBackup): Promise<void> {
+  /** Waits for the last pass. */
+  async sent(): Promise<void> {
     await this.#scope.join();
+  }
+
+  /** Stores the result of the last pass as `file`. */
+  async finish(file: StoredBackup): Promise<void> {
+    await this.sent();
+    this.#reportCheck();
     await this.#call({ step: Step.FINISH_TREE, backup: file });
     this.#hasDraft = false;
   }
@@ -155,16 +168,44 @@ export class TreeTransfer implements AsyncDisposable {
     return { step: "backup", subject: volume.name, node: this.#modules.nodes.nameOf(nodeId) };
   }
 
+  /** The keeper reads files and sends nothing. That must not count as a transfer that has stalled. */
+  #reportCheck(): void {
+    const node = this.#modules.nodes.nameOf(this.#file.nodeId);
+    this.#client.report({ step: "check-files", subject: volumeOf(this.#file), node });
+  }
+
+  /** A pass for which no replica waits, and which may therefore be quiet for long. */
+  async #patientPass(
+    sender: End,
+    isLast: boolean,
+    progress: Fields<WorkProgress>,
+  ): Promise<TreePass> {
+    let cancel = (): void => {};
+    const onTraffic = (): void => {
+      cancel();
+      cancel = this.#modules.clock.after(QUIET_MS, () => this.#reportCheck());
+    };
+    try {
+      return await this.#pass(sender, isLast, progress, this.#client.signal, onTraffic);
+    } finally {
+      cancel();
+    }
+  }
+
   async #pass(
     sender: End,
     isLast: boolean,
     progress: Fields<WorkProgress>,
     signal: AbortSignal,
+    onTraffic: () => void,
     onReleased: () => void = () => {},
   ): Promise<TreePass> {
     const modules = this.#modules;
     const receiver = this.#onKeeper({ step: Step.RECEIVE_TREE, isLast });
-    const onSent = (doneBytes: number): void => this.#client.report({ ...progress, doneBytes });
+    const onSent = (doneBytes: number): void => {
+      this.#client.report({ ...progress, doneBytes });
+      onTraffic();
+    };
     const onProgress = ({ step }: WorkProgress): void => void (step === "released" && onReleased());
     const subject = progress.subject ?? "";
     const send = (): End["work"] => sender.work;

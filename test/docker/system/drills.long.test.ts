@@ -65,7 +65,7 @@ describe("restore drills on a real engine", function () {
     });
     assert.equal(Failure, undefined);
     assert.equal(PassedSets.join(), await swarm("volume backups --format {{.Set}}"));
-    assert.match(await swarm("volume backups"), /DRILL\n.* passed .* ago$/);
+    assert.match(await swarm("volume backups"), /DRILL .*\n.* passed .* ago /);
     assert.equal(await swarm("service exec db cat /v/rows"), "live");
     await untilClean();
   });
@@ -82,7 +82,7 @@ describe("restore drills on a real engine", function () {
     assert.equal(code, 1);
     assert.match(err, /set db\.1\/\w+ has failed its drill: .* exit code 3:\s+no such table/);
     assert.match((await attempt("doctor")).out, /drill of service db has failed[^]*no such table/);
-    assert.match(await swarm("volume backups"), / failed .* ago$/);
+    assert.match(await swarm("volume backups"), / failed .* ago /);
     await untilClean();
   });
 

@@ -18,7 +18,7 @@ export interface Assembly {
   readonly state: DraftState;
   /** The new directory for the files. */
   readonly data: string;
-  readonly mustHaveRoom: (bytes: number) => Promise<void>;
+  readonly mustHaveRoom: (bytes: number, count: number) => Promise<void>;
   readonly signal: AbortSignal;
 }
 
@@ -46,7 +46,7 @@ async function linkFiles(files: readonly Held[], assembly: Assembly): Promise<nu
     if (file.pass > 0 && nlink === 1n) addedBytes += file.usedBytes;
     await linkAll(file, from);
   });
-  await mustHaveRoom(bytesOf(crowded));
+  await mustHaveRoom(bytesOf(crowded), crowded.length);
   // Each round has each origin once.
   for (let left = crowded, round = 0; left.length > 0; round++) {
     const pass = left[0]?.pass ?? 0;
@@ -72,7 +72,7 @@ export async function assemble(
   const { draft, state, data, mustHaveRoom, signal } = assembly;
   const held = await draft.held();
   const directories = held.filter(isDirectory);
-  await mustHaveRoom(bytesOf(directories));
+  await mustHaveRoom(bytesOf(directories), directories.length);
   for (const { path } of directories) await mkdir(pathIn(data, path), { mode: 0o700 });
   const addedBytes = await linkFiles(
     held.filter((one) => !isDirectory(one)),

@@ -36,8 +36,8 @@ const LOOK_EVERY_MS = 100;
 
 export interface DraftModules {
   readonly clock: Clock;
-  /** Throws `exhausted` unless that many bytes can be stored. */
-  readonly mustHaveRoom: (bytes: number) => Promise<void>;
+  /** Throws `exhausted` unless that many bytes can be stored, in `count` new files. */
+  readonly mustHaveRoom: (bytes: number, count: number) => Promise<void>;
 }
 
 export interface DraftState {
@@ -103,7 +103,8 @@ export class Draft {
       const old = held.get(entry.path);
       return !old || !looksSame(old, entry);
     };
-    await this.#modules.mustHaveRoom(bytesOf(wanted.filter(isNew)));
+    const added = wanted.filter(isNew);
+    await this.#modules.mustHaveRoom(bytesOf(added), added.length);
     const chosen = new Set(wanted);
     yield* dataOf(framed(listing.flatMap((entry, at) => (chosen.has(entry) ? at : []))));
     const root = this.rootOf(pass, state);
@@ -126,7 +127,7 @@ export class Draft {
     await this.#dropOutdated(held.values(), result.held, state);
     // Files that keep changing will be fetched once more. No replica is stopped if they would not fit.
     const restless = wanted.filter((one) => !one.stamp && held.has(one.path) && isNew(one));
-    if (!isLast) await this.#modules.mustHaveRoom(bytesOf(restless));
+    if (!isLast) await this.#modules.mustHaveRoom(bytesOf(restless), restless.length);
     await this.save({ ...state, passes: pass, isComplete: isLast }, result.held);
     const { changed, vanished } = result;
     return { wantedBytes: bytesOf(wanted), changed, vanished, failure };
@@ -162,7 +163,7 @@ export class Draft {
     await writeFile(list, listFor(wanted));
     const compare = basis ? ["--checksum", `--link-dest=${basis}`] : [];
     using run = linked(signal);
-    const look = (): void => void mustHaveRoom(0).catch((error: unknown) => run.abort(error));
+    const look = (): void => void mustHaveRoom(0, 0).catch((error: unknown) => run.abort(error));
     const stopLooking = every(clock, LOOK_EVERY_MS, look);
     try {
       const tool = yield* dataOf(
@@ -184,8 +185,11 @@ export class Draft {
   ): Promise<void> {
     const keyOf = ({ pass, at, path }: Held): string => `${pass}/${at ?? path}`;
     const needed = new Set(now.filter(({ pass }) => pass > 0).map(keyOf));
+    // A directory that is still needed must keep its mtime.
+    const isNeeded = (old: Held): boolean =>
+      needed.has(keyOf(old)) || needed.has(`${old.pass}/${parentOf(old.at ?? old.path)}`);
     const outdated = [...before].filter(
-      (old) => old.pass > 0 && old.type === "f" && !needed.has(keyOf(old)),
+      (old) => old.pass > 0 && old.type === "f" && !isNeeded(old),
     );
     await inBatches(outdated, (old) => rm(this.placeOf(old, state), { force: true }));
   }

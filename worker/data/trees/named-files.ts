@@ -1,6 +1,10 @@
 /** Runs of rsync that copy only the files in a list. */
+import { writeFile } from "node:fs/promises";
+import { PassThrough, Readable } from "node:stream";
+import { linked } from "../../../lib/abort.ts";
 import { newId } from "../../../lib/ids.ts";
 import { systemRandom } from "../../../lib/random.ts";
+import { pull, send } from "../rsync.ts";
 import { startTool } from "../tool.ts";
 import { namesOf, type Entry } from "./listing.ts";
 
@@ -24,7 +28,31 @@ export function listFor(files: readonly Entry[]): Buffer {
   return namesOf(files.map(({ path }) => path || BELOW_ROOT));
 }
 
-/** Copies `files` and the directories above them, on this node. */
+/** Like {@link copyNamed}, for a directory that tasks can change: {@link send} lets no link lead out of it. Writes the file `list`. */
+export async function copyConfined(
+  files: readonly Entry[],
+  { from, to, list }: { readonly from: string; readonly to: string; readonly list: string },
+  signal: AbortSignal,
+): Promise<void> {
+  await writeFile(list, listFor(files));
+  using run = linked(signal);
+  // With an empty target, the requests are hardly more than the list.
+  const requests = new PassThrough();
+  const answers = Readable.from(send(from, requests, run.signal), { objectMode: false });
+  answers.on("error", (error) => run.abort(error));
+  try {
+    const pulling = pull(to, optionsFor(files, list), answers, run.signal);
+    let next = await pulling.next();
+    for (; !next.done; next = await pulling.next()) requests.write(next.value);
+    requests.end();
+    await next.value.ended();
+  } finally {
+    run.abort();
+    answers.destroy();
+  }
+}
+
+/** Copies `files` and the directories above them, on this node. It would follow links above them, so no task may reach `from`. */
 export async function copyNamed(
   files: readonly Entry[],
   { from, to }: { readonly from: string; readonly to: string },

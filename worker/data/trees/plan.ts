@@ -50,6 +50,8 @@ export function planPass(
     );
     if (!same) lacking.push(entry);
     else {
+      // Each further use would be a copy of its own on the keeper, which is slower than to fetch the file.
+      if (same.path !== entry.path) byKey.delete(entry[key]);
       const at = same.at ?? same.path;
       const place = { pass: same.pass, at: at === entry.path ? undefined : at };
       kept.set(entry.path, { ...entry, sum: same.sum, ...place });

@@ -2,10 +2,11 @@
 import { mkdtemp, readFile, rmdir, stat, statfs } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { linked } from "../../../lib/abort.ts";
 import type { Clock } from "../../../lib/clock.ts";
-import { failedPrecondition } from "../../../lib/errors.ts";
+import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { sha256Hex } from "../../../lib/sha256.ts";
 import { runTool, startTool } from "../tool.ts";
 import { mustFit, type Entry } from "./listing.ts";
@@ -17,6 +18,8 @@ const WRITE_MS_MAX = 5_000;
 const FIELDS = "%y %D %i %n %s %b %T@ %C@ %P\\0";
 const RECORD = /^(\S) (\S+) (\S+) (\d+) (\d+) (\d+) (\S+) (\S+) (.*)$/s;
 const BLOCK_BYTES = 512;
+/** rsync reads and sends holes as zeros, while tar skips them. A volume with more than both of these gets an archive. */
+const HOLES_MAX = { bytes: 2 ** 30, timesData: 10 };
 /** Exit code of find: some file could not be read. */
 const INCOMPLETE = 1;
 
@@ -30,16 +33,32 @@ export interface Found extends Entry {
 
 /** Directories vanish while their task runs. */
 function hasOnlyVanished(message: string): boolean {
-  return /^(?:find: .*: No such file or directory(?:\n|$))+$/.test(message);
+  return /^find: .*: No such file or directory$/.test(message);
 }
 
 /** All below `root` except sockets, which tar leaves out too. Follows no link below it, and stamps nothing. */
 export async function scan(root: string, signal: AbortSignal): Promise<readonly Found[]> {
+  const { found, failure } = await scanReadable(root, signal);
+  if (failure === "") return found;
+  throw failedPrecondition(`find failed: ${failure}`);
+}
+
+/** Like {@link scan}, but leaves out what cannot be read, and returns the first such `failure`. */
+export async function scanReadable(
+  root: string,
+  signal: AbortSignal,
+): Promise<{ readonly found: readonly Found[]; readonly failure: string }> {
   using link = linked(signal);
   const tests = ["-ignore_readdir_race", "!", "-type", "s"];
   const tool = startTool(["find", `${root}/`, ...tests, "-printf", FIELDS], link.signal);
   const found: Found[] = [];
   let rest = "";
+  let failure = "";
+  // The tool keeps only the end of its messages.
+  const lines = createInterface(tool.child.stderr as Readable).on("error", () => {});
+  lines.on("line", (line) => {
+    if (!hasOnlyVanished(line)) failure ||= line;
+  });
   try {
     const output = (tool.child.stdout as Readable).setEncoding("latin1");
     for await (const chunk of output as AsyncIterable<string>) {
@@ -50,9 +69,10 @@ export async function scan(root: string, signal: AbortSignal): Promise<readonly 
         mustFit(found.push(entry), entry.path);
       }
     }
-    const isWhole = (await tool.ended([0, INCOMPLETE])) === 0 || hasOnlyVanished(tool.messages());
-    if (isWhole && found.length > 0) return found;
-    throw failedPrecondition(`find failed: ${tool.messages()}`);
+    const code = await tool.ended([0, INCOMPLETE]);
+    const isExplained = found.length > 0 && (code === 0 || tool.messages() !== "");
+    if (!isExplained) failure ||= tool.messages() || "it has given no reason";
+    return { found, failure: isExplained && code === 0 ? "" : failure };
   } finally {
     link.abort();
   }
@@ -102,6 +122,13 @@ export function settledBeforeMs(mark: string, nowMs: number, monotonicMs: number
   return Math.min(markMs, nowMs - (monotonicMs - monotonicThenMs)) - WRITE_MS_MAX;
 }
 
+function mustBeDense(files: readonly Entry[]): void {
+  const data = files.reduce((sum, { usedBytes }) => sum + usedBytes, 0);
+  const holes = files.reduce((sum, { size }) => sum + size, 0) - data;
+  if (holes > Math.max(HOLES_MAX.bytes, data * HOLES_MAX.timesData))
+    throw new SwarmError("unimplemented", "the volume's files are mostly holes");
+}
+
 /** The files of a volume, with stamps for those that were at rest before `mark`. */
 export async function scanVolume(
   path: string,
@@ -110,6 +137,7 @@ export async function scanVolume(
   signal: AbortSignal,
 ): Promise<readonly Entry[]> {
   const found = await scan(path, signal);
+  mustBeDense(found);
   const isExact = EXACT_FILE_SYSTEMS.has((await statfs(path)).type);
   const beforeMs = settledBeforeMs(mark, await kernelTimeMs(), clock.monotonic());
   // A power cut can keep a write and lose its ctime, and a disk can go back to a snapshot. So stamps last for one boot.

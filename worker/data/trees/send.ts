@@ -4,19 +4,23 @@ import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
 import { ByteReader } from "../../../lib/byte-reader.ts";
 import type { Clock } from "../../../lib/clock.ts";
+import { SwarmError } from "../../../lib/errors.ts";
 import { make } from "../../../proto/codec.ts";
 import type { AccessOutput } from "../../../proto/generated.ts";
-import { reserveOf } from "../backup-directory.ts";
+import { inodeReserveOf, reserveOf } from "../backup-directory.ts";
 import { dataOf } from "../data-outputs.ts";
 import { send } from "../rsync.ts";
 import { removeAll } from "../tool.ts";
 import { framed, looksSame, restOf, unframed, type Entry } from "./listing.ts";
-import { copyNamed } from "./named-files.ts";
+import { copyConfined } from "./named-files.ts";
 import { bytesOf } from "./plan.ts";
 import { scan, scanVolume } from "./scan.ts";
 
 /** Less is sent about as fast as it is copied aside. */
 const STAGED_BYTES_MIN = 8 << 20;
+
+/** A pass sends from its stage after the volume was released, so another backup of the volume may begin meanwhile. */
+const stagesInUse = new Set<string>();
 
 /** The volume is no longer read. */
 export const RELEASED: AccessOutput = {
@@ -66,12 +70,13 @@ async function copyAside(
   signal: AbortSignal,
 ): Promise<boolean> {
   const bytes = bytesOf(files);
-  const { bavail, bsize, blocks } = await statfs(dirname(stage));
+  const { bavail, bsize, blocks, ffree, files: inodes } = await statfs(dirname(stage));
   if (bytes < STAGED_BYTES_MIN || bavail * bsize < bytes + reserveOf(blocks * bsize, true))
     return false;
+  if (inodes > 0 && ffree < files.length + inodeReserveOf(inodes)) return false;
   try {
     await mkdir(stage, { mode: 0o700 });
-    await copyNamed(files, { from, to: join(stage, "data") }, signal);
+    await copyConfined(files, { from, to: join(stage, "data"), list: join(stage, "list") }, signal);
     return true;
   } catch {
     signal.throwIfAborted();
@@ -80,28 +85,44 @@ async function copyAside(
   }
 }
 
+/** rsync takes a missing file for one that a task has deleted, so the loss of a stage must be noticed here. */
+async function* sendStaged(
+  data: string,
+  input: Readable,
+  signal: AbortSignal,
+): AsyncIterable<AccessOutput> {
+  const count = async (): Promise<number> => (await scan(data, signal)).length;
+  const staged = await count();
+  yield RELEASED;
+  yield* dataOf(send(data, input, signal));
+  if ((await count()) !== staged)
+    throw new SwarmError("aborted", `files were removed from ${data} during the backup: try again`);
+}
+
 export async function* sendVolume(
   { path, clone, stage, mayStage, mark }: TreeSource,
   input: Readable,
   clock: Clock,
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {
-  // A swarmd that was killed may have left one.
-  if (stage) await removeAll(stage);
-  const reader = new ByteReader(input);
-  const originals = await scanVolume(path, mark, clock, signal);
-  const wanted = yield* offer(
-    clone ? await scanClone(clone, originals, signal) : originals,
-    reader,
-  );
-  if (wanted.length === 0) return yield RELEASED;
+  const own = stage && !stagesInUse.has(stage) ? stage : undefined;
+  if (own) stagesInUse.add(own);
   try {
-    const isStaged = mayStage && !clone && stage && (await copyAside(wanted, path, stage, signal));
-    if (isStaged) yield RELEASED;
-    yield* dataOf(send(isStaged ? join(stage, "data") : (clone ?? path), restOf(reader), signal));
-    if (!isStaged) yield RELEASED;
+    // A swarmd that was killed may have left one.
+    if (own) await removeAll(own);
+    const reader = new ByteReader(input);
+    const originals = await scanVolume(path, mark, clock, signal);
+    const wanted = yield* offer(
+      clone ? await scanClone(clone, originals, signal) : originals,
+      reader,
+    );
+    if (wanted.length === 0) return yield RELEASED;
+    if (mayStage && !clone && own && (await copyAside(wanted, path, own, signal)))
+      return yield* sendStaged(join(own, "data"), restOf(reader), signal);
+    yield* dataOf(send(clone ?? path, restOf(reader), signal));
+    yield RELEASED;
   } finally {
-    if (stage) await removeAll(stage);
+    if (own) await removeAll(own).finally(() => stagesInUse.delete(own));
   }
 }
 

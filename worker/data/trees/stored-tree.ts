@@ -10,7 +10,7 @@ import { membersOf, type Member } from "../../../contract/volume-archive/members
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { replaceFile } from "../../../lib/durable-file.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
-import { invalid, isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { invalid, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { newerFormat } from "../../../lib/file-format.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
 import { backupFrom, orElse, readFacts } from "../backup-directory.ts";
@@ -25,7 +25,7 @@ import {
   readList,
   type Entry,
 } from "./listing.ts";
-import { scan } from "./scan.ts";
+import { scanReadable } from "./scan.ts";
 import { sumsOf, UNREADABLE_IS_MISSING } from "./sums.ts";
 
 export const TREE_FORMAT = 1;
@@ -132,10 +132,7 @@ export class StoredTree {
     scratch: string,
     signal: AbortSignal,
   ): Promise<Damage | undefined> {
-    const found = await scan(this.data, signal).catch((error: unknown) => {
-      if (signal.aborted || !isSwarmError(error)) throw error;
-      return [];
-    });
+    const { found } = await scanReadable(this.data, signal);
     const byPath = new Map(found.map((entry) => [entry.path, entry]));
     const bad = new Set(
       index.filter((entry) => {
@@ -170,10 +167,8 @@ export class StoredTree {
     // Names come only from the index, so none leads through a link.
     const index = (await this.index()).filter(({ path }) => isSelected(path, chosen));
     if (!existsSync(this.data)) await onDamage({ text: "its files are missing", entries: [] });
-    const origin = {
-      volume: parseBackupId(this.id)?.volume ?? "",
-      dataId: (await this.facts()).dataId,
-    };
+    const { dataId, damage } = await this.facts();
+    const origin = { volume: parseBackupId(this.id)?.volume ?? "", dataId };
     using link = linked(signal);
     const scratch = chosen === "" ? undefined : await mkdtemp(join(tmpdir(), "skep-files-"));
     try {
@@ -183,6 +178,8 @@ export class StoredTree {
       // A file seems to change when another set links it. The checksums decide.
       const tar = pack(this.data, () => {}, link.signal, [UNREADABLE_IS_MISSING, ...members]);
       yield* withManifest(verifying(tar, index, onDamage), origin);
+      // All of it is sound, so the fault has passed. A read-only disk keeps the note.
+      if (chosen === "" && damage !== "") await rm(join(this.dir, "damage")).catch(() => {});
     } finally {
       link.abort();
       if (scratch) await rm(scratch, { recursive: true });

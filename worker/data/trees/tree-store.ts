@@ -159,7 +159,7 @@ export class TreeStore {
     if (!(await isPrivate(this.#root)))
       throw new SwarmError("unimplemented", `${this.#root} cannot be closed to other users`);
     await this.#removeLeftovers(draft);
-    await this.#modules.mustHaveRoom(0);
+    await this.#modules.mustHaveRoom(0, 0);
     await mkdir(draft.dir, { mode: 0o700 });
     await mustHoldTrees(join(draft.dir, "probe"), signal);
     const state = { previous: "", rereadFrom: 0, passes: 0, isComplete: false };

@@ -6,6 +6,10 @@ import { END, paxMember, tarMember } from "../../../../contract/volume-archive/t
 import { SwarmError } from "../../../../lib/errors.ts";
 import { BackupFileWorkStep as Step, type StoredBackup } from "../../../../proto/generated.ts";
 import { unpack } from "../../../../worker/data/tar.ts";
+import { copyConfined } from "../../../../worker/data/trees/named-files.ts";
+import { scan } from "../../../../worker/data/trees/scan.ts";
+import { framed } from "../../../../worker/data/trees/listing.ts";
+import { RELEASED, sendVolume } from "../../../../worker/data/trees/send.ts";
 import { LabDisk } from "../../../lab/disk.ts";
 import { skipWhere } from "../../../skip-where.ts";
 import { isLastPass, pictureOf, TreeWorld } from "./tree-world.ts";
@@ -128,25 +132,65 @@ describe("incremental sets", function () {
     assert.equal(inode(await world.save(), "rows"), inode(first, "rows"));
   });
 
-  it("send large changes from a copy, after the volume was released", async () => {
+  it("copy nothing aside from beyond a link that has replaced a directory", async () => {
     await open("m1");
+    const { signal } = new AbortController();
+    const [outside, to, list] = [world.path("outside"), world.path("stage"), world.path("list")];
+    world.sh(`mkdir d ${outside}; echo own >d/f; echo foreign >${outside}/f`);
+    const files = await scan(world.volume, signal);
+    world.sh(`rm -r d; ln -s ${outside} d`);
+    await copyConfined(files, { from: world.volume, to, list }, signal);
+    assert.equal(world.sh("find . -type f", to), "./rows\n");
+  });
+
+  /** Calls `act` when the last pass has copied its files aside. */
+  function onceStaged(act: () => void): void {
     world.beforeLastPass = () => world.sh("head -c 9M /dev/urandom >big");
-    let picture = "";
     const relay = world.modules.nodes.relay.bind(world.modules.nodes);
     world.modules.nodes.relay = (ends, ...rest) =>
       relay(
         {
           ...ends,
           onProgress: (progress) => {
-            if (isLastPass(ends.receiver.work)) {
-              picture = pictureOf(world.volume);
-              world.sh("test -s ../skep-stage/data/big; echo later >big");
-            }
+            if (isLastPass(ends.receiver.work)) act();
             ends.onProgress?.(progress);
           },
         },
         ...rest,
       );
+  }
+
+  it("are not made from a copy aside that has lost files", async () => {
+    await open("m1");
+    onceStaged(() => world.sh("rm ../skep-stage/data/big"));
+    await assert.rejects(world.save(), /files were removed from .*skep-stage/);
+    assert.deepEqual(await world.sets(), []);
+  });
+
+  it("leave the copy aside of another backup alone", async () => {
+    await open("m1");
+    const { signal } = new AbortController();
+    world.sh("head -c 9M /dev/zero >big");
+    const stage = path.join(world.volume, "../skep-stage");
+    const source = { path: world.volume, clone: undefined, stage, mayStage: true, mark: "" };
+    const pass = (wanted: readonly number[]) =>
+      sendVolume(source, Readable.from(framed(wanted)), world.clock, signal);
+    for await (const output of pass([0, 1, 2]))
+      if (output === RELEASED) {
+        for await (const _ of pass([]));
+        assert.deepEqual(fs.readdirSync(path.join(stage, "data")).toSorted(), ["big", "rows"]);
+        return;
+      }
+    assert.fail("the volume was not released");
+  });
+
+  it("send large changes from a copy, after the volume was released", async () => {
+    await open("m1");
+    let picture = "";
+    onceStaged(() => {
+      picture = pictureOf(world.volume);
+      world.sh("test -s ../skep-stage/data/big; echo later >big");
+    });
     await world.mustRestore(await world.save(), picture);
     world.sh("test ! -e ../skep-stage");
   });
@@ -232,6 +276,57 @@ describe("incremental sets", function () {
     } finally {
       for (const disk of disks) disk.scrap();
     }
+  });
+
+  it("are refused if they would use up the disk's inodes", async () => {
+    await open("m1");
+    const disks = ["m1", "w1"].map((id) => new LabDisk(world.path(id, "backups")));
+    for (const disk of disks) disk.install(16);
+    try {
+      for (const disk of disks) world.sh(`mount -o remount,nr_inodes=100 ${disk.path}`);
+      world.sh("touch {1..90}");
+      await assert.rejects(world.save(), { code: "exhausted", message: /it needs 92 inodes/ });
+    } finally {
+      for (const disk of disks) disk.scrap();
+    }
+  });
+
+  it("stay with their keeper if a pass is interrupted", async () => {
+    await open("m1", "m2");
+    let passes = 0;
+    world.onWork = (_, work) => {
+      if (work.kind === "backupFile" && work.backupFile.step === Step.RECEIVE_TREE && !passes++)
+        throw new SwarmError("unavailable", "gone");
+    };
+    await assert.rejects(world.save(), { code: "unavailable" });
+    assert.equal(passes, 1);
+  });
+
+  it("do not count as a transfer while the keeper reads files", async () => {
+    await open("m1");
+    const steps: unknown[] = [];
+    world.onWork = (_, work) => {
+      if (work.kind !== "backupFile") return;
+      if (work.backupFile.step === Step.BEGIN_TREE || work.backupFile.step === Step.FINISH_TREE)
+        steps.push(world.told.at(-1)?.step);
+    };
+    await world.save();
+    assert.deepEqual(steps, ["check-files", "check-files"]);
+  });
+
+  it("lose the mark of damage when a whole read passes", async () => {
+    await open("m1");
+    const set = await world.save();
+    world.sh("printf 'a passing fault' >../damage", world.dataOf(set));
+    assert.equal((await world.sets())[0]?.damage, "a passing fault");
+    await world.mustRestore(set);
+    assert.equal((await world.sets())[0]?.damage, "");
+  });
+
+  it("give way to an archive if the volume is mostly holes", async () => {
+    await open("m1");
+    world.sh("truncate -s 2G holes");
+    assert.match((await world.save()).fullReason, /mostly holes/);
   });
 
   it("give way to archives, which say why", async () => {
