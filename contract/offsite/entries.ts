@@ -1,6 +1,6 @@
 /** Reads and writes the record of which snapshots are complete. See snapshots.ts for its format. */
 import { Readable } from "node:stream";
-import { failedPrecondition } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import type { Repository, Saved, SnapshotLabel } from "./repository.ts";
 import {
   chooseState,
@@ -56,6 +56,31 @@ export async function markWhole(
   return savedAmong(after.filter(({ kind }) => kind === "whole"));
 }
 
+/**
+ * Restic leaves out the snapshots that it cannot load, and the newest state may be among them. A passing failure ends the
+ * restore, unless the user has named a state. Damage does not pass, so it is a warning.
+ */
+async function listForRestore(
+  repository: Repository,
+  isNamed: boolean,
+  warn: (message: string) => void,
+  signal: AbortSignal,
+): Promise<readonly Entry[]> {
+  try {
+    return await listEntries(repository, signal, true);
+  } catch (cause) {
+    if (signal.aborted || !isSwarmError(cause)) throw cause;
+    if (cause.code !== "invalid" && !isNamed)
+      throw failedPrecondition(
+        `not all snapshots can be listed: ${cause.message}. Next: run the command again, or choose a state with --snapshot`,
+        { cause },
+      );
+    const entries = await listEntries(repository, signal);
+    warn(`There may be newer copies, but not all snapshots can be listed: ${cause.message}`);
+    return entries;
+  }
+}
+
 /** Like {@link chooseState}. If the latest state is damaged, it is the same writer's latest intact one, unless the user has named it. */
 export async function chooseIntactState(
   repository: Repository,
@@ -63,7 +88,7 @@ export async function chooseIntactState(
   warn: (message: string) => void,
   signal: AbortSignal,
 ): Promise<StateSnapshot> {
-  const states = statesAmong(await listEntries(repository, signal));
+  const states = statesAmong(await listForRestore(repository, id !== "", warn, signal));
   const chosen = chooseState(states, id);
   for (const state of id === "" ? states.filter(({ host }) => host === chosen.host) : [chosen]) {
     if (await repository.isIntact(state, signal)) return state;

@@ -100,7 +100,7 @@ function namesIn(list: unknown): readonly unknown[] {
 }
 
 /** What a snapshot says about itself. */
-function claimOf(snapshot: Snapshot): Entry {
+export function claimOf(snapshot: Snapshot): Entry {
   const { host, tree, tags } = snapshot;
   const tag = tags.find((one) => one.startsWith(ABOUT)) ?? "";
   const about = decoded(tag);

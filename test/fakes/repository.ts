@@ -33,6 +33,10 @@ export class MemoryRepository implements Repository {
   /** False for a restic before 0.17. */
   canSalvage = true;
   packCount = 1;
+  /** The time of new snapshots. */
+  timeMs = 0;
+  /** What a strict list fails with, because a snapshot cannot be loaded. */
+  skipped: Error | undefined;
   /** The parts that checks have read. */
   readonly parts: Part[] = [];
   /** Like restic, it stores equal content once: `changed` is taken for present, and `missing` is stored again. */
@@ -56,15 +60,20 @@ export class MemoryRepository implements Repository {
     await this.before("create");
   }
 
-  async list(anyOf: readonly string[]): Promise<readonly Snapshot[]> {
+  async list(
+    anyOf: readonly string[],
+    _?: AbortSignal,
+    isStrict = false,
+  ): Promise<readonly Snapshot[]> {
     await this.before("list");
+    if (isStrict && this.skipped) throw this.skipped;
     return this.snapshots.filter(({ tags }) => tags.some((tag) => anyOf.includes(tag)));
   }
 
   async save(label: SnapshotLabel, content: AsyncIterable<Uint8Array>): Promise<Snapshot> {
     await this.before("save");
     const id = `s${++this.#count}.`;
-    const saved = { ...label, id, tree: id, timeMs: 0, content: await buffer(content) };
+    const saved = { ...label, id, tree: id, timeMs: this.timeMs, content: await buffer(content) };
     this.snapshots.push(saved);
     if (this.#bad.get(keyOf(saved)) === "missing") this.#bad.delete(keyOf(saved));
     return saved;

@@ -67,6 +67,10 @@ async function restoreState(
   out.write(
     `Restoring the state of swarm ${state.clusterId}, which was saved ${age} (snapshot ${state.id.slice(0, 8)})\n`,
   );
+  if (flags.snapshot !== undefined)
+    warn(
+      "--snapshot chooses only the state. Volumes get their latest backups, and services start with those. For earlier data, run afterwards: swarm service restore --set SET SERVICE",
+    );
   const body = { ...placeBody(flags), NodeGrace: NODE_GRACE, Offsite: accessBody(access) };
   await restoreSwarm(api, body, repository.read(state, signal), signal);
 }

@@ -114,22 +114,37 @@ async function listOffsite(
   modules: DataModules,
   service: string,
   signal: AbortSignal,
+  waitMs: number,
 ): Promise<Partial<Catalog>> {
   const { clock, team } = modules;
   const site = siteOf(modules);
   if (!site) return {};
-  using limit = deadline(clock, LIST_WAIT_MS, signal);
+  using limit = deadline(clock, waitMs, signal);
   const isWanted = ({ id, teamId }: StoredBackup): boolean =>
     (service === "" || parseBackupId(id)?.service === service) && (!team || teamId === team.id);
-  try {
-    const copies = (await listCopies(site, limit.signal)).filter(isWanted);
+  const list = async (isStrict: boolean): Promise<readonly StoredBackup[]> => {
+    const copies = (await listCopies(site, limit.signal, isStrict)).filter(isWanted);
     // A backup that was copied again is read from its intact copy.
-    return { backups: copies.toSorted((a, b) => Number(a.isDamaged) - Number(b.isDamaged)) };
-  } catch (error) {
+    return copies.toSorted((a, b) => Number(a.isDamaged) - Number(b.isDamaged));
+  };
+  const unaskedFor = (error: unknown, what: string): readonly UnaskedNode[] => {
     if (signal.aborted || !isSwarmError(error)) throw error;
     // Restic's messages name the repository, which only admins may know.
-    const reason = `the off-site repository cannot be read${team ? "" : `: ${error.message}`}`;
-    return { unasked: [{ nodeId: OFFSITE, reason, isOlder: false }] };
+    const reason = `${what} cannot be read${team ? "" : `: ${error.message}`}`;
+    return [{ nodeId: OFFSITE, reason, isOlder: false }];
+  };
+  try {
+    return await list(true).then(
+      (backups) => ({ backups }),
+      async (error: unknown) => {
+        if (limit.signal.aborted) throw error;
+        // One snapshot that restic cannot load must not hide the others.
+        const unasked = unaskedFor(error, "a part of the off-site repository");
+        return { backups: await list(false), unasked };
+      },
+    );
+  } catch (error) {
+    return { unasked: unaskedFor(error, "the off-site repository") };
   }
 }
 
@@ -138,8 +153,12 @@ export async function findBackups(
   modules: DataModules,
   service: string,
   signal: AbortSignal,
+  offsiteWaitMs: number = LIST_WAIT_MS,
 ): Promise<Catalog> {
-  const parts = [readCatalog(modules, service, signal), listOffsite(modules, service, signal)];
+  const parts = [
+    readCatalog(modules, service, signal),
+    listOffsite(modules, service, signal, offsiteWaitMs),
+  ];
   return joined(await Promise.all(parts));
 }
 

@@ -17,7 +17,8 @@ import type { DataModules } from "../modules.ts";
 import { hostnameOf } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { replicaName } from "../replicas.ts";
-import { findBackups } from "./catalog.ts";
+import { OFFSITE } from "../offsite/copies.ts";
+import { findBackups, type Catalog } from "./catalog.ts";
 import { fillFromSets } from "./fill-set.ts";
 import {
   isGlobal,
@@ -43,25 +44,27 @@ import { isLost } from "../../../model/task-state.ts";
 /** Maximum number of nodes tried for one group, if their disks are too small. */
 const TARGETS_MAX = 3;
 
-function noBackup({ name }: VolumeCopy): string {
-  return `volume ${name} has no backup`;
-}
+/** For the restore of a swarm. A new machine has no cache, so restic must load every snapshot. */
+const OFFSITE_WAIT_MS = 10 * 60_000;
 
 /** One run of `swarm volume recover`. */
 class Recovery {
   readonly #request: RecoveryOperation;
   readonly #backups: readonly StoredBackup[];
+  /** Why the list of off-site copies may be incomplete. */
+  readonly #doubt: string | undefined;
   readonly #modules: DataModules;
   readonly #client: Client;
 
   constructor(
     request: RecoveryOperation,
-    backups: readonly StoredBackup[],
+    { backups, unasked }: Catalog,
     modules: DataModules,
     client: Client,
   ) {
     this.#request = request;
-    this.#backups = backups;
+    this.#backups = completeAmong(backups);
+    this.#doubt = unasked.find(({ nodeId }) => nodeId === OFFSITE)?.reason;
     this.#modules = modules;
     this.#client = client;
   }
@@ -77,7 +80,7 @@ class Recovery {
     // Many images declare a volume that they never fill, and earlier releases did not save them.
     const isNeeded = ({ name }: VolumeCopy): boolean => !isImageVolume(name);
     const missed = lacking.filter((copy) => isNeeded(copy) || !copy.isEmpty);
-    const lack = missed.map(noBackup).join(", ");
+    const lack = missed.map((copy) => this.#noBackup(copy)).join(", ");
     if (group.copies.length === 0 && lack === "") return;
     if (group.copies.length === 0) throw new SwarmError("not-found", lack);
     if (lacking.some(isNeeded) && !this.#request.partial) {
@@ -148,13 +151,19 @@ class Recovery {
     const age = (atMs: number): string => humanDuration(clock.now() - atMs).toLowerCase();
     const lack = file
       ? `the latest backup of volume ${copy.name} is ${age(madeAtMs(file))} old`
-      : noBackup(copy);
+      : this.#noBackup(copy);
     throw new SwarmError(
       "not-found",
       `${lack}, but node ${earlier.hostname} has a${file ? " newer" : "n earlier"} copy from before a move` +
         `${earlier.lastUsedAtMs > 0 ? `, last used ${age(earlier.lastUsedAtMs)} ago` : ""}. ` +
         `To go on with that: swarm volume choose ${shellWord(copy.name)} --node ${shellWord(earlier.hostname)}`,
     );
+  }
+
+  #noBackup({ name }: VolumeCopy): string {
+    return this.#doubt === undefined
+      ? `volume ${name} has no backup`
+      : `volume ${name} may have a backup off-site, but ${this.#doubt}`;
   }
 
   #filesOf(copy: VolumeCopy): readonly StoredBackup[] {
@@ -267,10 +276,13 @@ export async function recoverNode(
     warn(client, `Volume ${copy.name} is left out, because ${why}.`);
   if (groups.length === 0)
     return warn(client, `Node ${subject} has no volumes that need to be recovered.`);
-  const { backups, unasked } = await findBackups(modules, "", client.signal);
-  for (const { nodeId, reason } of unasked)
+  // While nodes have backups, a repository that is down must not hold up their recovery.
+  const isRestoring = [...store.view.offsite.all()].some((one) => one.isRestoring);
+  const waitMs = isRestoring ? OFFSITE_WAIT_MS : undefined;
+  const catalog = await findBackups(modules, "", client.signal, waitMs);
+  for (const { nodeId, reason } of catalog.unasked)
     if (nodeId !== lostId) warn(client, `There may be newer backups, but ${reason}.`);
-  const recovery = new Recovery(request, completeAmong(backups), modules, client);
+  const recovery = new Recovery(request, catalog, modules, client);
   const failures: string[] = [];
   for (const group of groups)
     await recovery.recover(group).catch((error: unknown) => {

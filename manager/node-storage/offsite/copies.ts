@@ -137,12 +137,16 @@ export function backupsAmong(snapshots: readonly Entry[]): readonly StoredBackup
   });
 }
 
-/** The copies of backups as the catalog has them. */
+/**
+ * The copies of backups as the catalog has them.
+ * @param isStrict see {@link Repository.list}
+ */
 export async function listCopies(
   site: Site,
   signal: AbortSignal,
+  isStrict: boolean,
 ): Promise<readonly StoredBackup[]> {
-  const entries = await listSnapshots(site, signal);
+  const entries = await listSnapshots(site, signal, isStrict);
   const [offsite] = site.store.view.offsite.all();
   const unreadable = offsite?.status?.damage?.unreadable ?? {};
   return entries.flatMap((entry) =>

@@ -22,6 +22,9 @@ import { listSnapshots, type Site } from "./copies.ts";
 /** How long a copy may make no progress. The state waits meanwhile. An engine sends nothing until it has read the whole image. */
 const STALL_MINUTES_MAX = 15;
 
+/** An append-only repository is thinned out by age, so an image that is still needed is saved again. That takes no room. */
+const RENEW_AFTER_MS = 30 * 24 * 3_600_000;
+
 export interface CopiedImages {
   /** Of the images that the swarm needs, those that the repository has. */
   readonly imageIds: readonly string[];
@@ -129,13 +132,17 @@ export async function copyImages(
   if (byId.size === 0) return { imageIds, problems };
   const present = presentReferences(view);
   const copies = imagesAmong(await listSnapshots(site, reporter.signal));
+  const [offsite] = modules.store.view.offsite.all();
+  const sinceMs = offsite?.status?.isAppendOnly ? modules.clock.now() - RENEW_AFTER_MS : -Infinity;
   for (const [imageId, records] of byId) {
-    const hosts = copies.filter(({ image }) => image.id === imageId).map(({ host }) => host);
+    const found = copies.filter(({ image }) => image.id === imageId);
     const kept = records.find(({ nodeIds }) => nodeIds.length > 0) ?? records[0];
     // An ancestor that still runs lets its copies expire, so a restored swarm makes its own, which take no further room.
-    const isOwn = hosts.includes(hostOf(site.writer));
+    const isOwn = found.some(
+      ({ host, timeMs }) => host === hostOf(site.writer) && timeMs > sinceMs,
+    );
     const reason = isOwn ? "" : await copyImage(kept, site, modules, reporter);
-    if (reason === "" || hosts.length > 0) imageIds.push(imageId);
+    if (reason === "" || found.length > 0) imageIds.push(imageId);
     // Nobody can bring back the lost image of an earlier release, and a restored swarm runs without it.
     else if (kept.nodeIds.length > 0 || records.some(({ id }) => present.has(id)))
       problems.push(`the image ${shownName(kept)} is not off-site: ${reason}`);

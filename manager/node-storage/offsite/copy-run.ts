@@ -30,7 +30,7 @@ import { TEXT_CHARS_MAX, type Attempt } from "../backups/attempt.ts";
 import type { LeaderParts } from "../backups/back-up-service.ts";
 import { readCatalog, type Catalog } from "../backups/catalog.ts";
 import { openFile } from "../backups/transfer.ts";
-import { withProgress } from "../../node-work/client.ts";
+import { warn, withProgress } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import {
   backupLabel,
@@ -46,6 +46,7 @@ import { DirectCopies, type Detour } from "./direct-copy.ts";
 import { expiredCopies, minAgeMsIn, setsToCopy } from "./plan.ts";
 import { tryOnManagers } from "./settings.ts";
 import { RunStatus } from "./status.ts";
+import { unmarkedToKeep } from "./unmarked.ts";
 import { Upkeep } from "./upkeep.ts";
 
 const CHECK_EVERY_MS = 24 * 3_600_000;
@@ -135,7 +136,14 @@ class CopyRun {
       surplus.add(id);
     const kept = entriesOf(own.filter(({ id }) => !surplus.has(id)));
     // Judged without the surplus, so that its markers go with it.
-    const debris = kept.filter(({ kind }) => kind === "debris");
+    const readable = all.filter(({ id }) => !unreadable.has(id));
+    const spared = new Set(unmarkedToKeep(store.view, readable, clock.now()).map(({ id }) => id));
+    const debris = kept.filter(({ kind, id }) => kind === "debris" && !spared.has(id));
+    for (const { id } of own.filter((one) => spared.has(one.id)))
+      warn(
+        this.#attempt,
+        `Snapshot ${id.slice(0, 8)} has no marker, so it may be cut off, and is not used. It is kept, because the repository has no other copy of its content.`,
+      );
     const ids = [...own.filter(({ id }) => surplus.has(id)), ...debris].map(({ id }) => id);
     // A user who asks for a copy may just have changed the storage, and is shown what holds now.
     if (ids.length === 0 && deletionTriedAtMs !== 0 && !hasClient) return;

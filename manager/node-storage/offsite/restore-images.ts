@@ -2,7 +2,7 @@
 import { imagesAmong, type ImageSnapshot } from "../../../contract/offsite/image-snapshots.ts";
 import { BoundedMap } from "../../../lib/bounded-map.ts";
 import { deadline } from "../../../lib/deadline.ts";
-import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition, hasReason, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { make } from "../../../proto/codec.ts";
 import type { KeptImage, NodeImage } from "../../../proto/generated.ts";
 import type { ImageCopies } from "../../images/images.ts";
@@ -17,6 +17,9 @@ const IMAGE_LIMIT_MS = 6 * 3_600_000;
 /** Failing tasks ask every few seconds, and each start of restic is expensive. */
 const RETRY_MS = 60_000;
 const FAILURES_MAX = 1_000;
+
+/** The reason of an error whose message has none of restic's words. */
+const NO_COPY = "no-offsite-copy";
 
 type Images = Pick<ImageCopies, "list" | "keepersFor" | "loadArchive">;
 
@@ -43,7 +46,11 @@ export class ImageRestorer {
       return await this.#restore(kept, site, copies, { signal, report: () => {} });
     } catch (cause) {
       if (signal.aborted || !isSwarmError(cause)) throw cause;
-      const text = `no node that answers has the image ${shownName(kept)}: ${cause.message}`;
+      // A team reads its task's error, and restic's messages name the repository, which only admins may know.
+      const why = hasReason(cause, NO_COPY)
+        ? cause.message
+        : "it could not be loaded from the off-site repository. Next: build and deploy it again, or ask an admin to run swarm doctor";
+      const text = `no node that answers has the image ${shownName(kept)}: ${why}`;
       const error = new SwarmError("not-found", text, { cause });
       this.#failures.set(kept.imageId, { error, atMs: clock.monotonic() });
       throw error;
@@ -84,6 +91,7 @@ export class ImageRestorer {
     const { clock } = this.#modules;
     using limit = deadline(clock, IMAGE_LIMIT_MS, signal);
     let reason = "the off-site repository has no copy of it";
+    let failure: SwarmError | undefined;
     for (const copy of copies.filter(({ image }) => image.id === kept.imageId)) {
       const image = make("NodeImage", { ...copy.image, nodeId: OFFSITE });
       const targets = this.#images.keepersFor(image);
@@ -97,9 +105,9 @@ export class ImageRestorer {
           );
         } catch (error) {
           if (signal.aborted || !isSwarmError(error)) throw error;
-          reason = `its off-site copy could not be loaded: ${error.message}`;
+          failure = failedPrecondition(`its off-site copy could not be loaded: ${error.message}`);
         }
     }
-    throw failedPrecondition(reason);
+    throw failure ?? failedPrecondition(reason, { details: { reason: NO_COPY } });
   }
 }

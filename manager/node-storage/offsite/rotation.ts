@@ -4,7 +4,7 @@ import type { Part } from "../../../contract/offsite/repository.ts";
 /** Checks are 24 to 25 hours apart, so all parts are read within 30 days. The number is fixed, or data would change its part. */
 const PARTS = 28;
 
-/** Up to about 1 GiB, each check reads everything. */
+/** So few packs have at most about 1 GiB, and each check reads them all. */
 const SMALL_PACKS_MAX = 64;
 
 export const EVERYTHING: Part = { number: 1, count: 1 };

@@ -18,17 +18,20 @@ export const OFFSITE_RUN = { kind: "offsite", subject: "the swarm" } as const;
 
 /** Without new backups, the swarm's state is copied this often. */
 const EVERY_MS = 3_600_000;
+/** Nothing expires in an append-only repository, and each snapshot makes every listing slower. The doctor warns after six hours. */
+const APPEND_ONLY_EVERY_MS = 4 * EVERY_MS;
 /** A release is copied after this time, so that it does not compete with its own rollout. */
 const RELEASE_DELAY_MS = 60_000;
 /** How often a client looks whether the run before its own has ended. */
 const WAIT_LOOK_MS = 250;
 
-/** A run is due after each backup and release, after a new setting, and every hour. One that has failed is repeated by its own delays. */
+/** A run is due after each backup and release, after a new setting, and after `everyMs`. One that has failed is repeated by its own delays. */
 export function isRunDue(
   operations: readonly DataOperation[],
   setAtMs: number,
   nowMs: number,
   releasesMs: readonly number[] = [],
+  everyMs: number = EVERY_MS,
 ): boolean {
   const runs = operations.filter(({ kind }) => kind === OFFSITE_RUN.kind);
   if (!runs.every(hasEnded)) return false;
@@ -41,7 +44,7 @@ export function isRunDue(
     ...made.map(({ untilMs }) => untilMs),
     ...releasesMs.map((ms) => ms + RELEASE_DELAY_MS),
   ];
-  return isDue({ rule: { everyMs: EVERY_MS }, lastMs, eventsMs }, nowMs);
+  return isDue({ rule: { everyMs }, lastMs, eventsMs }, nowMs);
 }
 
 /** When stacks were last deployed, and when services got the images that the repository lacks. */
@@ -60,7 +63,8 @@ export function* dueCopies(
 ): Iterable<Run> {
   const [offsite] = store.view.offsite.all();
   if (!offsite?.spec || offsite.isRestoring) return;
-  if (isRunDue(all, offsite.setAtMs, clock.now(), releaseTimes(store.view, offsite)))
+  const everyMs = offsite.status?.isAppendOnly ? APPEND_ONLY_EVERY_MS : EVERY_MS;
+  if (isRunDue(all, offsite.setAtMs, clock.now(), releaseTimes(store.view, offsite), everyMs))
     yield OFFSITE_RUN;
 }
 

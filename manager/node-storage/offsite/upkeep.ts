@@ -14,6 +14,7 @@ import type { DataModules } from "../modules.ts";
 import { backupsAmong, listSnapshots, requireSite, type Site } from "./copies.ts";
 import { afterReading, EVERYTHING, nextPart } from "./rotation.ts";
 import type { RunStatus } from "./status.ts";
+import { unmarkedToKeep } from "./unmarked.ts";
 
 /** `OffsiteStatus.damage`; see `Store.heldBack`. */
 const DAMAGE_FIELD = "OffsiteStatus.1063";
@@ -169,7 +170,15 @@ export class Upkeep {
   /** A copy that has failed on the damage leaves a snapshot that relies on it. */
   async #forgetDebris(): Promise<void> {
     const all = await listSnapshots(this.#site, this.#attempt.signal, true);
-    await this.#forget(all.filter((one) => one.kind === "debris" && this.#isOwn(one)));
+    const { store, clock } = this.#modules;
+    const { unreadable } = this.#status;
+    const readable = all.filter(({ id }) => !unreadable.has(id));
+    const spared = new Set<string>();
+    for (const one of unmarkedToKeep(store.view, readable, clock.now()))
+      if (await this.#site.repository.isIntact(one, this.#attempt.signal)) spared.add(one.id);
+    await this.#forget(
+      all.filter((one) => one.kind === "debris" && this.#isOwn(one) && !spared.has(one.id)),
+    );
   }
 
   /** A marker works without its content, but no check would pass. Its successor has the same tags, and so the same serial. */

@@ -196,6 +196,30 @@ describe("the off-site copies of images", () => {
     assert.deepEqual(copied(), [TWO.id]);
   });
 
+  it("are renewed monthly in an append-only repository, which is thinned out by age", async () => {
+    world.repository.isAppendOnly = true;
+    await release(ONE);
+    const counts: number[] = [];
+    for (const days of [0, 29, 2, 1]) {
+      world.clock.set(days * DAY_MS);
+      world.repository.timeMs = world.clock.now();
+      await copy();
+      counts.push(copied().length);
+    }
+    assert.deepEqual(counts, [1, 1, 2, 2]);
+  });
+
+  it("stay without their marker while they are needed, and no node has them", async () => {
+    await release(ONE);
+    await copy();
+    const [image, , ...rest] = world.repository.snapshots;
+    world.repository.snapshots = [image ?? assert.fail(), ...rest];
+    wipe();
+    await release(TWO, ONE);
+    await assert.rejects(copy(), /is not off-site/);
+    assert.equal(entries().find(({ id }) => id === image?.id)?.kind, "debris");
+  });
+
   it("come back with their IDs, move no name, and are loaded once if that is repeated", async () => {
     await release(ONE);
     await copy();
@@ -229,7 +253,13 @@ describe("the off-site copies of images", () => {
     const obtain = () =>
       images.obtain({ taskId: "t", search: true, image: "" }, "w1", world.client().signal);
     world.repository.before = () => Promise.reject(new SwarmError("deadline", "no answer"));
-    await assert.rejects(obtain(), /no node that answers has the image shop:1.*no answer/);
+    // Restic's words may name the repository.
+    const hidden = /^(?!.*no answer).*has the image shop:1.*could not be loaded/;
+    await assert.rejects(obtain(), hidden);
+    world.repository.before = (call) =>
+      call === "read" && Promise.reject(new SwarmError("deadline", "no answer"));
+    await world.clock.advance(60_000);
+    await assert.rejects(obtain(), hidden);
     world.repository.before = () => {};
     await world.clock.advance(60_000);
     assert.equal(await obtain(), ONE.id);

@@ -13,6 +13,7 @@ import type { Operations } from "../../../../manager/node-storage/backups/operat
 import { backupsAmong } from "../../../../manager/node-storage/offsite/copies.ts";
 import {
   copyNow,
+  dueCopies,
   isRunDue,
   OFFSITE_RUN,
 } from "../../../../manager/node-storage/offsite/schedule.ts";
@@ -214,6 +215,73 @@ describe("off-site copies", () => {
     assert.equal(offsite().status?.error, "");
   });
 
+  describe("that have lost their marker", () => {
+    const unmarked = () => world.repository.entries.filter(({ kind }) => kind === "debris");
+    beforeEach(async () => {
+      await copy();
+      world.repository.snapshots.pop();
+      assert.equal(unmarked().length, 2);
+    });
+
+    it("are replaced if a node has them", async () => {
+      await copy();
+      assert.deepEqual([unmarked(), copies()], [[], onNodes()]);
+    });
+
+    it("are named, and stay until they expire, if no node has them", async () => {
+      const before = unmarked();
+      fs.rmSync(world.path("m1/backups"), { recursive: true });
+      await backUp("second");
+      await copy();
+      assert.deepEqual(unmarked(), before);
+      assert.ok(world.told.some(({ message }) => /has no marker/.test(message ?? "")));
+      await backUp("third");
+      await copy();
+      assert.deepEqual(unmarked(), []);
+    });
+
+    it("outlast the repair of other damage", async () => {
+      const before = unmarked();
+      fs.rmSync(world.path("m1/backups"), { recursive: true });
+      damage("swarm.backup");
+      await copy();
+      assert.deepEqual(unmarked(), before);
+    });
+  });
+
+  describe("of which restic cannot list all", () => {
+    const warnings = () => world.told.map(({ message }) => message).join();
+    beforeEach(async () => {
+      await copy();
+      fs.rmSync(world.path("m1/backups"), { recursive: true });
+      await world.lose("w1");
+    });
+
+    it("are recovered with a warning", async () => {
+      world.repository.skipped = new SwarmError("invalid", "a file is damaged");
+      await world.recover({ to: "w2" });
+      assert.deepEqual(world.rowsOn("w2"), { data: "first", wal: "first" });
+      assert.match(warnings(), /may be newer backups, but a part of the off-site repository/);
+    });
+
+    it("are not called missing", async () => {
+      world.repository.before = () => Promise.reject(new SwarmError("deadline", "no answer"));
+      await assert.rejects(world.recover({ to: "w2" }), /data may have a backup off-site, but/);
+    });
+
+    it("give a state only with a warning, and after a passing failure only if it is named", async () => {
+      const said: string[] = [];
+      const choose = (id: string) =>
+        chooseIntactState(world.repository, id, (one) => said.push(one), world.client().signal);
+      world.repository.skipped = new SwarmError("invalid", "a file is damaged");
+      const { id } = await choose("");
+      world.repository.skipped = new SwarmError("failed-precondition", "timeout");
+      await assert.rejects(choose(""), /timeout. Next: run the command again/);
+      await choose(id);
+      assert.match(said.join(), /may be newer.*is damaged,There may be newer.*timeout/);
+    });
+  });
+
   it("leave out a damaged set, say so, and copy the others", async () => {
     await backUp("second");
     fs.appendFileSync(world.backupsOn("m1").at(-1) ?? "", "damage");
@@ -298,6 +366,16 @@ describe("off-site copies", () => {
       world.repository.isAppendOnly = false;
       await copy();
       assert.deepEqual([copies(), offsite().status?.isAppendOnly], [onNodes(), false]);
+    });
+
+    it("are due only every four hours while nothing happens", async () => {
+      const isDue = () => [...dueCopies(operations.table.all(), world.modules)].length > 0;
+      await world.clock.advance(1_000);
+      await copy();
+      await world.clock.advance(3 * HOUR_MS);
+      assert.ok(!isDue());
+      await world.clock.advance(HOUR_MS);
+      assert.ok(isDue());
     });
 
     it("are not reported as deleted", async () => {

@@ -1,0 +1,46 @@
+/**
+ * Which snapshots without a marker are kept. One may be cut off, so it is never read. But it may also be whole and have lost
+ * its marker, and then it can be the only copy of its content. Changes nothing.
+ */
+import { expiredImages, imagesAmong } from "../../../contract/offsite/image-snapshots.ts";
+import { claimOf, statesAmong, type Entry } from "../../../contract/offsite/snapshots.ts";
+import { groupBy } from "../../../lib/group-by.ts";
+import type { StoreView } from "../../store/tables.ts";
+import { backupsAmong } from "./copies.ts";
+import { neededImageIds } from "./copy-images.ts";
+import { expiredCopies } from "./plan.ts";
+
+/** The ID of the backup or image; empty for other snapshots. */
+function contentOf(entry: Entry): string {
+  return backupsAmong([entry])[0]?.id ?? imagesAmong([entry])[0]?.image.id ?? "";
+}
+
+/**
+ * The debris that claims to be a backup or an image which has no other copy, and would not have expired. Attempts may fail
+ * again and again, so only the first and the last of each are kept.
+ * @param entries without the unreadable ones
+ */
+export function unmarkedToKeep(
+  view: StoreView,
+  entries: readonly Entry[],
+  nowMs: number,
+): readonly Entry[] {
+  const present = new Set(["", ...entries.map(contentOf)]);
+  const claims = entries
+    .filter(({ kind, format }) => kind === "debris" && format === 2)
+    .map(claimOf)
+    .filter((one) => !present.has(contentOf(one)))
+    .sort((a, b) => a.timeMs - b.timeMs);
+  if (claims.length === 0) return [];
+  const twins = [...groupBy(claims, contentOf).values()];
+  const firsts = twins.map(([first]) => first);
+  const copies = backupsAmong([...entries, ...firsts]);
+  const images = expiredImages(imagesAmong(firsts), statesAmong(entries), neededImageIds(view));
+  const expired = new Set([
+    ...expiredCopies(view, copies, nowMs).map(({ id }) => id),
+    ...images.map(contentOf),
+  ]);
+  return twins
+    .flatMap((all) => all.filter((_, at) => at === 0 || at === all.length - 1))
+    .filter((one) => !expired.has(contentOf(one)));
+}
