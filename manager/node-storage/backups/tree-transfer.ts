@@ -95,14 +95,9 @@ export class TreeTransfer implements AsyncDisposable {
     const released = deferred<void>();
     this.#scope.run(async (signal) => {
       const progress = this.#progress(source);
-      const { changed, vanished } = await this.#pass(
-        sender,
-        true,
-        progress,
-        signal,
-        () => {},
-        released.resolve,
-      );
+      const { changed, vanished } = await this.#pass(sender, true, progress, signal, {
+        onReleased: released.resolve,
+      });
       if (changed + vanished === 0) return;
       const text = `volume ${volume.name}: files have changed while they were read`;
       if (requireUnmounted && vanished > 0)
@@ -186,7 +181,7 @@ export class TreeTransfer implements AsyncDisposable {
       cancel = this.#modules.clock.after(QUIET_MS, () => this.#reportCheck());
     };
     try {
-      return await this.#pass(sender, isLast, progress, this.#client.signal, onTraffic);
+      return await this.#pass(sender, isLast, progress, this.#client.signal, { onTraffic });
     } finally {
       cancel();
     }
@@ -197,16 +192,19 @@ export class TreeTransfer implements AsyncDisposable {
     isLast: boolean,
     progress: Fields<WorkProgress>,
     signal: AbortSignal,
-    onTraffic: () => void,
-    onReleased: () => void = () => {},
+    {
+      onTraffic,
+      onReleased,
+    }: { readonly onTraffic?: () => void; readonly onReleased?: () => void },
   ): Promise<TreePass> {
     const modules = this.#modules;
     const receiver = this.#onKeeper({ step: Step.RECEIVE_TREE, isLast });
     const onSent = (doneBytes: number): void => {
       this.#client.report({ ...progress, doneBytes });
-      onTraffic();
+      onTraffic?.();
     };
-    const onProgress = ({ step }: WorkProgress): void => void (step === "released" && onReleased());
+    const onProgress = ({ step }: WorkProgress): void =>
+      void (step === "released" && onReleased?.());
     const subject = progress.subject ?? "";
     const send = (): End["work"] => sender.work;
     const transfer = { subject, senderId: sender.nodeId, send, receiver, onSent, onProgress };

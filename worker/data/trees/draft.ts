@@ -27,12 +27,16 @@ import {
   writeList,
   type Entry,
 } from "./listing.ts";
+import { ListRoom } from "./list-room.ts";
 import { listFor, optionsFor } from "./named-files.ts";
 import { bytesOf, heldAfter, planPass, type Held } from "./plan.ts";
 import { scan } from "./scan.ts";
 
 /** How often free space is checked while rsync writes. The reserve lasts for longer. */
 const LOOK_EVERY_MS = 100;
+
+/** One for the process, like its heap. */
+const LISTS = new ListRoom();
 
 export interface DraftModules {
   readonly clock: Clock;
@@ -93,10 +97,16 @@ export class Draft {
     const state = await this.state();
     const pass = state.passes + 1;
     const reader = new ByteReader(input);
-    const held = new Map((await this.held()).map((one) => [one.path, one]));
-    const listing = await unframed<Entry>(reader);
+    const { clock } = this.#modules;
+    // A replica may be waiting for the last pass.
+    using room = LISTS.share(!isLast);
+    const listing = await unframed<Entry>(reader, room.add);
     mustBeTree(listing);
+    const held = new Map((await this.held()).map((one) => [one.path, one]));
+    // Each of these steps may take a second, and a keeper may be the leader.
+    await clock.turn();
     const plan = planPass(listing, held, pass === 1);
+    await clock.turn();
     const { wanted } = plan;
     // Files that look as before will most likely be linked. If not, the watch on the free space ends the pass.
     const isNew = (entry: Entry): boolean => {
@@ -123,7 +133,9 @@ export class Draft {
     // A stamp counts only if a later pass can confirm it. A stored set does not change.
     const keepsStamps = failure === "" && (!isLast || listing[0]?.sum !== undefined);
     const arrived = new Map((await scan(root, signal)).map((one) => [one.path, one]));
+    await clock.turn();
     const result = heldAfter(listing, plan, { arrived, held, pass, keepsStamps });
+    await clock.turn();
     await this.#dropOutdated(held.values(), result.held, state);
     // Files that keep changing will be fetched once more. No replica is stopped if they would not fit.
     const restless = wanted.filter((one) => !one.stamp && held.has(one.path) && isNew(one));

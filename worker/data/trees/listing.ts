@@ -11,6 +11,8 @@ import { invalid, SwarmError } from "../../../lib/errors.ts";
 const ENTRIES_MAX = 1_000_000;
 /** The system's limit of 4,096 bytes must leave room for the backup directory. */
 const PATH_BYTES_MAX = 3_000;
+/** Of all paths of a list together. */
+const PATHS_BYTES_MAX = 200_000_000;
 const LINE_CHARS_MAX = 32 << 10;
 const LINES_AT_ONCE = 1_000;
 const LENGTH_BYTES = 4;
@@ -53,11 +55,16 @@ export function looksSame(a: Entry, b: Entry): boolean {
 }
 
 /** Throws `unimplemented` if one more entry is too much for an incremental set. */
-export function mustFit(count: number, path: string): void {
+export function mustFit(count: number, path: string, pathsBytes: number): void {
   if (count >= ENTRIES_MAX)
     throw new SwarmError("unimplemented", `the volume has more than ${ENTRIES_MAX} files`);
   if (path.length > PATH_BYTES_MAX)
     throw new SwarmError("unimplemented", `a path is longer than ${PATH_BYTES_MAX} bytes`);
+  if (pathsBytes > PATHS_BYTES_MAX)
+    throw new SwarmError(
+      "unimplemented",
+      `the paths have more than ${PATHS_BYTES_MAX} bytes in all`,
+    );
 }
 
 /** Invariant: each path occurs once, after its parent, which is a directory. So none leads out, or through a link. */
@@ -88,14 +95,21 @@ function encoded(values: Iterable<unknown>): AsyncIterable<Buffer> {
   return pipeline(Readable.from(batches()), createGzip({ level: 1 }), () => {});
 }
 
-async function decoded<T>(chunks: AsyncIterable<Uint8Array>): Promise<T[]> {
+async function decoded<T>(
+  chunks: AsyncIterable<Uint8Array>,
+  onValue?: (value: T) => void,
+): Promise<T[]> {
   const values: T[] = [];
   const text = pipeline(Readable.from(chunks), createGunzip({ chunkSize: CHUNK_BYTES }), () => {});
   let rest = "";
   for await (const chunk of text.setEncoding("utf8") as AsyncIterable<string>) {
     const lines = (rest + chunk).split("\n");
     rest = lines.pop() ?? "";
-    for (const line of lines) values.push(JSON.parse(line) as T);
+    for (const line of lines) {
+      const value = JSON.parse(line) as T;
+      onValue?.(value);
+      values.push(value);
+    }
     if (rest.length > LINE_CHARS_MAX || values.length > ENTRIES_MAX)
       throw invalid("the list of files is too long");
   }
@@ -122,7 +136,10 @@ export async function* framed(values: Iterable<unknown>): AsyncIterable<Uint8Arr
   yield Buffer.alloc(LENGTH_BYTES);
 }
 
-export function unframed<T>(reader: ByteReader): Promise<readonly T[]> {
+export function unframed<T>(
+  reader: ByteReader,
+  onValue?: (value: T) => void,
+): Promise<readonly T[]> {
   async function* parts(): AsyncIterable<Uint8Array> {
     for (;;) {
       const header = await reader.take(LENGTH_BYTES);
@@ -132,7 +149,7 @@ export function unframed<T>(reader: ByteReader): Promise<readonly T[]> {
       yield await reader.take(length);
     }
   }
-  return decoded(parts());
+  return decoded(parts(), onValue);
 }
 
 /** What follows the lists. If the connection fails, the signal of the work ends the program that reads this. */

@@ -53,6 +53,7 @@ export async function scanReadable(
   const tool = startTool(["find", `${root}/`, ...tests, "-printf", FIELDS], link.signal);
   const found: Found[] = [];
   let rest = "";
+  let pathsBytes = 0;
   let failure = "";
   // The tool keeps only the end of its messages.
   const lines = createInterface(tool.child.stderr as Readable).on("error", () => {});
@@ -66,7 +67,8 @@ export async function scanReadable(
       rest = records.pop() ?? "";
       for (const record of records) {
         const entry = parsed(record);
-        mustFit(found.push(entry), entry.path);
+        pathsBytes += entry.path.length;
+        mustFit(found.push(entry), entry.path, pathsBytes);
       }
     }
     const code = await tool.ended([0, INCOMPLETE]);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { mustBeTree, type Entry } from "../../../../worker/data/trees/listing.ts";
+import { ListRoom } from "../../../../worker/data/trees/list-room.ts";
+import { mustBeTree, mustFit, type Entry } from "../../../../worker/data/trees/listing.ts";
 import { heldAfter, planPass, type Held } from "../../../../worker/data/trees/plan.ts";
 import { settledBeforeMs } from "../../../../worker/data/trees/scan.ts";
 import { shareOf } from "../../../../worker/data/trees/stored-tree.ts";
@@ -21,6 +22,32 @@ const paths = (all: readonly Entry[]) => all.map(({ path }) => path);
 
 describe("the lists of an incremental set", () => {
   const tree = [directory(""), directory("d"), entry("d/f"), entry("link", { type: "l" })];
+
+  it("have a bound on the bytes of their paths", () => {
+    mustFit(1, "f", 200_000_000);
+    assert.throws(() => mustFit(1, "f", 200_000_001), { code: "unimplemented" });
+  });
+
+  it("are refused if they are large, can wait, and do not fit beside others", () => {
+    const room = new ListRoom(100_000);
+    const take = (count: number, mayRefuse = true) => {
+      const share = room.share(mayRefuse);
+      for (let at = 0; at < count; at++) share.add({ path: "" });
+      return share;
+    };
+    const shares = [take(150), take(5), take(50, false)];
+    assert.throws(() => take(50), { code: "unavailable" });
+    for (const share of shares) share[Symbol.dispose]();
+    take(50);
+    take(50);
+    assert.throws(() => take(10), { code: "unavailable" });
+  });
+
+  it("use a held file for only one renamed file, and fetch its equals", () => {
+    const stored = (path: string): Entry => entry(path, { sum: "equal" });
+    const listing = [{ ...directory(""), sum: "root" }, ...["a", "b", "c"].map(stored)];
+    assert.deepEqual(paths(planPass(listing, fetched([stored("a")]), true).wanted), ["", "c"]);
+  });
 
   it("are refused if a path leads out, or through a link", () => {
     mustBeTree(tree);
