@@ -177,7 +177,7 @@ export class ScheduledSet {
     if (!file) return;
     const others = more.length > 0 ? `, as are ${more.length} more` : "";
     const node = this.#modules.nodes.nameOf(file.nodeId);
-    const text = `backup ${file.id} on node ${node} is damaged (${file.damage})${others}. The new set does not share the damage. Check that node's disk. Next: swarm volume backups`;
+    const text = `backup ${file.id} on node ${node} is damaged (${file.damage})${others}. The new set does not share the damage. Check that node's disk`;
     warn(this.#client, text);
   }
 
