@@ -8364,6 +8364,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 1140
+        },
+        "snapshotCount": {
+         "type": "int64",
+         "id": 1141
         }
        }
       },

@@ -3760,6 +3760,8 @@ export interface OffsiteStatus {
   readonly lost: readonly string[];
   /** The volumes whose latest copy has gone through the leader as an archive, each with the reason. */
   readonly fullCopies: readonly string[];
+  /** How many snapshots the latest run has seen. */
+  readonly snapshotCount: number;
 }
 
 export interface OffsiteDamage {

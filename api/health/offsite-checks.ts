@@ -12,6 +12,9 @@ const OVERDUE_MS = 6 * 3_600_000;
 const REPAIR_SHOWN_MS = 3 * 24 * 3_600_000;
 const NAMED_MAX = 5;
 
+/** Listing takes minutes without a cache by then, and fails at about five times as many. */
+const SNAPSHOTS_MAX = 10_000;
+
 const COPY = "swarm backup offsite copy";
 
 function warning(Code: FindingCode, Cause: string, Evidence: string, Next: string): KnownFinding {
@@ -70,6 +73,13 @@ export const offsiteCopies: Check = ({ offsite, nowMs }) => {
   } else if (Math.abs(nowMs - Date.parse(CopiedAt ?? SetAt)) > OVERDUE_MS) {
     const cause = "the off-site copy is overdue";
     findings.push(warning("offsite-copy-overdue", cause, last, "swarm volume operations"));
+  }
+  const { IsAppendOnly, SnapshotCount = 0 } = offsite ?? {};
+  if (IsAppendOnly && SnapshotCount > SNAPSHOTS_MAX) {
+    const cause = "the append-only repository has so many snapshots that restores become slow";
+    const evidence = `it has ${SnapshotCount}, and copies and restores fail at about 50,000. On a trusted machine that may delete there, delete all copies older than 90 days, unless you suspect a break-in`;
+    const forget = "restic forget --group-by '' --keep-within 90d --prune";
+    findings.push(warning("offsite-many-snapshots", cause, evidence, forget));
   }
   if (Warning) {
     const cause = "the off-site copies would stop if another manager became the leader";

@@ -36,6 +36,7 @@ function upkeepJson({ readAtMs, damage, ...status }: OffsiteStatus): Offsite {
     RepairedAt: timeOf(status.repairedAtMs),
     Lost: some(status.lost),
     FullCopies: some(status.fullCopies),
+    SnapshotCount: status.snapshotCount || undefined,
   };
 }
 

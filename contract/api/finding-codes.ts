@@ -50,6 +50,7 @@ export type FindingCode =
   | "offsite-copy-overdue"
   | "offsite-damaged"
   | "offsite-manager-unfit"
+  | "offsite-many-snapshots"
   | "offsite-repaired"
   | "offsite-restore-unfinished"
   | "not-off-site"

@@ -33,6 +33,8 @@ export interface Offsite {
   readonly Lost?: readonly string[] | undefined;
   /** The volumes whose latest copy was a full archive through the leader, each with the reason. */
   readonly FullCopies?: readonly string[] | undefined;
+  /** About how many snapshots the repository has. */
+  readonly SnapshotCount?: number | undefined;
   /** Why the latest attempt has failed. */
   readonly Error?: string | undefined;
   /** Why some manager could not make the copies as the leader. */

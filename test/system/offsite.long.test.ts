@@ -70,7 +70,7 @@ describe("off-site copies with real restic", function () {
     const args = ["-r", at("repository"), "-p", at("password"), "--no-cache", "snapshots"];
     assert.match(
       execFileSync("restic", args, { encoding: "utf8" }),
-      /swarm\.backup[^]*db\.1_db-data_\w+\.tar/,
+      /swarm\.backup[^]*db\.1\/db-data\/\w+\.tar\/data/,
     );
   });
 

@@ -102,7 +102,7 @@ class CopyRun {
         if (!isSwarmError(error.cause, "not-found")) problems.push(error.message);
       }
     const fullCopies = direct.detours(catalog.backups);
-    if (fullCopies.join() !== status.now.fullCopies.join()) await status.note({ fullCopies });
+    await status.note({ fullCopies, snapshotCount: entries.length });
     return problems.join("; ");
   }
 

@@ -24,6 +24,14 @@ describe("the doctor and an off-site repository", () => {
     assert.match(findings({ Damage, IsAppendOnly: true }).join(), /On a machine that may delete/);
   });
 
+  it("warns long before an append-only repository has too many snapshots to be listed", () => {
+    assert.deepEqual(findings({ IsAppendOnly: true, SnapshotCount: 10_000 }), []);
+    assert.match(
+      findings({ IsAppendOnly: true, SnapshotCount: 10_001 }).join(),
+      /^warning: it has 10001/,
+    );
+  });
+
   it("warns of a repair for three days, and never of being append-only", () => {
     const repaired = { RepairedAt: AT, Lost: ["old"], IsAppendOnly: true };
     assert.match(findings(repaired, 2).join(), /^warning: .*Lost: old$/);

@@ -351,6 +351,8 @@ describe("off-site copies", () => {
     it("succeed, and are made once, also after an admin has deleted the expired ones", async () => {
       await copy();
       assert.equal(offsite().status?.isAppendOnly, true);
+      // The state and its marker were there when the sets were chosen.
+      assert.equal(offsite().status?.snapshotCount, 2);
       const first = backupsAmong(world.repository.entries);
       for (const rows of ["second", "third", "fourth"]) {
         world.clock.set(30 * DAY_MS);
