@@ -85,6 +85,8 @@ export type ErrorReason =
   | "no-such-object"
   | "node-is-manager"
   | "node-not-down"
+  /** Volumes were not read within the time for which their tasks may be paused. */
+  | "pause-too-long"
   | "quota-exceeded"
   /** Another service has the site, or the swarm has no proxy. */
   | "site-unavailable"

@@ -1,10 +1,8 @@
 /** The settings that say how long the backups of volumes are kept. */
 import { DEFAULTS } from "../contract/defaults.ts";
-import { DAY_MS, type Counts } from "../lib/keep-by-age.ts";
+import { CHANGE_GRACE_MS, keepsFewer } from "../contract/kept-backups.ts";
+import type { Counts } from "../lib/keep-by-age.ts";
 import type { Cluster, Service, VolumeBackup } from "../proto/generated.ts";
-
-/** For this long after a change of its rule, a service's earlier sets stay. That is time to notice a mistake, also on a weekend. */
-export const CHANGE_GRACE_MS: number = 3 * DAY_MS;
 
 type Rule = VolumeBackup | null | undefined;
 
@@ -13,16 +11,14 @@ export function countsOf({ keep, keepDaily, keepWeekly, keepMonthly }: VolumeBac
   return { last, daily: keepDaily, weekly: keepWeekly, monthly: keepMonthly };
 }
 
-/** Whether any count of `rule` is below that of `old`. */
-export function keepsFewer(rule: VolumeBackup, old: VolumeBackup): boolean {
-  const [now, before] = [countsOf(rule), countsOf(old)];
-  return (["last", "daily", "weekly", "monthly"] as const).some((one) => now[one] < before[one]);
-}
-
 /** Whether sets may go sooner under `rule`. Another schedule may make them faster. */
 export function mayExpireSooner(rule: Rule, old: Rule): boolean {
   if (!rule || !old) return Boolean(rule) !== Boolean(old);
-  return rule.cron !== old.cron || rule.timeZone !== old.timeZone || keepsFewer(rule, old);
+  return (
+    rule.cron !== old.cron ||
+    rule.timeZone !== old.timeZone ||
+    keepsFewer(countsOf(rule), countsOf(old))
+  );
 }
 
 /** `service` as the successor of `stored`. */
@@ -39,10 +35,13 @@ export function withRuleChangeNoted(
 /** Sets from before this time were made under another rule, or by an earlier service with this name or data. */
 export function ruleChangedAtMs(
   { backupRuleChangedAtMs, meta, spec }: Service,
-  cluster?: Cluster,
+  cluster: Cluster | undefined,
+  nowMs: number,
 ): number {
   const ofSwarmMs = spec?.volumeBackup ? 0 : (cluster?.backupRuleChangedAtMs ?? 0);
-  return Math.max(backupRuleChangedAtMs, ofSwarmMs, meta?.createdAtMs ?? 0);
+  const times = [backupRuleChangedAtMs, ofSwarmMs, meta?.createdAtMs ?? 0];
+  // A time from a clock that was far ahead must not hide a real change.
+  return Math.max(0, ...times.filter((ms) => ms - nowMs < CHANGE_GRACE_MS));
 }
 
 /** How old an off-site copy must be before it expires. */

@@ -1,8 +1,9 @@
 /** What the API adds and says when a service is written, so that its data is protected as its user expects. */
 import { COMPOSE_LABEL, DATA_LABEL } from "../../contract/api/labels.ts";
 import { isDeclaredData, isSystemPath, mayHoldData } from "../../contract/bind-mount.ts";
-import { DAY_MS } from "../../lib/keep-by-age.ts";
-import { CHANGE_GRACE_MS, countsOf, keepsFewer } from "../../model/backup-retention.ts";
+import { deletionNotice } from "../../contract/kept-backups.ts";
+import { countsOf } from "../../model/backup-retention.ts";
+import { backupRuleOf } from "../../model/backup-schedule.ts";
 import { hasWaitPolicy } from "../../model/data/volume-policy.ts";
 import { labelOf } from "../../model/owner.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
@@ -10,9 +11,10 @@ import { allOf } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import {
   MountType,
+  type Cluster,
   type Mount,
+  type Service,
   type ServiceSpec,
-  type VolumeBackup,
 } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 
@@ -51,23 +53,29 @@ function excludedMounts(spec: ServiceSpec | null): readonly Mount[] {
   );
 }
 
-function countsText(rule: VolumeBackup): string {
-  const { last, ...byAge } = countsOf(rule);
-  const more = Object.entries(byAge).flatMap(([name, count]) => (count ? `${count} ${name}` : []));
-  return [`the last ${last}`, ...more].join(", ");
-}
-
 /** Says what an update or rollback that keeps fewer backups will delete. */
 export function retentionWarnings(
   spec: ServiceSpec | null,
-  stored: ServiceSpec | null,
+  stored: Service,
+  cluster?: Cluster,
 ): readonly string[] {
-  const [rule, old] = [spec?.volumeBackup, stored?.volumeBackup];
-  if (!rule || !old || !keepsFewer(rule, old)) return [];
-  return [
-    `service ${spec?.annotations?.name}: of its backups, all but ${countsText(rule)} will be deleted (it kept ${countsText(old)}). ` +
-      `Earlier sets have a grace of ${CHANGE_GRACE_MS / DAY_MS} days, in which you can undo this. To see them: swarm volume backups`,
-  ];
+  const [rule, old] = [backupRuleOf({ ...stored, spec }, cluster), backupRuleOf(stored, cluster)];
+  const mayHaveSets = stored.spec?.volumeBackup || stored.backupStatus;
+  const notice = rule && mayHaveSets ? deletionNotice(countsOf(rule), old && countsOf(old)) : "";
+  return notice ? [`service ${spec?.annotations?.name}: of its backups, ${notice}`] : [];
+}
+
+/** {@link retentionWarnings}, with the swarm's rule if the service comes under it or leaves it. */
+export async function readRetentionWarnings(
+  request: ApiRequest,
+  spec: ServiceSpec | null,
+  stored: Service,
+): Promise<readonly string[]> {
+  const isUnset = (one: ServiceSpec | null): boolean => !one?.volumeBackup && !one?.needsNoBackup;
+  if (isUnset(spec) === isUnset(stored.spec)) return retentionWarnings(spec, stored);
+  const { consistency, call } = request;
+  const { cluster } = await request.control().getCluster({ consistency }, call);
+  return retentionWarnings(spec, stored, cluster ?? undefined);
 }
 
 /** Warns where the policy `wait` does not cover a new mount, where it overrules the service's label, and where a label ends backups. */

@@ -29,7 +29,7 @@ import { revisionsJson } from "../translate/revision.ts";
 import { readImported, serviceJson } from "../translate/service.ts";
 import { can, knownBody } from "../version-changes.ts";
 import { mustAddNoDatabaseReplica, mustStartBesideNoRun } from "./database-servers.ts";
-import { dataWarnings, retentionWarnings, withComposeWait } from "./service-data.ts";
+import { dataWarnings, readRetentionWarnings, withComposeWait } from "./service-data.ts";
 import { withOwner } from "../access/ownership.ts";
 import { withFreeNames, type WarnedSpec } from "../access/reach.ts";
 import { omittedLabels } from "../../contract/options/labels.ts";
@@ -244,7 +244,8 @@ export async function readUpdate(
     throw badRequest("a one-off run cannot be updated, or its command would run twice");
   // Without a spec, a manager that does not know revisions refuses the update.
   const read = back.rollbackTo ? null : readSpec(request, stored);
-  const { id, spec: had } = stored ?? (await findService(request, param(request, "id")));
+  const found = stored ?? (await findService(request, param(request, "id")));
+  const { id, spec: had } = found;
   const isUpdate = back.rollback === UpdateServiceRequestRollback.NONE;
   const given = read && isUpdate ? await admit(request, read, had) : read;
   const spec = given?.spec ?? null;
@@ -258,7 +259,11 @@ export async function readUpdate(
   const registryAuthFromPrevious = authFrom === "previous-spec";
   const target = skipsRun ? { rollbackWithoutRunTo: back.rollbackTo } : back;
   const fields = { id, version, spec, ...target, registryAuthFromPrevious, retry, startAgain };
-  const warnings = [...(given?.warnings ?? []), ...taken, ...retentionWarnings(result, had)];
+  const warnings = [
+    ...(given?.warnings ?? []),
+    ...taken,
+    ...(await readRetentionWarnings(request, result, found)),
+  ];
   return { message: make("UpdateServiceRequest", fields), warnings };
 }
 

@@ -3,8 +3,34 @@ import { oldKeyAdvice, readUnlockKey, unlockAdvice } from "../verbs/unlock-key.t
 import { apiOf, givenFlags, UsageError, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addSwarmFlags, applySwarmFlags, type SwarmFlags } from "../flags/swarm.ts";
-import { send } from "../../client/api.ts";
+import { send, type Api } from "../../client/api.ts";
+import type { SwarmSpec } from "../../contract/api/types.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
+import { countsText, deletionNotice } from "../../contract/kept-backups.ts";
+import type { Counts } from "../../lib/keep-by-age.ts";
 import { serviceName } from "../../client/views/swarm.ts";
+
+/** How many backups the swarm's schedule keeps; undefined if there is none. */
+function keptCounts({ Labels }: SwarmSpec): Counts | undefined {
+  if (!Labels?.["skep.backup.schedule"]) return undefined;
+  const count = (suffix: string): number => Number(Labels[`skep.backup.keep${suffix}`] ?? 0);
+  const last = count("") || DEFAULTS.volumeBackupsKept;
+  return { last, daily: count("-daily"), weekly: count("-weekly"), monthly: count("-monthly") };
+}
+
+/** What the change of the swarm's spec means for the backups that exist; empty if nothing. */
+async function retentionNotice(api: Api, spec: SwarmSpec, before: SwarmSpec): Promise<string> {
+  const [counts, old] = [keptCounts(spec), keptCounts(before)];
+  if (!counts)
+    return old
+      ? `The numbers of backups to keep (${countsText(old)}) are cleared too. Give them again with the next --backup-schedule.\n`
+      : "";
+  const notice = deletionNotice(counts, old);
+  const names = (notice === "" ? [] : await send(api, "GET /services"))
+    .filter(({ BackupCoverage, BackupStatus }) => BackupCoverage?.Schedule && BackupStatus)
+    .map(serviceName);
+  return names.length > 0 ? `Warning: of the backups of ${names.join(", ")}, ${notice}\n` : "";
+}
 
 export function addUpdate(command: SwarmCommand, context: Context): void {
   addSwarmFlags(command).action(
@@ -15,7 +41,8 @@ export function addUpdate(command: SwarmCommand, context: Context): void {
       const old = flags.autolock === false ? await readUnlockKey(api) : "";
       const isEnding = flags.backupSchedule === "";
       const before = isEnding ? await send(api, "GET /services") : [];
-      await updateSwarm(api, (spec) => applySwarmFlags(spec, flags), context);
+      let replaced: SwarmSpec | undefined;
+      await updateSwarm(api, (spec) => applySwarmFlags((replaced = spec), flags), context);
       if ("offsiteMinAge" in flags)
         context.err.write(
           "From the next off-site copy on, older copies are deleted unless their service keeps them. To see which: swarm volume backups\n",
@@ -28,6 +55,8 @@ export function addUpdate(command: SwarmCommand, context: Context): void {
         context.err.write(
           `Warning: the swarm no longer backs up the volumes of ${ended.join(", ")}. The backups that were made stay.\n`,
         );
+      if (replaced)
+        context.err.write(await retentionNotice(api, applySwarmFlags(replaced, flags), replaced));
       context.err.write(await oldKeyAdvice(api, old));
       if (flags.autolock) context.out.write(unlockAdvice(await readUnlockKey(api)));
     },

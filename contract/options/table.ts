@@ -554,7 +554,7 @@ export const SWARM_OPTIONS: OptionTable = {
     field: "volumeBackup.keep",
     type: values.count(1, 9999),
     flag: "backup-keep",
-    help: "Number of latest backups to keep, 7 by default",
+    help: "Number of latest backups of volumes to keep, 7 by default",
     needs: "skep.backup.schedule",
   },
   "skep.backup.keep-daily": {

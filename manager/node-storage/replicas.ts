@@ -109,9 +109,10 @@ function warnIfBelowMinimum(modules: DataModules, tasks: readonly Task[], client
     client.report({ step: "warning", message: `--force goes on although ${limit}` });
 }
 
-/** Whether the task's orchestrator knows holds. A global service has one at a time, for one node. */
+/** Whether the task's orchestrator knows holds. A global service has one at a time, for one node. A one-off run cannot begin again. */
 export function canBeHeld({ view, heldBack }: Store, { serviceId }: Task): boolean {
-  const mode = view.service.get(serviceId)?.spec?.mode;
+  const service = view.service.get(serviceId);
+  const mode = service?.isOneOff ? undefined : service?.spec?.mode;
   return mode === "replicated" || (mode === "global" && !heldBack.has(SWARM_BACKUP_FIELD));
 }
 

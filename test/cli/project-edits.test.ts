@@ -818,6 +818,26 @@ describe("an edit of a project", function () {
       assert.doesNotMatch(await rig.swarm("service inspect shop_worker"), /BackupCoverage/);
     });
 
+    it("says what a change of the swarm's schedule deletes", async () => {
+      await rig.up(db());
+      const update = (flags: string) => rig.swarm(`update ${flags}`);
+      try {
+        await update("--backup-schedule @daily --backup-keep-monthly 12");
+        await rig.markBackedUp("shop_db");
+        await eventually("the schedule covers it", async () =>
+          (await rig.swarm("service inspect shop_db")).includes("SavedWith"),
+        );
+        assert.doesNotMatch(await update("--backup-keep 8"), /deleted/);
+        assert.match(await update("--backup-keep 1"), /of shop_db, all but the last 1, 12 monthly/);
+        assert.match(await update("--backup-schedule="), /\(the last 1, 12 monthly\) are cleared/);
+        assert.match(await update("--backup-schedule @daily"), /last 7 will be .*it kept all/);
+        const own = `--label-add ${SCHEDULE}=@daily --label-add skep.backup.keep=1`;
+        assert.match(await rig.swarm(`service update -d ${own} shop_db`), /it kept the last 7/);
+      } finally {
+        await update("--backup-schedule=");
+      }
+    });
+
     it("says that a shared volume loses its backups with the service that had the schedule", async () => {
       const worker = web("worker", 'volumes: ["./data:/data"]');
       await rig.up(db() + worker);

@@ -85,6 +85,12 @@ export async function openProjectRig() {
       cluster.volumes = [...cluster.volumes!, make("NodeVolume", { volume, record, labels })];
       await cluster.store.update((tx) => tx.create("volumeCopy", record));
     },
+    markBackedUp: (name: string): Promise<void> =>
+      cluster.store.update((tx) => {
+        const [service] = tx.view.service.named(name);
+        const backupStatus = make("BackupStatus", { triedAtMs: 1, madeAtMs: 1 });
+        tx.update("service", { ...service!, backupStatus });
+      }),
     /** `level code` of the doctor's findings about stacks. */
     async findings(): Promise<readonly string[]> {
       const { Findings } = await send(admin, "GET /skep/v1/health");

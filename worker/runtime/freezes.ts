@@ -76,8 +76,8 @@ export function notesIn<T>(dir: string): readonly (readonly [string, T])[] {
 const cloneDir = (id: string, { path }: Volume): string => join(dirname(path), `skep-clone-${id}`);
 
 function tooLong({ limitNs }: FreezeWork): SwarmError {
-  const text = `the volumes were not read within the ${briefDuration(limitNs)} for which the task may be paused, so it was resumed. Raise skep.backup.pause-limit, keep the volumes on XFS or Btrfs, which can clone them, or use skep.backup.stop or a dump instead`;
-  return new SwarmError("deadline", text);
+  const text = `the volumes were not read within the ${briefDuration(limitNs)} for which the task may be paused, so it was resumed. Raise skep.backup.pause-limit, keep the volumes on XFS or Btrfs, which can clone them, or use skep.backup.stop or a dump instead. For the swarm's schedule, the limit is set by swarm update --backup-pause-limit`;
+  return new SwarmError("deadline", text, { details: { reason: "pause-too-long" } });
 }
 
 export class Freezes {

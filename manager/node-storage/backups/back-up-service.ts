@@ -14,12 +14,15 @@ import { warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { untilConfirmed } from "../records/until-confirmed.ts";
 import { TEXT_CHARS_MAX, withWarning, type Attempt } from "./attempt.ts";
-import type { Scheduled } from "./back-up.ts";
+import { StillStarting, type Scheduled } from "./back-up.ts";
 import { readCatalog } from "./catalog.ts";
 import { underAllNames } from "./former-names.ts";
 import { hasEnded } from "./operation-table.ts";
 import { Coverage, ruleOf, type ReplicaVolumes } from "../../store/backup-coverage.ts";
 import { ScheduledSet } from "./store-set.ts";
+
+/** For this long, a backup waits for a replica that is starting. After that, each try counts as a failed attempt. */
+const STARTING_WAIT_MS = 15 * 60_000;
 
 export interface SwarmState {
   readonly backUp: (signal: AbortSignal) => Promise<AsyncIterable<Uint8Array>>;
@@ -128,7 +131,9 @@ export async function backUpService(
       }
     } catch (error) {
       attempt.signal.throwIfAborted();
-      failures.push(error);
+      const isStuck =
+        error instanceof StillStarting && triedAtMs - operation.dueAtMs > STARTING_WAIT_MS;
+      failures.push(isStuck ? failedPrecondition(error.message) : error);
     }
   }
   const failure = failures.find((error) => !(error instanceof Busy)) ?? failures[0];

@@ -34,6 +34,7 @@ import { mustSupportPause, PausedReplicas } from "./paused-replicas.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 import { archiveOf, tarOf, type Source } from "./transfer.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
+import { LateWriters } from "./late-writers.ts";
 import { meansFor, writersOf } from "./writers.ts";
 
 /** The schedule that requests a backup. That of a service has rights only over its own service. */
@@ -52,6 +53,9 @@ export interface BackupOptions
   readonly scheduled?: Scheduled;
   readonly commandTaskIds?: UserVolumeWork["commandTaskIds"];
 }
+
+/** A replica is not ready, which unlike other causes of {@link Busy} may never end. */
+export class StillStarting extends Busy {}
 
 /** The backup of volumes on one node, with one command and one stop or pause for all of them. */
 export class Backup {
@@ -115,16 +119,23 @@ export class Backup {
     });
     // 2. Stop or pause once for all volumes, so that they are from one moment. If a later step throws, the disposal of
     // `paused` and `stopped` lets the replicas run again.
-    await stopped.stop(stop ? own : []);
     const started = own.filter((task) => stateOf(task) >= TaskState.STARTING);
+    using late = scheduled?.isOfSwarm
+      ? new LateWriters(modules, this.#volumes, stop ? own : started)
+      : undefined;
+    await stopped.stop(stop ? own : []);
     const freezeId = await paused.pause(pause ? started : [], this.#volumes, pauseLimitNs);
     // A command is how users get a dump, which is consistent whatever the other files do.
     const isStopped = stop && (!scheduled?.isOfSwarm || own.length > 0);
     const isLive = !isStopped && freezeId === undefined && (pause || !hasDump);
     // 3. Read. Where nothing keeps the files consistent, changes during the read lead to a warning.
     const before = isLive ? await this.#fingerprints() : [];
+    // Nothing writes to a clone once it is made.
+    const isCloned = freezeId !== undefined && !paused.isPaused;
+    if (isCloned) late?.mustBeNone();
     for (const source of sources) await read({ ...source, freezeId });
     if (isLive) await this.#warnOfChanges(before);
+    else if (!isCloned) late?.mustBeNone();
     this.isRead = true;
     await paused.resume();
     await stopped.start();
@@ -144,7 +155,7 @@ export class Backup {
     const starting = this.#held().find((task) => stateOf(task) === TaskState.STARTING);
     if (!starting) return;
     const text = `${replicaName(starting)} is still starting: try again when it is ready`;
-    throw new Busy("failed-precondition", text);
+    throw new StillStarting("failed-precondition", text);
   }
 
   /** One for each volume; empty if its node is too old. */

@@ -9,7 +9,7 @@ import {
 } from "../../../lib/keep-by-age.ts";
 import { ID_PRECISION_MS } from "../../../contract/backup-id.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { CHANGE_GRACE_MS } from "../../../model/backup-retention.ts";
+import { CHANGE_GRACE_MS } from "../../../contract/kept-backups.ts";
 
 /** A backup, however many nodes have its file. */
 export interface Dated {

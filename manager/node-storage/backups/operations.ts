@@ -27,6 +27,8 @@ const MINUTE_MS = 60_000;
 const ATTEMPT_HOURS_MAX = 12;
 /** With the delays below, an operation is given up after about three hours. */
 const ATTEMPTS_MAX = 10;
+/** Each of these attempts pauses a service for the whole limit, and the volume will hardly be read faster next time. */
+const LONG_PAUSE_ATTEMPTS_MAX = 2;
 /** A recovery replaces data. Hours later, its node may have come back, and be away for a mere reboot. */
 const RECOVERY_ATTEMPTS_MAX = 3;
 /** Counting attempts does not bound the time, because the swarm may be without a leader in between. */
@@ -349,6 +351,7 @@ function afterAttempt(
     isDone ||
     isStream(operation) ||
     attempts >= (operation.recovery ? RECOVERY_ATTEMPTS_MAX : ATTEMPTS_MAX) ||
+    (hasReason(failure.error, "pause-too-long") && attempts >= LONG_PAUSE_ATTEMPTS_MAX) ||
     hasReason(failure.error, "drill-failed") ||
     isSwarmError(failure.error, "denied", "cancelled")
   )

@@ -38,6 +38,10 @@ export class PausedReplicas implements Disposable {
     this.#session = linked(client.signal);
   }
 
+  get isPaused(): boolean {
+    return this.#tasks.length > 0;
+  }
+
   /**
    * Fixes `volumes` at one moment. Returns the id under which they are read; undefined without `tasks`.
    * @param limitNs 0 = the default

@@ -4,22 +4,15 @@ import { groupBy } from "../../../lib/group-by.ts";
 import { countsOf, ruleChangedAtMs } from "../../../model/backup-retention.ts";
 import { completeAmong, setOf, volumeOf } from "../../../model/backup-sets.ts";
 import { hasLostData } from "../../../model/data/copy-state.ts";
-import { newestOf } from "../../../model/newest-task.ts";
 import {
   claimantsOf,
   leftClaims,
   volumeKey,
   type Replica,
 } from "../../../model/data/volume-copies.ts";
-import {
-  TaskState,
-  type Service,
-  type StoredBackup,
-  type VolumeBackup,
-  type VolumeCopy,
-} from "../../../proto/generated.ts";
-import { slotKey } from "../../store/schema.ts";
+import type { Service, StoredBackup, VolumeBackup, VolumeCopy } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
+import { mayBeLastSound } from "./doubted-sets.ts";
 import { keptOf, type Dated, type Policy } from "./kept-sets.ts";
 import { ruleOf } from "../../store/backup-coverage.ts";
 
@@ -68,34 +61,6 @@ export interface Retention extends Policy {
   readonly latestMs?: number;
 }
 
-/** For this long after a task has failed, its replica counts as failing. */
-const FAILING_MS = 15 * 60_000;
-
-/** Whether the replica keeps failing, or has failed for good. */
-function isFailing(view: StoreView, service: Service, slot: number, nowMs: number): boolean {
-  const tasks = [...view.task.by("slot", slotKey({ serviceId: service.id, slot, nodeId: "" }))];
-  const newest = newestOf(tasks);
-  return tasks.some(
-    (task) =>
-      task.status?.state === TaskState.FAILED &&
-      (task === newest || nowMs - task.status.timestampMs < FAILING_MS),
-  );
-}
-
-/** Newer sets may hold damaged data. So the last that has passed a drill stays, and all stay while their replica fails. */
-function mayBeLastSound(
-  view: StoreView,
-  service: Service,
-  file: StoredBackup,
-  nowMs: number,
-): boolean {
-  const name = parseBackupId(file.id);
-  if (!name) return false;
-  if (service.spec?.volumeBackup?.check && service.drillStatus?.passedSets.includes(setOf(file)))
-    return true;
-  return service.spec?.mode === "replicated" && isFailing(view, service, Number(name.slot), nowMs);
-}
-
 /** The retention of a service with this rule, when `made` is its latest set. */
 export function retentionOf(
   view: StoreView,
@@ -115,7 +80,7 @@ export function retentionOf(
   const isKept = (file: StoredBackup): boolean => mayBeLastSound(view, service, file, nowMs);
   const policy = { counts: countsOf(rule), timeZone: rule.timeZone, minAgeMs: 0, nowMs };
   const [cluster] = view.cluster.all();
-  return { ...policy, changedAtMs: ruleChangedAtMs(service, cluster), made, lostOn, isKept };
+  return { ...policy, changedAtMs: ruleChangedAtMs(service, cluster, nowMs), made, lostOn, isKept };
 }
 
 /** The replica and the volume of a backup. */

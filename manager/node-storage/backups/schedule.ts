@@ -39,7 +39,8 @@ export function* dueBackups(
     const last = latest.get(service.id);
     if (!rule || last?.phase === Phase.RUNNING) return false;
     // One that waits for its turn keeps its place, or the last in a long queue would never get there.
-    if (!isOwn && last?.phase === Phase.WAITING && last.attempts === 0) return false;
+    if (!isOwn && last?.phase === Phase.WAITING && last.attempts === 0 && last.error === "")
+      return false;
     const lastMs = last?.dueAtMs ?? service.backupStatus?.triedAtMs;
     if (!isDue({ rule, lastMs, setAtMs: coverage.setAtMs(service) }, clock.now())) return false;
     // One that was created stopped has no data yet, and most services that the swarm's schedule applies to never have any.

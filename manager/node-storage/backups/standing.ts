@@ -1,6 +1,6 @@
 /** How the backups in one place stand when no set has just been made: on the nodes, or off-site. Changes nothing. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
-import { parseBackupId } from "../../../contract/backup-id.ts";
+import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { completeAmong } from "../../../model/backup-sets.ts";
 import { namesOf } from "../../../model/former-names.ts";
@@ -12,6 +12,7 @@ import {
   expired,
   judged,
   latestPlausibleMs,
+  madeAtMs,
   newestFirst,
   retentionOf,
   type Retention,
@@ -43,7 +44,10 @@ export function* retentionsIn(
     if (!service || !rule) continue;
     // A clock that is behind must not take the latest set for the oldest.
     const latestMs = latestPlausibleMs(view, [service], nowMs);
-    const byVolume = groupBy(newestFirst(completeAmong(current), latestMs), directoryOf);
+    // Only a set that this service has made replaces others. Earlier ones are of a removed service, perhaps another team's.
+    const sinceMs = (service.meta?.createdAtMs ?? 0) - ID_PRECISION_MS;
+    const itsOwn = completeAmong(current).filter((file) => madeAtMs(file) > sinceMs);
+    const byVolume = groupBy(newestFirst(itsOwn, latestMs), directoryOf);
     const made = [...byVolume.values()].map(([newest]) => newest);
     const own = ownNamesOf(view, service).flatMap((one) => byName.get(one) ?? []);
     yield [own, { ...retentionOf(view, service, rule, made, nowMs), minAgeMs, latestMs }];

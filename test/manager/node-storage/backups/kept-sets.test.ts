@@ -3,10 +3,11 @@ import fc from "fast-check";
 import { retentionWarnings } from "../../../../api/routes/service-data.ts";
 import { DAY_MS, HOUR_MS } from "../../../../lib/keep-by-age.ts";
 import { keptOf, type Dated } from "../../../../manager/node-storage/backups/kept-sets.ts";
-import { CHANGE_GRACE_MS, countsOf, ruleChangedAtMs } from "../../../../model/backup-retention.ts";
+import { CHANGE_GRACE_MS } from "../../../../contract/kept-backups.ts";
+import { countsOf, ruleChangedAtMs } from "../../../../model/backup-retention.ts";
 import { withScheduleNoted } from "../../../../model/backup-schedule.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
-import type { VolumeBackup } from "../../../../proto/generated.ts";
+import type { ServiceSpec, VolumeBackup } from "../../../../proto/generated.ts";
 
 const NIGHTLY = { cron: "0 3 * * *", keep: 3, keepWeekly: 4 };
 
@@ -34,7 +35,7 @@ class Sets {
     const kept = keptOf(all, {
       counts: countsOf(this.service.spec!.volumeBackup!),
       timeZone: "",
-      changedAtMs: ruleChangedAtMs(this.service),
+      changedAtMs: ruleChangedAtMs(this.service, undefined, nowMs),
       minAgeMs: this.#minAgeMs,
       nowMs,
     });
@@ -124,9 +125,32 @@ describe("the sets that are kept", () => {
   it("are named when an update keeps fewer", () => {
     const [before, after] = [specOf(NIGHTLY), specOf({ ...NIGHTLY, keepWeekly: 0 })];
     assert.match(
-      retentionWarnings(after, before).join(),
+      retentionWarnings(after, make("Service", { spec: before })).join(),
       /^service db: .* all but the last 3 will be deleted \(it kept the last 3, 4 weekly\)/,
     );
-    assert.deepEqual(retentionWarnings(before, after), []);
+    assert.deepEqual(retentionWarnings(before, make("Service", { spec: after })), []);
+  });
+
+  it("are named when a service comes under the swarm's rule, or leaves it", () => {
+    const volumeBackup = make("VolumeBackup", { ...NIGHTLY, keep: 7 });
+    const cluster = make("Cluster", { spec: make("ClusterSpec", { volumeBackup }) });
+    const backupStatus = make("BackupStatus", { madeAtMs: 1 });
+    const said = (from: ServiceSpec, to: ServiceSpec) =>
+      retentionWarnings(to, make("Service", { spec: from, backupStatus }), cluster).join();
+    const unset = specOf(null);
+    assert.match(said(unset, specOf(NIGHTLY)), /it kept the last 7, 4 weekly/);
+    assert.match(said(specOf({ ...NIGHTLY, keep: 90 }), unset), /it kept the last 90/);
+    assert.match(said({ ...unset, needsNoBackup: true }, unset), /it kept all/);
+    assert.equal(said(specOf(NIGHTLY), unset), "");
+  });
+
+  it("have their grace although the service was created by a clock that was ahead", () => {
+    const sets = new Sets();
+    const earlier = sets.all;
+    const meta = make("Meta", { createdAtMs: sets.nowMs + 365 * DAY_MS });
+    sets.service = { ...sets.service, meta };
+    sets.update(EVERY_MINUTE);
+    sets.backUp(60_000);
+    assert.deepEqual(sets.lostOf(earlier), []);
   });
 });

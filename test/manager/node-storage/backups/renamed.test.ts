@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { forgetStacks, KEPT_MS_MIN } from "../../../../manager/node-storage/forget-stacks.ts";
-import { CHANGE_GRACE_MS } from "../../../../model/backup-retention.ts";
+import { CHANGE_GRACE_MS } from "../../../../contract/kept-backups.ts";
 import { withLabel } from "../../../../model/owner.ts";
 import { make } from "../../../../proto/codec.ts";
 import { BackupWorld } from "./backup-world.ts";

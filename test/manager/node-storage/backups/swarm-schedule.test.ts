@@ -8,6 +8,9 @@ import { hasEnded as isOver } from "../../../../manager/node-storage/backups/ope
 import { recoverNode } from "../../../../manager/node-storage/backups/recover.ts";
 import { dueBackups } from "../../../../manager/node-storage/backups/schedule.ts";
 import { Coverage } from "../../../../manager/store/backup-coverage.ts";
+import { expiredCopies } from "../../../../manager/node-storage/offsite/plan.ts";
+import { backupId } from "../../../../contract/backup-id.ts";
+import { SwarmError } from "../../../../lib/errors.ts";
 import { Isolation } from "../../../../manager/store/isolation.ts";
 import { swarmScheduleSetAtMs, withScheduleNoted } from "../../../../model/backup-schedule.ts";
 import { imageVolumeAt } from "../../../../contract/image-volume-at.ts";
@@ -15,12 +18,14 @@ import { make, type Fields } from "../../../../proto/codec.ts";
 import {
   DataOperationPhase as Phase,
   MountType,
+  TaskState,
   type FreezeWork,
   type RestoreOperation,
+  type Service,
   type ServiceSpec,
 } from "../../../../proto/generated.ts";
 import { Volumes } from "../../../../worker/runtime/process/volumes.ts";
-import { aService } from "../../../fakes/objects.ts";
+import { aService, aTask } from "../../../fakes/objects.ts";
 import { BackupWorld } from "./backup-world.ts";
 
 const DAY_MS = 86_400_000;
@@ -274,6 +279,134 @@ describe("the swarm's backup schedule", () => {
     write("w1", "data", "row 2");
     await restore("db");
     assert.equal(world.rowsOn("w1")["data"], "row 1");
+  });
+
+  const change = (name: string, edit: (service: Service) => Fields<Service>) =>
+    world.store.update((tx) => {
+      const service = tx.view.service.resolve(name);
+      tx.update("service", make("Service", { ...service, ...edit(service) }));
+    });
+  const setState = (id: string, state: TaskState) =>
+    world.store.update((tx) => {
+      const status = make("TaskStatus", { state, timestampMs: world.clock.now() });
+      tx.update("task", { ...tx.view.task.resolve(id), status });
+    });
+
+  describe("expires of a set that two services write", () => {
+    const copyOf = (day: number) => {
+      const name = { service: "app", slot: "1", volume: "files", isEncrypted: false };
+      const id = backupId({ ...name, madeAtMs: startMs + day * DAY_MS });
+      const { dataId, runtime } = world.copy("w1", "files");
+      return make("StoredBackup", { id, dataId, runtime, sourceNodeId: "w1", nodeId: "m1" });
+    };
+    let startMs: number;
+    /** The days whose copies have expired a month later. */
+    const gone = () => {
+      const days = [1, 2, 3, 4, 5, 6];
+      const ids = expiredCopies(view(), days.map(copyOf), startMs + 30 * DAY_MS).map(
+        ({ id }) => id,
+      );
+      return days.filter((day) => ids.includes(copyOf(day).id));
+    };
+
+    beforeEach(async () => {
+      for (const name of ["app", "db"]) await add(name, ["files"]);
+      await world.fill("w1", "files", "row 1", "app", "db");
+      startMs = world.clock.now();
+      world.clock.set(2.5 * DAY_MS);
+      assert.deepEqual(gone(), [1, 2, 3, 4]);
+    });
+
+    for (const name of ["app", "db"])
+      it(`only those since ${name} has failed for good`, async () => {
+        const status = make("TaskStatus", {
+          state: TaskState.FAILED,
+          timestampMs: world.clock.now(),
+        });
+        await world.store.update((tx) =>
+          tx.create(
+            "task",
+            aTask("t", tx.view.service.resolve(name), { slot: 1, nodeId: "w1", status }),
+          ),
+        );
+        assert.deepEqual(gone(), [3, 4]);
+      });
+
+    it("only those since the younger one was stopped", async () => {
+      await change("db", ({ spec }) => ({ spec: { ...spec!, stopped: true } }));
+      assert.deepEqual(gone(), [3, 4]);
+    });
+
+    it("none for a later service of the same name", async () => {
+      world.clock.set(5 * DAY_MS);
+      await world.store.update((tx) => tx.remove("service", tx.view.service.resolve("app")));
+      await add("app", ["files"], {
+        volumeBackup: make("VolumeBackup", { cron: "@daily", keep: 1 }),
+      });
+      assert.deepEqual(gone(), []);
+    });
+  });
+
+  it("keeps no set during which another writer has run", async () => {
+    await run({ app: ["files"], proxy: ["files:ro"] });
+    await add("job", ["files"], JOB);
+    let hasRun = false;
+    world.beforeWork = async (_, work) => {
+      if (hasRun || work.kind !== "volume" || running("app").length > 0) return;
+      hasRun = true;
+      await world.start("job", "w1");
+      await setState("job-1", TaskState.COMPLETE);
+    };
+    await assert.rejects(backUp("app"), /job\.\S+ has started while its volumes were read/);
+    assert.deepEqual(saved(), []);
+  });
+
+  it("stops no one-off run", async () => {
+    await add("app", ["files"]);
+    await world.fill("w1", "files", "row 1", "app");
+    await add("import", ["files"]);
+    await change("import", () => ({ isOneOff: true }));
+    await world.start("import", "w1");
+    await backUp("app");
+    assert.deepEqual([saved(), running("import").length], [["app.1/files"], 1]);
+  });
+
+  it("reports a replica that never becomes ready, and does not wait for it without end", async () => {
+    await run({ db: ["data"] });
+    world.fate = { stuckAt: TaskState.STARTING };
+    await setState(running("db")[0]!.id, TaskState.STARTING);
+    await night();
+    await until(() => operations()[0]?.error && operations()[0]?.phase === Phase.WAITING);
+    world.clock.set(16 * 60_000);
+    await world.clock.advance(5_000);
+    await until(() => operations()[0]?.attempts === 1 && operations()[0]?.phase === Phase.WAITING);
+    assert.match(view().service.resolve("db").backupStatus?.error ?? "", /still starting/);
+  });
+
+  it("pauses only twice for a volume that takes too long", async () => {
+    world.runtime = "docker";
+    await run({ db: ["data"] });
+    world.beforeWork = (_, work) => {
+      const details = { reason: "pause-too-long" } as const;
+      if (work.kind === "freeze") throw new SwarmError("deadline", "too long", { details });
+    };
+    const ended = (count: number) =>
+      until(() => operations()[0]?.attempts === count && operations()[0]?.phase !== Phase.RUNNING);
+    await night();
+    await ended(1);
+    await world.clock.advance(30_000);
+    await ended(2);
+    assert.equal(operations()[0]?.phase, Phase.FAILED);
+  });
+
+  it("does not interrupt the update that gives a service an existing volume", async () => {
+    await add("db", ["data"]);
+    await world.fill("w1", "data", "row 1", "db");
+    world.clock.set(3 * DAY_MS);
+    await change("db", ({ spec }) => ({ spec: { ...spec!, stopped: true } }));
+    assert.deepEqual(due(), []);
+    world.clock.set(DAY_MS);
+    assert.deepEqual(due(), ["db"]);
   });
 
   it("saves and recovers a volume that only the image declares", async () => {
