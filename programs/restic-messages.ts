@@ -48,8 +48,13 @@ const DAMAGE = [
   /ciphertext verification failed|invalid data returned|not found in (the )?(repository|index)/,
   /(pack|blob) ID does not match|hash of data does not match|unexpected pack id|wrong hash/i,
   /pack \w+: (does not exist|unexpected file size)/,
-  /ReadFull\(<data\/.*(no such file|not exist|too short|unexpected EOF)/,
+  /ReadFull\(<data\/.*(no such file|not exist|too short)/,
 ];
+/** A prune causes these in a reader without a lock, and a broken connection causes the last. Only a check can confirm them. */
+const DOUBTFUL =
+  /not found in (the )?(repository|index)|ReadFull\(<data\/(?<pack>\w+).*(no such file|not exist|too short|unexpected EOF)/;
+/** A lock may be read while it is half written. */
+const LOCK = /<lock\//;
 const PACK = /(?:pack|want) ([0-9a-f]{64})/;
 const REFUSAL =
   /Remove\(<snapshot\/\w+>\).*(\(40[13]\)|forbidden|denied|not permitted|unauthorized|not authorized)/i;
@@ -63,6 +68,8 @@ export class Signs {
   /** The first line that shows damage; empty if none does. */
   damage = "";
   readonly damagedPacks: Set<string> = new Set();
+  /** The first line that may show missing data, and the beginning of the pack's ID if it has one. */
+  doubt: { readonly line: string; readonly pack: string } | undefined;
   /** The storage has forbidden to delete a snapshot, as opposed to failing at it. */
   refusesDeletion = false;
   /** The first line about a snapshot that a list leaves out. */
@@ -72,7 +79,10 @@ export class Signs {
     const quoted = (): string => causeIn(line).slice(0, QUOTED_CHARS_MAX / 2);
     this.refusesDeletion ||= REFUSAL.test(line);
     if (SKIPPED.test(line)) this.skipped ||= quoted();
-    if (RETRY.test(line) || !DAMAGE.some((pattern) => pattern.test(line))) return;
+    if (RETRY.test(line) || LOCK.test(line)) return;
+    const doubtful = DOUBTFUL.exec(line);
+    if (doubtful) this.doubt ??= { line: quoted(), pack: doubtful.groups?.["pack"] ?? "" };
+    if (!DAMAGE.some((pattern) => pattern.test(line))) return;
     this.damage ||= quoted();
     const [, pack] = PACK.exec(line) ?? [];
     if (pack && this.damagedPacks.size < PACKS_MAX) this.damagedPacks.add(pack);

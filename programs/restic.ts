@@ -110,7 +110,7 @@ async function ended(program: Run): Promise<void> {
   throw failedPrecondition(`restic failed: ${causeIn(program.messages()) || "it was killed"}`);
 }
 
-function damaged({ damage }: Signs): SwarmError {
+function damaged({ damage }: Pick<Signs, "damage">): SwarmError {
   return invalid(`the off-site repository is damaged: ${damage}`);
 }
 
@@ -210,7 +210,7 @@ export class Restic implements Repository {
     program.child.stdin?.end();
     try {
       yield* program.child.stdout as Readable;
-      await ended(program);
+      await this.#dumpEnded(program, signal);
     } finally {
       program.stop(new SwarmError("cancelled", "its output is no longer needed"));
     }
@@ -272,7 +272,7 @@ export class Restic implements Repository {
     const program = this.#start(args, { signal });
     program.child.stdout?.resume();
     try {
-      await ended(program);
+      await this.#dumpEnded(program, signal);
       return true;
     } catch (error) {
       if (isSwarmError(error, "invalid")) return false;
@@ -312,6 +312,28 @@ export class Restic implements Repository {
       await this.#runLocking(["repair", "packs", "--quiet", ...packs], { signal, cwd });
     } finally {
       await rm(cwd, { recursive: true, force: true });
+    }
+  }
+
+  /** Data that a dump misses counts as damage only if a new restic, with the present index, misses it too. */
+  async #dumpEnded(program: Run, signal: AbortSignal): Promise<void> {
+    try {
+      await ended(program);
+    } catch (error) {
+      const { doubt } = program.signs;
+      if (!doubt || signal.aborted) throw error;
+      const { damage, damagedPacks } = await this.#examine(
+        ["check", "--quiet", "--no-lock"],
+        signal,
+      );
+      const isConfirmed =
+        doubt.pack === ""
+          ? damage !== ""
+          : [...damagedPacks].some((id) => id.startsWith(doubt.pack));
+      if (isConfirmed) throw damaged({ damage: doubt.line });
+      throw failedPrecondition(
+        `restic could not read data that the repository has, perhaps because of a prune or a broken connection (${doubt.line}). Next: try again`,
+      );
     }
   }
 

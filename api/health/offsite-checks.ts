@@ -35,7 +35,7 @@ function damageFindings(
     const which = Unreadable.length > 0 ? `. Unreadable: ${named(Unreadable)}` : "";
     const advice = IsAppendOnly
       ? 'Skep cannot repair an append-only repository. On a machine that may delete there, run "restic check --read-data" and the repair that it names, and then copy again'
-      : 'Skep repairs what the nodes still have. Remove what stays unreadable with "swarm volume backups rm --node off-site" or "restic forget". Restic before 0.17 cannot repair all damage';
+      : 'If the managers have restic before 0.17, install a later one first. Skep then repairs what the nodes still have. Remove what stays unreadable with "swarm volume backups rm --node off-site" or "restic forget"';
     const cause = "the off-site repository is damaged, so some backups may not restore";
     return [
       {

@@ -146,6 +146,30 @@ describe("restic", () => {
     });
   });
 
+  for (const cause of ["no such file or directory", "unexpected EOF"])
+    it(`takes "${cause}" for damage only if a check names the pack`, async () => {
+      const restic = standIn(`case $1 in
+        check) cat found >&2; test ! -s found ;;
+        *) echo "ReadFull(<data/abab>): ${cause}" >&2; exit 1 ;; esac`);
+      const saved = { id: "a", file: "f" };
+      const read = () => Readable.from(restic.read(saved, signal)).toArray();
+      for (const found of ["", `pack ${"cd".repeat(32)}: does not exist`]) {
+        fs.writeFileSync(join(dir, "found"), found);
+        await assert.rejects(restic.isIntact(saved, signal), /Next: try again/);
+        await assert.rejects(read(), { code: "failed-precondition" });
+      }
+      fs.writeFileSync(join(dir, "found"), `pack ${"ab".repeat(32)}: unexpected file size`);
+      assert.equal(await restic.isIntact(saved, signal), false);
+      await assert.rejects(read(), { code: "invalid" });
+    });
+
+  it("does not take a half-written lock for damage", async () => {
+    const restic = standIn(
+      `[ $1 = unlock ] && exit; echo "load <lock/ab>: invalid data returned" >&2; exit 1`,
+    );
+    await assert.rejects(restic.check({ number: 1, count: 1 }, signal), /restic failed/);
+  });
+
   it("can print and remove its lock when it is stopped", async () => {
     const restic = standIn(`trap 'echo bye >&2 && echo done >cleaned; exit 130' INT
       case $1 in forget) echo "Remove(<snapshot/abc>) failed: denied" >&2; while :; do sleep 0.01; done; esac`);

@@ -12,7 +12,7 @@ import { decidedBy } from "../../store/asker.ts";
 import type { Store } from "../../store/store.ts";
 import type { DataModules } from "../modules.ts";
 import { inheritanceOf, visibleTo } from "./inheritance.ts";
-import { noteStatus } from "./status.ts";
+import { noteStatus, UNREADABLE_MAX } from "./status.ts";
 
 /** In place of a node's ID and name. No node has this ID. */
 export const OFFSITE = "off-site";
@@ -158,6 +158,18 @@ export async function listCopies(
   );
 }
 
+/** The archive that a copy holds. Throws `invalid` if it is damaged. */
+export function archiveOf(
+  repository: Repository,
+  file: StoredBackup,
+  signal: AbortSignal,
+): AsyncIterable<Uint8Array> {
+  const origin = { volume: volumeOf(file), dataId: file.dataId };
+  return file.isTreeCopy
+    ? treeArchive(repository, file.snapshotId, origin, signal)
+    : repository.read({ id: file.snapshotId, file: fileNameOf(file) }, signal);
+}
+
 /** Throws `invalid` if the copy is damaged. That is a finding from then on, and the next run repairs it. */
 export async function* readCopy(
   modules: DataModules,
@@ -166,14 +178,10 @@ export async function* readCopy(
 ): AsyncIterable<Uint8Array> {
   const { store, clock } = modules;
   try {
-    const { repository } = requireSite(modules);
-    const origin = { volume: volumeOf(file), dataId: file.dataId };
-    yield* file.isTreeCopy
-      ? treeArchive(repository, file.snapshotId, origin, signal)
-      : repository.read({ id: file.snapshotId, file: fileNameOf(file) }, signal);
+    yield* archiveOf(requireSite(modules).repository, file, signal);
   } catch (error) {
     if (!isSwarmError(error, "invalid")) throw error;
-    const damage = make("OffsiteDamage", {
+    const found = make("OffsiteDamage", {
       foundAtMs: clock.now(),
       cause: `backup ${file.id} cannot be read`,
     });
@@ -181,7 +189,10 @@ export async function* readCopy(
       .update(
         (tx) => {
           const [offsite] = tx.view.offsite.all();
-          if (offsite && !offsite.status?.damage) noteStatus(tx, offsite, { damage, lost: [] });
+          const known = offsite?.status?.damage ?? found;
+          if (!offsite || Object.keys(known.unreadable).length >= UNREADABLE_MAX) return;
+          const unreadable = { ...known.unreadable, [file.snapshotId]: file.id };
+          noteStatus(tx, offsite, { damage: { ...known, unreadable } });
         },
         decidedBy("a damaged off-site copy", signal),
       )

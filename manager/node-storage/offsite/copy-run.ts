@@ -23,12 +23,13 @@ import {
   statesAmong,
   type Entry,
 } from "../../../contract/offsite/snapshots.ts";
-import { volumeOf } from "../../../model/backup-sets.ts";
+import { completeAmong, volumeOf } from "../../../model/backup-sets.ts";
 import { nameOf } from "../../../model/owner.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
 import { TEXT_CHARS_MAX, type Attempt } from "../backups/attempt.ts";
 import type { LeaderParts } from "../backups/back-up-service.ts";
 import { readCatalog, type Catalog } from "../backups/catalog.ts";
+import { directoryOf, madeAtMs } from "../backups/retention.ts";
 import { openFile } from "../backups/transfer.ts";
 import { warn, withProgress } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
@@ -125,19 +126,27 @@ class CopyRun {
         clock.now() - minAgeMsIn(store.view),
       ).map(({ id }) => id),
     ];
-    // An unreadable snapshot expires like any other, but replaces none.
+    // An unreadable snapshot replaces none. If it has a backup, it expires only once a readable one is at least as new.
     const { unreadable } = status;
+    const good = all.filter(({ id }) => !unreadable.has(id));
+    const usable = completeAmong(backupsAmong(good));
+    const irreplaceable = backupsAmong(all.filter(({ id }) => unreadable.has(id))).filter(
+      (bad) =>
+        !usable.some(
+          (one) => directoryOf(one) === directoryOf(bad) && madeAtMs(one) >= madeAtMs(bad),
+        ),
+    );
     const surplus = new Set([
-      ...expiredAmong(all.filter(({ id }) => !unreadable.has(id))),
+      ...expiredAmong(good),
       ...expiredAmong(all).filter((id) => unreadable.has(id)),
     ]);
+    for (const { snapshotId } of irreplaceable) surplus.delete(snapshotId);
     const states = statesAmong(own).filter(({ id }) => !surplus.has(id));
     for (const { id } of expiredImages(imagesAmong(own), states, neededImageIds(store.view)))
       surplus.add(id);
     const kept = entriesOf(own.filter(({ id }) => !surplus.has(id)));
     // Judged without the surplus, so that its markers go with it.
-    const readable = all.filter(({ id }) => !unreadable.has(id));
-    const spared = new Set(unmarkedToKeep(store.view, readable, clock.now()).map(({ id }) => id));
+    const spared = new Set(unmarkedToKeep(store.view, good, clock.now()).map(({ id }) => id));
     const debris = kept.filter(({ kind, id }) => kind === "debris" && !spared.has(id));
     for (const { id } of own.filter((one) => spared.has(one.id)))
       warn(
@@ -274,7 +283,8 @@ async function bringUpToDate(
   } catch (error) {
     // Damage can make a copy fail, and only the check leads to its repair.
     if (!isSwarmError(error, "invalid")) throw error;
-    isSuspect = true;
+    // A failure that lasts must not have all data read at every retry.
+    isSuspect = attempt.hasClient || isDayAgo(Math.min(...status.now.readAtMs), beganMs);
     problem = error.message;
   }
   const { damage } = status.now;

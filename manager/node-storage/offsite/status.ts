@@ -4,6 +4,9 @@ import type { Offsite, OffsiteStatus } from "../../../proto/generated.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { Attempt } from "../backups/attempt.ts";
 
+/** How many snapshots the status names as unreadable. Beyond that, restores find out by themselves. */
+export const UNREADABLE_MAX = 2_000;
+
 /** Stores a change, unless the repository has been set again since it was `seen`. */
 export function noteStatus(tx: Transaction, seen: Offsite, change: Partial<OffsiteStatus>): void {
   const [now] = tx.view.offsite.all();

@@ -3,25 +3,27 @@ import { saveNote } from "../../../contract/offsite/entries.ts";
 import type { Damage, Part } from "../../../contract/offsite/repository.ts";
 import { hostOf, statesAmong, type Entry } from "../../../contract/offsite/snapshots.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
-import { completeAmong } from "../../../model/backup-sets.ts";
+import { groupBy } from "../../../lib/group-by.ts";
 import { make } from "../../../proto/codec.ts";
-import type { OffsiteDamage, StoredBackup } from "../../../proto/generated.ts";
+import type { OffsiteDamage } from "../../../proto/generated.ts";
 import { warn } from "../../node-work/client.ts";
 import type { Attempt } from "../backups/attempt.ts";
-import { readCatalog } from "../backups/catalog.ts";
-import { directoryOf, madeAtMs } from "../backups/retention.ts";
 import type { DataModules } from "../modules.ts";
-import { backupsAmong, listSnapshots, requireSite, type Site } from "./copies.ts";
+import { archiveOf, backupsAmong, listSnapshots, requireSite, type Site } from "./copies.ts";
 import { afterReading, EVERYTHING, nextPart } from "./rotation.ts";
-import type { RunStatus } from "./status.ts";
+import { UNREADABLE_MAX, type RunStatus } from "./status.ts";
 import { unmarkedToKeep } from "./unmarked.ts";
 
 /** `OffsiteStatus.damage`; see `Store.heldBack`. */
 const DAMAGE_FIELD = "OffsiteStatus.1063";
 
-/** How many snapshots the status names. Beyond that, restores find out by themselves. */
-const UNREADABLE_MAX = 2_000;
-const LOST_MAX = 100;
+/** After this long, a run leaves the search for unreadable snapshots to the next one, so that new backups are copied meanwhile. */
+const SURVEY_MS_MAX = 3_600_000;
+
+/** For a step that damage may stop. The damage stays in the status, and the other steps must still be done. */
+function passDamage(error: unknown): void {
+  if (!isSwarmError(error, "invalid")) throw error;
+}
 
 function shownName(entry: Entry): string {
   return backupsAmong([entry])[0]?.id ?? `${entry.file} (snapshot ${entry.id.slice(0, 8)})`;
@@ -52,28 +54,38 @@ export class Upkeep {
    * @param isSuspect whether other work has just met damage
    */
   async check(copyAgain: () => Promise<void>, isSuspect: boolean): Promise<void> {
-    const { store, clock } = this.#modules;
     const { repository } = this.#site;
-    const { signal } = this.#attempt;
+    const { signal, hasClient } = this.#attempt;
     const status = this.#status;
-    const checkedAtMs = clock.now();
-    // Without a place for them, the next run would know neither which part is due nor that there is damage.
-    const isForgetful = store.heldBack.has(DAMAGE_FIELD);
-    const found = await this.#read(
-      isSuspect || isForgetful || status.now.damage
-        ? EVERYTHING
-        : nextPart(status.now.readAtMs, await repository.countPacks(signal), checkedAtMs),
-    );
-    if (found) await this.#repair(found, copyAgain);
+    const checkedAtMs = this.#modules.clock.now();
+    const { damage: known, readAtMs } = status.now;
+    const part = nextPart(readAtMs, await repository.countPacks(signal), checkedAtMs);
+    // An earlier run has read the data, and has begun to locate the damage.
+    if (known && !known.isSurveyed && known.readSerial > 0) return this.#repair(copyAgain, part);
+    const needsAll = this.#isForgetful || (known ? hasClient || !known.isSurveyed : isSuspect);
+    await this.#read(needsAll ? EVERYTHING : part);
+    // Stored first, so that a step that keeps failing does not have the data read at every retry.
+    if (!this.#isForgetful) await status.note({ checkedAtMs });
+    if (status.now.damage) await this.#repair(copyAgain, part);
     else if (!status.now.isAppendOnly) await repository.prune(signal);
-    if (!isForgetful || !status.now.damage) await status.note({ checkedAtMs });
+    if (this.#isForgetful && !status.now.damage) await status.note({ checkedAtMs });
   }
 
   /** While there is damage, a new snapshot may rely on it. So each is read before it counts as good. */
   async readNewSnapshots(): Promise<void> {
-    if (this.#status.now.damage?.isSurveyed) await this.#survey(false);
+    if (this.#status.now.damage?.isSurveyed) await this.#survey();
   }
 
+  /** Without a place for them, the next run knows neither which part is due nor that there is damage. */
+  get #isForgetful(): boolean {
+    return this.#modules.store.heldBack.has(DAMAGE_FIELD);
+  }
+
+  get #damage(): OffsiteDamage {
+    return make("OffsiteDamage", { ...this.#status.now.damage });
+  }
+
+  /** Returns what restic has found, and updates the status. */
   async #read(part: Part): Promise<Damage | undefined> {
     const status = this.#status;
     const nowMs = this.#modules.clock.now();
@@ -83,34 +95,51 @@ export class Upkeep {
     const { damage: known } = status.now;
     await status.note({ readAtMs: [...afterReading(status.now.readAtMs, part, nowMs)] });
     if (found) {
-      const isSurveyed = known?.isSurveyed && found.packs.every((id) => known.packs.includes(id));
-      const fields = { foundAtMs: nowMs, ...known, ...found, isSurveyed: isSurveyed === true };
-      await status.note({ damage: make("OffsiteDamage", fields), ...(!known && { lost: [] }) });
-    } else if (known) await status.note({ damage: null, repairedAtMs: nowMs });
+      const isKnown = known?.isSurveyed && found.packs.every((id) => known.packs.includes(id));
+      const unread = part === EVERYTHING ? [] : (known?.packs ?? []);
+      await this.#noteDamage({
+        foundAtMs: known?.foundAtMs ?? nowMs,
+        cause: found.cause,
+        packs: [...new Set([...unread, ...found.packs])].sort(),
+        ...(!isKnown && { isSurveyed: false, readSerial: 0 }),
+      });
+    } else if (known && part === EVERYTHING) {
+      // Restic can find a copy whole that Skep cannot restore.
+      await this.#retryUnreadable();
+      if (status.unreadable.size === 0) await status.note({ damage: null, repairedAtMs: nowMs });
+      else {
+        const { good } = await this.#sorted();
+        const readSerial = good.reduce((most, { serial }) => Math.max(most, serial), 0);
+        await this.#noteDamage({ packs: [], isSurveyed: true, readSerial });
+      }
+    }
     return found;
   }
 
-  async #repair(found: Damage, copyAgain: () => Promise<void>): Promise<void> {
+  /** @param part what is read to see whether reading everything is worth it */
+  async #repair(copyAgain: () => Promise<void>, part: Part): Promise<void> {
     const { repository } = this.#site;
     const { signal, report } = this.#attempt;
     const { isAppendOnly } = this.#status.now;
+    const found = this.#damage;
     warn(this.#attempt, `The repository is damaged: ${found.cause}`);
     report({ step: "offsite-repair" });
     // Restic stores nothing that it believes it has. Until the damaged data is out, a new copy would be damaged too.
-    let isOut = isAppendOnly ? found.packs.length === 0 : await repository.repair(found, signal);
-    await this.#survey(true);
-    if (!isAppendOnly) await this.#replaceMarkers();
-    if (!isAppendOnly) await this.#forgetDebris();
-    if (!isAppendOnly && !isOut) isOut = await this.#pruneOut();
-    if (!isOut) return;
-    // If the copy meets damage, the check below reports that.
-    await copyAgain().catch((error: unknown) => {
-      if (!isSwarmError(error, "invalid")) throw error;
-    });
+    const isOut = isAppendOnly ? found.packs.length === 0 : await repository.repair(found, signal);
+    if (!(await this.#survey())) return;
+    if (!isAppendOnly) await this.#replaceMarkers().catch(passDamage);
+    if (!isAppendOnly) await this.#forgetDebris().catch(passDamage);
+    if (!isOut && (isAppendOnly || !(await this.#pruneOut()))) return;
+    await copyAgain().catch(passDamage);
+    if (!(await this.#survey())) return;
     // The data that was stored again also heals the older snapshots that have it.
-    await this.#survey(true);
-    if (!isAppendOnly) await this.#forgetReplaced();
-    await this.#read(EVERYTHING);
+    await this.#retryUnreadable();
+    if (!isAppendOnly) await this.#forgetReplaced().catch(passDamage);
+    // Reading everything is costly, so it needs the prospect of a new result.
+    const hasProspect =
+      found.packs.length > 0 ||
+      (this.#status.unreadable.size === 0 && (part === EVERYTHING || !(await this.#read(part))));
+    if (hasProspect) await this.#read(EVERYTHING);
   }
 
   #noteDamage(change: Partial<OffsiteDamage>): Promise<void> {
@@ -119,30 +148,58 @@ export class Upkeep {
     });
   }
 
-  /** Finds the unreadable snapshots, among those that have not been read since the damage was found. */
-  async #survey(retries: boolean): Promise<void> {
-    const { signal } = this.#attempt;
-    const {
-      isSurveyed,
-      readSerial,
-      unreadable: known,
-    } = make("OffsiteDamage", { ...this.#status.now.damage });
-    const entries = (await listSnapshots(this.#site, signal)).filter(
-      ({ kind }) => kind !== "debris",
-    );
-    const bad: Entry[] = [];
-    for (const entry of entries) {
-      const isDue = entry.id in known ? retries : !isSurveyed || entry.serial > readSerial;
-      if (isDue ? !(await this.#site.repository.isIntact(entry, signal)) : entry.id in known)
-        bad.push(entry);
+  /**
+   * Finds the unreadable snapshots among those that have not been read since the damage was found. It stores its progress, and
+   * returns false if it leaves some to the next run.
+   */
+  async #survey(): Promise<boolean> {
+    const { signal, report } = this.#attempt;
+    const { clock } = this.#modules;
+    const untilMs = this.#isForgetful ? Infinity : clock.now() + SURVEY_MS_MAX;
+    // This also ends the watch over the last transfer.
+    report({ step: "offsite-repair" });
+    const { isSurveyed, readSerial, unreadable } = this.#damage;
+    const hasBegun = isSurveyed || readSerial > 0;
+    const entries = (await listSnapshots(this.#site, signal))
+      .filter(({ kind }) => kind !== "debris")
+      .toSorted((a, b) => a.serial - b.serial);
+    const bad = entries.filter(({ id }) => id in unreadable);
+    const named = (): Record<string, string> =>
+      Object.fromEntries(bad.slice(-UNREADABLE_MAX).map((one) => [one.id, shownName(one)]));
+    const due = entries.filter(({ serial }) => !hasBegun || serial > readSerial);
+    for (const [serial, group] of groupBy(due, (one) => one.serial)) {
+      if (clock.now() >= untilMs) return false;
+      for (const entry of group.filter(({ id }) => !(id in unreadable)))
+        if (!(await this.#site.repository.isIntact(entry, signal))) bad.push(entry);
+      await this.#noteDamage({ isSurveyed: false, readSerial: serial, unreadable: named() });
     }
-    await this.#noteDamage({
-      isSurveyed: true,
-      readSerial: entries.reduce((most, { serial }) => Math.max(most, serial), 0),
-      unreadable: Object.fromEntries(
-        bad.slice(-UNREADABLE_MAX).map((one) => [one.id, shownName(one)]),
-      ),
-    });
+    await this.#noteDamage({ isSurveyed: true, unreadable: named() });
+    return true;
+  }
+
+  /** Reads a snapshot from the storage, and a tree also as a restore does. */
+  async #isRestorable(entry: Entry): Promise<boolean> {
+    const { repository } = this.#site;
+    const { signal } = this.#attempt;
+    if (!(await repository.isIntact(entry, signal))) return false;
+    const [copy] = backupsAmong([entry]);
+    try {
+      if (copy?.isTreeCopy) for await (const _ of archiveOf(repository, copy, signal));
+      return true;
+    } catch (error) {
+      passDamage(error);
+      return false;
+    }
+  }
+
+  /** Takes the snapshots off the list that are gone, or can be restored now. */
+  async #retryUnreadable(): Promise<void> {
+    const { bad } = await this.#sorted();
+    await this.#unlist(
+      [...this.#status.unreadable].filter((id) => !bad.some((one) => one.id === id)),
+    );
+    for (const entry of bad.toSorted((a, b) => b.serial - a.serial))
+      if (await this.#isRestorable(entry)) await this.#unlist([entry.id]);
   }
 
   async #sorted(): Promise<{ readonly good: readonly Entry[]; readonly bad: readonly Entry[] }> {
@@ -161,6 +218,10 @@ export class Upkeep {
   async #forget(entries: readonly Entry[]): Promise<void> {
     const ids = entries.map(({ id }) => id);
     await this.#site.repository.forget(ids, this.#attempt.signal);
+    await this.#unlist(ids);
+  }
+
+  async #unlist(ids: readonly string[]): Promise<void> {
     const left = Object.entries(this.#status.now.damage?.unreadable ?? {}).filter(
       ([id]) => !ids.includes(id),
     );
@@ -193,42 +254,42 @@ export class Upkeep {
   }
 
   /**
-   * Before 0.17, only pruning takes damaged data out, so every snapshot with it must go. Nothing goes if one of them is an
-   * ancestor's, or the last that is left of a volume: somebody may want to save what can be read of it.
+   * Before 0.17, only pruning takes damaged data out, and only once no snapshot has it. None is deleted for that: no replacement
+   * can be made first, and most of a damaged snapshot can usually be restored.
    */
   async #pruneOut(): Promise<boolean> {
-    const { signal } = this.#attempt;
-    const { good, bad } = await this.#sorted();
-    const onNodes = (await readCatalog(this.#modules, "", signal)).backups.filter(
-      ({ damage }) => damage === "",
-    );
-    const others = completeAmong([...onNodes, ...backupsAmong(good)]);
-    const isOutlived = (copy: StoredBackup): boolean =>
-      others.some(
-        (one) =>
-          directoryOf(one) === directoryOf(copy) &&
-          one.dataId === copy.dataId &&
-          (copy.isEmpty || !one.isEmpty) &&
-          madeAtMs(one) >= madeAtMs(copy),
+    if (this.#status.unreadable.size > 0) {
+      warn(
+        this.#attempt,
+        "This restic cannot repair that without deleting backups. Install restic 0.17 or later on the managers.",
       );
-    const copies = backupsAmong(bad);
-    if (!bad.every((one) => this.#isOwn(one)) || !copies.every(isOutlived)) return false;
-    const lost = copies.map(({ id }) => id).filter((id) => !others.some((one) => one.id === id));
-    for (const id of lost) warn(this.#attempt, `Backup ${id} is lost: its only copy is damaged.`);
-    await this.#status.note({
-      lost: [...new Set([...this.#status.now.lost, ...lost])].slice(-LOST_MAX),
-    });
-    await this.#forget(bad);
-    await this.#site.repository.prune(signal, true);
+      return false;
+    }
+    await this.#site.repository.prune(this.#attempt.signal, true);
     return true;
   }
 
-  /** Forgets the unreadable states, and the snapshots that have an intact twin. The others stay until they expire. */
+  /** Forgets the unreadable snapshots whose twin has just been restored; a state's must be newer. The others stay until they expire. */
   async #forgetReplaced(): Promise<void> {
     const { good, bad } = await this.#sorted();
-    const files = new Set(good.filter(({ kind }) => kind === "whole").map(contentOf));
-    const hasState = statesAmong(good).some((one) => this.#isOwn(one));
-    if (hasState)
-      await this.#forget(bad.filter((one) => this.#isOwn(one) && files.has(contentOf(one))));
+    const whole = good
+      .filter((one) => one.kind === "whole" && this.#isOwn(one))
+      .toSorted((a, b) => a.serial - b.serial);
+    if (statesAmong(whole).length === 0) return;
+    const twins = new Map(whole.map((one) => [contentOf(one), one]));
+    const own = bad.filter((one) => this.#isOwn(one));
+    const replaced: Entry[] = [];
+    for (const [content, damaged] of groupBy(own, contentOf)) {
+      const twin = twins.get(content);
+      if (!twin) continue;
+      const isState = statesAmong([twin]).length > 0;
+      if (await this.#isRestorable(twin))
+        replaced.push(...damaged.filter(({ serial }) => !isState || serial < twin.serial));
+      else
+        await this.#noteDamage({
+          unreadable: { ...this.#damage.unreadable, [twin.id]: shownName(twin) },
+        });
+    }
+    await this.#forget(replaced);
   }
 }

@@ -184,6 +184,24 @@ describe("the off-site copies of images", () => {
     assert.match(world.told.map(({ message }) => message).join(), /A rollback lacks its build/);
   });
 
+  it("are made again if they are damaged, and kept if no node has them", async () => {
+    const damage = () => {
+      world.repository.damage(({ file }) => file.startsWith("image-"));
+      world.clock.set(DAY_MS);
+    };
+    await release(ONE);
+    await copy();
+    damage();
+    await copy();
+    assert.equal(offsite().status?.damage, null);
+    assert.equal(await world.repository.check({ number: 1, count: 1 }), undefined);
+    assert.ok(copied().includes(ONE.id));
+    wipe();
+    damage();
+    for (const _ of [1, 2]) await assert.rejects(copy(), /still damaged/);
+    assert.ok(copied().includes(ONE.id));
+  });
+
   it("expire with the last state that needs them", async () => {
     await release(ONE);
     await copy();

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import { parseBackupId } from "../../../../contract/backup-id.ts";
-import { chooseIntactState } from "../../../../contract/offsite/entries.ts";
+import { chooseIntactState, markWhole, saveNote } from "../../../../contract/offsite/entries.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
 import { chooseState, statesAmong } from "../../../../contract/offsite/snapshots.ts";
 import {
@@ -10,7 +12,15 @@ import {
   removeBackup,
 } from "../../../../manager/node-storage/backups/catalog.ts";
 import type { Operations } from "../../../../manager/node-storage/backups/operations.ts";
-import { backupsAmong } from "../../../../manager/node-storage/offsite/copies.ts";
+import type { Attempt } from "../../../../manager/node-storage/backups/attempt.ts";
+import {
+  backupLabel,
+  backupsAmong,
+  readCopy,
+  requireSite,
+} from "../../../../manager/node-storage/offsite/copies.ts";
+import { copyOffsite } from "../../../../manager/node-storage/offsite/copy-run.ts";
+import type { Transaction } from "../../../../manager/store/transaction.ts";
 import {
   copyNow,
   dueCopies,
@@ -412,17 +422,95 @@ describe("off-site copies", () => {
   });
 
   describe("that are damaged", () => {
-    for (const canSalvage of [true, false])
-      it(`are made again and proved, with restic ${canSalvage ? "0.17" : "0.14"}`, async () => {
-        world.repository.canSalvage = canSalvage;
-        await copy();
-        world.repository.damage(() => true);
-        await copy();
-        const { damage: left, repairedAtMs, lost } = offsite().status ?? assert.fail();
-        assert.deepEqual([left, repairedAtMs, lost], [null, world.clock.now(), []]);
-        assert.deepEqual(new Set(await listed()), new Set(onNodes()));
-        assert.equal(await world.repository.check({ number: 1, count: 1 }), undefined);
-      });
+    /** A scheduled run, without its retries. */
+    function copyUnattended(): Promise<void> {
+      const state = { backUp: async () => Readable.from([Buffer.from("state")]), prove: buffer };
+      const taskAccess = { open: () => assert.fail() };
+      const record = (also: (tx: Transaction) => void) => world.store.update(also);
+      const attempt = { ...world.client(), hasClient: false, record } as unknown as Attempt;
+      return copyOffsite({ ...world.modules, nodeId: "m1", state, taskAccess }, attempt);
+    }
+
+    it("are made again and proved", async () => {
+      await copy();
+      world.repository.damage(() => true);
+      await copy();
+      const { damage: left, repairedAtMs } = offsite().status ?? assert.fail();
+      assert.deepEqual([left, repairedAtMs], [null, world.clock.now()]);
+      assert.deepEqual(new Set(await listed()), new Set(onNodes()));
+      assert.equal(await world.repository.check({ number: 1, count: 1 }), undefined);
+    });
+
+    it("are located over several runs, which read all data and each snapshot once", async () => {
+      for (const _ of [1, 2, 3]) await copy();
+      const { repository } = world;
+      const isIntact = repository.isIntact.bind(repository);
+      const [slow] = backupsAmong(repository.entries);
+      let reads = 0;
+      repository.isIntact = (saved) => {
+        if (saved.id === slow?.snapshotId && ++reads === 1) world.clock.set(HOUR_MS);
+        return isIntact(saved);
+      };
+      damage(copies().find((id) => id !== slow?.id));
+      repository.parts.length = 0;
+      await assert.rejects(copy(), /still damaged/);
+      assert.equal(offsite().status?.damage?.isSurveyed, false);
+      await copy();
+      // The second check proves the repair.
+      assert.deepEqual([offsite().status?.damage, reads, repository.parts.length], [null, 1, 2]);
+    });
+
+    it("are not read as stalled transfers after they were made again", async () => {
+      await copy();
+      damage(copies()[0]);
+      const { repository } = world;
+      const isIntact = repository.isIntact.bind(repository);
+      const twinId = () => backupsAmong(repository.entries)[2]?.snapshotId;
+      repository.isIntact = async (saved) => {
+        if (saved.id === twinId()) await world.clock.advance(31 * 60_000);
+        return isIntact(saved);
+      };
+      await copy();
+      assert.equal(offsite().status?.damage, null);
+    });
+
+    it("do not have all data read again while nothing changes", async () => {
+      world.repository.packCount = 1_000;
+      await copy();
+      fs.rmSync(world.path("m1/backups"), { recursive: true });
+      damage(copies()[0]);
+      await assert.rejects(copy(), /still damaged/);
+      world.repository.parts.length = 0;
+      world.clock.set(DAY_MS);
+      for (const _ of [1, 2]) await assert.rejects(copyUnattended(), /still damaged/);
+      assert.deepEqual(world.repository.parts, [{ number: 1, count: 28 }]);
+    });
+
+    it("are looked for once a day if a copy keeps failing, but no check does", async () => {
+      world.repository.before = (call) => {
+        if (call === "read") throw new SwarmError("invalid", "the cache is wrong");
+      };
+      for (const _ of [1, 2, 3]) await assert.rejects(copyUnattended(), /cache is wrong/);
+      assert.equal(world.repository.parts.length, 1);
+    });
+
+    it("include a tree that restic finds whole, but that cannot be restored", async () => {
+      const { repository } = world;
+      const { writer } = requireSite(world.modules);
+      const { signal } = world.client();
+      await copy();
+      const [file = assert.fail()] = backupsAmong(repository.entries);
+      const label = { ...backupLabel(writer, file, { tree: true }), file: "headers.gz" };
+      await repository.forget([file.snapshotId]);
+      const { id } = await saveNote(repository, label, "not a list", signal);
+      await markWhole({ repository, writer }, [{ id }], signal);
+      const tree = { ...file, snapshotId: id, isTreeCopy: true };
+      await assert.rejects(buffer(readCopy(world.modules, tree, signal)), { code: "invalid" });
+      assert.deepEqual(unreadable(), [file.id]);
+      await copy();
+      assert.ok(!repository.snapshots.some((one) => one.id === id));
+      assert.deepEqual([offsite().status?.damage, await listed()], [null, onNodes()]);
+    });
 
     it("are named and kept if no node has them, and replace no good one", async () => {
       await copy();
@@ -446,17 +534,27 @@ describe("off-site copies", () => {
       assert.equal(offsite().status?.damage, null);
     });
 
-    it("are given up for restic 0.14 only once their volume has a newer backup", async () => {
+    it("are never deleted for restic 0.14, and are repaired by a later one", async () => {
       world.repository.canSalvage = false;
       await copy();
-      const [bad] = copies();
-      fs.rmSync(world.path("m1/backups"), { recursive: true });
-      damage(bad);
+      const first = backupsAmong(world.repository.entries);
+      world.repository.damage(({ file }) => file.endsWith(".tar"));
+      for (const rows of ["second", "third", "fourth"]) {
+        world.clock.set(30 * DAY_MS);
+        await assert.rejects(copy(), /still damaged/);
+        await backUp(rows);
+        world.repository.before = () =>
+          world.repository.damage(({ file }) => file.endsWith(".tar"));
+      }
       await assert.rejects(copy(), /still damaged/);
-      assert.equal(copies()[0], bad);
-      await backUp("second");
+      assert.deepEqual(backupsAmong(world.repository.entries).slice(0, 2), first);
+      assert.ok(world.told.some(({ message }) => /Install restic 0.17/.test(message ?? "")));
+      world.repository.before = () => {};
+      world.repository.canSalvage = true;
+      await assert.rejects(copy(), /still damaged/); // no node has the first sets
       await copy();
-      assert.deepEqual([offsite().status?.damage, offsite().status?.lost], [null, [bad]]);
+      assert.equal(offsite().status?.damage, null);
+      assert.deepEqual(new Set(await listed()), new Set(onNodes()));
     });
 
     it("give way to an older set in a recovery, which reports the damage", async () => {
