@@ -10,6 +10,7 @@ import { send, type Api } from "../api.ts";
 import { listVolumes } from "../calls/inventory.ts";
 import { readNode, writeNode } from "../calls/nodes.ts";
 import { operate, type DataWork } from "../calls/operation.ts";
+import { isBackedUp } from "../views/backups.ts";
 import { serviceName } from "../views/swarm.ts";
 import { needsNoBackup, outsideBackups } from "../views/unsaved-data.ts";
 import { hostnameOf, successions, toPromote } from "./heirs.ts";
@@ -115,7 +116,9 @@ export async function recoverVolumes(work: DataWork, api: Api): Promise<readonly
   const failures: string[] = [];
   const attempt = async (step: Promise<void>): Promise<void> =>
     void failures.push(...(await failuresOf(work, step)));
-  for (const id of new Set([...awaited, ...ofImages].map(({ NodeID }) => NodeID)))
+  // A node that was removed before the loss has no heir. Its old data must not take the place of a lost node's.
+  const ids = [...new Set([...awaited, ...ofImages].map(({ NodeID }) => NodeID))];
+  for (const id of ids.toSorted((a, b) => Number(!heirOf(a)) - Number(!heirOf(b))))
     await attempt(
       operate(work, "POST /skep/v1/nodes/:id/recover-volumes", {
         id,
@@ -129,6 +132,18 @@ export async function recoverVolumes(work: DataWork, api: Api): Promise<readonly
     await attempt(operate(work, "POST /skep/v1/volumes/:name/choose", { name, query, body }));
   }
   return failures;
+}
+
+/** The volumes of global services that no node has got. Nothing waits for them, so their recovery only warns. */
+export async function notPlaced(api: Api): Promise<readonly string[]> {
+  const nodes = new Set((await listNodes(api)).map(({ ID }) => ID));
+  const saved = new Set((await send(api, "GET /services")).filter(isBackedUp).map(serviceName));
+  const { Volumes } = await listVolumes(api, { recorded: true, size: false });
+  return Volumes.filter(
+    ({ NodeID, Users }) =>
+      !nodes.has(NodeID) &&
+      Users.some(({ Service: name, Slot, HasLeft }) => !Slot && !HasLeft && saved.has(name)),
+  ).map(({ Name, Node: host, NodeID }) => `volume ${Name} of the former node ${host} (${NodeID})`);
 }
 
 /** Waits until all services have their replicas. Throws `deadline` with those that do not. */

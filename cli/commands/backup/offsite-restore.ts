@@ -4,6 +4,7 @@ import { restoreSwarm } from "../../../client/calls/restore-swarm.ts";
 import { addNodes } from "../../../client/hosts/add.ts";
 import {
   neverCopied,
+  notPlaced,
   recoverVolumes,
   replaceLostNodes,
   restoreImages,
@@ -147,7 +148,8 @@ export function addOffsiteRestore(command: SwarmCommand, context: Context): void
         untilServicesRun(work, api),
         ". Next: swarm doctor",
       );
-      const without = outside.length > 0 ? `, but without ${outside.join(", ")}` : "";
+      const lacking = [...outside, ...(await notPlaced(api))];
+      const without = lacking.length > 0 ? `, but without ${lacking.join(", ")}` : "";
       work.onStep(
         `The swarm is back, and its services run${without}. Its volume policy is now "wait".`,
       );
