@@ -7,7 +7,7 @@ import { namesOf } from "../../model/former-names.ts";
 import { labelOf } from "../../model/owner.ts";
 import { readRecords } from "./stack-records.ts";
 import { make } from "../../proto/codec.ts";
-import { ExistingFiles, type StoredBackup } from "../../proto/generated.ts";
+import { ExistingFiles, type RestoreOperation, type StoredBackup } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest } from "../request-error.ts";
 import { json, type Handlers } from "../route.ts";
@@ -51,33 +51,63 @@ function backupsJson(files: readonly StoredBackup[]): readonly VolumeBackup[] {
   return [...backups.values()];
 }
 
-/** `place` is the replica as it is written in IDs, or empty. */
-async function chosenSet(
-  request: ApiRequest,
-  id: string,
-  body: { readonly Set: string; readonly At: string; readonly Slot: number },
-): Promise<{ readonly place: string; readonly latestMs: number; readonly isExact: boolean }> {
+interface SetChoice {
+  readonly Set: string;
+  readonly At: string;
+  readonly Slot: number;
+}
+
+interface ChosenSet {
+  /** The replica of the service, as it is written in IDs, or empty. */
+  readonly place: string;
+  /** If the set has the name of another service, with which this one shares it: the replica in its ID. */
+  readonly savedAt?: string;
+  readonly latestMs: number;
+  readonly isExact: boolean;
+}
+
+const isSlot = (place: string): boolean => /^\d{0,15}$/.test(place);
+
+async function chosenSet(request: ApiRequest, id: string, body: SetChoice): Promise<ChosenSet> {
+  const asked = body.Slot > 0 ? String(body.Slot) : "";
   if (body.Set !== "") {
     const set = parseSetId(body.Set);
     const wanted = make("GetServiceRequest", { ref: id });
-    const { service } = await request.control().getService(wanted, request.call);
+    const { service, backups } = await request.control().getService(wanted, request.call);
     const stackName = labelOf(service?.spec, STACK_LABEL);
     const [stack] = stackName ? (await readRecords(request, stackName)).stacks : [];
+    const isOwn = service && set && namesOf(service, stack).includes(set.service);
     if (
-      !(service && set && namesOf(service, stack).includes(set.service)) ||
+      !(set && (isOwn || backups?.savers.includes(set.service))) ||
       Number(set.slot) === 0 ||
       body.At !== "" ||
-      (body.Slot > 0 && body.Slot !== Number(set.slot))
+      (isOwn && body.Slot > 0 && body.Slot !== Number(set.slot))
     )
       throw badRequest(
         `"${body.Set}" must be the ID of a set of this service or replica, and excludes a time. Next: swarm volume backups`,
       );
-    return { place: set.slot, latestMs: set.madeAtMs, isExact: true };
+    const time = { latestMs: set.madeAtMs, isExact: true };
+    // Global services that share a set have the same node. Slots of different services are unrelated.
+    const isSamePlace = isOwn || (service?.spec?.mode === "global" && !isSlot(set.slot));
+    return isSamePlace
+      ? { ...time, place: set.slot }
+      : { ...time, place: asked, savedAt: set.slot };
   }
   const latestMs = body.At === "" ? 0 : Date.parse(body.At);
   if (body.At !== "" && !(latestMs > 0))
     throw badRequest(`"${body.At}" is not a time such as 2026-01-31T08:00:00Z`);
-  return { place: body.Slot > 0 ? String(body.Slot) : "", latestMs, isExact: false };
+  return { place: asked, latestMs, isExact: false };
+}
+
+/** Which replicas of the service `id` get which sets. */
+export async function restoreOf(
+  request: ApiRequest,
+  id: string,
+  body: SetChoice,
+): Promise<RestoreOperation> {
+  const { place, savedAt = "", ...time } = await chosenSet(request, id, body);
+  const replica = isSlot(place) ? { slot: Number(place), place: savedAt } : { place };
+  return make("RestoreOperation", { ...time, ...replica });
 }
 
 export const volumeBackupRoutes = {
@@ -96,18 +126,17 @@ export const volumeBackupRoutes = {
     takeOver(request, { kind: "drillService", drillService: { service } }),
 
   "POST /skep/v1/services/:id/restore": async (request, { id, body }) => {
-    const { place, ...time } = await chosenSet(request, id, body);
-    const replica = /^\d{0,15}$/.test(place) ? { slot: Number(place) } : { place };
-    const which = make("RestoreOperation", { ...time, ...replica });
+    const which = await restoreOf(request, id, body);
     const asked = { service: id, which, force: body.Force, passphrase: body.Passphrase };
     return takeOver(request, { kind: "restoreService", restoreService: asked });
   },
 
   "POST /skep/v1/services/:id/read-files": async (request, { id, body }) => {
     const asked = { service: id, path: body.Path, passphrase: body.Passphrase };
+    const { savedAt: _, ...set } = await chosenSet(request, id, body);
     const readFiles = make("SetFilesWork", {
       ...asked,
-      ...(await chosenSet(request, id, body)),
+      ...set,
       asArchive: body.Archive,
     });
     return takeOver(request, { kind: "readFiles", readFiles });
@@ -117,10 +146,11 @@ export const volumeBackupRoutes = {
     if (body.Overwrite && body.SkipExisting)
       throw badRequest("give either Overwrite or SkipExisting");
     const asked = { service: id, path: body.Path, passphrase: body.Passphrase };
+    const { savedAt: _, ...set } = await chosenSet(request, id, body);
     const otherwise = body.SkipExisting ? ExistingFiles.SKIP : ExistingFiles.REFUSE;
     const restoreFiles = make("SetFilesWork", {
       ...asked,
-      ...(await chosenSet(request, id, body)),
+      ...set,
       existing: body.Overwrite ? ExistingFiles.REPLACE : otherwise,
     });
     return takeOver(request, { kind: "restoreFiles", restoreFiles });

@@ -144,8 +144,11 @@ export class Coverage {
     );
   }
 
-  /** What the service's spec does not show; null if there is nothing. */
-  of(service: Service): BackupCoverage | null {
+  /**
+   * What the service's spec does not show; null if there is nothing.
+   * @param isForMember leaves out the names of other teams' services
+   */
+  of(service: Service, isForMember: boolean = false): BackupCoverage | null {
     const view = this.#view;
     const { spec } = service;
     const rule = ruleOf(view, service);
@@ -154,10 +157,11 @@ export class Coverage {
     const imageVolumes = copies.filter((copy) => isImageVolume(copy.name) && hasFiles(copy));
     const remote = copies.filter(({ isRemote }) => isRemote);
     if (sets.length + imageVolumes.length + remote.length === 0) return null;
+    const shown = sets.filter((set) => !isForMember || ownerOf(set.service.spec) === ownerOf(spec));
     return {
       swarmRule: sets.length > 0 ? (rule ?? null) : null,
       setAtMs: this.setAtMs(service),
-      savers: [...new Set(sets.map((set) => nameOf(set.service)))],
+      savers: [...new Set(shown.map((set) => nameOf(set.service)))],
       imageVolumes: [...new Set(imageVolumes.map(({ name }) => name))],
       remoteVolumes: [...new Set(remote.map(({ name }) => name))],
     };

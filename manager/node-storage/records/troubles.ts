@@ -80,7 +80,7 @@ function ownTrouble(view: StoreView, copy: VolumeCopy): VolumeTrouble {
   if (claims.length === 0) return VolumeTrouble.NONE;
   if (hasLostData(copy)) return VolumeTrouble.DELETED;
   if (claims.some(hasLeft)) return VolumeTrouble.LEFT;
-  // The data of a global service is discarded with its node.
+  // A global service does not wait for the data of a removed node.
   return isRemoved && !isNodeOwn(copy) ? VolumeTrouble.NODE_REMOVED : VolumeTrouble.NONE;
 }
 

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { restoreOf } from "../../../../api/routes/volume-backups.ts";
 import { COMPOSE_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL } from "../../../../contract/image-volume.ts";
 import { deferred } from "../../../../lib/deferred.ts";
 import { hasEnded as isOver } from "../../../../manager/node-storage/backups/operation-table.ts";
 import { recoverNode } from "../../../../manager/node-storage/backups/recover.ts";
+import { filesFor } from "../../../../manager/node-storage/backups/restore-service.ts";
 import { dueBackups } from "../../../../manager/node-storage/backups/schedule.ts";
 import { Coverage } from "../../../../manager/store/backup-coverage.ts";
 import { expiredCopies } from "../../../../manager/node-storage/offsite/plan.ts";
@@ -182,6 +184,46 @@ describe("the swarm's backup schedule", () => {
     assert.match(warnings(), /Volume config of app\.1 .* restore --set app\.1\/\S+ app\.1$/m);
   });
 
+  it("restores a set that has the name of the service with which it is shared", async () => {
+    await run({ app: ["files"], cron: ["files", "spool"] });
+    await backUp("cron");
+    const time = /(\d{8}T\w+)\.tar$/.exec(world.backupsOn("m1")[0]!)![1];
+    await world.clock.advance(5_000);
+    write("w1", "spool", "row 2");
+    await backUp("cron");
+    const service = view().service.resolve("cron");
+    const getService = async () => ({ service, backups: new Coverage(view()).of(service) });
+    const choose = (name: string) =>
+      restoreOf({ control: () => ({ getService }) } as never, "cron", {
+        Set: `${name}/${time}`,
+        At: "",
+        Slot: 0,
+      });
+    await assert.rejects(choose("other.1"), /must be the ID of a set of this service/);
+    await assert.rejects(restore("cron", await choose("app.2")), /cron.1 has no such backup/);
+    await restore("cron", await choose("app.1"));
+    assert.equal(world.rowsOn("w1")["spool"], "row 1");
+  });
+
+  it("leaves out the volume of an earlier image, rather than take its old set", async () => {
+    world.runtime = "docker";
+    const old = imageVolumeAt("db.1", "", "/old");
+    await add("db", ["data"]);
+    for (const name of ["data", old]) await world.fill("w1", name, "row 1", "db");
+    const setAt = (day: number, setVolumes: readonly string[]) =>
+      setVolumes.map((name) =>
+        make("StoredBackup", { id: `db.1/${name}/2026010${day}T030000Z.tar`, setVolumes }),
+      );
+    const volumes = [old, "data"].map((name) => ({ runtime: "docker", name }));
+    const files = filesFor(
+      { slot: 1, place: "1", nodeId: "w1", volumes },
+      view().service.resolve("db"),
+      make("RestoreOperation", { latestMs: Date.parse("2026-02-01") }),
+      { all: [...setAt(2, ["data"]), ...setAt(1, [old, "data"])], view: view() },
+    );
+    assert.deepEqual([...files.values()].flat(), setAt(2, ["data"]));
+  });
+
   it("restores the latest sets after a shared one was divided", async () => {
     await run({ app: ["files"], cron: ["files", "spool"] });
     await backUp("app");
@@ -223,6 +265,12 @@ describe("the swarm's backup schedule", () => {
     const team = make("Team", { id: "shop", spec: make("TeamSpec", { annotations }) });
     await assert.rejects(backUp("app", { team }), { code: "denied" });
     assert.deepEqual(operations(), []);
+    const savers = (isForMember: boolean) =>
+      ["app", "other"].map(
+        (name) => new Coverage(view()).of(view().service.resolve(name), isForMember)?.savers,
+      );
+    assert.deepEqual(savers(false), [["app"], ["app"]]);
+    assert.deepEqual(savers(true), [["app"], []]);
   });
 
   it("keeps no set of files that have changed while they were read", async () => {
