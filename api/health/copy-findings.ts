@@ -1,4 +1,5 @@
 /** The findings derived from volume records: one for each volume that needs a user's attention. */
+import { isBackedUp } from "../../client/views/backups.ts";
 import { userName } from "../../client/views/inventory.ts";
 import { serviceName } from "../../client/views/swarm.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
@@ -129,9 +130,11 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
     Code: "volume-node-removed",
     Cause: `volume ${copy.Name} of ${userName(user)} is on node ${nodeOf(copy)}, which was removed`,
     Evidence: `no other node has its latest data, which returns if that machine joins again. ${older}To go on without it: swarm volume choose ${name} --node NODE --empty`,
-    Next: isImageVolume(copy.Name)
-      ? `swarm volume choose ${name} --node NODE --empty`
-      : `swarm volume recover ${node}`,
+    Next:
+      isImageVolume(copy.Name) &&
+      !facts.services.some((one) => serviceName(one) === user.Service && isBackedUp(one))
+        ? `swarm volume choose ${name} --node NODE --empty`
+        : `swarm volume recover ${node}`,
   };
 }
 

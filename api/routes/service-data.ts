@@ -6,7 +6,7 @@ import { countsOf } from "../../model/backup-retention.ts";
 import { backupRuleOf } from "../../model/backup-schedule.ts";
 import { hasWaitPolicy } from "../../model/data/volume-policy.ts";
 import { labelOf } from "../../model/owner.ts";
-import { storageOf } from "../../model/data/task-storage.ts";
+import { hasLocalVolume, storageOf } from "../../model/data/task-storage.ts";
 import { allOf } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -76,6 +76,16 @@ export async function readRetentionWarnings(
   const { consistency, call } = request;
   const { cluster } = await request.control().getCluster({ consistency }, call);
   return retentionWarnings(spec, stored, cluster ?? undefined);
+}
+
+/** Compose mode accepts such a schedule, because only a node can tell whether the image declares a volume. */
+export function scheduleWarnings(spec: ServiceSpec, stored: ServiceSpec | null): readonly string[] {
+  const lacksVolume = (one: ServiceSpec | null): boolean =>
+    Boolean(one?.volumeBackup) && !hasLocalVolume(one?.task);
+  if (!lacksVolume(spec) || lacksVolume(stored)) return [];
+  return [
+    `service ${spec.annotations?.name} has no named local volume, so its schedule saves only volumes that its image declares, and fails if there are none. Bind mounts are not backed up`,
+  ];
 }
 
 /** Warns where the policy `wait` does not cover a new mount, where it overrules the service's label, and where a label ends backups. */

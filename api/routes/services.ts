@@ -29,7 +29,12 @@ import { revisionsJson } from "../translate/revision.ts";
 import { readImported, serviceJson } from "../translate/service.ts";
 import { can, knownBody } from "../version-changes.ts";
 import { mustAddNoDatabaseReplica, mustStartBesideNoRun } from "./database-servers.ts";
-import { dataWarnings, readRetentionWarnings, withComposeWait } from "./service-data.ts";
+import {
+  dataWarnings,
+  readRetentionWarnings,
+  scheduleWarnings,
+  withComposeWait,
+} from "./service-data.ts";
 import { withOwner } from "../access/ownership.ts";
 import { withFreeNames, type WarnedSpec } from "../access/reach.ts";
 import { omittedLabels } from "../../contract/options/labels.ts";
@@ -163,7 +168,10 @@ export async function admit(
   const owned = await withOwner(request, await withSwarmNetworks(request, given.spec), stored);
   const { spec: named, warnings } = await withFreeNames(request, owned, stored);
   const spec = withComposeWait(request, named, stored);
-  const ofData = await dataWarnings(request, spec, stored);
+  const ofData = [
+    ...(await dataWarnings(request, spec, stored)),
+    ...scheduleWarnings(spec, stored),
+  ];
   return { spec, warnings: [...given.warnings, ...warnings, ...misplacedOptions(spec), ...ofData] };
 }
 

@@ -796,6 +796,12 @@ describe("an edit of a project", function () {
       assert.deepEqual(await rig.findings(), ["warning stack-ended-backups"]);
     });
 
+    it("warns once of a schedule for a service without a named volume", async () => {
+      const scheduled = (more: string) => web("web", `${labelled(NIGHTLY)}, ${more}`);
+      assert.match(await rig.up(scheduled("")), /shop_web has no named local volume/);
+      assert.doesNotMatch(await rig.up(scheduled("user: app")), /no named local volume/);
+    });
+
     it("says when the swarm's schedule takes over or ends", async () => {
       await rig.up(db());
       await backUp();
