@@ -25,14 +25,13 @@ export class LateWriters implements Disposable {
     look();
   }
 
-  /** Throws `files-changed` if one may have written since this was made. */
+  /** Throws if one may have written since this was made. */
   mustBeNone(): void {
     for (const task of this.#seen.values()) {
       const now = this.#modules.store.view.task.get(task.id);
       if (now && stateOf(now) < TaskState.STARTING) continue;
       throw failedPrecondition(
         `${replicaName(task)} has started while its volumes were read, so the backup was not kept. If it runs regularly, choose a time at which it does not`,
-        { details: { reason: "files-changed" } },
       );
     }
   }
