@@ -68,7 +68,7 @@ export async function runController(
       try {
         controller.mark?.(event);
       } catch (error) {
-        // The commit goes on. The controller has missed a change, so it must make no further plan.
+        // The commit goes on. The controller has missed a change, so it must write nothing more.
         failure ??= { error };
         life.abort();
       }

@@ -132,7 +132,7 @@ export class Store implements StateMachine {
    * Builds a transaction with `build`, replicates it and resolves when it is applied here. If another transaction
    * interferes, `build` runs again on the new state. Errors that it throws are final. A transaction without changes
    * is not replicated.
-   * @param occasion ends the wait, and names the caller. Once it has aborted, `build` is not run.
+   * @param occasion ends the wait, and names the caller. Once it has aborted, nothing is proposed.
    * @param isAsked whether a user asked for it: fields that some manager cannot store yet are refused, not left out
    * @returns the result of `build`
    * @throws SwarmError `not-leader`, `aborted` (leadership lost, outcome unknown), `exhausted`, or
@@ -140,7 +140,6 @@ export class Store implements StateMachine {
    */
   async update<T>(build: (tx: Transaction) => T, occasion?: Occasion, isAsked = false): Promise<T> {
     for (let attempt = 1; ; attempt++) {
-      signalOf(occasion)?.throwIfAborted();
       const tx = new Transaction(this.view);
       const value = build(tx);
       if (tx.size === 0) return value;

@@ -26,7 +26,8 @@ export class LocalRaft implements Proposer {
     this.#machines = machines;
   }
 
-  propose(data: Uint8Array, _signal?: AbortSignal, isUrgent = false): Promise<Proposed> {
+  propose(data: Uint8Array, signal?: AbortSignal, isUrgent = false): Promise<Proposed> {
+    if (signal?.aborted) return Promise.reject(signal.reason as Error);
     if (!this.leading)
       return Promise.reject(new SwarmError("not-leader", "this manager is not the leader"));
     if (this.isFull || (this.isNearlyFull && !isUrgent))

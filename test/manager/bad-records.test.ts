@@ -204,7 +204,7 @@ describe("a bad record", () => {
   });
 
   for (const when of ["before its next plan", "while a plan is refused"] as const)
-    it(`that cannot be marked ${when} keeps the controller from planning without it`, async () => {
+    it(`that cannot be marked ${when} keeps the controller from writing without it`, async () => {
       await open(() => Promise.resolve());
       const { store, clock } = harness;
       await store.update((tx) => tx.create("config", aConfig("shared")));
@@ -215,7 +215,6 @@ describe("a bad record", () => {
       };
       const error = new TypeError("cannot mark");
       let hasFailed = false;
-      let blindPlans = 0;
       const controller: Controller = {
         kinds: ["config"],
         mark: () => {
@@ -226,7 +225,7 @@ describe("a bad record", () => {
           const other = store.update(touch);
           if (when === "before its next plan") await other;
           await store.update((tx) => {
-            if (hasFailed) blindPlans++;
+            if (hasFailed) tx.create("config", aConfig("blind"));
             touch(tx);
           }, signal);
           return undefined;
@@ -234,7 +233,7 @@ describe("a bad record", () => {
       };
       const { signal } = new AbortController();
       await assert.rejects(runController(controller, { store, clock }, signal), error);
-      assert.equal(blindPlans, 0);
+      assert.deepEqual([hasFailed, store.view.config.get("blind")], [true, undefined]);
     });
 
   it("is no longer waited for if it passes before it is due", async () => {
