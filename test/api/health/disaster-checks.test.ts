@@ -113,7 +113,7 @@ describe("the finding not-off-site", () => {
 
   it("advises no label that would end the backups of the swarm's schedule", () => {
     const swarm = { Cluster: { Spec: { Labels: { "skep.backup.schedule": "@daily" } } } };
-    const facts = { services: [user("files", [bind("/srv/files")])], swarm } as Partial<Facts>;
+    const facts = { services: [user("files", [bind("/srv/files")])], swarm } as unknown as Facts;
     assert.equal(findings(facts)[0]?.Next, "swarm service inspect --pretty SERVICE");
   });
 
