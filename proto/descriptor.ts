@@ -8355,11 +8355,6 @@ export const descriptor = JSON.parse(`{
          "type": "int64",
          "id": 1064
         },
-        "lost": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 1065
-        },
         "fullCopies": {
          "rule": "repeated",
          "type": "string",

@@ -3755,9 +3755,8 @@ export interface OffsiteStatus {
   readonly readAtMs: readonly number[];
   /** Null unless damage was found, and no check of all data has passed since. */
   readonly damage: OffsiteDamage | null;
-  /** When that last happened, and the backups that the damage has cost. */
+  /** When that last happened. */
   readonly repairedAtMs: number;
-  readonly lost: readonly string[];
   /** The volumes whose latest copy has gone through the leader as an archive, each with the reason. */
   readonly fullCopies: readonly string[];
   /** How many snapshots the latest run has seen. */

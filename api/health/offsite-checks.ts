@@ -27,7 +27,7 @@ function named(names: readonly string[]): string {
 }
 
 function damageFindings(
-  { Damage, IsAppendOnly, RepairedAt, Lost = [] }: Offsite,
+  { Damage, IsAppendOnly, RepairedAt }: Offsite,
   nowMs: number,
 ): readonly KnownFinding[] {
   if (Damage) {
@@ -47,8 +47,7 @@ function damageFindings(
   if (!RepairedAt || Math.abs(nowMs - Date.parse(RepairedAt)) > REPAIR_SHOWN_MS) return [];
   const cause =
     "the off-site repository was damaged and is repaired, but its storage may be failing";
-  const lost = Lost.length > 0 ? `. Lost: ${named(Lost)}` : "";
-  const evidence = `a check of all data passed ${ago(RepairedAt, nowMs).toLowerCase()}${lost}`;
+  const evidence = `a check of all data passed ${ago(RepairedAt, nowMs).toLowerCase()}`;
   return [warning("offsite-repaired", cause, evidence, "swarm backup offsite show")];
 }
 

@@ -34,7 +34,6 @@ function upkeepJson({ readAtMs, damage, ...status }: OffsiteStatus): Offsite {
         }
       : undefined,
     RepairedAt: timeOf(status.repairedAtMs),
-    Lost: some(status.lost),
     FullCopies: some(status.fullCopies),
     SnapshotCount: status.snapshotCount || undefined,
   };

@@ -28,9 +28,8 @@ export interface Offsite {
   readonly Damage?:
     | { readonly FoundAt: string; readonly Cause: string; readonly Unreadable: readonly string[] }
     | undefined;
-  /** When damage was last repaired, and the backups that it has cost. */
+  /** When damage was last repaired. */
   readonly RepairedAt?: string | undefined;
-  readonly Lost?: readonly string[] | undefined;
   /** The volumes whose latest copy was a full archive through the leader, each with the reason. */
   readonly FullCopies?: readonly string[] | undefined;
   /** About how many snapshots the repository has. */

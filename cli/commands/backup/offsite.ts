@@ -18,7 +18,7 @@ const COPIED = "The swarm's state and the backups of its volumes are off-site.\n
 
 function offsiteText(offsite: Offsite, nowMs: number): string {
   const { Repository, CopiedAt, CheckedAt, MinAge, Error: error, Warning } = offsite;
-  const { ReadPercent, AllReadSince, IsAppendOnly, Damage, RepairedAt, Lost = [] } = offsite;
+  const { ReadPercent, AllReadSince, IsAppendOnly, Damage, RepairedAt } = offsite;
   const since = (time: string | undefined): string => (time ? ago(time, nowMs) : "never");
   const lines = [
     `Repository:  ${Repository}`,
@@ -32,7 +32,6 @@ function offsiteText(offsite: Offsite, nowMs: number): string {
       : []),
     ...(Damage?.Unreadable ?? []).map((name) => `Unreadable:  ${name}`),
     ...(RepairedAt && !Damage ? [`Repaired:    ${since(RepairedAt)}`] : []),
-    ...Lost.map((name) => `Lost:        ${name}`),
     ...(offsite.FullCopies ?? []).map((text) => `Full copy:   ${text}`),
     ...(error ? [`Error:       ${error}`] : []),
     ...(Warning ? [`Warning:     ${Warning}`] : []),

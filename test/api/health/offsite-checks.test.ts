@@ -33,8 +33,8 @@ describe("the doctor and an off-site repository", () => {
   });
 
   it("warns of a repair for three days, and never of being append-only", () => {
-    const repaired = { RepairedAt: AT, Lost: ["old"], IsAppendOnly: true };
-    assert.match(findings(repaired, 2).join(), /^warning: .*Lost: old$/);
+    const repaired = { RepairedAt: AT, IsAppendOnly: true };
+    assert.match(findings(repaired, 2).join(), /^warning: a check of all data passed/);
     assert.deepEqual(findings(repaired, 4), []);
   });
 });
