@@ -80,6 +80,8 @@ export type ErrorReason =
   /** With `kind`. */
   | "name-taken"
   | "no-advertise-address"
+  /** The off-site repository was read, and has no copy that suits. */
+  | "no-offsite-copy"
   | "no-previous-spec"
   /** With `kind` and `name`. */
   | "no-such-object"
