@@ -66,8 +66,8 @@ export class Upkeep {
     await this.#read(needsAll ? EVERYTHING : part);
     // Stored first, so that a step that keeps failing does not have the data read at every retry.
     if (!this.#isForgetful) await status.note({ checkedAtMs });
+    if (!status.now.damage && !status.now.isAppendOnly) await this.#prune();
     if (status.now.damage) await this.#repair(copyAgain, part);
-    else if (!status.now.isAppendOnly) await repository.prune(signal);
     if (this.#isForgetful && !status.now.damage) await status.note({ checkedAtMs });
   }
 
@@ -83,6 +83,15 @@ export class Upkeep {
 
   get #damage(): OffsiteDamage {
     return make("OffsiteDamage", { ...this.#status.now.damage });
+  }
+
+  /** Repacking reads data of any part, so it may meet damage that the check has not. */
+  async #prune(): Promise<void> {
+    try {
+      await this.#site.repository.prune(this.#attempt.signal);
+    } catch (error) {
+      if (!isSwarmError(error, "invalid") || !(await this.#read(EVERYTHING))) throw error;
+    }
   }
 
   /** Returns what restic has found, and updates the status. */

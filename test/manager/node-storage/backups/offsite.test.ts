@@ -512,6 +512,20 @@ describe("off-site copies", () => {
       assert.deepEqual([offsite().status?.damage, await listed()], [null, onNodes()]);
     });
 
+    it("are repaired at once if pruning meets the damage, and the check has not", async () => {
+      await copy();
+      world.clock.set(DAY_MS);
+      world.repository.before = (call) => {
+        if (call !== "prune") return;
+        world.repository.before = () => {};
+        world.repository.damage(({ file }) => file.startsWith("db."));
+        throw new SwarmError("invalid", "the off-site repository is damaged");
+      };
+      await copy();
+      const { damage: left, repairedAtMs } = offsite().status ?? assert.fail();
+      assert.deepEqual([left, repairedAtMs], [null, world.clock.now()]);
+    });
+
     it("are named and kept if no node has them, and replace no good one", async () => {
       await copy();
       const good = copies();
