@@ -13,6 +13,7 @@ import { ERROR_HEADER } from "../../../contract/api/extensions.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { CLUSTER_ID } from "../../sim/swarm/cluster.ts";
+import { FakeSwarmNode, INACTIVE } from "../../fakes/swarm-node.ts";
 import type { SimManager } from "./manager.ts";
 import { MANAGER } from "./node.ts";
 
@@ -32,7 +33,9 @@ function throwAsReceived(error: unknown): never {
 
 /** The API as a user of the manager's socket has it, without streams. */
 export function apiOf({ control, clock, leader }: SimManager, signal: AbortSignal): Api {
-  const node = { localState: () => ({ nodeId: MANAGER, clusterId: CLUSTER_ID }) };
+  const node = new FakeSwarmNode();
+  const ids = { nodeId: MANAGER, clusterId: CLUSTER_ID };
+  node.state = { ...INACTIVE, ...ids, state: "active", controlAvailable: true };
   const taskAccess = () => leader.serving?.taskAccess;
   const modules = {
     control: () => control,

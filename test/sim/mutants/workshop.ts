@@ -27,7 +27,7 @@ const COPIED = [
   "test/shapes",
   "test/sim",
 ];
-const CODE = ["lib", "contract", "programs", "proto", "ca", "worker", "api", "health"];
+const CODE = ["lib", "contract", "programs", "proto", "ca", "worker", "api", "node"];
 const SHARED = [...CODE, "node_modules", "package.json", "tsconfig.json"];
 
 /** A copy of the repository with a mutant in it. */
