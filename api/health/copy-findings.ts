@@ -132,7 +132,7 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
     Evidence: `no other node has its latest data, which returns if that machine joins again. ${older}To go on without it: swarm volume choose ${name} --node NODE --empty`,
     Next:
       isImageVolume(copy.Name) &&
-      !facts.services.some((one) => serviceName(one) === user.Service && isBackedUp(one))
+      !facts.services?.some((one) => serviceName(one) === user.Service && isBackedUp(one))
         ? `swarm volume choose ${name} --node NODE --empty`
         : `swarm volume recover ${node}`,
   };
