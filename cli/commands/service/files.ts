@@ -47,7 +47,8 @@ function mustFit(path: string | undefined, flags: FilesFlags, { out }: Context):
 
 function tableOf(lines: string, options: ListOptions): string {
   const files = lines.split("\n").flatMap((line) => (line ? [JSON.parse(line) as SetFile] : []));
-  const rows = files.map((file) => ({
+  const sorted = files.toSorted((a, b) => (a.Path < b.Path ? -1 : 1));
+  const rows = sorted.map((file) => ({
     [OBJECT]: file,
     Type: file.Type,
     Size: file.Size === undefined ? "-" : formatBytes(file.Size),
