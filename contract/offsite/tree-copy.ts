@@ -2,7 +2,6 @@
  * The off-site copy of an incremental set (decision 35). Its snapshot has the files, and a list of their tar headers. Only the
  * content is taken from restic, whose `dump` loses hard links, holes, devices and parts of times.
  */
-import { createInterface } from "node:readline";
 import { pipeline, Readable } from "node:stream";
 import { createGunzip, createGzip } from "node:zlib";
 import { invalid } from "../../lib/errors.ts";
@@ -22,6 +21,8 @@ export const TREE_FILES = { data: "data", heads: "headers.gz" } as const;
 /** A million files need about a fifth of this. */
 export const HEADS_BYTES_MAX: number = 512 << 20;
 const LINES_AT_ONCE = 1_000;
+/** Above the longest header that is written, with all its characters escaped. */
+const LINE_CHARS_MAX = 8 << 20;
 const SIZE = [124, 136] as const;
 const TYPE_AT = 156;
 
@@ -69,8 +70,15 @@ export function encodeHeads(heads: readonly Head[]): AsyncIterable<Buffer> {
 export async function* decodeHeads(list: Buffer): AsyncIterable<Head> {
   const input = createGunzip();
   try {
-    for await (const line of createInterface({ input: input.end(list) }))
-      yield JSON.parse(line) as Head;
+    // Not with readline, which can fail at the end of its input while its reader waits (nodejs/node#60507).
+    let rest = "";
+    for await (const chunk of input.end(list).setEncoding("utf8") as AsyncIterable<string>) {
+      const lines = (rest + chunk).split("\n");
+      rest = lines.pop() ?? "";
+      if (rest.length > LINE_CHARS_MAX) throw invalid("a line is too long");
+      for (const line of lines) yield JSON.parse(line) as Head;
+    }
+    if (rest !== "") throw invalid("the last line is cut off");
   } catch (cause) {
     throw invalid("the off-site copy is damaged: its list of files cannot be read", { cause });
   } finally {

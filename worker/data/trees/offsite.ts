@@ -25,8 +25,11 @@ import { damageOf, type Damage, type StoredTree } from "./stored-tree.ts";
 import { readMembers } from "./sums.ts";
 
 /** `restic dump` fails at a header of 1 MiB, and at an attribute with `=` in its name, which tar writes as `%3D`. */
-const HEAD_CHARS_MAX = 256 << 10;
+const HEAD_BYTES_MAX = 256 << 10;
 const ODD_ATTRIBUTE = / SCHILY\.xattr\.[^=]*%3D/;
+
+/** All headers of a set are in memory, and those of its parent too. This is enough for about half a million files. */
+const HEADS_CHARS_MAX = 200 << 20;
 
 type Heads = ReadonlyMap<string, Head>;
 
@@ -51,12 +54,18 @@ async function mustBeIntact(job: Job, files: readonly Entry[]): Promise<void> {
 async function headsOf(job: Job, plan: OffsitePlan, parent: Heads): Promise<readonly Head[]> {
   const planned = new Map(plan.files.map((file) => [file.path, file]));
   const read = new Map<string, Head>();
+  const fresh = new Set(plan.fresh.map(({ path }) => path));
+  const inherited = plan.files.filter(({ path }) => !fresh.has(path));
+  let chars = inherited.reduce((sum, { path }) => sum + (parent.get(path)?.head.length ?? 0), 0);
   for await (const member of readMembers(job.tree.data, plan.fresh, job.scratch, job.signal)) {
     const file = planned.get(member.path);
     if (!file || file.linksTo !== ("linksTo" in member ? member.linksTo : undefined)) continue;
     if ("sum" in member && member.sum !== file.sum) continue;
     const head = squeezed(member.head);
-    if (head.length > HEAD_CHARS_MAX || ODD_ATTRIBUTE.test(head))
+    if ((chars += head.length) > HEADS_CHARS_MAX)
+      throw new SwarmError("unimplemented", "the list of its files is too long");
+    const bytes = member.head.reduce((sum, block) => sum + block.length, 0);
+    if (bytes > HEAD_BYTES_MAX || ODD_ATTRIBUTE.test(head))
       throw new SwarmError(
         "unimplemented",
         `${nameOf(file.path)} has too many holes, or attributes that restic cannot give back`,
