@@ -194,7 +194,7 @@ export class Coverage {
     const open = [...groupBy(uses, copyOf).values()]
       .filter((users) => users.every(isLocal) && !hasOwnSchedule(users))
       .map((users) => users.filter(({ service }) => !service.spec?.volumeBackup));
-    // Own schedules also save the open copies that they mount, but nobody relies on that.
+    // Own schedules also save the open copies that they mount, but that does not count as their backup.
     const openIds = new Set(open.flat().map(copyOf));
     const ownSets = [...services.values()]
       .filter(({ spec }) => spec?.volumeBackup)

@@ -140,7 +140,10 @@ export class ScheduledSet {
         await writer.prepare(planned, volumes, how);
       };
       // Another keeper would need the whole volume, while the next attempt on this one needs only the changes.
-      first = await this.#firstTo(keepers, copyAhead, () => !writer?.wasInterrupted);
+      // A keeper that fails again may have a bad disk, and must not end the backups.
+      const status = modules.store.view.service.get(scheduled.replica.serviceId)?.backupStatus;
+      const mayTryNext = (): boolean => Boolean(status?.error) || !writer?.wasInterrupted;
+      first = await this.#firstTo(keepers, copyAhead, mayTryNext);
       if (!first)
         throw new SwarmError("exhausted", `no node can store the backup: ${this.#whyNot()}`);
     };

@@ -3,6 +3,7 @@ import fs from "node:fs";
 import { Readable } from "node:stream";
 import { END, paxMember, tarMember } from "../../../../contract/volume-archive/tar-blocks.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
+import { make } from "../../../../proto/codec.ts";
 import { BackupFileWorkStep as Step, type StoredBackup } from "../../../../proto/generated.ts";
 import { unpack } from "../../../../worker/data/tar.ts";
 import { LabDisk } from "../../../lab/disk.ts";
@@ -144,6 +145,20 @@ describe("incremental sets, in rarer cases", function () {
     };
     await assert.rejects(world.save(), { code: "unavailable" });
     assert.equal(passes, 1);
+  });
+
+  it("go to another keeper if the last attempt has failed too", async () => {
+    await open("m1", "m2");
+    await world.store.update((tx) => {
+      const backupStatus = make("BackupStatus", { error: "gone" });
+      tx.update("service", { ...tx.view.service.resolve("db"), backupStatus });
+    });
+    world.onWork = (nodeId, work) => {
+      const isPass = work.kind === "backupFile" && work.backupFile.step === Step.RECEIVE_TREE;
+      if (isPass && nodeId === "m1") throw new SwarmError("unavailable", "gone");
+    };
+    await world.backUp("db", "w1", "data", { stop: true });
+    assert.deepEqual([(await world.sets()).length, (await world.sets("m2")).length], [0, 1]);
   });
 
   it("do not count as a transfer while the keeper reads files", async () => {
