@@ -1,5 +1,5 @@
 /** Who owns a volume, and who may mount it. The leader applies these rules to its records, and a node to the volume itself. */
-import { originalName } from "../../contract/local-volume.ts";
+import { isIncomingName, originalName } from "../../contract/local-volume.ts";
 import type { Mount, MountGuard, Task, Volume, VolumeCopy } from "../../proto/generated.ts";
 import { isDeleted } from "./copy-state.ts";
 import { namesCopy } from "./volume-copies.ts";
@@ -52,6 +52,9 @@ export function mountRefusal(task: Mounter, mount: Mount, volume: VolumeFacts): 
   if (!guard) return "";
   if (volume.isBound)
     return `volume ${name} refers to a directory or device of its node, so only an admin may mount it: use another name`;
+  // A node writes there as root, and relies on nobody else changing it meanwhile.
+  if (isIncomingName(name))
+    return `volume ${name} is one that moves and restores fill, so only an admin may mount it: use another name`;
   const { team = "", teamId = "" } = task.volumeAccess ?? {};
   if (!guard.isByMember || team === "") return "";
   const isAllowed = isOwnedBy(volume, teamId) || volume.isShared;
