@@ -53,6 +53,11 @@ async function give(from: Buffer, to: Buffer, stats: Stats): Promise<void> {
   await fs.unlink(from);
 }
 
+function notFolder(path: string): SwarmError {
+  const text = `${nameOf(path)} is a folder in the set, but no longer in the volume. Move it out of the way, or get the files with --tar`;
+  return new SwarmError("exists", text);
+}
+
 /** One walk over the restored files. Without `writes`, it only counts. */
 class Walk {
   readonly #how: Merging;
@@ -89,12 +94,20 @@ class Walk {
       if (there) {
         const found = await there.stat();
         if (wanted.isDirectory() && found.isDirectory()) return await this.merge(path, there);
+        // A link in a folder's place may lead to files that the service needs, and that the set does not have.
+        if (wanted.isDirectory()) throw notFolder(path);
         if (await this.#isSame(from, to, wanted, found, there)) return void this.same++;
-        if (this.#how.existing !== ExistingFiles.REPLACE) return this.#noteDiffering(path);
-        await fs.rename(to, await this.#freeName(directory, name));
+        if (!this.#writes || this.#how.existing !== ExistingFiles.REPLACE)
+          return this.#noteDiffering(path);
+        const kept = await this.#freeName(directory, name);
+        await fs.rename(to, kept);
+        await give(from, to, wanted).catch(async (error: unknown) => {
+          // If this fails too, the file stays under its other name.
+          await give(kept, to, found).catch(() => this.replaced++);
+          throw error;
+        });
         this.replaced++;
-      }
-      if (this.#writes) await give(from, to, wanted);
+      } else if (this.#writes) await give(from, to, wanted);
       this.restored++;
     } catch (error) {
       // The task has just taken the name.
@@ -146,15 +159,15 @@ function summaryOf(walk: Walk, suffix: string): string {
 
 /**
  * Returns what it has done, in words. Directories that exist keep their owners and modes, and all their other files.
- * @throws SwarmError `exists` if a file differs, unless `existing` says what to do with it
+ * @throws SwarmError `exists` if a file differs, unless `existing` says what to do with it, or if a folder is something else now
  */
 export async function merge(how: Merging): Promise<string> {
   await using root = await fs.open(how.to, O_PATH | constants.O_DIRECTORY);
-  if (how.existing === ExistingFiles.REFUSE) {
-    const trial = new Walk(how, false);
-    await trial.merge("", root);
+  const trial = new Walk(how, false);
+  await trial.merge("", root);
+  if (how.existing === ExistingFiles.REFUSE && trial.differing > 0) {
     const text = `nothing was restored, because the volume has other versions of ${trial.differingNames}. Add --overwrite to keep those under another name, or --skip-existing to leave them`;
-    if (trial.differing > 0) throw new SwarmError("exists", text);
+    throw new SwarmError("exists", text);
   }
   const walk = new Walk(how, true);
   await walk.merge("", root).catch((cause: unknown) => {

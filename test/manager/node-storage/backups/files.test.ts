@@ -161,14 +161,14 @@ describe("single files of a set", function () {
     const fill = `mkdir -p ${from}/d ${outside}; echo 1 >${from}/d/a; echo 2 >${from}/d/b`;
     const how = { from, to: world.volume, suffix: ".old", signal: new AbortController().signal };
     world.sh(`${fill}; ln -s ${outside} d`);
-    await assert.rejects(merge({ ...how, existing: ExistingFiles.REFUSE }), /versions of "d"/);
-    await merge({ ...how, existing: ExistingFiles.REPLACE });
-    assert.equal(world.sh("cat d/a; readlink d.old"), `1\n${outside}\n`);
-    world.sh(`${fill}; rm d/*`);
-    // The signal is asked before each file: here for d, and then for the first one in it.
+    for (const existing of [ExistingFiles.REFUSE, ExistingFiles.SKIP, ExistingFiles.REPLACE])
+      await assert.rejects(merge({ ...how, existing }), /"d" is a folder in the set, but no/);
+    assert.equal(world.sh("readlink d"), `${outside}\n`);
+    world.sh("rm d; mkdir d");
+    // The signal is asked before each file: three times in the trial, then for d, and then for the first one in it.
     let asked = 0;
     const signal = Object.assign(new AbortController().signal, {
-      throwIfAborted: () => void (++asked === 2 && world.sh(`mv d moved; ln -s ${outside} d`)),
+      throwIfAborted: () => void (++asked === 5 && world.sh(`mv d moved; ln -s ${outside} d`)),
     });
     await merge({ ...how, signal, existing: ExistingFiles.REPLACE });
     assert.equal(world.sh("ls moved"), "a\nb\n");
