@@ -4,7 +4,7 @@ import { groupBy } from "../../lib/group-by.ts";
 import { backupRuleOf, scheduleSetAtMs } from "../../model/backup-schedule.ts";
 import { hasFiles } from "../../model/data/copy-state.ts";
 import { isSharedCopy } from "../../model/data/task-storage.ts";
-import { copyId, volumeKey } from "../../model/data/volume-copies.ts";
+import { claimantsOf, copyId, volumeKey } from "../../model/data/volume-copies.ts";
 import { nameOf, ownerOf } from "../../model/owner.ts";
 import type {
   BackupCoverage,
@@ -15,7 +15,7 @@ import type {
 } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import { volumeLookupOf } from "./volume-lookup.ts";
-import { usesOf, type CopyUse } from "./volume-uses.ts";
+import { usesClaimed, usesOf, type CopyUse } from "./volume-uses.ts";
 
 export interface ReplicaVolumes {
   readonly slot: number;
@@ -73,6 +73,20 @@ function ownersAmong(users: readonly CopyUse[]): readonly CopyUse[] {
 /** The schedule of a reader, or of another team, would copy the files while they are written. */
 function hasOwnSchedule(users: readonly CopyUse[]): boolean {
   return ownersAmong(users).some(({ service }) => service.spec?.volumeBackup);
+}
+
+/** The readers and other teams' services whose own schedules copy the files while the owners, who have backups too, write them. */
+export function liveSaversOf(view: StoreView, copy: VolumeCopy): ReadonlySet<string> {
+  const users = claimantsOf(copy).flatMap(({ service: name, slot }) =>
+    [...view.service.named(name)].flatMap((service) => usesClaimed(view, service, slot, copy)),
+  );
+  const owners = ownersAmong(users);
+  if (!owners.some(({ service, isWritten }) => isWritten && ruleOf(view, service)))
+    return new Set();
+  const others = users
+    .map(({ service }) => service)
+    .filter(({ id, spec }) => spec?.volumeBackup && !owners.some((one) => one.service.id === id));
+  return new Set(others.map(nameOf));
 }
 
 /**

@@ -71,20 +71,30 @@ function keepsImageVolume(
     .every((task) => task.nodeId === nodeId && mayMountImageVolume(task, name));
 }
 
+/** The use behind a replica's claim; none if it no longer mounts the copy. */
+export function usesClaimed(
+  view: StoreView,
+  service: Service,
+  slot: number,
+  copy: VolumeCopy,
+): readonly CopyUse[] {
+  const lookup = volumeLookupOf(view);
+  const task = replicaOf(service, slot);
+  const sources = volumeSources(task.spec).filter((one) => namesCopy(one, task, copy, lookup));
+  if (sources.length === 0 && !keepsImageVolume(view, service, slot, copy)) return [];
+  const isWritten =
+    sources.length === 0 || sources.some((one) => storageOf(task.spec).written.includes(one));
+  const volume = { runtime: copy.runtime, name: copy.name };
+  return [{ service, slot, nodeId: copy.nodeId, volume, isWritten }];
+}
+
 /** The copies that the service's replicas currently use, including stopped replicas. */
 function claimedBy(view: StoreView, service: Service): readonly CopyUse[] {
-  const lookup = volumeLookupOf(view);
   return [...view.volumeCopy.by("service", nameOf(service))].flatMap((copy) =>
     activeClaims(copy).flatMap(({ service: name, slot }) => {
       // The replica of a global service ends with its node.
       if (name !== nameOf(service) || (slot === 0 && !view.node.get(copy.nodeId))) return [];
-      const task = replicaOf(service, slot);
-      const sources = volumeSources(task.spec).filter((one) => namesCopy(one, task, copy, lookup));
-      if (sources.length === 0 && !keepsImageVolume(view, service, slot, copy)) return [];
-      const isWritten =
-        sources.length === 0 || sources.some((one) => storageOf(task.spec).written.includes(one));
-      const volume = { runtime: copy.runtime, name: copy.name };
-      return { service, slot, nodeId: copy.nodeId, volume, isWritten };
+      return usesClaimed(view, service, slot, copy);
     }),
   );
 }

@@ -4,6 +4,7 @@ import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { warnOfDrill } from "./catalog.ts";
+import { preferredAmong } from "./live-copies.ts";
 import { hasUnknownOrigin } from "./retention.ts";
 import { chooseFiles, setOf } from "../../../model/backup-sets.ts";
 import { fillFromFile } from "./transfer.ts";
@@ -12,16 +13,20 @@ import { fillFromFile } from "./transfer.ts";
  * Unpacks backups that fit together beside the volumes, and returns the file of each. If one is damaged, the choice is made
  * again without it. Other errors may be transient, and never lead to an older set.
  * @param candidates see {@link chooseFiles}
+ * @param live those of them that are the last resort; see {@link preferredAmong}
  */
 export async function fillFromSets(
   candidates: ReadonlyMap<PlacedVolume, readonly StoredBackup[]>,
+  live: ReadonlySet<StoredBackup>,
   modules: DataModules,
   client: Client,
 ): Promise<ReadonlyMap<PlacedVolume, StoredBackup>> {
   const sound = new Map(candidates);
   const filled = new Map<PlacedVolume, StoredBackup>();
   for (;;) {
-    const chosen = chooseFiles(sound);
+    const chosen = chooseFiles(
+      new Map([...sound].map(([to, files]) => [to, preferredAmong(files, live)])),
+    );
     const lacking = [...sound.keys()].find((to) => !chosen.has(to));
     if (lacking)
       throw new SwarmError(
@@ -49,6 +54,11 @@ export async function fillFromSets(
     warn(
       client,
       `Backup ${id} is from Skep 0.3.0, which did not note its node or checksums: check the data.`,
+    );
+  for (const { id } of [...filled.values()].filter((file) => live.has(file)))
+    warn(
+      client,
+      `Backup ${id} was made while another service could write to the volume, so it may be inconsistent: check the data.`,
     );
   return filled;
 }

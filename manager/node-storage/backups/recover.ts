@@ -32,6 +32,7 @@ import {
   targetsFor,
   type Group,
 } from "./recover-plan.ts";
+import { liveAmong, preferredAmong } from "./live-copies.ts";
 import { Switch, type Refilled } from "./recover-switch.ts";
 import { commitIncoming, refreshRecords } from "./restore.ts";
 import { backupsOf, latestPlausibleMs, madeAtMs } from "./retention.ts";
@@ -166,7 +167,13 @@ class Recovery {
       : `volume ${name} may have a backup off-site, but ${this.#doubt}`;
   }
 
+  /** The files that count, the best first. */
   #filesOf(copy: VolumeCopy): readonly StoredBackup[] {
+    const all = this.#allFilesOf(copy);
+    return preferredAmong(all, liveAmong(this.#modules.store.view, copy, all));
+  }
+
+  #allFilesOf(copy: VolumeCopy): readonly StoredBackup[] {
     const { store, clock } = this.#modules;
     const claimants = claimantsOf(copy).flatMap(({ service }) => [
       ...store.view.service.named(service),
@@ -192,18 +199,25 @@ class Recovery {
         leased.push(one);
       }
       // 1. Unpack beside the volumes. If that fails, the replicas and their data are as before.
+      const live = new Set(
+        all.flatMap(({ copy }) => [...liveAmong(modules.store.view, copy, this.#allFilesOf(copy))]),
+      );
       used = await fillFromSets(
-        new Map(all.map(({ copy, to }) => [to, this.#filesOf(copy)])),
+        new Map(all.map(({ copy, to }) => [to, this.#allFilesOf(copy)])),
+        live,
         modules,
         client,
       );
       for (const { copy, to } of all) {
-        const [newest] = this.#filesOf(copy);
-        if (newest && newest.id !== used.get(to)?.id)
-          warn(
-            client,
-            `Volume ${copy.name} has the newer backup ${newest.id}, which is not from a sound set of all these volumes. To use it: swarm volume backups save, and swarm volume restore`,
-          );
+        const [newest] = this.#allFilesOf(copy);
+        if (!newest || newest.id === used.get(to)?.id) continue;
+        const flaw = live.has(newest)
+          ? "was made while another service could write to it"
+          : "is not from a sound set of all these volumes";
+        warn(
+          client,
+          `Volume ${copy.name} has the newer backup ${newest.id}, which ${flaw}. To use it: swarm volume backups save, and swarm volume restore`,
+        );
       }
       for (const task of group.tasks) {
         const own = all.filter(

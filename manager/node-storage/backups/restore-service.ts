@@ -36,7 +36,13 @@ import type { Attempt } from "./attempt.ts";
 import { findBackups, type Catalog } from "./catalog.ts";
 import { fillFromSets } from "./fill-set.ts";
 import { underAllNames } from "./former-names.ts";
-import { Coverage, replicaVolumesOf, type ReplicaVolumes } from "../../store/backup-coverage.ts";
+import { liveAmong, preferredAmong } from "./live-copies.ts";
+import {
+  Coverage,
+  liveSaversOf,
+  replicaVolumesOf,
+  type ReplicaVolumes,
+} from "../../store/backup-coverage.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
 import { commitIncoming, noteRestore, refreshRecords } from "./restore.ts";
 import { hasUnknownOrigin, madeAtMs, newestFirst } from "./retention.ts";
@@ -85,9 +91,15 @@ export async function restorableOf(
 ): Promise<readonly StoredBackup[]> {
   const read = (name: string): Promise<Catalog> => findBackups(modules, name, client.signal);
   // The swarm's schedule may have saved a shared volume under the name of any service that had it then.
-  const { backups, unasked } = service.spec?.volumeBackup
-    ? await underAllNames(modules, service, read)
-    : await read("");
+  // The consistent backups of a volume that the service only reads have the name of its writer.
+  const { view } = modules.store;
+  const savesLive = [...view.volumeCopy.by("service", nameOf(service))].some((copy) =>
+    liveSaversOf(view, copy).has(nameOf(service)),
+  );
+  const { backups, unasked } =
+    service.spec?.volumeBackup && !savesLive
+      ? await underAllNames(modules, service, read)
+      : await read("");
   for (const { reason } of unasked) warn(client, `There may be other backups, but ${reason}.`);
   return newestFirst(completeAmong(backups), modules.clock.now());
 }
@@ -125,11 +137,17 @@ export function filesFor(
     const isInPlace = which.place === "" || which.place === name?.slot;
     return isOwn && name?.volume === volume.name && isInTime && isInPlace;
   };
+  const filesOf = (volume: VolumeName): readonly StoredBackup[] => {
+    const files = all.filter((file) => isMeant(file, volume));
+    const copy = view.volumeCopy.get(copyId(own.nodeId, volume));
+    const preferred = preferredAmong(files, liveAmong(view, copy, files));
+    // A user who names a set gets it, whoever has made it.
+    const lacksNamed =
+      which.isExact && !preferred.some((file) => madeAtMs(file) === which.latestMs);
+    return lacksNamed ? files : preferred;
+  };
   const candidates: Candidates = new Map(
-    own.volumes.map((volume) => [
-      { nodeId: own.nodeId, volume },
-      all.filter((file) => isMeant(file, volume)),
-    ]),
+    own.volumes.map((volume) => [{ nodeId: own.nodeId, volume }, filesOf(volume)]),
   );
   const chosen = chooseFiles(candidates);
   const isFound = [...chosen.values()].some(
@@ -375,7 +393,10 @@ async function exchange(
     try {
       // 2. Unpack beside the volumes. A damaged file shows now, while the replicas still run on their data.
       for (const { own, files } of sets) {
-        const filled = await fillFromSets(files, modules, client);
+        const live = [...files].flatMap(([{ nodeId, volume }, its]) => [
+          ...liveAmong(store.view, store.view.volumeCopy.get(copyId(nodeId, volume)), its),
+        ]);
+        const filled = await fillFromSets(files, new Set(live), modules, client);
         for (const [to, file] of filled) restored.set(to, file);
         const misfit = misfitOf(`${subject}.${own.place}`, [...filled.values()]);
         if (misfit !== "") warn(client, misfit);

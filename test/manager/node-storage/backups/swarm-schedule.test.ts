@@ -313,6 +313,63 @@ describe("the swarm's backup schedule", () => {
     assert.deepEqual([savers("db"), savers("cron")], [["db"], ["app"]]);
   });
 
+  describe("with a reader that has a schedule of its own", () => {
+    beforeEach(async () => {
+      const volumeBackup = make("VolumeBackup", { cron: "@yearly", keep: 2 });
+      for (const [name, volumes, more] of [
+        ["db", ["data"], {}],
+        ["exporter", ["data:ro", "own"], { volumeBackup }],
+      ] as const)
+        await add(name, volumes, more);
+      await world.fill("w1", "data", "consistent", "db", "exporter");
+      await world.fill("w1", "own", "row 1", "exporter");
+      await backUp("db");
+      await world.clock.advance(5_000);
+      write("w1", "data", "torn");
+      await backUp("exporter");
+      write("w1", "data", "damaged");
+    });
+
+    async function recovered(): Promise<Readonly<Record<string, string>>> {
+      for (const name of ["db", "exporter"])
+        await change(name, ({ spec }) => ({
+          spec: { ...spec!, task: { ...spec!.task!, placement: null } },
+        }));
+      await world.lose("w1");
+      await world.recover();
+      return world.rowsOn("m1");
+    }
+
+    for (const name of ["db", "exporter"])
+      it(`restores ${name} from the writer's set, although the reader's is newer`, async () => {
+        await restore(name);
+        assert.equal(world.rowsOn("w1")["data"], "consistent");
+      });
+
+    it("restores the reader's set if it is named, with a warning", async () => {
+      const latestMs = world.clock.now() - (world.clock.now() % 1_000);
+      await restore("exporter", { isExact: true, latestMs });
+      assert.equal(world.rowsOn("w1")["data"], "torn");
+      assert.match(warnings(), /exporter\.1\/data\S+ .* may be inconsistent/);
+    });
+
+    it("recovers from the writer's set, and names the reader's", async () => {
+      assert.deepEqual(await recovered(), { data: "consistent", own: "row 1" });
+      assert.match(warnings(), /newer backup exporter\.1\/data\S+ which was made while/);
+    });
+
+    it("recovers from the reader's set if the writer's is damaged, with a warning", async () => {
+      for (const file of world.backupsOn("m1").filter((one) => one.includes("/db.1/")))
+        fs.writeFileSync(
+          file,
+          fs.readFileSync(file, "latin1").replace("consistent", "CONSISTENT"),
+          "latin1",
+        );
+      assert.deepEqual(await recovered(), { data: "torn", own: "row 1" });
+      assert.match(warnings(), /may be inconsistent/);
+    });
+  });
+
   it("expires sets by its own count, and deletes none when it is switched off", async () => {
     await run({ db: ["data"] });
     for (let count = 1; count <= 3; count++) {

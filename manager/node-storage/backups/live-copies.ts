@@ -1,0 +1,24 @@
+/** A schedule holds only its own service, so a reader's backups of a shared volume may be inconsistent. Changes nothing. */
+import { parseBackupId } from "../../../contract/backup-id.ts";
+import type { StoredBackup, VolumeCopy } from "../../../proto/generated.ts";
+import { liveSaversOf } from "../../store/backup-coverage.ts";
+import type { StoreView } from "../../store/tables.ts";
+
+/** Those of the copy's backups that were read while another service could write. */
+export function liveAmong(
+  view: StoreView,
+  copy: VolumeCopy | undefined,
+  files: readonly StoredBackup[],
+): ReadonlySet<StoredBackup> {
+  const savers = copy && liveSaversOf(view, copy);
+  return new Set(files.filter(({ id }) => savers?.has(parseBackupId(id)?.service ?? "")));
+}
+
+/** The files that are not `live`, however old they are. If there are none, a live one is better than nothing. */
+export function preferredAmong(
+  files: readonly StoredBackup[],
+  live: ReadonlySet<StoredBackup>,
+): readonly StoredBackup[] {
+  const consistent = files.filter((file) => !live.has(file));
+  return consistent.length > 0 ? consistent : files;
+}
