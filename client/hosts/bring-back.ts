@@ -134,14 +134,38 @@ export async function recoverVolumes(work: DataWork, api: Api): Promise<readonly
   return failures;
 }
 
-/** The volumes of global services that no node has got. Nothing waits for them, so their recovery only warns. */
-export async function notPlaced(api: Api): Promise<readonly string[]> {
+/**
+ * The IDs of the nodes that have volumes, and were removed before the loss. Once a restore has begun to remove the lost
+ * nodes, those cannot be told from them, so there are none.
+ */
+export async function retiredNodes(api: Api, restoredAtMs: number): Promise<ReadonlySet<string>> {
+  const nodes = await listNodes(api);
+  const hasBegun = nodes.some(
+    ({ CreatedAt, Spec }) =>
+      Date.parse(CreatedAt) >= restoredAtMs && Spec.Labels?.[HEIR_LABEL] !== undefined,
+  );
+  if (hasBegun) return new Set();
+  const present = new Set(nodes.map(({ ID }) => ID));
+  const { Volumes } = await listVolumes(api, { recorded: true, size: false });
+  return new Set(Volumes.map(({ NodeID }) => NodeID).filter((id) => !present.has(id)));
+}
+
+/**
+ * The volumes of global services that no node has got. Nothing waits for them, so their recovery only warns.
+ * @param retired the nodes that were removed before the loss, so that the lost swarm ran without their volumes too
+ */
+export async function notPlaced(
+  api: Api,
+  retired: ReadonlySet<string>,
+): Promise<readonly string[]> {
   const nodes = new Set((await listNodes(api)).map(({ ID }) => ID));
   const saved = new Set((await send(api, "GET /services")).filter(isBackedUp).map(serviceName));
   const { Volumes } = await listVolumes(api, { recorded: true, size: false });
   return Volumes.filter(
-    ({ NodeID, Users }) =>
+    ({ Name, IsEmpty, NodeID, Users }) =>
       !nodes.has(NodeID) &&
+      !retired.has(NodeID) &&
+      !(IsEmpty && isImageVolume(Name)) &&
       Users.some(({ Service: name, Slot, HasLeft }) => !Slot && !HasLeft && saved.has(name)),
   ).map(({ Name, Node: host, NodeID }) => `volume ${Name} of the former node ${host} (${NodeID})`);
 }

@@ -8,6 +8,7 @@ import {
   recoverVolumes,
   replaceLostNodes,
   restoreImages,
+  retiredNodes,
   untilServicesRun,
 } from "../../../client/hosts/bring-back.ts";
 import { swarmInfo } from "../../../client/hosts/membership.ts";
@@ -76,16 +77,28 @@ async function restoreState(
   await restoreSwarm(api, body, repository.read(state, signal), signal);
 }
 
-/** Throws with the failures of both steps, and says what follows from each. */
-function mustLackNothing(images: readonly string[], volumes: readonly string[]): void {
-  if (images.length + volumes.length === 0) return;
+/** What the repository should have brought back, and has not. */
+interface Lacks {
+  readonly images: readonly string[];
+  readonly volumes: readonly string[];
+  /** The volumes of global services. */
+  readonly unplaced: readonly string[];
+}
+
+/** Throws with the failures of all steps, and says what follows from each. */
+export function mustLackNothing({ images, volumes, unplaced }: Lacks): void {
+  if (images.length + volumes.length + unplaced.length === 0) return;
+  const hasVolumes = volumes.length + unplaced.length === 0;
   const lines = [
     ...images,
     ...volumes,
-    `The swarm is back${images.length === 0 ? ", with its images" : ""}${volumes.length === 0 ? ", with its volumes" : ""}.`,
+    ...unplaced.map((one) => `${one} is on no new node`),
+    `The swarm is back${images.length === 0 ? ", with its images" : ""}${hasVolumes ? ", with its volumes" : ""}.`,
     images.length > 0 &&
       "Services cannot start without their images. To build those again, run swarm up in each project's folder.",
     volumes.length > 0 && "The replicas whose volumes are not back keep waiting.",
+    unplaced.length > 0 &&
+      "Global services run without the volumes that are not back, whose backups stay. Add a node for each former one, and run: swarm volume recover FORMER-ID --to NODE",
     "Next: swarm doctor",
   ];
   throw failedPrecondition(lines.filter(Boolean).join("\n"));
@@ -96,7 +109,11 @@ export function addOffsiteRestore(command: SwarmCommand, context: Context): void
   addRepositoryFlags(command).argument("[[USER@]HOST...]");
   addPackageFlag(addDaemonFlags(addPlaceFlags(command)))
     .addOption(
-      textFlag("snapshot", "ID of the copy of the swarm's state (default: the latest)", "id"),
+      textFlag(
+        "snapshot",
+        "ID of the copy of the swarm's state (default: the latest). Volumes always get their latest backups",
+        "id",
+      ),
     )
     .action(async (repository: string, destinations: readonly string[], flags: RestoreFlags) => {
       const access = await readAccess(repository, flags, context);
@@ -128,6 +145,7 @@ export function addOffsiteRestore(command: SwarmCommand, context: Context): void
       // The tasks of the lost nodes start as soon as those are replaced.
       work.onStep("Restoring images");
       const images = await about("restoring images", restoreImages(work, data, api), AGAIN);
+      const retired = await retiredNodes(api, Date.parse(RestoringSince));
       work.onStep("Replacing the lost nodes");
       await about(
         "replacing the lost nodes",
@@ -142,14 +160,13 @@ export function addOffsiteRestore(command: SwarmCommand, context: Context): void
         operate(data, "POST /skep/v1/offsite", { body: accessBody(access) }),
         AGAIN,
       );
-      mustLackNothing(images, volumes);
+      mustLackNothing({ images, volumes, unplaced: await notPlaced(api, retired) });
       await about(
         "the swarm, its images and its volumes are back",
         untilServicesRun(work, api),
         ". Next: swarm doctor",
       );
-      const lacking = [...outside, ...(await notPlaced(api))];
-      const without = lacking.length > 0 ? `, but without ${lacking.join(", ")}` : "";
+      const without = outside.length > 0 ? `, but without ${outside.join(", ")}` : "";
       work.onStep(
         `The swarm is back, and its services run${without}. Its volume policy is now "wait".`,
       );
