@@ -66,10 +66,14 @@ export const offsiteCopies: Check = ({ offsite, nowMs }) => {
     ? `the last whole copy was made ${since(CopiedAt)}`
     : "there is no whole copy yet";
   const findings = [...damageFindings(offsite ?? {}, nowMs)];
+  // The last copy of a restored swarm is the lost one's, until its own first has had time to finish.
+  const isLate = [CopiedAt, SetAt].every(
+    (time) => !time || Math.abs(nowMs - Date.parse(time)) > OVERDUE_MS,
+  );
   if (error) {
     const cause = `copying the backups off-site has failed; ${last}`;
     findings.push(warning("offsite-copy-failed", cause, error, COPY));
-  } else if (Math.abs(nowMs - Date.parse(CopiedAt ?? SetAt)) > OVERDUE_MS) {
+  } else if (isLate) {
     const cause = "the off-site copy is overdue";
     findings.push(warning("offsite-copy-overdue", cause, last, "swarm volume operations"));
   }

@@ -29,4 +29,12 @@ describe("swarm volume backups", () => {
     const { out, err } = await runSwarm(["volume", "backups", "--format", "{{.Drill}}"], api);
     assert.equal(out, "failed\n", err);
   });
+
+  it("does not call a set a full archive because it is only off-site", async () => {
+    const on = (NodeID: string) => ({ ID: NodeID, Size: 1, StoredOn: [{ NodeID, Node: NodeID }] });
+    const json = { Backups: [on("m1"), on("off-site")], SkippedNodes: [] };
+    api.script(({ path }) => ({ json: path === "/services" ? [] : json }));
+    const { out, err } = await runSwarm(["volume", "backups", "--format", "{{.Added}}"], api);
+    assert.equal(out, "all\n-\n", err);
+  });
 });

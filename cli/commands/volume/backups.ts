@@ -75,6 +75,8 @@ function drillText(backup: VolumeBackup, service: Service | undefined, nowMs: nu
 }
 
 function kindOf({ StoredOn }: VolumeBackup): { readonly Added: string; readonly Kind: string } {
+  // Only nodes know what a set has cost. The repository stores unchanged data once, whatever the kind.
+  if (StoredOn.every(({ NodeID }) => NodeID === "off-site")) return { Added: "-", Kind: "-" };
   const added = StoredOn.flatMap(({ Added }) => Added ?? []);
   const full = StoredOn.flatMap(({ Node, FullReason }) =>
     FullReason ? `full on ${Node}: ${FullReason}` : [],

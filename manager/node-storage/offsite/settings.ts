@@ -7,6 +7,7 @@ import { NodeRole, type Offsite, type OffsiteSpec } from "../../../proto/generat
 import { decidedBy } from "../../store/asker.ts";
 import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
+import { dropLostRemarks, inheritedStatus } from "./end-restore.ts";
 
 /** `StoreObject.offsite`; see `Store.heldBack`. */
 const OFFSITE_FIELD = "StoreObject.661";
@@ -72,6 +73,10 @@ export async function setOffsite(
     warning = await tryOnManagers(spec, modules, leaderId, signal);
     if (warning !== "") warn(client, `The copies will stop if another manager leads: ${warning}`);
   }
+  const [before] = store.view.offsite.all();
+  const endsRestore = before?.isRestoring && spec && before.spec?.repository === spec.repository;
+  const inherited = endsRestore ? await inheritedStatus(modules, signal) : {};
+  if (endsRestore) await dropLostRemarks(before.restoredAtMs.at(-1) ?? 0, modules, client);
   const id = newId(random);
   await store.update(
     (tx) => {
@@ -81,7 +86,7 @@ export async function setOffsite(
       const isSamePlace = old?.spec?.repository === spec?.repository && !old?.isRestoring;
       // New credentials may have other rights.
       const status = make("OffsiteStatus", {
-        ...(isSamePlace && old?.status),
+        ...(isSamePlace ? old?.status : inherited),
         warning,
         deletionTriedAtMs: 0,
       });

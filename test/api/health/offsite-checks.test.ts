@@ -32,6 +32,12 @@ describe("the doctor and an off-site repository", () => {
     );
   });
 
+  it("calls the lost swarm's copy overdue only when the restored one has had time for its own", () => {
+    const restored = { CopiedAt: "2026-12-01T00:00:00Z", SetAt: AT };
+    assert.deepEqual(findings(restored, 0.2), []);
+    assert.match(findings(restored, 0.3).join(), /^warning: the last whole copy was made/);
+  });
+
   it("warns of a repair for three days, and never of being append-only", () => {
     const repaired = { RepairedAt: AT, IsAppendOnly: true };
     assert.match(findings(repaired, 2).join(), /^warning: a check of all data passed/);

@@ -251,6 +251,15 @@ describe("the off-site copies of images", () => {
     );
   });
 
+  it("count as off-site as soon as a lost swarm is back", async () => {
+    await release(ONE);
+    await copy();
+    const restored = { restoredAtMs: [world.clock.now()], isRestoring: true, status: null };
+    await world.store.update((tx) => tx.update("offsite", { ...offsite(), ...restored }));
+    await setOffsite(SPEC, world.modules, "m1", world.client());
+    assert.deepEqual(offsite().status?.imageIds, [ONE.id]);
+  });
+
   it("are named if they do not come back, which holds up no other", async () => {
     await release(ONE);
     await copy();

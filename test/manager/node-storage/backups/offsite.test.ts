@@ -627,6 +627,30 @@ describe("off-site copies", () => {
     assert.equal(outcome, "made");
   });
 
+  it("of the lost swarm count once it is back, and the remarks on its nodes end", async () => {
+    await copy();
+    const [state] = statesAmong(world.repository.entries);
+    const triedAtMs = world.clock.now();
+    const status = make("BackupStatus", { triedAtMs, madeAtMs: triedAtMs });
+    const backupStatus = { ...status, warning: "check m1's disk", notCopied: "no other node" };
+    await world.store.update((tx) =>
+      tx.update("service", { ...tx.view.service.resolve("db"), backupStatus }),
+    );
+    world.clock.set(DAY_MS);
+    await change({ restoredAtMs: [world.clock.now()], isRestoring: true, status: null });
+    await setOffsite(SPEC, world.modules, "m1", world.client());
+    assert.equal(offsite().status?.copiedAtMs, state!.takenAtMs);
+    assert.deepEqual(world.store.view.service.resolve("db").backupStatus, status);
+    assert.match(world.told.at(-1)?.message ?? "", /^In the lost swarm, .* db .* check m1's disk$/);
+  });
+
+  it("of the lost swarm do not count for another repository", async () => {
+    await copy();
+    await change({ restoredAtMs: [world.clock.now()], isRestoring: true });
+    await setOffsite({ ...SPEC, repository: "/srv/other" }, world.modules, "m1", world.client());
+    assert.equal(offsite().status?.copiedAtMs, 0);
+  });
+
   it("are not made while the swarm is being restored", async () => {
     await change({ isRestoring: true });
     await assert.rejects(copy(), /is being restored/);

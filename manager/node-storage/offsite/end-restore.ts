@@ -1,0 +1,58 @@
+/** Brings the records of backups up to date when a lost swarm is back, so that they describe the restored one. */
+import { imagesAmong } from "../../../contract/offsite/image-snapshots.ts";
+import { statesAmong } from "../../../contract/offsite/snapshots.ts";
+import { isSwarmError } from "../../../lib/errors.ts";
+import { nameOf } from "../../../model/owner.ts";
+import type { OffsiteStatus, Service } from "../../../proto/generated.ts";
+import { type Client, warn } from "../../node-work/client.ts";
+import { decidedBy } from "../../store/asker.ts";
+import type { DataModules } from "../modules.ts";
+import { listSnapshots, requireSite } from "./copies.ts";
+import { neededImageIds } from "./copy-images.ts";
+
+/** What the repository has from the lost swarm. The restored state cannot say, because it was saved before its run ended. */
+export async function inheritedStatus(
+  modules: DataModules,
+  signal: AbortSignal,
+): Promise<Partial<OffsiteStatus>> {
+  try {
+    const entries = await listSnapshots(requireSite(modules), signal);
+    const there = new Set(imagesAmong(entries).map(({ image }) => image.id));
+    return {
+      // A later set of the lost swarm is either in the repository too, or exists nowhere.
+      copiedAtMs: Math.min(statesAmong(entries)[0]?.takenAtMs ?? 0, modules.clock.now()),
+      imageIds: neededImageIds(modules.store.view).filter((id) => there.has(id)),
+    };
+  } catch (error) {
+    if (signal.aborted || !isSwarmError(error)) throw error;
+    // The first copy follows at once, and reports what is wrong.
+    return {};
+  }
+}
+
+/** The remarks on the lost swarm's last backups are about its nodes. Warnings may concern the data too, so they are told once more. */
+export async function dropLostRemarks(
+  restoredAtMs: number,
+  { store }: DataModules,
+  client: Client,
+): Promise<void> {
+  const hasRemark = ({ backupStatus: status }: Service): boolean =>
+    status !== null && status.triedAtMs < restoredAtMs && status.warning + status.notCopied !== "";
+  for (const service of [...store.view.service.all()].filter(hasRemark)) {
+    const { warning = "" } = service.backupStatus ?? {};
+    if (warning !== "")
+      warn(
+        client,
+        `In the lost swarm, the last backup of ${nameOf(service)} had a warning: ${warning}`,
+      );
+    await store.update(
+      (tx) => {
+        const now = tx.view.service.get(service.id);
+        if (!now?.backupStatus || !hasRemark(now)) return;
+        const backupStatus = { ...now.backupStatus, warning: "", notCopied: "" };
+        tx.update("service", { ...now, backupStatus });
+      },
+      decidedBy("a restore of the swarm", client.signal),
+    );
+  }
+}
