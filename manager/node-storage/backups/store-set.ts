@@ -2,6 +2,7 @@
 import { backupId, parseBackupId } from "../../../contract/backup-id.ts";
 import { assert } from "../../../lib/assert.ts";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { shellWord } from "../../../lib/words.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
@@ -175,12 +176,23 @@ export class ScheduledSet {
     }
   }
 
+  /** The doctor shows this until the next backup. Nothing mends a set: that would have to replace files which other sets share. */
   #warnOfDamage(): void {
     const [file, ...more] = this.#damaged;
     if (!file) return;
     const others = more.length > 0 ? `, as are ${more.length} more` : "";
-    const node = this.#modules.nodes.nameOf(file.nodeId);
-    const text = `backup ${file.id} on node ${node} is damaged (${file.damage})${others}. The new set does not share the damage. Check that node's disk`;
+    const { nodes } = this.#modules;
+    const node = nodes.nameOf(file.nodeId);
+    const twin = this.#due.catalog.backups.find(
+      ({ id, nodeId, damage }) =>
+        id === file.id &&
+        damage === "" &&
+        !this.#damaged.some((one) => one.id === id && one.nodeId === nodeId),
+    );
+    const advice = twin
+      ? `Node ${nodes.nameOf(twin.nodeId)} has a copy without known damage, which restores use. The damaged one is not mended: let it expire, or run "swarm volume backups rm --node ${shellWord(node)} ${shellWord(file.id)}"`
+      : `No other node that answers has a sound copy, so keep it until it expires: "swarm service files" can restore its other files`;
+    const text = `backup ${file.id} on node ${node} is damaged (${file.damage})${others}. The new set does not share the damage. Check that node's disk. ${advice}`;
     warn(this.#client, text);
   }
 

@@ -1,6 +1,6 @@
 /** One volume of an incremental set: `data/` has its files, `index.gz` their checksums, and `set.json` its origin. */
 import { existsSync } from "node:fs";
-import { lstat, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { lstat, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { linked } from "../../../lib/abort.ts";
@@ -8,13 +8,13 @@ import { withManifest } from "../../../contract/volume-archive/archive.ts";
 import { isSelected, isWithin } from "../../../contract/volume-archive/selection.ts";
 import { membersOf, type Member } from "../../../contract/volume-archive/members.ts";
 import { parseBackupId } from "../../../contract/backup-id.ts";
-import { replaceFile } from "../../../lib/durable-file.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { invalid, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { newerFormat } from "../../../lib/file-format.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
-import { backupFrom, orElse, readFacts } from "../backup-directory.ts";
+import { backupFrom, readFacts } from "../backup-directory.ts";
 import { pack } from "../tar.ts";
+import type { DamageMarks } from "./damage-marks.ts";
 import {
   looksSame,
   mustBeTree,
@@ -33,6 +33,8 @@ export const TREE_FORMAT = 1;
 const REREAD = { share: 1 / 30, bytesMin: 64 << 20, bytesMax: 32 * 2 ** 30 };
 /** Opening a file takes as long as reading this much. */
 const OPEN_BYTES = 16 << 10;
+/** Stands for the inode of a file that cannot be examined, as on a failing disk. */
+export const UNREADABLE_INODE = -1n;
 
 export interface Damage {
   readonly text: string;
@@ -69,8 +71,10 @@ export class StoredTree {
   readonly id: string;
   readonly dir: string;
   readonly data: string;
+  readonly #marks: DamageMarks;
 
-  constructor(id: string, dir: string) {
+  constructor(id: string, dir: string, marks: DamageMarks) {
+    this.#marks = marks;
     this.id = id;
     this.dir = dir;
     this.data = join(dir, "data");
@@ -80,7 +84,7 @@ export class StoredTree {
   async facts(): Promise<StoredBackup & { readonly format: number; readonly rereadFrom: number }> {
     const facts = await readFacts(join(this.dir, "set.json"));
     const number = (key: string): number => Number(facts[key]) || 0;
-    const noted = await readFile(join(this.dir, "damage"), "utf8").catch(orElse(""));
+    const noted = await this.#marks.read(this.dir);
     return {
       ...backupFrom(this.id, facts),
       isIncremental: true,
@@ -110,18 +114,19 @@ export class StoredTree {
   /** Returns the error to report. */
   async noteDamage(text: string): Promise<SwarmError> {
     if (!existsSync(this.dir)) return new SwarmError("not-found", `backup ${this.id} was removed`);
-    // On a full or read-only disk, the error must still be the damage.
-    await replaceFile(join(this.dir, "damage"), text).catch(() => {});
+    await this.#marks.set(this.dir, text);
     return invalid(`backup ${this.id} is damaged: ${text}`);
   }
 
   /** The inodes of those of `entries` that exist. */
   async inodesOf(entries: readonly Entry[]): Promise<ReadonlyMap<bigint, Entry>> {
     const inodes = new Map<bigint, Entry>();
-    for (const entry of entries) {
-      const found = await lstat(pathIn(this.data, entry.path), { bigint: true }).catch(() => {});
-      if (found) inodes.set(found.ino, entry);
-    }
+    for (const entry of entries)
+      try {
+        inodes.set((await lstat(pathIn(this.data, entry.path), { bigint: true })).ino, entry);
+      } catch (error) {
+        if (!isErrnoException(error, "ENOENT", "ENOTDIR")) inodes.set(UNREADABLE_INODE, entry);
+      }
     return inodes;
   }
 
@@ -178,8 +183,8 @@ export class StoredTree {
       // A file seems to change when another set links it. The checksums decide.
       const tar = pack(this.data, () => {}, link.signal, [UNREADABLE_IS_MISSING, ...members]);
       yield* withManifest(verifying(tar, index, onDamage), origin);
-      // All of it is sound, so the fault has passed. A read-only disk keeps the note.
-      if (chosen === "" && damage !== "") await rm(join(this.dir, "damage")).catch(() => {});
+      // All of it is sound, so the fault has passed.
+      if (chosen === "" && damage !== "") await this.#marks.clear(this.dir);
     } finally {
       link.abort();
       if (scratch) await rm(scratch, { recursive: true });

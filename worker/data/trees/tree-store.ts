@@ -20,13 +20,14 @@ import { checked, factsOf, idsIn, orElse } from "../backup-directory.ts";
 import { dataOf } from "../data-outputs.ts";
 import { removeAll } from "../tool.ts";
 import { assemble } from "./assemble.ts";
+import { DamageMarks } from "./damage-marks.ts";
 import { Draft, type DraftModules } from "./draft.ts";
 import { nameOf, writeList, type Entry } from "./listing.ts";
 import { offsiteOutputs } from "./offsite.ts";
 import { distinct, heldOf, type Held } from "./plan.ts";
 import { mustHaveTools, mustHoldTrees } from "./probe.ts";
 import { sendStored } from "./send.ts";
-import { shareOf, StoredTree, TREE_FORMAT, type Damage } from "./stored-tree.ts";
+import { shareOf, StoredTree, TREE_FORMAT, UNREADABLE_INODE, type Damage } from "./stored-tree.ts";
 
 /** Has the drafts, and the sets that are being removed. */
 const UNFINISHED = ".unfinished";
@@ -53,6 +54,7 @@ export class TreeStore {
   readonly #root: string;
   readonly #roots: readonly string[];
   readonly #modules: TreeModules;
+  readonly #marks = new DamageMarks();
 
   constructor(dir: string, dirs: readonly string[], modules: TreeModules) {
     this.#root = rootIn(dir);
@@ -65,11 +67,8 @@ export class TreeStore {
     for (const root of this.#roots.filter((one) => existsSync(one))) {
       await isPrivate(root);
       for await (const id of idsIn(root, service)) {
-        const {
-          format: _,
-          rereadFrom: __,
-          ...backup
-        } = await new StoredTree(id, join(root, id)).facts();
+        await this.#marks.retry(join(root, id));
+        const { format: _, rereadFrom: __, ...backup } = await this.#treeIn(root, id).facts();
         if (existsSync(join(root, id))) all.push(backup);
       }
     }
@@ -81,7 +80,7 @@ export class TreeStore {
     const root = this.#roots.find((one) => existsSync(join(one, checked(id))));
     if (root === undefined) throw new SwarmError("not-found", `there is no backup ${id}`);
     await isPrivate(root);
-    return new StoredTree(id, join(root, id));
+    return this.#treeIn(root, id);
   }
 
   /** The set as an archive. Throws `invalid` before its end if it is damaged. */
@@ -99,6 +98,7 @@ export class TreeStore {
       const doomed = join(root, UNFINISHED, `removed-${newId(this.#modules.random)}`);
       await mkdir(dirname(doomed), { recursive: true, mode: 0o700 });
       await rename(join(root, id), doomed).catch(orElse(undefined));
+      await this.#marks.clear(join(root, id));
       await syncPath(dirname(join(root, id)));
       await removeAll(doomed);
     }
@@ -146,6 +146,10 @@ export class TreeStore {
     }
   }
 
+  #treeIn(root: string, id: string): StoredTree {
+    return new StoredTree(id, join(root, id), this.#marks);
+  }
+
   /** Its name begins with a digest of the replica and the volume. */
   #draftOf({ backup, treeId }: BackupFileWork): Draft {
     if (!/^\w+$/.test(treeId)) throw invalid("a tree needs an id");
@@ -187,7 +191,7 @@ export class TreeStore {
   async #beside(root: string, id: string): Promise<readonly StoredTree[]> {
     const names: readonly string[] = await readdir(join(root, dirname(id))).catch(orElse([]));
     const ids = names.toSorted().map((name) => `${dirname(id)}/${name}`);
-    return ids.toReversed().map((one) => new StoredTree(one, join(root, one)));
+    return ids.toReversed().map((one) => this.#treeIn(root, one));
   }
 
   /** Other data under the same names may be another team's, and shares nothing. */
@@ -223,15 +227,18 @@ export class TreeStore {
 
   /** Notes it in all sets that share a damaged file. Returns the error to report. */
   async #noteDamage(tree: StoredTree, { text, entries }: Damage): Promise<SwarmError> {
+    // First, because a failing disk may end the search.
+    const error = await tree.noteDamage(text);
     const inodes = await tree.inodesOf(entries);
+    const isBad = (inode: bigint): boolean => inode === UNREADABLE_INODE || inodes.has(inode);
     const sums = new Set(entries.map(({ sum }) => sum));
     const others = inodes.size === 0 ? [] : await this.#beside(join(tree.dir, "../../.."), tree.id);
     for (const other of others.filter(({ id }) => id !== tree.id)) {
       const alike = (await other.index().catch(withoutIndex)).filter(({ sum }) => sums.has(sum));
-      const [, shared] = [...(await other.inodesOf(alike))].find(([ino]) => inodes.has(ino)) ?? [];
+      const [, shared] = [...(await other.inodesOf(alike))].find(([ino]) => isBad(ino)) ?? [];
       if (shared) await other.noteDamage(`${nameOf(shared.path)} differs from what was stored`);
     }
-    return tree.noteDamage(text);
+    return error;
   }
 
   async #finish(draft: Draft, backup: StoredBackup, signal: AbortSignal): Promise<void> {
@@ -247,7 +254,7 @@ export class TreeStore {
     const own = { sizeBytes, addedBytes, rereadFrom: state.rereadFrom };
     const facts = { version: TREE_FORMAT, ...factsOf(backup), ...own };
     await replaceFile(join(built, "set.json"), `${JSON.stringify(facts)}\n`);
-    const target = new StoredTree(backup.id, join(this.#root, backup.id));
+    const target = this.#treeIn(this.#root, backup.id);
     await mkdir(dirname(target.dir), { recursive: true, mode: 0o700 });
     // The name is the commit, so all else is on disk before it.
     for (const path of [join(built, "index.gz"), built]) await syncPath(path);

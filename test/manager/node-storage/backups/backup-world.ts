@@ -65,6 +65,8 @@ export class BackupWorld {
   fate: Fate = {};
   readonly clock = new SimClock();
   readonly #random = new SeededRandom("backups");
+  /** A node keeps its own for as long as it runs. */
+  readonly #backupFiles = new Map<string, BackupFiles>();
   readonly store = new Store({ clock: this.clock, random: this.#random });
   readonly raft = new LocalRaft(this.store);
   readonly repository = new MemoryRepository();
@@ -354,10 +356,10 @@ export class BackupWorld {
     await this.beforeWork(nodeId, ask.kind === "direct" ? ask.direct.work! : ask.nodeWork);
     signal.throwIfAborted();
     const { clock } = this;
-    const backups = new BackupFiles(
-      { stateDir: this.path(nodeId) },
-      { clock, random: this.#random },
-    );
+    const backups =
+      this.#backupFiles.get(nodeId) ??
+      new BackupFiles({ stateDir: this.path(nodeId) }, { clock, random: this.#random });
+    this.#backupFiles.set(nodeId, backups);
     const store = Object.assign(new Volumes(this.path(nodeId, "volumes")), {
       runtime: this.runtime,
     });

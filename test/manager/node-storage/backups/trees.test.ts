@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
 import { Readable } from "node:stream";
+import { removeBackup } from "../../../../manager/node-storage/backups/catalog.ts";
 import { type StoredBackup } from "../../../../proto/generated.ts";
 import { copyConfined } from "../../../../worker/data/trees/named-files.ts";
 import { scan } from "../../../../worker/data/trees/scan.ts";
@@ -158,6 +159,48 @@ describe("incremental sets", function () {
     assert.deepEqual(
       (await world.sets()).map(({ damage }) => damage !== ""),
       [false, true, false],
+    );
+    assert.match(world.warnings(), /No other node that answers has a sound copy/);
+  });
+
+  it("that are damaged on one node come with advice that keeps the other's copy", async () => {
+    await open("m1", "m2");
+    const set = await world.save();
+    const picture = pictureOf(world.volume);
+    world.sh("rm rows", world.dataOf(set));
+    await world.save();
+    const [, node = "", id = ""] =
+      /Node m2 has a copy .* rm --node (\S+) (\S+)"/.exec(world.warnings()) ?? [];
+    await removeBackup({ id, node }, world.modules, world.client());
+    assert.deepEqual(
+      (await world.sets()).map(({ damage }) => damage),
+      [""],
+    );
+    await world.mustRestore({ ...set, nodeId: "m2" }, picture);
+  });
+
+  it("count as damaged while the disk refuses the mark, and get it later", async () => {
+    await open("m1");
+    const set = await world.save();
+    const dir = world.dataOf(set, "..");
+    world.sh("rm data/rows; mkdir damage.new", dir);
+    await assert.rejects(world.archiveOf(set), { code: "invalid" });
+    assert.match((await world.sets())[0]?.damage ?? "", /from what was stored/);
+    world.sh("test ! -e damage; rmdir damage.new", dir);
+    await world.sets();
+    assert.match(world.sh("cat damage", dir), /from what was stored/);
+  });
+
+  it("are all marked if a file that they share cannot be examined", async () => {
+    await open("m1");
+    world.sh("mkdir d; echo x >d/f");
+    const sets = [await world.save(), await world.save()];
+    // Like a bad sector, a loop makes lstat fail for a file that may still exist.
+    for (const set of sets) world.sh("rm -r d; ln -s d d", world.dataOf(set));
+    await assert.rejects(world.archiveOf(sets[1]!), { code: "invalid" });
+    assert.deepEqual(
+      (await world.sets()).map(({ damage }) => damage !== ""),
+      [true, true],
     );
   });
 
