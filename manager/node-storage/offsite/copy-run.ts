@@ -146,7 +146,9 @@ class CopyRun {
       surplus.add(id);
     const kept = entriesOf(own.filter(({ id }) => !surplus.has(id)));
     // Judged without the surplus, so that its markers go with it.
-    const spared = new Set(unmarkedToKeep(store.view, good, clock.now()).map(({ id }) => id));
+    const spared = new Set(
+      unmarkedToKeep(store.view, all, unreadable, clock.now()).map(({ id }) => id),
+    );
     const debris = kept.filter(({ kind, id }) => kind === "debris" && !spared.has(id));
     for (const { id } of own.filter((one) => spared.has(one.id)))
       warn(

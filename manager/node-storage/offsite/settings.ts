@@ -56,12 +56,14 @@ export async function setOffsite(
   if (store.heldBack.has(OFFSITE_FIELD))
     throw failedPrecondition("off-site copies need Skep 0.5.0 on all managers. Next: swarm info");
   let warning = "";
+  let isNew = false;
   if (spec) {
     const repository = openRepository(spec);
     try {
       await repository.open(signal).catch(async (error: unknown) => {
         if (!isSwarmError(error, "not-found")) throw error;
         await repository.create(signal);
+        isNew = true;
         client.report({ step: "offsite-created", subject: spec.repository });
       });
     } catch (cause) {
@@ -83,7 +85,8 @@ export async function setOffsite(
       const [old] = tx.view.offsite.all();
       if (!spec && !old?.spec)
         throw new SwarmError("not-found", "this swarm has no off-site repository");
-      const isSamePlace = old?.spec?.repository === spec?.repository && !old?.isRestoring;
+      // A new repository at the old address has neither its copies nor its damage.
+      const isSamePlace = !isNew && old?.spec?.repository === spec?.repository && !old?.isRestoring;
       // New credentials may have other rights.
       const status = make("OffsiteStatus", {
         ...(isSamePlace ? old?.status : inherited),

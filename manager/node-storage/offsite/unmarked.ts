@@ -17,16 +17,18 @@ function contentOf(entry: Entry): string {
 
 /**
  * The debris that claims to be a backup or an image which has no other copy, and would not have expired. Attempts may fail
- * again and again, so only the first and the last of each are kept.
- * @param entries without the unreadable ones
+ * again and again, so only the first and the last of each are kept. Damage to one changes nothing: most of its files may be readable.
+ * @param unreadable the IDs of the snapshots that do not count as another copy
  */
 export function unmarkedToKeep(
   view: StoreView,
-  entries: readonly Entry[],
+  all: readonly Entry[],
+  unreadable: ReadonlySet<string>,
   nowMs: number,
 ): readonly Entry[] {
+  const entries = all.filter(({ id }) => !unreadable.has(id));
   const present = new Set(["", ...entries.map(contentOf)]);
-  const claims = entries
+  const claims = all
     .filter(({ kind, format }) => kind === "debris" && format === 2)
     .map(claimOf)
     .filter((one) => !present.has(contentOf(one)))
@@ -41,6 +43,6 @@ export function unmarkedToKeep(
     ...images.map(contentOf),
   ]);
   return twins
-    .flatMap((all) => all.filter((_, at) => at === 0 || at === all.length - 1))
+    .flatMap((same) => same.filter((_, at) => at === 0 || at === same.length - 1))
     .filter((one) => !expired.has(contentOf(one)));
 }

@@ -1,7 +1,7 @@
 /** Checks the repository by reading it, and repairs damage as far as that is possible from here. */
 import { saveNote } from "../../../contract/offsite/entries.ts";
 import type { Damage, Part } from "../../../contract/offsite/repository.ts";
-import { hostOf, statesAmong, type Entry } from "../../../contract/offsite/snapshots.ts";
+import { claimOf, hostOf, statesAmong, type Entry } from "../../../contract/offsite/snapshots.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { make } from "../../../proto/codec.ts";
@@ -25,13 +25,14 @@ function passDamage(error: unknown): void {
   if (!isSwarmError(error, "invalid")) throw error;
 }
 
+/** What Skep does not list as a backup can only be removed by its snapshot's ID. */
 function shownName(entry: Entry): string {
-  return backupsAmong([entry])[0]?.id ?? `${entry.file} (snapshot ${entry.id.slice(0, 8)})`;
+  return backupsAmong([entry])[0]?.id ?? `${contentOf(entry)} (snapshot ${entry.id.slice(0, 8)})`;
 }
 
-/** The same for twins, although one may be a tree and the other an archive. */
+/** The same for twins, although one may be a tree and the other an archive, or lack its marker. */
 function contentOf(entry: Entry): string {
-  return backupsAmong([entry])[0]?.id ?? entry.file;
+  return backupsAmong([claimOf(entry)])[0]?.id ?? entry.file;
 }
 
 export class Upkeep {
@@ -157,6 +158,12 @@ export class Upkeep {
     });
   }
 
+  #noteUnreadable(entry: Entry): Promise<void> {
+    return this.#noteDamage({
+      unreadable: { ...this.#damage.unreadable, [entry.id]: shownName(entry) },
+    });
+  }
+
   /**
    * Finds the unreadable snapshots among those that have not been read since the damage was found. It stores its progress, and
    * returns false if it leaves some to the next run.
@@ -170,7 +177,7 @@ export class Upkeep {
     const { isSurveyed, readSerial, unreadable } = this.#damage;
     const hasBegun = isSurveyed || readSerial > 0;
     const entries = (await listSnapshots(this.#site, signal))
-      .filter(({ kind }) => kind !== "debris")
+      .filter(({ kind, id }) => kind !== "debris" || id in unreadable)
       .toSorted((a, b) => a.serial - b.serial);
     const bad = entries.filter(({ id }) => id in unreadable);
     const named = (): Record<string, string> =>
@@ -237,15 +244,21 @@ export class Upkeep {
     await this.#noteDamage({ unreadable: Object.fromEntries(left) });
   }
 
-  /** A copy that has failed on the damage leaves a snapshot that relies on it. */
+  /**
+   * A copy that has failed on the damage leaves a snapshot that relies on it. One that may be the only copy of its content
+   * stays, and is named among the unreadable ones if it is damaged.
+   */
   async #forgetDebris(): Promise<void> {
-    const all = await listSnapshots(this.#site, this.#attempt.signal, true);
+    const { signal } = this.#attempt;
+    const all = await listSnapshots(this.#site, signal, true);
     const { store, clock } = this.#modules;
-    const { unreadable } = this.#status;
-    const readable = all.filter(({ id }) => !unreadable.has(id));
-    const spared = new Set<string>();
-    for (const one of unmarkedToKeep(store.view, readable, clock.now()))
-      if (await this.#site.repository.isIntact(one, this.#attempt.signal)) spared.add(one.id);
+    const kept = unmarkedToKeep(store.view, all, this.#status.unreadable, clock.now());
+    for (const one of kept) {
+      const { unreadable } = this.#status;
+      if (unreadable.has(one.id) || unreadable.size >= UNREADABLE_MAX) continue;
+      if (!(await this.#site.repository.isIntact(one, signal))) await this.#noteUnreadable(one);
+    }
+    const spared = new Set(kept.map(({ id }) => id));
     await this.#forget(
       all.filter((one) => one.kind === "debris" && this.#isOwn(one) && !spared.has(one.id)),
     );
@@ -294,10 +307,7 @@ export class Upkeep {
       const isState = statesAmong([twin]).length > 0;
       if (await this.#isRestorable(twin))
         replaced.push(...damaged.filter(({ serial }) => !isState || serial < twin.serial));
-      else
-        await this.#noteDamage({
-          unreadable: { ...this.#damage.unreadable, [twin.id]: shownName(twin) },
-        });
+      else await this.#noteUnreadable(twin);
     }
     await this.#forget(replaced);
   }

@@ -35,6 +35,7 @@ import {
   type DataOperation,
   type Offsite,
 } from "../../../../proto/generated.ts";
+import { MemoryRepository } from "../../../fakes/repository.ts";
 import { BackupWorld } from "./backup-world.ts";
 
 const SPEC = { repository: "/srv/repository", password: "sesame", env: {} };
@@ -256,6 +257,29 @@ describe("off-site copies", () => {
       damage("swarm.backup");
       await copy();
       assert.deepEqual(unmarked(), before);
+    });
+
+    for (const canSalvage of [true, false])
+      it(`stay and are named if they are damaged too, with ${canSalvage ? "a new" : "an old"} restic`, async () => {
+        world.repository.canSalvage = canSalvage;
+        const before = unmarked();
+        const [id] = onNodes();
+        fs.rmSync(world.path("m1/backups"), { recursive: true });
+        damage(id);
+        for (const _ of [1, 2]) await assert.rejects(copy(), /still damaged/);
+        assert.deepEqual(unmarked(), before);
+        const bad = before.find(({ file }) => file === id?.replaceAll("/", "_")) ?? assert.fail();
+        assert.deepEqual(unreadable(), [`${id} (snapshot ${bad.id})`]);
+        await world.repository.forget([bad.id]);
+        await copy();
+        assert.equal(offsite().status?.damage, null);
+      });
+
+    it("are replaced if they are damaged too, and a node has them", async () => {
+      damage(onNodes()[0]);
+      await copy();
+      assert.deepEqual([unmarked(), offsite().status?.damage], [[], null]);
+      assert.deepEqual(new Set(await listed()), new Set(onNodes()));
     });
   });
 
@@ -570,6 +594,27 @@ describe("off-site copies", () => {
       assert.equal(offsite().status?.damage, null);
       assert.deepEqual(new Set(await listed()), new Set(onNodes()));
     });
+
+    for (const repository of ["/srv/other", SPEC.repository])
+      it(`stay reported for restic 0.14 until a new repository is made at ${repository}`, async () => {
+        Object.assign(world.repository, { canSalvage: false, packCount: 1_000 });
+        await copy();
+        damage(copies()[0]);
+        await assert.rejects(copy(), /still damaged/);
+        // The following days read other parts, which are sound.
+        world.repository.check = async () => undefined;
+        world.clock.set(DAY_MS);
+        await assert.rejects(copyUnattended(), /still damaged/);
+        Object.assign(world, { repository: new MemoryRepository() });
+        world.repository.before = (call) => {
+          if (call === "open") throw new SwarmError("not-found", "there is none");
+          world.repository.before = () => {};
+        };
+        await setOffsite({ ...SPEC, repository }, world.modules, "m1", world.client());
+        assert.deepEqual([offsite().status?.damage, offsite().status?.copiedAtMs], [null, 0]);
+        await copy();
+        assert.deepEqual(await listed(), onNodes());
+      });
 
     it("give way to an older set in a recovery, which reports the damage", async () => {
       await backUp("second");
