@@ -122,7 +122,7 @@ export class SystemdWatchdog {
   /**
    * Undefined unless this is the main process of a unit with `NotifyAccess`: variables that were inherited belong to
    * another service. Removes them from `env`, so that no child or task gets them.
-   * @param note the file that tells of the latest hang, after the process has been restarted
+   * @param note the file that records the latest hang, after the process has been restarted
    */
   static start(
     { pid, env }: Watched,

@@ -340,7 +340,7 @@ async function restoreNodes(
   return lacking;
 }
 
-/** Tells of the volumes that other services use, and that were saved at one moment with the restored ones. */
+/** Names the volumes that other services use, and that were saved at one moment with the restored ones. */
 function warnOfRest(
   restored: ReadonlyMap<PlacedVolume, StoredBackup>,
   { store: { view } }: DataModules,

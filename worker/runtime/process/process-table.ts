@@ -108,7 +108,7 @@ export class ProcessTable {
     await this.#leftovers.endAll(({ taskId }) => taskId === "");
     const marked = await findMarked(this.#options.worker);
     endLostCommands(marked);
-    // Records come before marks: they also tell of processes that have ended since, and so of their exit status.
+    // Records come before marks: they also name processes that have ended since, and so give their exit status.
     for (const name of readdirSync(join(this.#options.dir, "records"))) {
       if (!name.endsWith(".json")) continue;
       const taskId = name.slice(0, -".json".length);
