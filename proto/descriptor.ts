@@ -5047,6 +5047,10 @@ export const descriptor = JSON.parse(`{
         "wasOffsite": {
          "type": "bool",
          "id": 1061
+        },
+        "offsiteFailure": {
+         "type": "string",
+         "id": 1190
         }
        }
       },

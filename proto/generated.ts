@@ -2504,9 +2504,11 @@ export interface DrillStatus {
   readonly failure: DrillFailure | null;
   /** The sets that have failed a drill, with any check, and have not passed one since. The latest is last. */
   readonly failedSets: readonly string[];
-  /** When a drill last read its sets from the off-site repository, and whether the latest result is from such a drill. */
+  /** When a drill last passed with sets from the off-site repository, and whether that is the latest result. */
   readonly offsiteAtMs: number;
   readonly wasOffsite: boolean;
+  /** Why an off-site copy has failed a drill that the nodes' files have passed; empty once a drill from there has passed. */
+  readonly offsiteFailure: string;
 }
 
 /** A set that has failed its drill. */

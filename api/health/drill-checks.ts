@@ -5,12 +5,13 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
+import type { Facts } from "./facts.ts";
 
 /** A drill is overdue when it has been due for as long as one attempt may take. */
 const GRACE_MS = 12 * 3_600_000;
 
-function findingsOf(service: Service, nowMs: number): readonly KnownFinding[] {
-  const { DueSince, Error: error, PassedAt, Failure, WasOffsite } = service.DrillStatus ?? {};
+function findingsOf(service: Service, { nowMs, offsite }: Facts): readonly KnownFinding[] {
+  const { DueSince, Error: error, PassedAt, Failure, OffsiteFailure } = service.DrillStatus ?? {};
   const name = serviceName(service);
   const last = PassedAt === undefined ? "none has passed yet" : `the last passed at ${PassedAt}`;
   const Subject = aboutService(service);
@@ -22,9 +23,18 @@ function findingsOf(service: Service, nowMs: number): readonly KnownFinding[] {
   const again = `swarm service drill ${shellWord(name)}`;
   if (Failure) {
     const printed = Failure.Output ? `: ${Failure.Output.replace(/\s+/g, " ")}` : "";
-    const evidence = `set ${Failure.Set}${WasOffsite ? ", read off-site" : ""}: ${Failure.Reason}${printed}`;
+    const evidence = `set ${Failure.Set}: ${Failure.Reason}${printed}`;
     add("volume-drill-failed", "has failed", evidence, again);
   }
+  if (OffsiteFailure && offsite?.Repository !== undefined)
+    findings.push({
+      Code: "offsite-drill-failed",
+      Level: "warning",
+      Subject,
+      Cause: `an off-site copy of service ${name} has failed its restore drill, so it may not come back after a disaster`,
+      Evidence: `${OffsiteFailure}, but the nodes' files have passed. To read the copy and see any error: "swarm volume backups save --node off-site"`,
+      Next: again,
+    });
   const dueForMs = DueSince === undefined ? 0 : nowMs - Date.parse(DueSince);
   if (dueForMs > GRACE_MS) {
     const due = `it was due ${humanDuration(dueForMs).toLowerCase()} ago`;
@@ -35,7 +45,7 @@ function findingsOf(service: Service, nowMs: number): readonly KnownFinding[] {
 }
 
 /** Finds services whose backups have failed their restore drill, or have not been tested in time. */
-export const drills: Check = ({ services = [], nowMs }) => ({
+export const drills: Check = (facts) => ({
   well: "",
-  findings: services.flatMap((service) => findingsOf(service, nowMs)),
+  findings: (facts.services ?? []).flatMap((service) => findingsOf(service, facts)),
 });

@@ -104,6 +104,7 @@ function drillStatusJson({ spec, drillStatus: status }: Service): Docker.Service
     PassedSets: some(status.passedSets),
     FailedSets,
     WasOffsite: status.wasOffsite || undefined,
+    OffsiteFailure: some(status.offsiteFailure),
     Failure: failure
       ? {
           Set: failure.set,

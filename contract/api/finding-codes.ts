@@ -49,6 +49,7 @@ export type FindingCode =
   | "offsite-copy-failed"
   | "offsite-copy-overdue"
   | "offsite-damaged"
+  | "offsite-drill-failed"
   | "offsite-manager-unfit"
   | "offsite-many-snapshots"
   | "offsite-repaired"

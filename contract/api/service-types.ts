@@ -88,6 +88,8 @@ export interface Service extends Stored {
     readonly FailedSets?: readonly string[];
     /** Whether the latest result is from the off-site copies of the sets. */
     readonly WasOffsite?: boolean;
+    /** Why an off-site copy has failed a drill that the nodes' files have passed, until a drill from there passes. */
+    readonly OffsiteFailure?: string;
     /** The latest result, if it is a failure. `Output` is the end of what the check has printed. */
     readonly Failure?: {
       readonly Set: string;

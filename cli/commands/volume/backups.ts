@@ -65,12 +65,12 @@ function drillText(backup: VolumeBackup, service: Service | undefined, nowMs: nu
   const set = backup.Set ?? backup.ID;
   const when = (time: string): string => ago(time, nowMs).toLowerCase();
   const source = WasOffsite ? " (off-site)" : "";
-  if (Failure?.Set === set) return `failed ${when(Failure.At)}${source}`;
+  if (Failure?.Set === set) return `failed ${when(Failure.At)}`;
   if (FailedSets.includes(set)) return "failed";
   if (!service?.Spec.Labels?.["skep.backup.check"]) return "-";
   if (PassedAt === undefined) return "- (none has passed)";
   return PassedSets.includes(set)
-    ? `passed ${when(PassedAt)}${Failure ? "" : source}`
+    ? `passed ${when(PassedAt)}${source}`
     : `- (last pass ${when(PassedAt)})`;
 }
 

@@ -47,14 +47,17 @@ interface Result {
 class Drill {
   /** Whether each set that was tested came from the off-site repository. */
   wasOffsite: boolean;
+  /** As in `DrillStatus`. Teams read it, so it has none of restic's messages, which name the repository. */
+  offsiteFailure = "";
   readonly #service: Service;
   readonly #replicas: readonly ReplicaVolumes[];
   readonly #modules: DataModules;
   readonly #attempt: Attempt;
 
   constructor(service: Service, modules: DataModules, attempt: Attempt) {
-    this.wasOffsite =
-      !attempt.hasClient && isOffsiteTurn(service, modules.store, modules.clock.now());
+    // A user's drill is how a failure off-site is tested again.
+    const mayBeOffsite = !attempt.hasClient || drillStatusOf(service).offsiteFailure !== "";
+    this.wasOffsite = mayBeOffsite && isOffsiteTurn(service, modules.store, modules.clock.now());
     this.#service = service;
     this.#replicas = replicaVolumesOf(modules.store.view, service);
     this.#modules = modules;
@@ -177,32 +180,28 @@ class Drill {
   }
 
   /**
-   * Restores the set from its off-site copies, and returns the node. Returns nothing if that cannot be done, which says nothing
-   * about the set itself.
+   * Tests the set's off-site copies. Returns why they have failed, which says nothing about the set itself; empty if they have
+   * passed.
    */
-  async #fillFromOffsite(
-    scratch: ScratchVolumes,
-    copies: readonly (readonly StoredBackup[])[],
-    offsite: readonly StoredBackup[],
+  async #testOffsite(
+    own: ReplicaVolumes,
+    volumes: ReadonlyMap<string, string>,
+    files: readonly StoredBackup[],
     nodeIds: readonly string[],
-  ): Promise<string | undefined> {
-    const files = copies.flatMap(([file]) => offsite.find(({ id }) => id === file?.id) ?? []);
-    if (!files[0] || files.length < copies.length) return undefined;
-    this.#attempt.report({ step: "offsite-drill", subject: setOf(files[0]) });
+  ): Promise<string> {
+    await using scratch = new ScratchVolumes(this.#modules, this.#attempt);
+    let nodeId: string;
     try {
-      return await scratch.fill(
+      nodeId = await scratch.fill(
         files.map((file) => [file]),
         nodeIds,
       );
     } catch (error) {
       if (this.#attempt.signal.aborted || !isSwarmError(error)) throw error;
-      // Restic's messages name the repository, which only admins may know.
-      warn(
-        this.#attempt,
-        `The off-site copy of ${setOf(files[0])} could not be restored, so the drill uses the nodes' files.`,
-      );
-      return undefined;
+      return error.code === "invalid" ? "is damaged" : "could not be restored";
     }
+    const failure = await this.#check(own, volumes, scratch, nodeId);
+    return failure ? `has failed the check (${failure.reason})` : "";
   }
 
   async #test(
@@ -212,11 +211,25 @@ class Drill {
     offsite: readonly StoredBackup[],
   ): Promise<Fields<DrillFailure> | undefined> {
     const nodeIds = this.#nodesFor(own, copies.flat());
-    if (offsite.length > 0) {
-      await using scratch = new ScratchVolumes(this.#modules, this.#attempt);
-      const nodeId = await this.#fillFromOffsite(scratch, copies, offsite, nodeIds);
-      if (nodeId) return await this.#check(own, volumes, scratch, nodeId);
-    }
+    const files = copies.flatMap(([file]) => offsite.find(({ id }) => id === file?.id) ?? []);
+    if (!files[0] || files.length < copies.length)
+      return this.#testOnNodes(own, volumes, copies, nodeIds);
+    this.#attempt.report({ step: "offsite-drill", subject: setOf(files[0]) });
+    const reason = await this.#testOffsite(own, volumes, files, nodeIds);
+    if (reason === "") return undefined;
+    const text = `off-site copy of ${setOf(files[0])} ${reason}`;
+    warn(this.#attempt, `The ${text}, so the drill uses the nodes' files.`);
+    const failure = await this.#testOnNodes(own, volumes, copies, nodeIds);
+    if (!failure) this.offsiteFailure = `the ${text}`.slice(0, TEXT_CHARS_MAX);
+    return failure;
+  }
+
+  async #testOnNodes(
+    own: ReplicaVolumes,
+    volumes: ReadonlyMap<string, string>,
+    copies: readonly (readonly StoredBackup[])[],
+    nodeIds: readonly string[],
+  ): Promise<Fields<DrillFailure> | undefined> {
     this.wasOffsite = false;
     await using scratch = new ScratchVolumes(this.#modules, this.#attempt);
     let nodeId: string;
@@ -278,8 +291,13 @@ export async function drillService(
   const failedSets = drillStatusOf(store.view.service.get(serviceId) ?? service)
     .failedSets.filter((set) => set !== failure?.set && !passedSets.includes(set))
     .concat(failure?.set ?? []);
-  const { wasOffsite } = drill;
-  const source = { wasOffsite, ...(wasOffsite && { offsiteAtMs: clock.now() }) };
+  const { wasOffsite, offsiteFailure } = drill;
+  const source = {
+    wasOffsite,
+    ...(wasOffsite && { offsiteAtMs: clock.now() }),
+    // A drill that has not read off-site leaves an earlier failure there standing.
+    ...((wasOffsite || offsiteFailure !== "") && { offsiteFailure }),
+  };
   const done = {
     ...source,
     dueSinceMs: 0,

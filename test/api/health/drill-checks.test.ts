@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { drills } from "../../../api/health/drill-checks.ts";
+import type { Facts } from "../../../api/health/facts.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import { at, findingsIn, MINUTE, service, swarm } from "../../fakes/lists.ts";
 
@@ -20,6 +22,16 @@ describe("the findings about restore drills", () => {
       [Code, Evidence, Next],
       ["volume-drill-failed", "set db.1/T: exit code 3: no table", "swarm service drill db"],
     );
+  });
+
+  it("name a failure of the off-site copy, for as long as there is a repository", () => {
+    const DrillStatus = { PassedAt: at(0), OffsiteFailure: "the copy is damaged" };
+    const services: readonly Service[] = [service("db", { DrillStatus })];
+    const facts = { services, offsite: { Repository: "/r" }, nowMs: 0 } as Facts;
+    const [found] = drills(facts)!.findings;
+    assert.equal(found?.Code, "offsite-drill-failed");
+    assert.match(found?.Evidence ?? "", /^the copy is damaged, but the nodes' files have passed/);
+    assert.deepEqual(codesOf(DrillStatus), []);
   });
 
   it("keep a failure while the next drill cannot be made", () => {

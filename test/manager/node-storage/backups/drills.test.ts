@@ -187,6 +187,35 @@ describe("restore drills", () => {
     );
   });
 
+  it("blame the off-site copy only if the nodes' files pass, until a drill from there does", async () => {
+    await world.store.update((tx) => tx.create("cluster", make("Cluster", { id: "c1" })));
+    const spec = { repository: "/r", password: "p", env: {} };
+    await setOffsite(spec, world.modules, "m1", world.client());
+    const status = () => serviceJson(db()).DrillStatus ?? assert.fail();
+    async function nextDay(...exits: number[]): Promise<void> {
+      check = async () => exits.shift() ?? 0;
+      world.clock.set(24 * HOUR_MS);
+      await backUp("rows");
+      await operations.perform(OFFSITE_RUN, world.client());
+      await look();
+    }
+    await nextDay();
+    await nextDay(3, 3);
+    assert.deepEqual([status().Failure?.ExitCode, status().OffsiteFailure], [3, undefined]);
+    await nextDay();
+    await nextDay(3, 0);
+    assert.equal(status().Failure, undefined);
+    assert.match(status().OffsiteFailure ?? "", /^the off-site copy of db\S+ has failed the check/);
+    world.repository.before = (call) => {
+      if (call === "read") throw new SwarmError("failed-precondition", "/r is forbidden");
+    };
+    await drill();
+    assert.match(status().OffsiteFailure ?? "", /could not be restored$/);
+    world.repository.before = () => {};
+    await drill();
+    assert.deepEqual([status().WasOffsite, status().OffsiteFailure], [true, undefined]);
+  });
+
   it("do not repeat a check that has failed, until there is a newer set", async () => {
     check = () => Promise.resolve(3);
     await backUp("1");
