@@ -4997,6 +4997,11 @@ export const descriptor = JSON.parse(`{
         "notCopied": {
          "type": "string",
          "id": 251
+        },
+        "failingSinceMs": {
+         "keyType": "string",
+         "type": "uint64",
+         "id": 1200
         }
        }
       },

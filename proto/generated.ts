@@ -2484,6 +2484,8 @@ export interface BackupStatus {
   readonly warning: string;
   /** Why one of its backups exists only on the volume's own machine; empty if all were copied. */
   readonly notCopied: string;
+  /** For each replica that was failing at its latest backup: since which set it has been so at each one. */
+  readonly failingSinceMs: { readonly [key: string]: number };
 }
 
 /** The results of a service's restore drills. */

@@ -16,10 +16,12 @@ import { untilConfirmed } from "../records/until-confirmed.ts";
 import { TEXT_CHARS_MAX, withWarning, type Attempt } from "./attempt.ts";
 import { StillStarting, type Scheduled } from "./back-up.ts";
 import { readCatalog } from "./catalog.ts";
+import { failingSince } from "./doubted-sets.ts";
 import { underAllNames } from "./former-names.ts";
 import { hasEnded } from "./operation-table.ts";
 import { Coverage, ruleOf, type ReplicaVolumes } from "../../store/backup-coverage.ts";
-import { ScheduledSet } from "./store-set.ts";
+import { expiredOfRetired } from "./standing.ts";
+import { discard, ScheduledSet } from "./store-set.ts";
 
 /** For this long, a backup waits for a replica that is starting. After that, each try counts as a failed attempt. */
 const STARTING_WAIT_MS = 15 * 60_000;
@@ -143,18 +145,25 @@ export async function backUpService(
     if (!now || failure instanceof Busy) return;
     const error = failure === undefined ? "" : messageOf(failure).slice(0, TEXT_CHARS_MAX);
     const madeAtMs = error === "" ? triedAtMs : (now.backupStatus?.madeAtMs ?? 0);
+    const places = replicas.map(({ place }) => place);
+    const files = made.flatMap((set) => set.files);
     const status = {
       ...now.backupStatus,
       triedAtMs,
       madeAtMs,
       error,
       notCopied,
+      failingSinceMs: failingSince(tx.view, now, { places, made: files }, clock.now()),
       warning: withWarning(earlier?.warning ?? "", attempt.warning),
     };
     tx.update("service", { ...now, backupStatus: make("BackupStatus", status) });
   };
   // Old sets expire only now. If this write is refused, the attempt is repeated, and each repetition would displace one.
   await attempt.record(noteStatus, { backup: { doneSlots, requestedBy } });
-  if (!isBeingRestored(store.view, service)) for (const set of made) await set.expireOlder();
+  if (!isBeingRestored(store.view, service)) {
+    for (const set of made) await set.expireOlder();
+    for (const file of expiredOfRetired(store.view, service, catalog.backups, clock.now()))
+      await discard(file, "an old backup", modules, attempt);
+  }
   if (failure !== undefined) throw failure;
 }

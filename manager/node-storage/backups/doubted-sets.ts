@@ -41,7 +41,45 @@ function sharersOf(view: StoreView, saver: Service, file: StoredBackup): readonl
     );
 }
 
-/** The last set that has passed a drill stays, and so do those from before a failure of any replica that writes to the data. */
+/** {@link failedAtMs} for all replicas that write to the file's data. For one that was stopped, it is the time of the stop. */
+function doubtedAtMs(view: StoreView, service: Service, file: StoredBackup, nowMs: number): number {
+  // A set records only the stop of the service that it is named after. Another's stop is no later than its last change.
+  const ofSharers = sharersOf(view, service, file).flatMap(({ service: other, slot }) => [
+    failedAtMs(view, other, slot, nowMs),
+    other.spec?.stopped ? (other.meta?.updatedAtMs ?? 0) : -Infinity,
+  ]);
+  const slot = Number(parseBackupId(file.id)?.slot);
+  return Math.max(failedAtMs(view, service, slot, nowMs), ...ofSharers);
+}
+
+/**
+ * `BackupStatus.failingSinceMs` after a backup. Tasks do not tell when a crash loop began, since only the latest are kept.
+ * @param places of all replicas that have sets made
+ * @param made the files of the new sets
+ */
+export function failingSince(
+  view: StoreView,
+  service: Service,
+  { places, made }: { readonly places: readonly string[]; readonly made: readonly StoredBackup[] },
+  nowMs: number,
+): Readonly<Record<string, number>> {
+  const { failingSinceMs: noted = {}, madeAtMs = 0 } = service.backupStatus ?? {};
+  const entries = places.flatMap((place) => {
+    const files = made.filter(({ id }) => parseBackupId(id)?.slot === place);
+    const isFailing =
+      files.length === 0
+        ? place in noted
+        : files.some((file) => doubtedAtMs(view, service, file, nowMs) === Infinity);
+    // A clock that is behind must not date the failures before the last sound set.
+    return isFailing ? [[place, noted[place] ?? Math.max(nowMs, madeAtMs)] as const] : [];
+  });
+  return Object.fromEntries(entries);
+}
+
+/**
+ * The last set that has passed a drill stays, and so do those from before a failure of any replica that writes to the data.
+ * Of the sets that are made during a crash loop, only the first is among them.
+ */
 export function mayBeLastSound(
   view: StoreView,
   service: Service,
@@ -52,11 +90,7 @@ export function mayBeLastSound(
   if (!name) return false;
   if (service.spec?.volumeBackup?.check && service.drillStatus?.passedSets.includes(setOf(file)))
     return true;
-  if (name.madeAtMs <= failedAtMs(view, service, Number(name.slot), nowMs)) return true;
-  // A set records only the stop of the service that it is named after. Another's stop is no later than its last change.
-  return sharersOf(view, service, file).some(
-    ({ service: other, slot }) =>
-      name.madeAtMs <= failedAtMs(view, other, slot, nowMs) ||
-      (other.spec?.stopped && name.madeAtMs <= (other.meta?.updatedAtMs ?? 0)),
-  );
+  const atMs = doubtedAtMs(view, service, file, nowMs);
+  const sinceMs = service.backupStatus?.failingSinceMs[name.slot] ?? Infinity;
+  return name.madeAtMs <= (atMs === Infinity ? sinceMs : atMs);
 }

@@ -42,6 +42,19 @@ function keepersFor({ keepers, backups }: Catalog, leaderId: string): readonly B
   return rankKeepers(keepers, leaderId).toSorted((a, b) => isSettled(b) - isSettled(a));
 }
 
+/** Deletes a file that is not needed. A failure is only a warning. */
+export async function discard(
+  file: StoredBackup,
+  what: string,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  await removeFile(modules, file, client.signal).catch((error: unknown) => {
+    if (client.signal.aborted || !isSwarmError(error)) throw error;
+    warn(client, `${what} was not removed: ${error.message}`);
+  });
+}
+
 export class ScheduledSet {
   /** Why the replica does not run again. The set counts all the same: repeating it would displace older ones. */
   startError: SwarmError | undefined;
@@ -58,6 +71,11 @@ export class ScheduledSet {
     this.#due = due;
     this.#modules = modules;
     this.#client = client;
+  }
+
+  /** A file for each volume, once the set is made. */
+  get files(): readonly StoredBackup[] {
+    return this.#stored[0] ?? [];
   }
 
   /** Returns why the set exists only on the volumes' own machine; empty if another machine has it. */
@@ -89,7 +107,7 @@ export class ScheduledSet {
     }).catch(async (error: unknown) => {
       // Copying has shown that the first set is damaged. It must not count as a backup.
       if (isSwarmError(error, "invalid"))
-        for (const file of files) await this.#remove(file, "a damaged backup");
+        for (const file of files) await discard(file, "a damaged backup", modules, client);
       throw error;
     });
     this.#warnOfDamage();
@@ -109,9 +127,9 @@ export class ScheduledSet {
     const older = catalog.backups
       .filter(({ id }) => names.includes(parseBackupId(id)?.service ?? ""))
       .map(latestOf);
-    const retention = retentionOf(store.view, service, rule, this.#stored[0] ?? [], clock.now());
+    const retention = retentionOf(store.view, service, rule, this.files, clock.now());
     const surplus = expired([...older, ...this.#stored.flat()], retention);
-    for (const file of surplus) await this.#remove(file, "an old backup");
+    for (const file of surplus) await discard(file, "an old backup", this.#modules, this.#client);
   }
 
   /** Makes the set on the first of `keepers` that has room for it. */
@@ -171,7 +189,7 @@ export class ScheduledSet {
     } catch (error) {
       // A part of a set is of no use, and further attempts would fill the disk with such parts.
       for (const file of client.signal.aborted ? [] : (writer?.written ?? []))
-        await this.#remove(file, "a part of a failed backup");
+        await discard(file, "a part of a failed backup", modules, client);
       throw error;
     }
   }
@@ -257,12 +275,5 @@ export class ScheduledSet {
       throw failedPrecondition(
         `swarmd on node ${nodes.nameOf(nodeId)} is older than 0.6.0, and cannot keep ${kind}`,
       );
-  }
-
-  async #remove(file: StoredBackup, what: string): Promise<void> {
-    await removeFile(this.#modules, file, this.#client.signal).catch((error: unknown) => {
-      if (this.#client.signal.aborted || !isSwarmError(error)) throw error;
-      warn(this.#client, `${what} was not removed: ${error.message}`);
-    });
   }
 }

@@ -322,6 +322,28 @@ describe("operations on volumes", () => {
     assert.equal((await sets()).length, 2);
   });
 
+  it("keep the sets from before a crash loop, and no more of the later ones than usual", async () => {
+    await schedule("db", { keep: 2 });
+    const sets = async () => {
+      world.clock.set(60_000);
+      await backUp();
+      return [...new Set(world.backupsOn("m1").map((file) => path.basename(file, ".tar")))];
+    };
+    await sets();
+    const sound = await sets();
+    await world.store.update((tx) => {
+      const timestampMs = world.clock.now();
+      const status = make("TaskStatus", { state: TaskState.FAILED, timestampMs });
+      tx.update("task", { ...tasksOf("db")[0]!, status });
+    });
+    for (let run = 0; run < 4; run++) await sets();
+    const kept = await sets();
+    assert.deepEqual([kept.slice(0, 2), kept.length], [sound, 5]);
+    await world.clock.advance(900_000);
+    assert.equal((await sets()).length, 2);
+    assert.deepEqual(world.store.view.service.resolve("db").backupStatus?.failingSinceMs, {});
+  });
+
   it("neither repeat a backup nor expire one while the leader cannot record it", async () => {
     await schedule("db", { keep: 1 });
     await backUp();

@@ -5,6 +5,7 @@ import { restoreOf } from "../../../../api/routes/volume-backups.ts";
 import { COMPOSE_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL } from "../../../../contract/image-volume.ts";
 import { deferred } from "../../../../lib/deferred.ts";
+import { readCatalog } from "../../../../manager/node-storage/backups/catalog.ts";
 import { hasEnded as isOver } from "../../../../manager/node-storage/backups/operation-table.ts";
 import { recoverNode } from "../../../../manager/node-storage/backups/recover.ts";
 import { filesFor } from "../../../../manager/node-storage/backups/restore-service.ts";
@@ -568,6 +569,27 @@ describe("the swarm's backup schedule", () => {
         ["of w1", "of w2", "of w3"],
       );
       assert.equal(running("agent").length, 3);
+    });
+
+    it("keeps only the last set of a removed node after a month, also off-site", async () => {
+      await backUp("agent");
+      const ofW1 = () => world.backupsOn("m1").filter((file) => file.includes("/agent.w1/"));
+      const both = ofW1();
+      const { backups } = await readCatalog(world.modules, "", world.client().signal);
+      const goneOffsite = (isInherited: boolean) => {
+        const copies = backups.map((file) => ({ ...file, isInherited }));
+        const gone = expiredCopies(view(), copies, world.clock.now() + 31 * DAY_MS);
+        return [...new Set(gone.map(({ id }) => id))].map((id) => id.split("/")[0]);
+      };
+      assert.deepEqual(goneOffsite(false), []);
+      await remove("w1");
+      assert.deepEqual([goneOffsite(false), goneOffsite(true)], [["agent.w1"], []]);
+      world.clock.set(29 * DAY_MS);
+      await backUp("agent");
+      assert.deepEqual([ofW1(), both.length], [both, 2]);
+      world.clock.set(2 * DAY_MS);
+      await backUp("agent");
+      assert.deepEqual(ofW1(), both.slice(1));
     });
 
     it("recovers a removed node's data only onto a newcomer, and never two nodes' onto one", async () => {
