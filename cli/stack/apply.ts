@@ -137,8 +137,6 @@ export async function applyStack(
     planned = plan.ID;
   }
   let knownNotes: readonly string[] = [];
-  // Whether a service is deployed for the first time.
-  let isFirst = false;
   const deploy = (given: Answers): Promise<readonly Deployed[]> =>
     deployStack(work, stack, {
       ...options,
@@ -155,7 +153,6 @@ export async function applyStack(
         );
         const isConfirmed = planned !== undefined || (await confirmEffects(open, flags, context));
         if (stack.compose) knownNotes = await confirmImageVolumes(api, prepared, flags, context);
-        isFirst = prepared.services.some(({ service }) => !service);
         await copyDirectories(api, prepared, given, context);
         await copyEngineVolumes(api, prepared, context);
         await placeVolumes(api, prepared, context);
@@ -165,25 +162,26 @@ export async function applyStack(
     });
   const [deployed] = await withAnswers(answers, context, deploy);
   await noteUnpinned(api, stack, context);
-  if (!flags.detach) await watch(api, stack, deployed, { ...flags, knownNotes, isFirst }, context);
+  if (!flags.detach) await watch(api, stack, deployed, { ...flags, knownNotes }, context);
+  else if (stack.compose) await noteBackups(api, stack.name, context);
 }
 
 async function watch(
   api: Api,
   { name, compose }: Stack,
   deployed: readonly Deployed[],
-  flags: ApplyFlags & { readonly knownNotes?: readonly string[]; readonly isFirst?: boolean },
+  flags: ApplyFlags & { readonly knownNotes?: readonly string[] },
   context: Context,
 ): Promise<void> {
   const { isInProject, waitTimeout, startedAtMs, knownNotes = [] } = flags;
-  const hasNotes = compose && deployed.some(({ Changed }) => Changed);
   const writeNotes = async (): Promise<void> => {
-    await noteImageVolumes(api, name, knownNotes, context);
-    if (flags.isFirst) await noteBackups(api, name, context);
+    if (deployed.some(({ Changed }) => Changed))
+      await noteImageVolumes(api, name, knownNotes, context);
+    await noteBackups(api, name, context);
   };
   await watchStack(api, deployed, context, {
     isBrief: Boolean(compose),
-    beforeResult: hasNotes ? writeNotes : undefined,
+    beforeResult: compose ? writeNotes : undefined,
     stack: name,
     isInProject,
     limitSeconds: waitTimeout,
