@@ -20,6 +20,7 @@ import {
   type Node,
   type StoredBackup,
   type StoredBackupWork,
+  type Team,
   type UnaskedNode,
 } from "../../../proto/generated.ts";
 import { type Client, warn } from "../../node-work/client.ts";
@@ -46,6 +47,13 @@ export interface Catalog {
   readonly backups: readonly StoredBackup[];
   readonly keepers: readonly BackupNode[];
   readonly unasked: readonly UnaskedNode[];
+}
+
+/** What a member is told who misses a backup. It does not reveal whether others have any. */
+export function hiddenFrom(team: Team | undefined): string {
+  return team
+    ? ". Your team does not see backups from before it got the volume. An admin can list and restore those"
+    : "";
 }
 
 export function onFiles(nodeId: string, fields: Fields<BackupFileWork>): End {
@@ -239,7 +247,7 @@ async function filesOf(
   const silent = unasked.filter(isMeant);
   if (first) return { files: [first, ...others], silent };
   const but = silent[0] ? `, but ${silent[0].reason}` : "";
-  const text = `no backup ${id} was found${but}. Next: swarm volume backups`;
+  const text = `no backup ${id} was found${but}${hiddenFrom(modules.team)}. Next: swarm volume backups`;
   throw new SwarmError("not-found", text);
 }
 

@@ -13,6 +13,7 @@ import type {
   StoredBackup,
   Task,
   VolumeName,
+  Team,
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { tasksInSlot } from "../../store/volume-lookup.ts";
@@ -33,7 +34,7 @@ import {
 } from "../replicas.ts";
 import { mustOwnAlone } from "../team-scope.ts";
 import type { Attempt } from "./attempt.ts";
-import { findBackups, type Catalog } from "./catalog.ts";
+import { findBackups, hiddenFrom, type Catalog } from "./catalog.ts";
 import { fillFromSets } from "./fill-set.ts";
 import { underAllNames } from "./former-names.ts";
 import { liveAmong, preferredAmong } from "./live-copies.ts";
@@ -104,12 +105,19 @@ export async function restorableOf(
   return newestFirst(completeAmong(backups), modules.clock.now());
 }
 
+interface Known {
+  readonly all: readonly StoredBackup[];
+  readonly view: StoreView;
+  /** The team to whose backups `all` is limited. */
+  readonly asker?: Team | undefined;
+}
+
 /** The files of the one set that a replica gets. A user who names a time must not get an older set because of damage. */
 export function filesFor(
   own: ReplicaVolumes,
   service: Service,
   which: RestoreOperation,
-  { all, view }: { readonly all: readonly StoredBackup[]; readonly view: StoreView },
+  { all, view, asker }: Known,
 ): Candidates {
   const sets = new Coverage(view).setsWith(service).filter(({ nodeId }) => nodeId === own.nodeId);
   const [team] = view.team.named(ownerOf(service.spec));
@@ -169,7 +177,7 @@ export function filesFor(
       continue;
     }
     if (!chosen.has(to) || !isFound) {
-      const text = `${nameOf(service)}.${own.place} has no such backup of volume ${to.volume.name}. Next: swarm volume backups`;
+      const text = `${nameOf(service)}.${own.place} has no such backup of volume ${to.volume.name}${hiddenFrom(asker)}. Next: swarm volume backups`;
       throw new SwarmError("not-found", text);
     }
     if (!mayFallBack)
@@ -281,7 +289,7 @@ export async function restoreService(
   const all = await restorableOf(service, modules, client);
   const choose = (own: ReplicaVolumes): ChosenSet => ({
     own,
-    files: filesFor(own, service, which, { all, view: store.view }),
+    files: filesFor(own, service, which, { all, view: store.view, asker: modules.team }),
   });
   if (replicas.every(({ slot }) => slot > 0))
     return await exchange(

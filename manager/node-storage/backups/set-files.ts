@@ -78,9 +78,8 @@ async function backupsOf(
   const nowMs = modules.clock.now();
   const which = make("RestoreOperation", { latestMs: latestMs || nowMs, isExact });
   const volumes = [...new Set(places.map(({ volume }) => volume))];
-  const found = [
-    ...filesFor({ ...own, volumes }, service, which, { all, view: modules.store.view }),
-  ];
+  const known = { all, view: modules.store.view, asker: modules.team };
+  const found = [...filesFor({ ...own, volumes }, service, which, known)];
   for (const [, [file]] of found) {
     if (file) warnOfDrill(file, modules, client);
     if (file && hasUnknownOrigin(file))

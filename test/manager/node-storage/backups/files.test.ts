@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import type { SetFile } from "../../../../contract/api/data-types.ts";
+import { TEAM_LABEL } from "../../../../contract/api/labels.ts";
+import { giveVolumes } from "../../../../manager/control/data-access.ts";
 import { leaseVolume } from "../../../../manager/node-storage/incoming.ts";
 import { readFiles, restoreFiles } from "../../../../manager/node-storage/backups/set-files.ts";
 import { copyNow } from "../../../../manager/node-storage/offsite/schedule.ts";
@@ -173,6 +175,24 @@ describe("single files of a set", function () {
     await merge({ ...how, signal, existing: ExistingFiles.REPLACE });
     assert.equal(world.sh("ls moved"), "a\nb\n");
     assert.deepEqual(fs.readdirSync(outside), []);
+  });
+
+  it("are left to admins if the set is from before a team got the service, and the team is told so", async () => {
+    await world.save();
+    const spec = make("TeamSpec", { annotations: make("Annotations", { name: "red" }) });
+    const team = make("Team", { id: "t1", spec });
+    await world.store.update((tx) => {
+      tx.create("team", team);
+      const db = tx.view.service.resolve("db");
+      giveVolumes(tx, [db], "red");
+      const annotations = make("Annotations", { name: "db", labels: { [TEAM_LABEL]: "red" } });
+      tx.update("service", { ...db, spec: { ...db.spec!, annotations } });
+    });
+    await assert.rejects(
+      readFiles(request("/data", {}), { ...world.modules, team }, world.client()),
+      /no such backup of volume data\. Your team does not see backups from before .* An admin can/,
+    );
+    assert.notDeepEqual(await list("/data"), []);
   });
 
   it("are refused outside volumes, for other teams, during other work, and on older nodes", async () => {
