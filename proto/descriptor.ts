@@ -3853,6 +3853,10 @@ export const descriptor = JSON.parse(`{
         "offsite": {
          "type": "Offsite",
          "id": 1
+        },
+        "areImagesUnknown": {
+         "type": "bool",
+         "id": 1200
         }
        }
       },

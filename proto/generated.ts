@@ -2144,6 +2144,8 @@ export interface GetOffsiteRequest {
 
 export interface GetOffsiteResponse {
   readonly offsite: Offsite | null;
+  /** Whether `OffsiteStatus.image_ids` is not kept, because a manager cannot store it. */
+  readonly areImagesUnknown: boolean;
 }
 
 export interface SetProxyRequest {

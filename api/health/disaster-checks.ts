@@ -78,11 +78,18 @@ function volumeLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] 
 
 /** An image that is lost already has a finding of its own. */
 function imageLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] {
+  if (contents.AreImagesUnknown) return [];
   const names = (facts.keptImages ?? [])
     .filter(({ ID, NodeIDs }) => NodeIDs.length > 0 && !contents.ImageIDs.includes(ID))
     .map(({ Image }) => nameIn(Image) || Image);
   const next = copyCommand(facts, contents);
   return [...new Set(names)].map((name) => ({ text: `the image ${name}`, next }));
+}
+
+function repositoryLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] {
+  const text = "all copies (the repository is a directory on a manager's own disk)";
+  const next = copyCommand(facts, { ...contents, IsSet: false });
+  return contents.IsOnOwnDisk ? [{ text, next }] : [];
 }
 
 /** One finding for all that an off-site restore would not bring back, and that no finding about backups names. */
@@ -92,6 +99,7 @@ export const disasterLosses: Check = (facts) => {
   const outside = outsideBackups(services, tasks);
   const volumes = volumeLosses(facts, contents);
   const losses: readonly Loss[] = [
+    ...repositoryLosses(facts, contents),
     ...volumes,
     ...imageLosses(facts, contents),
     ...outside.map((text) => ({ text })),

@@ -1,6 +1,7 @@
 /** The off-site copies of backups. The leader does the work (`manager/node-storage/offsite`). */
 import type { Offsite, OffsiteRequest } from "../../contract/api/offsite-types.ts";
-import { checkAccess } from "../../contract/offsite/repository.ts";
+import { checkAccess, directoryOf } from "../../contract/offsite/repository.ts";
+import { isOnNetwork, readMounts, type MountedFileSystem } from "../../lib/mount-table.ts";
 import { briefDuration } from "../../lib/units.ts";
 import { offsiteMinAgeMs } from "../../model/backup-retention.ts";
 import type { OffsiteSpec, OffsiteStatus } from "../../proto/generated.ts";
@@ -15,6 +16,12 @@ export function readOffsite({ Repository, Password, Env }: Decoded<OffsiteReques
   const spec = { repository: Repository, password: Password, env: Env };
   checkAccess(spec);
   return spec;
+}
+
+/** Whether the repository would be lost with the machine that has these mounts. */
+export function isOnOwnDisk(repository: string, mounts: readonly MountedFileSystem[]): boolean {
+  const directory = directoryOf(repository);
+  return directory !== undefined && !isOnNetwork(directory, mounts);
 }
 
 function upkeepJson({ readAtMs, damage, ...status }: OffsiteStatus): Offsite {
@@ -59,14 +66,21 @@ export const offsiteRoutes = {
   },
 
   "GET /skep/v1/offsite/contents": async ({ control, consistency, call }) => {
-    const { offsite } = await control().getOffsite({ consistency }, call);
+    const { offsite, areImagesUnknown } = await control().getOffsite({ consistency }, call);
     if (!offsite?.spec) return json({ IsSet: false, ImageIDs: [] });
     // This list has only what the caller may see.
     const { images } = await control().listKeptImages({ consistency }, call);
     const visible = new Set(images.map(({ imageId }) => imageId));
     const { copiedAtMs = 0, imageIds = [] } = offsite.status ?? {};
     const ImageIDs = imageIds.filter((id) => visible.has(id));
-    return json({ IsSet: true, CopiedAt: timeOf(copiedAtMs), ImageIDs });
+    const mounts = process.platform === "linux" ? readMounts() : [];
+    return json({
+      IsSet: true,
+      CopiedAt: timeOf(copiedAtMs),
+      ImageIDs,
+      AreImagesUnknown: areImagesUnknown || undefined,
+      IsOnOwnDisk: isOnOwnDisk(offsite.spec.repository, mounts) || undefined,
+    });
   },
 
   "POST /skep/v1/offsite": (request, { body }) =>

@@ -49,4 +49,8 @@ export interface OffsiteContents {
   readonly CopiedAt?: string | undefined;
   /** The IDs of the kept images that are in it. */
   readonly ImageIDs: readonly string[];
+  /** Set while a manager is older than 0.6.0. `ImageIDs` then says nothing. */
+  readonly AreImagesUnknown?: boolean | undefined;
+  /** Set if the repository is a directory that the answering manager does not have on a network file system. */
+  readonly IsOnOwnDisk?: boolean | undefined;
 }

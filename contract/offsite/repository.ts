@@ -7,6 +7,11 @@ export interface RepositoryAccess {
   readonly env: Readonly<Record<string, string>>;
 }
 
+/** The path of a repository that is a directory; undefined for one on a server. */
+export function directoryOf(repository: string): string | undefined {
+  return /^(?!local:)\w+:/.test(repository) ? undefined : repository.replace(/^local:/, "");
+}
+
 /** What a snapshot is found by. Each of Skep's has one file, except for a tree, whose `file` means nothing. */
 export interface SnapshotLabel {
   readonly host: string;

@@ -467,7 +467,7 @@ export class FakeControl implements Partial<ControlApi> {
 
   listVolumeCopies: ControlApi["listVolumeCopies"] = async () => ({ copies: [] });
   getProxy: ControlApi["getProxy"] = async () => ({ proxy: null, sites: [] });
-  getOffsite: ControlApi["getOffsite"] = async () => ({ offsite: null });
+  getOffsite: ControlApi["getOffsite"] = async () => ({ offsite: null, areImagesUnknown: false });
   listDataOperations: ControlApi["listDataOperations"] = async () => ({ operations: [] });
   listStacks: ControlApi["listStacks"] = async () => ({
     stacks: [],

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { disasterLosses } from "../../../api/health/disaster-checks.ts";
 import type { Facts } from "../../../api/health/facts.ts";
+import { unchecked } from "../../../api/health/unchecked.ts";
+import { isOnOwnDisk } from "../../../api/routes/offsite.ts";
 import { CHANGED_FILES_LABEL } from "../../../contract/api/labels.ts";
 import type { Mount, Service, ServiceSpec } from "../../../contract/api/service-types.ts";
 import { at, MINUTE, NOW, service, task } from "../../fakes/lists.ts";
@@ -120,6 +122,33 @@ describe("the finding not-off-site", () => {
   it("names a volume that only its node knows to be on a file server", () => {
     const web = { ...user("web", [volume("media")]), BackupCoverage: { RemoteVolumes: ["media"] } };
     assert.match(findings({ services: [web] })[0]?.Evidence ?? "", /^the remote volume media/);
+  });
+
+  it("names a repository that is a directory, unless that is on a network file system", () => {
+    const mounts = [
+      { point: "/", type: "ext4" },
+      { point: "/mnt/nas", type: "nfs4" },
+    ];
+    const said = (repository: string) =>
+      findings({
+        offsiteContents: { ...COPIED, IsOnOwnDisk: isOnOwnDisk(repository, mounts) },
+      }).map(({ Evidence, Next }) => `${Evidence}: ${Next}`);
+    for (const own of ["/srv/repo", "local:/srv/repo", "/mnt/nasty"])
+      assert.match(said(own).join(), /^all copies .* own disk\): swarm backup offsite set --help$/);
+    for (const away of ["/mnt/nas/repo", "local:/mnt/nas", "sftp:host:/srv/repo"])
+      assert.deepEqual(said(away), []);
+  });
+
+  it("leaves images unchecked while a manager cannot store which are off-site", () => {
+    const offsiteContents = { ...COPIED, ImageIDs: [], AreImagesUnknown: true };
+    const facts = { keptImages: [image("shop")], offsiteContents };
+    assert.deepEqual(findings(facts), []);
+    const manager = {
+      ...facts,
+      swarm: { ControlAvailable: true },
+      failures: {},
+    } as unknown as Facts;
+    assert.match(unchecked(manager).join(), /whether images are off-site/);
   });
 
   it("repeats no other finding", () => {
