@@ -2,7 +2,7 @@
 import { DEFAULTS } from "../contract/defaults.ts";
 import { CHANGE_GRACE_MS, keepsFewer } from "../contract/kept-backups.ts";
 import type { Counts } from "../lib/keep-by-age.ts";
-import type { Cluster, Service, VolumeBackup } from "../proto/generated.ts";
+import type { Cluster, LoweredCounts, Service, VolumeBackup } from "../proto/generated.ts";
 
 type Rule = VolumeBackup | null | undefined;
 
@@ -42,6 +42,30 @@ export function ruleChangedAtMs(
   const times = [backupRuleChangedAtMs, ofSwarmMs, meta?.createdAtMs ?? 0];
   // A time from a clock that was far ahead must not hide a real change.
   return Math.max(0, ...times.filter((ms) => ms - nowMs < CHANGE_GRACE_MS));
+}
+
+/** `BackupStatus.keptCounts` after a backup by `rule`. */
+export function keptCountsOf(
+  service: Service,
+  rule: VolumeBackup,
+  cluster: Cluster | undefined,
+  nowMs: number,
+): Counts {
+  const [old, counts] = [service.backupStatus?.keptCounts, countsOf(rule)];
+  const isInGrace = nowMs - ruleChangedAtMs(service, cluster, nowMs) < CHANGE_GRACE_MS;
+  return old && isInGrace && keepsFewer(counts, old) ? old : counts;
+}
+
+/** Null unless `rule` keeps fewer sets than the service has been keeping. */
+export function loweredCountsOf(
+  service: Service,
+  rule: VolumeBackup,
+  cluster: Cluster | undefined,
+  nowMs: number,
+): LoweredCounts | null {
+  const [before, after] = [service.backupStatus?.keptCounts, countsOf(rule)];
+  const graceEndsAtMs = ruleChangedAtMs(service, cluster, nowMs) + CHANGE_GRACE_MS;
+  return before && keepsFewer(after, before) ? { before, after, graceEndsAtMs } : null;
 }
 
 /** How old an off-site copy must be before it expires. */

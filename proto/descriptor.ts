@@ -1697,6 +1697,26 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 5
+        },
+        "lowered": {
+         "type": "LoweredCounts",
+         "id": 1200
+        }
+       }
+      },
+      "LoweredCounts": {
+       "fields": {
+        "before": {
+         "type": "KeptCounts",
+         "id": 1
+        },
+        "after": {
+         "type": "KeptCounts",
+         "id": 2
+        },
+        "graceEndsAtMs": {
+         "type": "int64",
+         "id": 3
         }
        }
       },
@@ -5006,6 +5026,30 @@ export const descriptor = JSON.parse(`{
          "keyType": "string",
          "type": "uint64",
          "id": 1200
+        },
+        "keptCounts": {
+         "type": "KeptCounts",
+         "id": 1201
+        }
+       }
+      },
+      "KeptCounts": {
+       "fields": {
+        "last": {
+         "type": "uint32",
+         "id": 1
+        },
+        "daily": {
+         "type": "uint32",
+         "id": 2
+        },
+        "weekly": {
+         "type": "uint32",
+         "id": 3
+        },
+        "monthly": {
+         "type": "uint32",
+         "id": 4
         }
        }
       },

@@ -1175,6 +1175,14 @@ export interface BackupCoverage {
   readonly imageVolumes: readonly string[];
   /** The volumes that nodes report to be on a file server or with a plugin. No schedule can save them. */
   readonly remoteVolumes: readonly string[];
+  /** Null unless sets wait for their deletion because of lower numbers. */
+  readonly lowered: LoweredCounts | null;
+}
+
+export interface LoweredCounts {
+  readonly before: KeptCounts | null;
+  readonly after: KeptCounts | null;
+  readonly graceEndsAtMs: number;
 }
 
 export interface GetServiceResponse {
@@ -2488,6 +2496,16 @@ export interface BackupStatus {
   readonly notCopied: string;
   /** For each replica that was failing at its latest backup: since which set it has been so at each one. */
   readonly failingSinceMs: { readonly [key: string]: number };
+  /** By which numbers its sets have been kept. These follow lower ones only with the first backup after the grace. */
+  readonly keptCounts: KeptCounts | null;
+}
+
+/** How many sets stay: the newest, and the last of this many days, weeks and months. */
+export interface KeptCounts {
+  readonly last: number;
+  readonly daily: number;
+  readonly weekly: number;
+  readonly monthly: number;
 }
 
 /** The results of a service's restore drills. */
@@ -5818,6 +5836,7 @@ export interface Messages {
   EvictNodesResponse: EvictNodesResponse;
   GetServiceRequest: GetServiceRequest;
   BackupCoverage: BackupCoverage;
+  LoweredCounts: LoweredCounts;
   GetServiceResponse: GetServiceResponse;
   ListServicesRequest: ListServicesRequest;
   ListServicesResponse: ListServicesResponse;
@@ -6028,6 +6047,7 @@ export interface Messages {
   PreStartStatus: PreStartStatus;
   SlotHold: SlotHold;
   BackupStatus: BackupStatus;
+  KeptCounts: KeptCounts;
   DrillStatus: DrillStatus;
   DrillFailure: DrillFailure;
   DataOperation: DataOperation;

@@ -103,6 +103,7 @@ function findingsOf(
     ({ Kind, Phase }) => Kind === "backup" && (Phase === "running" || Phase === "waiting"),
   );
   const state = open ? `. ${operationText(open, nowMs)}` : "";
+  const lowered = service.BackupCoverage?.Lowered;
   const late = schedule && lateness(service, schedule, open, nowMs);
   const found = (
     Code: FindingCode,
@@ -136,6 +137,13 @@ function findingsOf(
       "volume-backup-warning",
       `the last backup of service ${name} had a warning`,
       Warning,
+      LIST,
+    ),
+    ...found(
+      "volume-backups-lowered",
+      `service ${name} keeps fewer backups than before, so earlier sets will be deleted`,
+      lowered &&
+        `it kept ${lowered.Before}, and now keeps ${lowered.After}. The others are deleted from ${lowered.GraceEndsAt} on, unless you raise the numbers again`,
       LIST,
     ),
   ];

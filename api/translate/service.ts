@@ -1,4 +1,5 @@
 import { stepName } from "../../contract/api/extra-containers.ts";
+import { countsText } from "../../contract/kept-backups.ts";
 import { scheduleSetAtMs } from "../../model/backup-schedule.ts";
 import { importedCompletions } from "../../model/imported.ts";
 import { stepJobName } from "../../model/pre-start.ts";
@@ -70,12 +71,21 @@ function jobStatusJson(service: Service): Docker.Service["JobStatus"] {
 
 function coverageJson(coverage: BackupCoverage | null): Docker.Service["BackupCoverage"] {
   if (!coverage) return undefined;
+  const { before, after, graceEndsAtMs = 0 } = coverage.lowered ?? {};
   return {
     Schedule: coverage.swarmRule?.cron,
     TimeZone: some(coverage.swarmRule?.timeZone ?? ""),
     SavedWith: some(coverage.savers),
     ImageVolumes: some(coverage.imageVolumes),
     RemoteVolumes: some(coverage.remoteVolumes),
+    Lowered:
+      before && after
+        ? {
+            Before: countsText(before),
+            After: countsText(after),
+            GraceEndsAt: timeText(graceEndsAtMs),
+          }
+        : undefined,
   };
 }
 

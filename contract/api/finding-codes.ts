@@ -70,6 +70,7 @@ export type FindingCode =
   | "volume-backup-overdue"
   | "volume-backup-not-copied"
   | "volume-backup-warning"
+  | "volume-backups-lowered"
   | "volumes-left-behind"
   | "volume-copies-unclear"
   | "volume-divided"

@@ -63,6 +63,12 @@ export interface Service extends Stored {
     readonly ImageVolumes?: readonly string[];
     /** The volumes that nodes report to be on a file server or with a plugin. No schedule can save them. */
     readonly RemoteVolumes?: readonly string[];
+    /** Set while sets wait for their deletion because fewer are kept. `Before` and `After` are texts, such as `the last 7, 4 weekly`. */
+    readonly Lowered?: {
+      readonly Before: string;
+      readonly After: string;
+      readonly GraceEndsAt: string;
+    };
   };
   /** Of the scheduled backups of its volumes. */
   readonly BackupStatus?: {

@@ -43,7 +43,7 @@ const getService: Rpc<"getService"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
   const stored = view.service.resolve(request.ref);
   const service = redactService(stored);
-  const backups = new Coverage(view).of(stored, Boolean(call.caller.team));
+  const backups = new Coverage(view).of(stored, modules.clock.now(), Boolean(call.caller.team));
   if (!request.insertDefaults || !service.spec) return { service, backups };
   return { service: { ...service, spec: withServiceDefaults(service.spec) }, backups };
 };
@@ -53,7 +53,7 @@ const listServices: Rpc<"listServices"> = async (modules, request, call) => {
   const { items, next } = await listObjects(modules, view, "service", request, redactService);
   const coverage = new Coverage(modules.store.view);
   const backups = items.flatMap((service) => {
-    const own = coverage.of(service, Boolean(call.caller.team));
+    const own = coverage.of(service, modules.clock.now(), Boolean(call.caller.team));
     return own ? [[service.id, own] as const] : [];
   });
   return { services: items, next, backups: Object.fromEntries(backups) };

@@ -1,6 +1,7 @@
 /** Which schedule saves which volume, and in which set (docs/volume-backups.md). */
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { groupBy } from "../../lib/group-by.ts";
+import { loweredCountsOf } from "../../model/backup-retention.ts";
 import { backupRuleOf, scheduleSetAtMs } from "../../model/backup-schedule.ts";
 import { hasFiles } from "../../model/data/copy-state.ts";
 import { isSharedCopy } from "../../model/data/task-storage.ts";
@@ -162,7 +163,7 @@ export class Coverage {
    * What the service's spec does not show; null if there is nothing.
    * @param isForMember leaves out the names of other teams' services
    */
-  of(service: Service, isForMember: boolean = false): BackupCoverage | null {
+  of(service: Service, nowMs: number, isForMember: boolean = false): BackupCoverage | null {
     const view = this.#view;
     const { spec } = service;
     const rule = ruleOf(view, service);
@@ -170,7 +171,10 @@ export class Coverage {
     const copies = this.#copiesOf(service);
     const imageVolumes = copies.filter((copy) => isImageVolume(copy.name) && hasFiles(copy));
     const remote = copies.filter(({ isRemote }) => isRemote);
-    if (sets.length + imageVolumes.length + remote.length === 0) return null;
+    const [cluster] = view.cluster.all();
+    const makesSets = spec?.volumeBackup || sets.some((set) => set.service.id === service.id);
+    const lowered = rule && makesSets ? loweredCountsOf(service, rule, cluster, nowMs) : null;
+    if (sets.length + imageVolumes.length + remote.length === 0 && !lowered) return null;
     const shown = sets.filter((set) => !isForMember || ownerOf(set.service.spec) === ownerOf(spec));
     return {
       swarmRule: sets.length > 0 ? (rule ?? null) : null,
@@ -178,6 +182,7 @@ export class Coverage {
       savers: [...new Set(shown.map((set) => nameOf(set.service)))],
       imageVolumes: [...new Set(imageVolumes.map(({ name }) => name))],
       remoteVolumes: [...new Set(remote.map(({ name }) => name))],
+      lowered,
     };
   }
 

@@ -3,6 +3,7 @@ import { ID_PRECISION_MS } from "../../../contract/backup-id.ts";
 import { sleep } from "../../../lib/clock.ts";
 import { failedPrecondition, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
+import { keptCountsOf } from "../../../model/backup-retention.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
@@ -145,6 +146,7 @@ export async function backUpService(
     if (!now || failure instanceof Busy) return;
     const error = failure === undefined ? "" : messageOf(failure).slice(0, TEXT_CHARS_MAX);
     const madeAtMs = error === "" ? triedAtMs : (now.backupStatus?.madeAtMs ?? 0);
+    const [cluster] = tx.view.cluster.all();
     const places = replicas.map(({ place }) => place);
     const files = made.flatMap((set) => set.files);
     const status = {
@@ -154,6 +156,7 @@ export async function backUpService(
       error,
       notCopied,
       failingSinceMs: failingSince(tx.view, now, { places, made: files }, clock.now()),
+      keptCounts: keptCountsOf(now, rule, cluster, clock.now()),
       warning: withWarning(earlier?.warning ?? "", attempt.warning),
     };
     tx.update("service", { ...now, backupStatus: make("BackupStatus", status) });

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { backups as backupFindings } from "../../../../api/health/backup-checks.ts";
+import type { Facts } from "../../../../api/health/facts.ts";
+import { serviceJson } from "../../../../api/translate/service.ts";
 import { restoreOf } from "../../../../api/routes/volume-backups.ts";
 import { COMPOSE_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL } from "../../../../contract/image-volume.ts";
@@ -193,7 +196,7 @@ describe("the swarm's backup schedule", () => {
     write("w1", "spool", "row 2");
     await backUp("cron");
     const service = view().service.resolve("cron");
-    const getService = async () => ({ service, backups: new Coverage(view()).of(service) });
+    const getService = async () => ({ service, backups: new Coverage(view()).of(service, 0) });
     const choose = (name: string) =>
       restoreOf({ control: () => ({ getService }) } as never, "cron", {
         Set: `${name}/${time}`,
@@ -268,7 +271,7 @@ describe("the swarm's backup schedule", () => {
     assert.deepEqual(operations(), []);
     const savers = (isForMember: boolean) =>
       ["app", "other"].map(
-        (name) => new Coverage(view()).of(view().service.resolve(name), isForMember)?.savers,
+        (name) => new Coverage(view()).of(view().service.resolve(name), 0, isForMember)?.savers,
       );
     assert.deepEqual(savers(false), [["app"], ["app"]]);
     assert.deepEqual(savers(true), [["app"], []]);
@@ -310,7 +313,8 @@ describe("the swarm's backup schedule", () => {
     await add("app", ["files"], { volumeBackup });
     await run({ db: ["data"], cron: ["files"] });
     await until(() => running("exporter").length + running("app").length === 2);
-    const savers = (name: string) => new Coverage(view()).of(view().service.resolve(name))?.savers;
+    const savers = (name: string) =>
+      new Coverage(view()).of(view().service.resolve(name), 0)?.savers;
     assert.deepEqual([savers("db"), savers("cron")], [["db"], ["app"]]);
   });
 
@@ -397,6 +401,45 @@ describe("the swarm's backup schedule", () => {
       const status = make("TaskStatus", { state, timestampMs: world.clock.now() });
       tx.update("task", { ...tx.view.task.resolve(id), status });
     });
+
+  it("has the doctor warn of a lower number until it is undone, or its sets are deleted", async () => {
+    const keep = (count: number) =>
+      change("db", (db) => {
+        const volumeBackup = make("VolumeBackup", { cron: "0 3 1 1 *", keep: count });
+        return withScheduleNoted(
+          { ...db, spec: { ...db.spec!, volumeBackup } },
+          db,
+          world.clock.now(),
+        );
+      });
+    const said = () => {
+      const [db, nowMs] = [view().service.resolve("db"), world.clock.now()];
+      const services = [serviceJson(db, undefined, new Coverage(view()).of(db, nowMs))];
+      return backupFindings({ services, nowMs, swarm: {}, failures: {} } as unknown as Facts)
+        ?.findings.filter(({ Code }) => Code === "volume-backups-lowered")
+        .map(({ Evidence }) => Evidence)
+        .join();
+    };
+    const backUpAfter = async (ms: number) => {
+      world.clock.set(ms);
+      await backUp("db");
+    };
+    await add("db", ["data"]);
+    await world.fill("w1", "data", "row 1", "db");
+    await backUpAfter(1_000);
+    await keep(3);
+    await backUpAfter(1_000);
+    assert.equal(said(), "");
+    world.clock.set(1_000);
+    await keep(1);
+    await backUpAfter(DAY_MS);
+    assert.match(said() ?? "", /^it kept the last 3, and now keeps the last 1\. .* from \d{4}-/);
+    await keep(3);
+    assert.equal(said(), "");
+    await keep(1);
+    await backUpAfter(3 * DAY_MS);
+    assert.equal(said(), "");
+  });
 
   describe("expires of a set that two services write", () => {
     const copyOf = (day: number) => {
