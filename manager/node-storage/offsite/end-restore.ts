@@ -1,14 +1,31 @@
 /** Brings the records of backups up to date when a lost swarm is back, so that they describe the restored one. */
+import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
 import { imagesAmong } from "../../../contract/offsite/image-snapshots.ts";
 import { statesAmong } from "../../../contract/offsite/snapshots.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
+import { groupBy } from "../../../lib/group-by.ts";
+import { completeAmong } from "../../../model/backup-sets.ts";
 import { nameOf } from "../../../model/owner.ts";
-import type { OffsiteStatus, Service } from "../../../proto/generated.ts";
+import type { OffsiteStatus, Service, StoredBackup } from "../../../proto/generated.ts";
 import { type Client, warn } from "../../node-work/client.ts";
 import { decidedBy } from "../../store/asker.ts";
+import type { StoreView } from "../../store/tables.ts";
+import { madeAtMs } from "../backups/retention.ts";
+import { ownNamesOf } from "../backups/standing.ts";
 import type { DataModules } from "../modules.ts";
-import { listSnapshots, requireSite } from "./copies.ts";
+import { backupsAmong, listSnapshots, requireSite } from "./copies.ts";
 import { neededImageIds } from "./copy-images.ts";
+
+/** Whether `copies` have the last backup that each service has recorded. */
+function hasLastSets(view: StoreView, copies: readonly StoredBackup[]): boolean {
+  const byName = groupBy(copies, ({ id }) => parseBackupId(id)?.service ?? "");
+  return [...view.service.all()].every((service) => {
+    const lastMs = service.backupStatus?.madeAtMs ?? 0;
+    const isLast = (copy: StoredBackup): boolean => madeAtMs(copy) > lastMs - ID_PRECISION_MS;
+    const names = ownNamesOf(view, service);
+    return lastMs === 0 || names.some((name) => byName.get(name)?.some(isLast));
+  });
+}
 
 /** What the repository has from the lost swarm. The restored state cannot say, because it was saved before its run ended. */
 export async function inheritedStatus(
@@ -18,9 +35,11 @@ export async function inheritedStatus(
   try {
     const entries = await listSnapshots(requireSite(modules), signal);
     const there = new Set(imagesAmong(entries).map(({ image }) => image.id));
+    const { takenAtMs = 0 } = statesAmong(entries)[0] ?? {};
+    // A run saves the state first, so it may have failed at the sets.
+    const isWhole = hasLastSets(modules.store.view, completeAmong(backupsAmong(entries)));
     return {
-      // A later set of the lost swarm is either in the repository too, or exists nowhere.
-      copiedAtMs: Math.min(statesAmong(entries)[0]?.takenAtMs ?? 0, modules.clock.now()),
+      copiedAtMs: isWhole ? Math.min(takenAtMs, modules.clock.now()) : 0,
       imageIds: neededImageIds(modules.store.view).filter((id) => there.has(id)),
     };
   } catch (error) {

@@ -36,11 +36,17 @@ export function unmarkedToKeep(
   if (claims.length === 0) return [];
   const twins = [...groupBy(claims, contentOf).values()];
   const firsts = twins.map(([first]) => first);
-  const copies = backupsAmong([...entries, ...firsts]);
-  const images = expiredImages(imagesAmong(firsts), statesAmong(entries), neededImageIds(view));
+  const expiredAmong = (judged: readonly Entry[]): readonly string[] => [
+    ...expiredCopies(view, backupsAmong([...entries, ...judged]), nowMs).map(({ id }) => id),
+    ...expiredImages(imagesAmong(judged), statesAmong(entries), neededImageIds(view)).map(
+      contentOf,
+    ),
+  ];
+  // A damaged snapshot displaces no readable one.
+  const damaged = new Set(firsts.filter(({ id }) => unreadable.has(id)).map(contentOf));
   const expired = new Set([
-    ...expiredCopies(view, copies, nowMs).map(({ id }) => id),
-    ...images.map(contentOf),
+    ...expiredAmong(firsts.filter(({ id }) => !unreadable.has(id))),
+    ...expiredAmong(firsts).filter((content) => damaged.has(content)),
   ]);
   return twins
     .flatMap((same) => same.filter((_, at) => at === 0 || at === same.length - 1))

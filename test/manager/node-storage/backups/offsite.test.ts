@@ -35,6 +35,7 @@ import {
   type DataOperation,
   type Offsite,
 } from "../../../../proto/generated.ts";
+import { unmarkedToKeep } from "../../../../manager/node-storage/offsite/unmarked.ts";
 import { MemoryRepository } from "../../../fakes/repository.ts";
 import { BackupWorld } from "./backup-world.ts";
 
@@ -249,6 +250,21 @@ describe("off-site copies", () => {
       await backUp("third");
       await copy();
       assert.deepEqual(unmarked(), []);
+    });
+
+    it("are not displaced by later ones that are damaged", async () => {
+      const older = unmarked();
+      fs.rmSync(world.path("m1/backups"), { recursive: true });
+      for (const rows of ["second", "third"]) await backUp(rows);
+      await copy();
+      const later = world.repository.entries.filter(({ file }) => file.startsWith("db"));
+      const all = [...older, ...later.map((one) => ({ ...one, kind: "debris" as const }))];
+      const unreadable = new Set(later.map(({ id }) => id));
+      const kept = unmarkedToKeep(world.store.view, all, unreadable, world.clock.now());
+      assert.deepEqual(
+        kept.slice(0, 2).map(({ id }) => id),
+        older.map(({ id }) => id),
+      );
     });
 
     it("outlast the repair of other damage", async () => {
@@ -687,6 +703,18 @@ describe("off-site copies", () => {
     assert.equal(offsite().status?.copiedAtMs, state!.takenAtMs);
     assert.deepEqual(world.store.view.service.resolve("db").backupStatus, status);
     assert.match(world.told.at(-1)?.message ?? "", /^In the lost swarm, .* db .* check m1's disk$/);
+  });
+
+  it("of the lost swarm do not count if its last run had not copied the last set", async () => {
+    await copy();
+    world.clock.set(DAY_MS);
+    const backupStatus = make("BackupStatus", { madeAtMs: world.clock.now() });
+    await world.store.update((tx) =>
+      tx.update("service", { ...tx.view.service.resolve("db"), backupStatus }),
+    );
+    await change({ restoredAtMs: [world.clock.now()], isRestoring: true, status: null });
+    await setOffsite(SPEC, world.modules, "m1", world.client());
+    assert.equal(offsite().status?.copiedAtMs, 0);
   });
 
   it("of the lost swarm do not count for another repository", async () => {
