@@ -10,7 +10,7 @@ import type { Facts } from "./facts.ts";
 /** A drill is overdue when it has been due for as long as one attempt may take. */
 const GRACE_MS = 12 * 3_600_000;
 
-function findingsOf(service: Service, { nowMs, offsite }: Facts): readonly KnownFinding[] {
+function findingsOf(service: Service, { nowMs, offsiteContents }: Facts): readonly KnownFinding[] {
   const { DueSince, Error: error, PassedAt, Failure, OffsiteFailure } = service.DrillStatus ?? {};
   const name = serviceName(service);
   const last = PassedAt === undefined ? "none has passed yet" : `the last passed at ${PassedAt}`;
@@ -26,7 +26,7 @@ function findingsOf(service: Service, { nowMs, offsite }: Facts): readonly Known
     const evidence = `set ${Failure.Set}: ${Failure.Reason}${printed}`;
     add("volume-drill-failed", "has failed", evidence, again);
   }
-  if (OffsiteFailure && offsite?.Repository !== undefined)
+  if (OffsiteFailure && offsiteContents?.IsSet)
     findings.push({
       Code: "offsite-drill-failed",
       Level: "warning",

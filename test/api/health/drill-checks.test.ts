@@ -27,7 +27,9 @@ describe("the findings about restore drills", () => {
   it("name a failure of the off-site copy, for as long as there is a repository", () => {
     const DrillStatus = { PassedAt: at(0), OffsiteFailure: "the copy is damaged" };
     const services: readonly Service[] = [service("db", { DrillStatus })];
-    const facts = { services, offsite: { Repository: "/r" }, nowMs: 0 } as Facts;
+    // Only admins can read the repository's settings.
+    const offsiteContents: Facts["offsiteContents"] = { IsSet: true, ImageIDs: [] };
+    const facts = { services, offsiteContents, nowMs: 0 } as Facts;
     const [found] = drills(facts)!.findings;
     assert.equal(found?.Code, "offsite-drill-failed");
     assert.match(found?.Evidence ?? "", /^the copy is damaged, but the nodes' files have passed/);
