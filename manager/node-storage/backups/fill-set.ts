@@ -8,6 +8,7 @@ import { preferredAmong } from "./live-copies.ts";
 import { hasUnknownOrigin } from "./retention.ts";
 import { chooseFiles, setOf } from "../../../model/backup-sets.ts";
 import { fillFromFile } from "./transfer.ts";
+import { inconsistencyOf } from "./live-copies.ts";
 
 /**
  * Unpacks backups that fit together beside the volumes, and returns the file of each. If one is damaged, the choice is made
@@ -55,10 +56,6 @@ export async function fillFromSets(
       client,
       `Backup ${id} is from Skep 0.3.0, which did not note its node or checksums: check the data.`,
     );
-  for (const { id } of [...filled.values()].filter((file) => live.has(file)))
-    warn(
-      client,
-      `Backup ${id} was made while another service could write to the volume, so it may be inconsistent: check the data.`,
-    );
+  for (const file of filled.values()) if (live.has(file)) warn(client, inconsistencyOf(file));
   return filled;
 }

@@ -22,3 +22,8 @@ export function preferredAmong(
   const consistent = files.filter((file) => !live.has(file));
   return consistent.length > 0 ? consistent : files;
 }
+
+/** The warning for whoever gets a live backup. */
+export function inconsistencyOf({ id }: StoredBackup): string {
+  return `Backup ${id} was made while another service could write to the volume, so it may be inconsistent: check the data.`;
+}

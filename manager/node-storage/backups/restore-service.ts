@@ -110,6 +110,8 @@ interface Known {
   readonly view: StoreView;
   /** The team to whose backups `all` is limited. */
   readonly asker?: Team | undefined;
+  /** Is told of a newer backup that is passed over. */
+  readonly client?: Client;
 }
 
 /** The files of the one set that a replica gets. A user who names a time must not get an older set because of damage. */
@@ -117,7 +119,7 @@ export function filesFor(
   own: ReplicaVolumes,
   service: Service,
   which: RestoreOperation,
-  { all, view, asker }: Known,
+  { all, view, asker, client }: Known,
 ): Candidates {
   const sets = new Coverage(view).setsWith(service).filter(({ nodeId }) => nodeId === own.nodeId);
   const [team] = view.team.named(ownerOf(service.spec));
@@ -152,7 +154,14 @@ export function filesFor(
     // A user who names a set gets it, whoever has made it.
     const lacksNamed =
       which.isExact && !preferred.some((file) => madeAtMs(file) === which.latestMs);
-    return lacksNamed ? files : preferred;
+    if (lacksNamed) return files;
+    const [newest] = files;
+    if (client && newest && !which.isExact && !preferred.includes(newest))
+      warn(
+        client,
+        `Volume ${volume.name} has the newer backup ${newest.id}, which was made while another service could write to it. To use it, name its set with --set.`,
+      );
+    return preferred;
   };
   const candidates: Candidates = new Map(
     own.volumes.map((volume) => [{ nodeId: own.nodeId, volume }, filesOf(volume)]),
@@ -289,7 +298,7 @@ export async function restoreService(
   const all = await restorableOf(service, modules, client);
   const choose = (own: ReplicaVolumes): ChosenSet => ({
     own,
-    files: filesFor(own, service, which, { all, view: store.view, asker: modules.team }),
+    files: filesFor(own, service, which, { all, view: store.view, asker: modules.team, client }),
   });
   if (replicas.every(({ slot }) => slot > 0))
     return await exchange(

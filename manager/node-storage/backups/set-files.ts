@@ -4,6 +4,7 @@ import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../
 import { locate, type VolumePath } from "../../../model/data/container-paths.ts";
 import { nodeScopeOf, replicaOf } from "../../../model/data/volume-mounts.ts";
 import { hasFeature } from "../../../model/node-features.ts";
+import { copyId } from "../../../model/data/volume-copies.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -20,6 +21,7 @@ import type { DataModules } from "../modules.ts";
 import { mustOwnAlone, mustOwnServices } from "../team-scope.ts";
 import { warnOfDrill } from "./catalog.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "../../store/backup-coverage.ts";
+import { inconsistencyOf, liveAmong } from "./live-copies.ts";
 import { filesFor, restorableOf } from "./restore-service.ts";
 import { hasUnknownOrigin } from "./retention.ts";
 import { SetContent } from "./set-content.ts";
@@ -78,9 +80,12 @@ async function backupsOf(
   const nowMs = modules.clock.now();
   const which = make("RestoreOperation", { latestMs: latestMs || nowMs, isExact });
   const volumes = [...new Set(places.map(({ volume }) => volume))];
-  const known = { all, view: modules.store.view, asker: modules.team };
+  const { view } = modules.store;
+  const known = { all, view, asker: modules.team, client };
   const found = [...filesFor({ ...own, volumes }, service, which, known)];
-  for (const [, [file]] of found) {
+  for (const [{ nodeId, volume }, [file]] of found) {
+    if (file && liveAmong(view, view.volumeCopy.get(copyId(nodeId, volume)), [file]).size > 0)
+      warn(client, inconsistencyOf(file));
     if (file) warnOfDrill(file, modules, client);
     if (file && hasUnknownOrigin(file))
       warn(client, `Backup ${file.id} is from Skep 0.3.0, which noted no checksums.`);
