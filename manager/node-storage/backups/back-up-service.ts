@@ -21,8 +21,7 @@ import { failingSince } from "./doubted-sets.ts";
 import { underAllNames } from "./former-names.ts";
 import { hasEnded } from "./operation-table.ts";
 import { Coverage, ruleOf, type ReplicaVolumes } from "../../store/backup-coverage.ts";
-import { expiredOfRetired } from "./standing.ts";
-import { discard, ScheduledSet } from "./store-set.ts";
+import { ScheduledSet } from "./store-set.ts";
 
 /** For this long, a backup waits for a replica that is starting. After that, each try counts as a failed attempt. */
 const STARTING_WAIT_MS = 15 * 60_000;
@@ -163,10 +162,6 @@ export async function backUpService(
   };
   // Old sets expire only now. If this write is refused, the attempt is repeated, and each repetition would displace one.
   await attempt.record(noteStatus, { backup: { doneSlots, requestedBy } });
-  if (!isBeingRestored(store.view, service)) {
-    for (const set of made) await set.expireOlder();
-    for (const file of expiredOfRetired(store.view, service, catalog.backups, clock.now()))
-      await discard(file, "an old backup", modules, attempt);
-  }
+  if (!isBeingRestored(store.view, service)) for (const set of made) await set.expireOlder();
   if (failure !== undefined) throw failure;
 }

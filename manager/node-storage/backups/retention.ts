@@ -1,7 +1,6 @@
 /** How long backups are kept, and which ones belong to a copy of a volume. Changes nothing. */
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { DAY_MS, type Counts } from "../../../lib/keep-by-age.ts";
 import { countsOf, ruleChangedAtMs } from "../../../model/backup-retention.ts";
 import { completeAmong, setOf, volumeOf } from "../../../model/backup-sets.ts";
 import { hasLostData } from "../../../model/data/copy-state.ts";
@@ -16,10 +15,6 @@ import type { StoreView } from "../../store/tables.ts";
 import { mayBeLastSound } from "./doubted-sets.ts";
 import { keptOf, type Dated, type Policy } from "./kept-sets.ts";
 import { ruleOf } from "../../store/backup-coverage.ts";
-
-/** For this long after its last set, a global service's removed node keeps all its sets. That is time to recover from any of them. */
-const RETIRED_AFTER_MS = 30 * DAY_MS;
-const RETIRED_COUNTS: Counts = { last: 1, daily: 0, weekly: 0, monthly: 0 };
 
 /** When the backup was made, by the leader's clock at that time. */
 export function madeAtMs({ id }: StoredBackup): number {
@@ -62,8 +57,6 @@ export interface Retention extends Policy {
   readonly lostOn: (made: StoredBackup) => ReadonlySet<string>;
   /** The files that stay, however many are newer. @default none */
   readonly isKept?: (file: StoredBackup) => boolean;
-  /** Whether no set will follow this one, so that only the last good ones of its volume stay. @default false */
-  readonly isRetired?: (made: StoredBackup) => boolean;
   /** Dates beyond this are wrong; see {@link latestPlausibleMs}. @default `nowMs` */
   readonly latestMs?: number;
 }
@@ -85,16 +78,9 @@ export function retentionOf(
     return new Set(lost.map(({ nodeId }) => nodeId));
   };
   const isKept = (file: StoredBackup): boolean => mayBeLastSound(view, service, file, nowMs);
-  // The node of an inherited copy may live on in the swarm that this one was restored from.
-  const isRetired = (file: StoredBackup): boolean =>
-    parseBackupId(file.id)?.slot === file.sourceNodeId &&
-    !view.node.get(file.sourceNodeId) &&
-    !file.isInherited &&
-    nowMs - madeAtMs(file) > RETIRED_AFTER_MS;
   const policy = { counts: countsOf(rule), timeZone: rule.timeZone, minAgeMs: 0, nowMs };
   const [cluster] = view.cluster.all();
-  const changedAtMs = ruleChangedAtMs(service, cluster, nowMs);
-  return { ...policy, changedAtMs, made, lostOn, isKept, isRetired };
+  return { ...policy, changedAtMs: ruleChangedAtMs(service, cluster, nowMs), made, lostOn, isKept };
 }
 
 /** The replica and the volume of a backup. */
@@ -145,10 +131,9 @@ function judgeVolume(
   const own = newestFirst(beside, retention.latestMs ?? retention.nowMs).filter((one) =>
     hasUnknownOrigin(one) ? isOnlyLineage : isSameLineage(one, made),
   );
-  const counts = retention.isRetired?.(made) ? RETIRED_COUNTS : retention.counts;
   // The new one comes first whatever the dates say, since clocks can be wrong.
   const keptAmong = (files: readonly StoredBackup[]): ReadonlyMap<string, string> =>
-    keptOf(datedAmong([made, ...files]), { ...retention, counts });
+    keptOf(datedAmong([made, ...files]), retention);
   // A damaged backup displaces no sound one. It stays for its usual time, since most of its files are of use.
   const kept = new Map([...keptAmong(own.filter(({ damage }) => !damage)), ...keptAmong(own)]);
   // Beyond that, the newest of each kind stays that later backups may not replace: of unknown origin, with any files,

@@ -54,22 +54,6 @@ export function* retentionsIn(
   }
 }
 
-/** The service's files on nodes that expire although no new set replaces them: those of a global service's removed nodes. */
-export function expiredOfRetired(
-  view: StoreView,
-  service: Service,
-  all: readonly StoredBackup[],
-  nowMs: number,
-): readonly StoredBackup[] {
-  const files = all.filter(({ id }) => parseBackupId(id)?.service === nameOf(service));
-  return [...retentionsIn(view, { files, minAgeMs: 0 }, nowMs)].flatMap(([own, retention]) =>
-    expired(own, {
-      ...retention,
-      made: retention.made.filter((one) => retention.isRetired?.(one)),
-    }),
-  );
-}
-
 /** The files, each with the reason why it is kept. */
 export function withReasons(view: StoreView, place: Place, nowMs: number): readonly StoredBackup[] {
   const reasons = new Map<StoredBackup, string>();

@@ -43,7 +43,7 @@ function keepersFor({ keepers, backups }: Catalog, leaderId: string): readonly B
 }
 
 /** Deletes a file that is not needed. A failure is only a warning. */
-export async function discard(
+async function discard(
   file: StoredBackup,
   what: string,
   modules: DataModules,
@@ -208,7 +208,7 @@ export class ScheduledSet {
         !this.#damaged.some((one) => one.id === id && one.nodeId === nodeId),
     );
     const advice = twin
-      ? `Node ${nodes.nameOf(twin.nodeId)} has a copy without known damage, which restores use. The damaged one is not mended: let it expire, or run "swarm volume backups rm --node ${shellWord(node)} ${shellWord(file.id)}"`
+      ? `Node ${nodes.nameOf(twin.nodeId)} has a copy without known damage, which restores use. The damaged one is not mended: let it expire. Or read the other with "swarm volume backups save", and then run "swarm volume backups rm --node ${shellWord(node)} ${shellWord(file.id)}"`
       : `No other node that answers has a sound copy, so keep it until it expires: "swarm service files" can restore its other files`;
     const text = `backup ${file.id} on node ${node} is damaged (${file.damage})${others}. The new set does not share the damage. Check that node's disk. ${advice}`;
     warn(this.#client, text);

@@ -349,6 +349,7 @@ describe("the swarm's backup schedule", () => {
       it(`restores ${name} from the writer's set, although the reader's is newer`, async () => {
         await restore(name);
         assert.equal(world.rowsOn("w1")["data"], "consistent");
+        assert.match(warnings(), /newer backup exporter\.1\/data\S+ which was made while/);
       });
 
     it("restores the reader's set if it is named, with a warning", async () => {
@@ -402,7 +403,7 @@ describe("the swarm's backup schedule", () => {
       tx.update("task", { ...tx.view.task.resolve(id), status });
     });
 
-  it("has the doctor warn of a lower number until it is undone, or its sets are deleted", async () => {
+  it("has the doctor warn of a lower number until it is undone, or its grace has ended", async () => {
     const keep = (count: number) =>
       change("db", (db) => {
         const volumeBackup = make("VolumeBackup", { cron: "0 3 1 1 *", keep: count });
@@ -614,25 +615,16 @@ describe("the swarm's backup schedule", () => {
       assert.equal(running("agent").length, 3);
     });
 
-    it("keeps only the last set of a removed node after a month, also off-site", async () => {
+    it("keeps the sets of a removed node, also off-site", async () => {
       await backUp("agent");
       const ofW1 = () => world.backupsOn("m1").filter((file) => file.includes("/agent.w1/"));
       const both = ofW1();
       const { backups } = await readCatalog(world.modules, "", world.client().signal);
-      const goneOffsite = (isInherited: boolean) => {
-        const copies = backups.map((file) => ({ ...file, isInherited }));
-        const gone = expiredCopies(view(), copies, world.clock.now() + 31 * DAY_MS);
-        return [...new Set(gone.map(({ id }) => id))].map((id) => id.split("/")[0]);
-      };
-      assert.deepEqual(goneOffsite(false), []);
       await remove("w1");
-      assert.deepEqual([goneOffsite(false), goneOffsite(true)], [["agent.w1"], []]);
-      world.clock.set(29 * DAY_MS);
+      world.clock.set(60 * DAY_MS);
+      assert.deepEqual(expiredCopies(view(), backups, world.clock.now()), []);
       await backUp("agent");
       assert.deepEqual([ofW1(), both.length], [both, 2]);
-      world.clock.set(2 * DAY_MS);
-      await backUp("agent");
-      assert.deepEqual(ofW1(), both.slice(1));
     });
 
     it("recovers a removed node's data only onto a newcomer, and never two nodes' onto one", async () => {
