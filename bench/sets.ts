@@ -96,9 +96,10 @@ async function measureOffsite(
 
 async function measureFiles(
   lab: Lab,
-  { percent, rounds }: BenchOptions,
+  options: BenchOptions,
   modules: BenchModules,
 ): Promise<readonly CaseResult[]> {
+  const { percent, rounds } = options;
   const [m1, w1] = [lab.member("m1").host, lab.member("w1").host];
   const count = (FILES * percent) / 100;
   const bytes = count * FILE_BYTES;
@@ -118,13 +119,16 @@ async function measureFiles(
     "-c",
     beat,
   );
+  modules.say(`writing ${count} files`);
   await w1.run(`cd ${dir} && for d in $(seq ${percent}); do mkdir d$d
     head -c ${bytes / percent} /dev/urandom | split -b ${FILE_BYTES} -d -a 3 - d$d/; done; sync -f .`);
   await sleep(modules.clock, REST_MS, modules.signal);
   const copy = `ssh ${w1.address} 'tar -C ${dir} -c . || [ $? = 1 ]' >${BACKUPS}/copy && sync ${BACKUPS}/copy`;
   const peer = await secondsOf(m1.run(copy), modules);
   await m1.run(`rm ${BACKUPS}/copy && sync -f ${BACKUPS}`);
+  modules.say(`tar over ssh: ${peer.toFixed(1)} s`);
   const first = await secondsOf(m1.run("swarm service backup files"), modules);
+  modules.say(`the first backup: ${first.toFixed(1)} s`);
   const [stored, sent, down]: [number[], number[], number[]] = [[], [], []];
   const change = (round: number): Promise<string> =>
     w1.run(`cd ${dir} && for f in d*/?${String(round % 100).padStart(2, "0")}; do
@@ -138,8 +142,11 @@ async function measureFiles(
     sent.push((100 * (received - receivedBefore)) / bytes);
     const beats = (await w1.run(`cat ${dir}/beats`)).split("\n").map(Number);
     down.push(Math.max(...beats.map((at, i) => at - (beats[i - 1] ?? at))));
+    modules.say(`backup ${round + 1} of ${rounds}: down for ${down.at(-1)?.toFixed(1)} s`);
   }
-  const offsite = await measureOffsite(m1, rounds, change, bytes);
+  const offsite = wantsAny(options, "files/offsite")
+    ? await measureOffsite(m1, rounds, change, bytes)
+    : [];
   await swarm(lab, "service", "rm", "files");
   const speeds = { ours: [bytes / 1e6 / first], peer: [bytes / 1e6 / peer] };
   return [
