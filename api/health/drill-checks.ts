@@ -10,7 +10,8 @@ import type { Facts } from "./facts.ts";
 /** A drill is overdue when it has been due for as long as one attempt may take. */
 const GRACE_MS = 12 * 3_600_000;
 
-function findingsOf(service: Service, { nowMs, offsiteContents }: Facts): readonly KnownFinding[] {
+function findingsOf(service: Service, facts: Facts): readonly KnownFinding[] {
+  const { nowMs, offsite, offsiteContents } = facts;
   const { DueSince, Error: error, PassedAt, Failure, OffsiteFailure } = service.DrillStatus ?? {};
   const name = serviceName(service);
   const last = PassedAt === undefined ? "none has passed yet" : `the last passed at ${PassedAt}`;
@@ -26,7 +27,9 @@ function findingsOf(service: Service, { nowMs, offsiteContents }: Facts): readon
     const evidence = `set ${Failure.Set}: ${Failure.Reason}${printed}`;
     add("volume-drill-failed", "has failed", evidence, again);
   }
-  if (OffsiteFailure && offsiteContents?.IsSet)
+  // Only admins can read the settings, and the survey for notifications does not read the contents.
+  const hasRepository = offsite?.Repository !== undefined || offsiteContents?.IsSet;
+  if (OffsiteFailure && hasRepository)
     findings.push({
       Code: "offsite-drill-failed",
       Level: "warning",

@@ -33,6 +33,8 @@ describe("the findings about restore drills", () => {
     const [found] = drills(facts)!.findings;
     assert.equal(found?.Code, "offsite-drill-failed");
     assert.match(found?.Evidence ?? "", /^the copy is damaged, but the nodes' files have passed/);
+    const surveyed = { services, offsite: { Repository: "/r" }, nowMs: 0 } as Facts;
+    assert.deepEqual(drills(surveyed)!.findings, [found]);
     assert.deepEqual(codesOf(DrillStatus), []);
   });
 
