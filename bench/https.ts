@@ -6,7 +6,7 @@ import type { IncomingMessage } from "node:http";
 import { Agent, get } from "node:https";
 import { join } from "node:path";
 import { createSecureContext } from "node:tls";
-import { caddyConfig } from "../manager/sites/caddy-config.ts";
+import { caddyConfig } from "../manager/sites/caddy/config.ts";
 import type { Host } from "../manager/sites/site-lookup.ts";
 import { CERTIFICATES_DIR } from "../model/sites.ts";
 import { make } from "../proto/codec.ts";
@@ -51,7 +51,7 @@ async function swarmConfig(directory: string, port: number, servicePort: number)
   const service = make("Service", {});
   const routes = [{ name: NAME, path: "", port: servicePort, address: LOOPBACK, service }];
   const host: Host = { name: NAME, routes, certificate: undefined, isOwn: false, digest: "" };
-  const text = caddyConfig([host], "")
+  const text = caddyConfig([host], { thumbprint: "", spec: make("ProxySpec") })
     .replace('":443"', `"${LOOPBACK}:${port}"`)
     .replace('":80"', `"${LOOPBACK}:${await reservePort()}"`)
     .replaceAll(/127\.0\.0\.1:2020\b/g, `${LOOPBACK}:${await reservePort()}`)

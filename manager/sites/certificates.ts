@@ -12,7 +12,7 @@ import { runController, type Controller, type WithStore } from "../store/control
 import { Isolation } from "../store/isolation.ts";
 import type { StoreView } from "../store/tables.ts";
 import { BusyAuthority, type OpenAuthority } from "./acme.ts";
-import { CHALLENGE_PATH, thumbprintOf } from "./caddy-config.ts";
+import { CHALLENGE_PATH, thumbprintOf } from "./caddy/challenge.ts";
 import { blocksOrder, reachProblem, type CallName } from "./name-check.ts";
 import { dueAt, failed, issued } from "./renewal.ts";
 import { hostsOf, NAMES_MAX, proxyOf, type EnabledProxy, type Host } from "./site-lookup.ts";

@@ -11,7 +11,8 @@ import { TaskState, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { runCommand, type CommandModules } from "../task-access/run-command.ts";
-import { caddyConfig, thumbprintOf } from "./caddy-config.ts";
+import { thumbprintOf } from "./caddy/challenge.ts";
+import { caddyConfig } from "./caddy/config.ts";
 import { holdFilesOf } from "./held-requests.ts";
 import { hostsOf, proxyOf, type Host } from "./site-lookup.ts";
 
@@ -83,7 +84,11 @@ function wantedIn(view: StoreView): Wanted | undefined {
     ...hosts.map(({ name, digest }) => [name, digest] as const),
     ...holds.map((name) => [name, HELD] as const),
   ]);
-  return { hosts, holds, digests, config: caddyConfig(hosts, thumbprintOf(proxy.accountKey)) };
+  const config = caddyConfig(hosts, {
+    thumbprint: thumbprintOf(proxy.accountKey),
+    spec: proxy.spec,
+  });
+  return { hosts, holds, digests, config };
 }
 
 /** The tasks of the proxy that can be reached. One on a silent node keeps what it has, and is updated when it is back. */
@@ -131,7 +136,10 @@ class ProxyUpdates implements Controller {
     this.#isDue = false;
     const { view } = this.#modules.store;
     const latest = wantedIn(view);
-    if (!isDeepStrictEqual(latest?.digests, this.#wanted?.digests)) this.#wanted = latest;
+    const isSame =
+      latest?.config === this.#wanted?.config &&
+      isDeepStrictEqual(latest?.digests, this.#wanted?.digests);
+    if (!isSame) this.#wanted = latest;
     const wanted = this.#wanted;
     const tasks = liveProxies(view);
     const known = this.#sent;

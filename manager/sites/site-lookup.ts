@@ -38,6 +38,11 @@ export function proxyOf(view: StoreView): EnabledProxy | undefined {
   return proxy?.spec ? (proxy as EnabledProxy) : undefined;
 }
 
+/** A service's other sites are no part of a host. */
+function optionsOf({ spec }: Service): object {
+  return { ...spec?.https, sites: undefined };
+}
+
 function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
   const routes = given.toSorted(
     (a, b) => b.path.length - a.path.length || (a.path < b.path ? -1 : 1),
@@ -46,7 +51,10 @@ function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
   const own = ownCertificate(view, owner?.service.spec ?? null);
   const { chain = "", key = "", expiresAtMs = 0 } = view.siteCertificate.get(name) ?? {};
   const certificate = own ?? (chain === "" ? undefined : { pem: chain + key, expiresAtMs });
-  const parts = [routes.map(({ path, address, port }) => [path, address, port]), certificate?.pem];
+  const parts = [
+    routes.map(({ path, address, port, service }) => [path, address, port, optionsOf(service)]),
+    certificate?.pem,
+  ];
   const digest = createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);
   return { name, routes, certificate, isOwn: own !== undefined, digest };
 }

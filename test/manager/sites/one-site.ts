@@ -1,4 +1,4 @@
-import { caddyConfig } from "../../../manager/sites/caddy-config.ts";
+import { caddyConfig } from "../../../manager/sites/caddy/config.ts";
 import { make } from "../../../proto/codec.ts";
 
 /** Caddy's configuration for the site 127.0.0.1, whose service is at `address` and `port`. */
@@ -6,5 +6,5 @@ export function configFor(address: string, port: number) {
   const name = "127.0.0.1";
   const routes = [{ name, path: "", port, address, service: make("Service") }];
   const host = { name, routes, certificate: undefined, isOwn: false, digest: "" };
-  return JSON.parse(caddyConfig([host], ""));
+  return JSON.parse(caddyConfig([host], { thumbprint: "", spec: make("ProxySpec") }));
 }

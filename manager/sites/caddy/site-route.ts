@@ -1,0 +1,16 @@
+/** What Caddy does with a request for one site. */
+import type { Route } from "../site-lookup.ts";
+import { answer, redirect } from "./answers.ts";
+import { upstreamOf } from "./upstream.ts";
+
+function handlersOf(route: Route): readonly object[] {
+  const { name, address, port } = route;
+  if (port === 0) return redirect(name.slice("www.".length));
+  return address === "" ? answer(503) : upstreamOf(route);
+}
+
+export function routeOf(route: Route): object {
+  const { name, path } = route;
+  const match = { host: [name], ...(path !== "" && { path: [path, `${path}/*`] }) };
+  return { match: [match], handle: handlersOf(route), terminal: true };
+}
