@@ -34,6 +34,7 @@ export const NODE_FEATURES = [
   "shared-pause",
   "single-files",
   "offsite-trees",
+  "local-ports",
 ] as const;
 
 /** A node with an engine also lists one of these, from 0.6.0 on. They depend on its machine, and not on its version. */

@@ -3950,6 +3950,26 @@ export const descriptor = JSON.parse(`{
         "lacksOnlyTask": {
          "type": "bool",
          "id": 9
+        },
+        "urlPort": {
+         "type": "uint32",
+         "id": 1240
+        }
+       }
+      },
+      "PortClash": {
+       "fields": {
+        "nodeId": {
+         "type": "string",
+         "id": 1
+        },
+        "text": {
+         "type": "string",
+         "id": 2
+        },
+        "next": {
+         "type": "string",
+         "id": 3
         }
        }
       },
@@ -3963,6 +3983,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "SiteState",
          "id": 2
+        },
+        "portClashes": {
+         "rule": "repeated",
+         "type": "PortClash",
+         "id": 1240
         }
        }
       },
@@ -8564,6 +8589,14 @@ export const descriptor = JSON.parse(`{
         "skipsDnsCheck": {
          "type": "bool",
          "id": 4
+        },
+        "httpPort": {
+         "type": "uint32",
+         "id": 1240
+        },
+        "httpsPort": {
+         "type": "uint32",
+         "id": 1241
         }
        }
       },

@@ -2187,6 +2187,16 @@ export interface SiteState {
   readonly problem: SiteProblem | null;
   /** The proxies have it, but its service has no ready task. */
   readonly lacksOnlyTask: boolean;
+  /** The port in its URL; 0 = 443. */
+  readonly urlPort: number;
+}
+
+/** A node on which the proxy and another program want the same port. */
+export interface PortClash {
+  readonly nodeId: string;
+  readonly text: string;
+  /** The ways out. */
+  readonly next: string;
 }
 
 export interface GetProxyResponse {
@@ -2194,6 +2204,8 @@ export interface GetProxyResponse {
   readonly proxy: Proxy | null;
   /** Those of the caller's team, or all. */
   readonly sites: readonly SiteState[];
+  /** Empty for a team. */
+  readonly portClashes: readonly PortClash[];
 }
 
 export interface GrantDomainsRequest {
@@ -3856,6 +3868,9 @@ export interface ProxySpec {
   readonly acmeRoots: string;
   /** Whether the leader asks the authority without calling the name first. */
   readonly skipsDnsCheck: boolean;
+  /** The published ports. 0 = 80 and 443; in a request, 0 keeps the present one. */
+  readonly httpPort: number;
+  readonly httpsPort: number;
 }
 
 /** A swarm has at most one. It outlasts `swarm proxy disable`, so that its keys do. Written by control, except for `status`. */
@@ -6012,6 +6027,7 @@ export interface Messages {
   SetProxyResponse: SetProxyResponse;
   GetProxyRequest: GetProxyRequest;
   SiteState: SiteState;
+  PortClash: PortClash;
   GetProxyResponse: GetProxyResponse;
   GrantDomainsRequest: GrantDomainsRequest;
   GrantDomainsResponse: GrantDomainsResponse;

@@ -16,6 +16,7 @@ import { beyondOperators } from "./operator-checks.ts";
 import { receivers } from "./receiver-checks.ts";
 import { pauses } from "./pause-checks.ts";
 import { services } from "./service-checks.ts";
+import { proxyPorts } from "./proxy-checks.ts";
 import { sites } from "./site-checks.ts";
 import { databaseTwins, stackNotices } from "./stack-checks.ts";
 import { unchecked, whileLed, withoutCondition } from "./unchecked.ts";
@@ -49,6 +50,7 @@ const CHECKS: readonly Check[] = [
   whileLed(pauses),
   whileLed(addresses),
   whileLed(fixedAddresses),
+  whileLed(proxyPorts),
   whileLed(sites),
   stackNotices,
   databaseTwins,

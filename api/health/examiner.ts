@@ -68,6 +68,7 @@ async function readCluster(reader: Reader): Promise<Partial<Facts>> {
     keptImages,
     operations,
     offsite,
+    proxy,
     sites,
     stacks,
   ] = await Promise.all([
@@ -79,6 +80,7 @@ async function readCluster(reader: Reader): Promise<Partial<Facts>> {
     reader.settled("the records of images", "GET /skep/v1/images/kept", LOCAL),
     reader.settled("operations on volumes", "GET /skep/v1/volume-operations", LOCAL),
     reader.settled("the off-site copies", "GET /skep/v1/offsite", LOCAL),
+    reader.settled("the proxy", "GET /skep/v1/proxy", LOCAL),
     reader.settled("the sites", "GET /skep/v1/sites", LOCAL),
     reader.settled("the records of stacks", "GET /skep/v1/stacks", LOCAL),
   ]);
@@ -91,6 +93,7 @@ async function readCluster(reader: Reader): Promise<Partial<Facts>> {
     keptImages,
     operations,
     offsite,
+    proxy,
     sites,
     stacks,
   };

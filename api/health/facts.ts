@@ -5,7 +5,7 @@ import type { Offsite, OffsiteContents } from "../../contract/api/offsite-types.
 import type { Service } from "../../contract/api/service-types.ts";
 import type { AddressUsage, Host, Manager, NodeTimes } from "../../contract/api/skep-types.ts";
 import type { Node, SwarmInfo, Task } from "../../contract/api/types.ts";
-import type { Site } from "../../contract/sites/site-types.ts";
+import type { Proxy, Site } from "../../contract/sites/site-types.ts";
 import type { StackRecord } from "../../contract/api/stack-record-types.ts";
 
 /** What one node knows about itself and its swarm. Unknown or unreadable facts are undefined. */
@@ -32,6 +32,7 @@ export interface Facts {
   readonly offsite?: Offsite | undefined;
   /** Not read for notifications, which have no notes. */
   readonly offsiteContents?: OffsiteContents | undefined;
+  readonly proxy?: Proxy | undefined;
   readonly sites?: readonly Site[] | undefined;
   readonly stacks?: readonly StackRecord[] | undefined;
   readonly receivers?: readonly Receiver[] | undefined;

@@ -1,5 +1,6 @@
 /** The swarm's HTTPS proxy. The leader does the work (`manager/sites`). */
 import type { Site } from "../../contract/sites/site-types.ts";
+import { HTTPS_PORT, portsOf } from "../../model/proxy-ports.ts";
 import { make } from "../../proto/codec.ts";
 import type { SiteState } from "../../proto/generated.ts";
 import { empty, json, type Handlers } from "../route.ts";
@@ -25,13 +26,17 @@ function stateOf({ isServed, lacksOnlyTask, problem }: SiteState): Site["State"]
   return problem && problem.code !== "site-handover" ? "failing" : "pending";
 }
 
+function urlOf({ name, urlPort, path }: SiteState): string {
+  return `https://${name}${urlPort === 0 || urlPort === HTTPS_PORT ? "" : `:${urlPort}`}${path}`;
+}
+
 export function siteJson(site: SiteState): Site {
   const { problem } = site;
   const State = stateOf(site);
   const isPassing = problem?.code === "site-handover" && site.isServed;
   const awaited = site.lacksOnlyTask || isPassing ? "a ready task" : "its certificate";
   return {
-    URL: `https://${site.name}${site.path}`,
+    URL: urlOf(site),
     ServiceID: site.serviceId,
     ServiceName: site.serviceName,
     Port: some(site.port),
@@ -46,7 +51,8 @@ export function siteJson(site: SiteState): Site {
 
 export const proxyRoutes = {
   "GET /skep/v1/proxy": async ({ control, consistency, call }) => {
-    const { proxy } = await control().getProxy({ consistency }, call);
+    const { proxy, portClashes } = await control().getProxy({ consistency }, call);
+    const ports = portsOf(proxy?.spec ?? null);
     const { email = "", acmeDirectory = "", acmeRoots = "", skipsDnsCheck } = proxy?.spec ?? {};
     return json({
       ServiceID: some(proxy?.serviceId ?? ""),
@@ -54,6 +60,13 @@ export const proxyRoutes = {
       ACMEDirectory: some(acmeDirectory),
       ACMERoots: some(acmeRoots),
       SkipDNSCheck: skipsDnsCheck,
+      HTTPPort: ports.http,
+      HTTPSPort: ports.https,
+      PortClashes: portClashes.map(({ nodeId, text, next }) => ({
+        NodeID: nodeId,
+        Text: text,
+        Next: next,
+      })),
       CACertificate: proxy?.caCertificate,
     });
   },
@@ -64,6 +77,8 @@ export const proxyRoutes = {
       acmeDirectory: body.ACMEDirectory,
       acmeRoots: body.ACMERoots,
       skipsDnsCheck: body.SkipDNSCheck,
+      httpPort: body.HTTPPort,
+      httpsPort: body.HTTPSPort,
     };
     const asked = { spec, image: body.Image, constraints: body.Constraints };
     return json({ ServiceID: (await request.control().setProxy(asked, request.call)).serviceId });

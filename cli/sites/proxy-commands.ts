@@ -6,11 +6,12 @@ import { isRunningAsWanted } from "../../client/progress/tally.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { ProxySettings, Site } from "../../contract/sites/site-types.ts";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { PORT_MAX } from "../../lib/host-port.ts";
 import { textOf } from "../../lib/text-file.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addFormatFlags } from "../flags/list.ts";
-import { boolFlag, listFlag, textFlag } from "../flags/option.ts";
+import { boolFlag, listFlag, parseUint, textFlag, valueFlag } from "../flags/option.ts";
 import { Unplaceable, watchService } from "../progress/watch.ts";
 import {
   OBJECT,
@@ -22,6 +23,7 @@ import {
 import { workOf } from "../work.ts";
 
 const IMAGE = "caddy:2";
+const ACME_PORT = 80;
 const LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory";
 
 interface EnableFlags {
@@ -30,6 +32,8 @@ interface EnableFlags {
   readonly acmeCa?: string;
   readonly ownCa?: boolean;
   readonly skipDnsCheck?: boolean;
+  readonly httpPort?: number;
+  readonly httpsPort?: number;
   readonly image?: string;
   readonly constraint?: readonly string[];
   readonly detach?: boolean;
@@ -54,6 +58,12 @@ function rowOf(site: Site): Row {
   };
 }
 
+function parsePort(text: string): number {
+  const port = parseUint(text);
+  if (port < 1 || port > PORT_MAX) throw invalid(`use a port from 1 to ${PORT_MAX}`);
+  return port;
+}
+
 /** A setting without a flag stays as it is. The roots of one ACME server do not carry over to another. */
 async function settingsOf(
   flags: EnableFlags,
@@ -70,6 +80,8 @@ async function settingsOf(
     ACMEDirectory,
     ACMERoots: flags.acmeCa ? textOf(await readFile(flags.acmeCa), flags.acmeCa) : keptRoots,
     SkipDNSCheck: flags.skipDnsCheck ?? before.SkipDNSCheck,
+    HTTPPort: flags.httpPort,
+    HTTPSPort: flags.httpsPort,
   };
 }
 
@@ -102,6 +114,8 @@ async function watchProxy(api: Api, id: string, image: string, context: Context)
 async function enable(command: SwarmCommand, flags: EnableFlags, context: Context): Promise<void> {
   const api = await apiOf(command, context);
   const before = await send(api, "GET /skep/v1/proxy");
+  if ((flags.httpPort || flags.httpsPort) && !before.HTTPPort)
+    throw failedPrecondition("this manager is too old for other ports than 80 and 443: upgrade it");
   const live = before.ServiceID ? await readService(api, before.ServiceID) : undefined;
   const settings = await settingsOf(
     flags,
@@ -118,6 +132,11 @@ async function enable(command: SwarmCommand, flags: EnableFlags, context: Contex
   if (!flags.detach) await watchProxy(api, ServiceID, Image, context);
   // After Ctrl-C, the proxy may not run.
   if (context.signal.aborted) return;
+  const httpPort = flags.httpPort ?? before.HTTPPort ?? ACME_PORT;
+  if (settings.ACMEDirectory && httpPort !== ACME_PORT)
+    context.err.write(
+      `The certificate authority calls only port ${ACME_PORT}. Forward /.well-known/acme-challenge/ from there to port ${httpPort}, with the header Host.\n`,
+    );
   const source = settings.ACMEDirectory
     ? `${new URL(settings.ACMEDirectory).host}, whose terms of service apply`
     : "the swarm's own CA. Your clients need to trust it: swarm proxy ca";
@@ -155,6 +174,8 @@ export function addProxyCommands(proxy: SwarmCommand, context: Context): void {
     .addOption(boolFlag("d,detach", "Exit immediately instead of waiting for the proxies to run"))
     .addOption(boolFlag("skip-dns-check", "Ask for certificates without calling their names first"))
     .addOption(textFlag("email", "Address for the certificate authority's notices"))
+    .addOption(valueFlag("http-port", "port", "Publish this port instead of 80", parsePort))
+    .addOption(valueFlag("https-port", "port", "Publish this port instead of 443", parsePort))
     .addOption(textFlag("image", `Image of Caddy (default ${IMAGE})`))
     .addOption(
       boolFlag(

@@ -86,6 +86,7 @@ export type FindingCode =
   | "task-held"
   | "service-needs-admin"
   | "proxy-failing"
+  | "proxy-port-in-use"
   | "site-dns-wrong"
   | "site-handover"
   | "site-port-closed"

@@ -9,6 +9,10 @@ export interface ProxySettings {
   readonly ACMERoots?: string;
   /** The leader does not call a name before it asks for a certificate. */
   readonly SkipDNSCheck?: boolean;
+  /** The published port for HTTP, at first 80. A request without it keeps the present one. @minimum 1 @maximum 65535 */
+  readonly HTTPPort?: number;
+  /** The same for HTTPS, at first 443. @minimum 1 @maximum 65535 */
+  readonly HTTPSPort?: number;
 }
 
 export interface ProxyRequest extends ProxySettings {
@@ -21,6 +25,15 @@ export interface Proxy extends ProxySettings {
   readonly ServiceID?: string;
   /** The swarm's own CA for sites, in PEM. */
   readonly CACertificate?: string;
+  /** Empty for a team's members. */
+  readonly PortClashes?: readonly PortClash[];
+}
+
+/** A node on which the proxy and another program want the same port. */
+export interface PortClash {
+  readonly NodeID: string;
+  readonly Text: string;
+  readonly Next: string;
 }
 
 export interface SiteProblem {

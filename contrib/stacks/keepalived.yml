@@ -10,6 +10,9 @@ services:
         target: /etc/keepalived/keepalived.conf
     deploy:
       mode: global
+      placement:
+        # That of the proxy. On other nodes, another web server could pass the check below.
+        constraints: ["${CONSTRAINT:-node.platform.os==linux}"]
 
 networks:
   host:
@@ -25,7 +28,7 @@ configs:
 
       # Any answer counts. The swarm's proxy gets only the clients of its own node, so no other can give it.
       vrrp_script proxy {
-        script "/usr/bin/curl --silent --noproxy 127.0.0.1 --output /dev/null http://127.0.0.1/"
+        script "/usr/bin/curl --silent --noproxy 127.0.0.1 --output /dev/null http://127.0.0.1:${HTTP_PORT:-80}/"
         interval 1
         timeout 2
         fall 2

@@ -342,6 +342,8 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
     "--constraint node.role==manager": "Constraints:[node.role==manager]",
     "--skip-dns-check": "SkipDNSCheck:true",
     "--email a@b.test": "Email:a@b.test",
+    "--http-port 8080": "HTTPPort:8080",
+    "--https-port 8443": "HTTPSPort:8443",
     "--image caddy:3": "Image:caddy:3",
     "--own-ca": "!letsencrypt",
   },

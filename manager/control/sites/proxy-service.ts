@@ -1,5 +1,6 @@
 /** The service that runs Caddy. It starts without a configuration, and is not ready until the leader has sent one. */
 import { NS_PER_MS } from "../../../lib/units.ts";
+import { HTTP_PORT, HTTPS_PORT } from "../../../model/proxy-ports.ts";
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -23,7 +24,7 @@ function firstSpec(): ServiceSpec {
     capabilityAdd: ["CAP_NET_BIND_SERVICE"],
   });
   const readiness = make("Probe", { target: "tcp:443", intervalNs: 1_000 * NS_PER_MS });
-  const ports = [80, 443].map((port) =>
+  const ports = [HTTP_PORT, HTTPS_PORT].map((port) =>
     make("PortConfig", { targetPort: port, publishedPort: port }),
   );
   const update = make("UpdateConfig", { parallelism: 1, order: UpdateConfigOrder.START_FIRST });
@@ -33,7 +34,7 @@ function firstSpec(): ServiceSpec {
     mode: "global",
     global: {},
     endpoint: { mode: EndpointSpecMode.VIP, ports },
-    // Each node's own proxy answers, and so sees the client's address.
+    // Each node's own proxy answers, and so sees the client's address. A node without one leaves the ports to other programs.
     clientPolicy: make("ClientPolicy", { externalPolicy: ClientPolicyExternalPolicy.LOCAL }),
     update: { ...update, failureAction: UpdateConfigFailureAction.ROLLBACK },
     rollback: update,
@@ -42,7 +43,7 @@ function firstSpec(): ServiceSpec {
 
 /** What an admin has changed in the service since, such as a memory limit, stays. */
 export function proxyService(
-  { image, constraints }: SetProxyRequest,
+  { image, constraints, spec: asked }: SetProxyRequest,
   stored: ServiceSpec | null,
 ): ServiceSpec {
   const spec = stored ?? firstSpec();
@@ -52,8 +53,17 @@ export function proxyService(
     image,
   });
   const placement = make("Placement", { ...task?.placement, constraints });
+  const published = new Map([
+    [HTTP_PORT, asked?.httpPort],
+    [HTTPS_PORT, asked?.httpsPort],
+  ]);
+  const ports = spec.endpoint?.ports.map((port) => ({
+    ...port,
+    publishedPort: published.get(port.targetPort) || port.publishedPort,
+  }));
   return {
     ...spec,
+    endpoint: make("EndpointSpec", { ...spec.endpoint, ports }),
     task: make("TaskSpec", { ...task, runtime: "container", container, placement }),
   };
 }

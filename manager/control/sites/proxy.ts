@@ -1,8 +1,9 @@
 /** Enables the swarm's proxy: one transaction writes its settings, its network and its service. */
 import { createCsr } from "../../../ca/csr.ts";
 import { createRoot, normalizePem } from "../../../ca/root.ts";
-import { failedPrecondition, invalid } from "../../../lib/errors.ts";
+import { failedPrecondition, invalid, messageOf } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
+import { portsOf } from "../../../model/proxy-ports.ts";
 import { isSchedulable, isWanted } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import type {
@@ -12,13 +13,14 @@ import type {
   ProxySpec,
   SetProxyRequest,
 } from "../../../proto/generated.ts";
+import { portClashes, refuseClashes } from "./port-clashes.ts";
 import { PROXY_NAME, proxyService } from "./proxy-service.ts";
 import { siteStates } from "./site-states.ts";
 import { proxyOf } from "../../sites/site-lookup.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { readView, type ControlModules } from "../context.ts";
 import { redactProxy } from "../redact.ts";
-import { checkReferences } from "../service-references.ts";
+import { checkPorts, checkReferences } from "../service-references.ts";
 import { firstSpecVersion, isProven, updatedService } from "../service-update.ts";
 import { checkService } from "../validate/service.ts";
 import { nodeFits } from "../../../model/constraint.ts";
@@ -36,6 +38,16 @@ function checkedSpec(spec: ProxySpec): ProxySpec {
   return { ...spec, acmeRoots: acmeRoots && normalizePem(acmeRoots) };
 }
 
+/** A port that the request leaves out stays as it is, so that an older client does not move the proxy. */
+function withPorts(asked: ProxySpec, before: ProxySpec | null): ProxySpec {
+  const httpPort = asked.httpPort || (before?.httpPort ?? 0);
+  const httpsPort = asked.httpsPort || (before?.httpsPort ?? 0);
+  const spec = { ...asked, httpPort, httpsPort };
+  const { http, https } = portsOf(spec);
+  if (http === https) throw invalid(`HTTP and HTTPS cannot both have port ${http}`);
+  return spec;
+}
+
 /** Creates the service and the network, or updates the service. Returns their ids. */
 function deploy(
   tx: Transaction,
@@ -50,6 +62,13 @@ function deploy(
       `a service or network has the name ${PROXY_NAME}, which the proxy needs: remove it`,
     );
   const wanted = checkService(proxyService(request, stored?.spec ?? null), stored?.spec);
+  try {
+    checkPorts(view, wanted, serviceId);
+  } catch (cause) {
+    throw invalid(
+      `${messageOf(cause)}. Take the port from that service, or give the proxy others with --http-port and --https-port`,
+    );
+  }
   const spec = checkReferences(view, raft.status(), wanted, stored?.id ?? "");
   const { constraints } = request;
   const fits = (node: Node): boolean => isSchedulable(node) && nodeFits(node, constraints);
@@ -57,6 +76,7 @@ function deploy(
     throw failedPrecondition(
       `no active node meets ${constraints.join(" and ")}, so no site would be served. Label a node first: swarm node update --label-add`,
     );
+  refuseClashes(view, spec);
   if (stored) {
     const options = { nowMs: clock.now(), registryAuthFromPrevious: false };
     tx.update(
@@ -106,11 +126,12 @@ export function proxyApi(modules: ControlModules): Pick<ControlApi, "setProxy" |
         await store.update(disable, call);
         return { serviceId: "" };
       }
-      const spec = checkedSpec(request.spec);
+      const asked = checkedSpec(request.spec);
       const { key: accountKey } = await createCsr();
       const { certificate: caCertificate, key: caKey } = await createRoot(modules, "Skep sites");
       return store.update((tx) => {
         const [old] = tx.view.proxy.all();
+        const spec = withPorts(asked, old?.spec ?? null);
         const fields = { ...deploy(tx, request, modules), spec, setAtMs: clock.now() };
         const keys = { accountKey, caCertificate, caKey };
         if (old) tx.update("proxy", { ...old, ...fields });
@@ -122,7 +143,8 @@ export function proxyApi(modules: ControlModules): Pick<ControlApi, "setProxy" |
       const view = await readView(modules, consistency, call);
       const [proxy] = view.proxy.all();
       const sites = siteStates(view, call.caller.team ?? "", clock.now());
-      return { proxy: proxy ? redactProxy(proxy) : null, sites };
+      const clashes = call.caller.team ? [] : portClashes(view);
+      return { proxy: proxy ? redactProxy(proxy) : null, sites, portClashes: clashes };
     },
   };
 }

@@ -2,8 +2,9 @@
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import type { ProxySpec } from "../../../proto/generated.ts";
 import type { Host } from "../site-lookup.ts";
-import { answer, redirect } from "./answers.ts";
+import { answer } from "./answers.ts";
 import { challengeRoute } from "./challenge.ts";
+import { redirectToHttps } from "./redirects.ts";
 import { routeOf } from "./site-route.ts";
 
 /** What holds for all sites. */
@@ -16,10 +17,10 @@ export interface Settings {
 /** Where Caddy serves those files to itself. Only its own container can reach that. */
 const CERTIFICATES_ADDRESS = "127.0.0.1:2020";
 
-function plainRoutes(names: readonly string[], thumbprint: string): readonly object[] {
+function plainRoutes(names: readonly string[], { thumbprint, spec }: Settings): readonly object[] {
   const others = {
     match: [{ host: names }],
-    handle: redirect("{http.request.host}"),
+    handle: redirectToHttps(spec),
     terminal: true,
   };
   return names.length > 0 ? [challengeRoute(names, thumbprint), others] : [];
@@ -45,7 +46,7 @@ function certificateRoute(names: readonly string[]): object {
  * Each reload drops the requests that arrive at that moment. So the configuration has neither tasks nor certificates: it
  * names virtual addresses, and Caddy reads a certificate for each handshake. Only a change of the sites reloads it.
  */
-export function caddyConfig(hosts: readonly Host[], { thumbprint }: Settings): string {
+export function caddyConfig(hosts: readonly Host[], settings: Settings): string {
   const names = hosts.map(({ name }) => name);
   const url = `http://${CERTIFICATES_ADDRESS}/`;
   const server = (listen: string, routes: readonly object[]): object => ({
@@ -57,7 +58,7 @@ export function caddyConfig(hosts: readonly Host[], { thumbprint }: Settings): s
   const sites = hosts.flatMap(({ routes }) => routes.map(routeOf));
   const servers = {
     certificates: server(CERTIFICATES_ADDRESS, [certificateRoute(names)]),
-    http: server(":80", plainRoutes(names, thumbprint)),
+    http: server(":80", plainRoutes(names, settings)),
     // Without full duplex, Caddy cuts an upload over HTTP/1.1 off if the service begins to answer before it has all of it.
     https: { ...server(":443", sites), enable_full_duplex: true, tls_connection_policies: [{}] },
   };

@@ -1,11 +1,12 @@
 /** What Caddy does with a request for one site. */
 import type { Route } from "../site-lookup.ts";
-import { answer, redirect } from "./answers.ts";
+import { answer } from "./answers.ts";
+import { redirectToName } from "./redirects.ts";
 import { upstreamOf } from "./upstream.ts";
 
 function handlersOf(route: Route): readonly object[] {
   const { name, address, port } = route;
-  if (port === 0) return redirect(name.slice("www.".length));
+  if (port === 0) return redirectToName(name.slice("www.".length));
   return address === "" ? answer(503) : upstreamOf(route);
 }
 

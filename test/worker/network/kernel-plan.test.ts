@@ -386,6 +386,13 @@ describe("the plan of the host's nft table", () => {
     assert.deepEqual(setsFor("idle", { ports }, IPV6), { refused: ["17 . 5353"] });
   });
 
+  it("leaves a port for local tasks to other programs, on a node where none serves", () => {
+    const clientPolicy = make("ClientPolicy", { externalPolicy: ClientPolicyExternalPolicy.LOCAL });
+    assert.deepEqual(setsFor("web", { ports: [http], clientPolicy }), { forwarded: ["6 . 8080"] });
+    for (const family of [IPV4, IPV6])
+      assert.deepEqual(setsFor("idle", { ports: [http, udp(5_353)], clientPolicy }, family), {});
+  });
+
   it("leaves ports with a PROXY header to swarmd", () => {
     const clientPolicy = make("ClientPolicy", { proxyProtocol: ClientPolicyProxyProtocol.V2 });
     assert.deepEqual(setsFor("web", { ports: [http, udp(53)], clientPolicy }), {

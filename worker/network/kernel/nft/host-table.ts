@@ -3,7 +3,7 @@ import { networkInterfaces } from "node:os";
 import { GATEWAY_BRIDGE } from "../../../../model/overlay.ts";
 import { isRestricted } from "../../../../model/restricted-ports.ts";
 import { PortProtocol } from "../../../../proto/generated.ts";
-import { isRelayed } from "../../client-policy.ts";
+import { isRelayed, leadsToOwnOnly } from "../../client-policy.ts";
 import { addressFinder, literalAddresses, oncePerAddresses } from "../../port-addresses.ts";
 import { fromRelay, LOCAL_PORT, toSink } from "../encryption/relay-path.ts";
 import { IPV4, IPV6, type Family } from "../family.ts";
@@ -137,8 +137,11 @@ function rulesOf(overlay: LocalOverlay, family: Family): Rules {
     }
     // Where no task serves, swarmd may hold the client (relayed-ports.ts). IPv6 clients of a service whose tasks have only
     // IPv4 addresses are forwarded by swarmd (port-holder.ts).
+    // A port for the node's own tasks is left to other programs while none serves. Without one, the kernel refuses clients.
     const isRefused =
-      (family === IPV4 || port.protocol !== PortProtocol.TCP) && !isRelayed(service, port);
+      (family === IPV4 || port.protocol !== PortProtocol.TCP) &&
+      !isRelayed(service, port) &&
+      !leadsToOwnOnly(service);
     if (spread.backends.length > 0) elements.put("forwarded", element);
     // The host's own resolver may listen on port 53.
     else if (isRefused && port.publishedPort !== 53) elements.put("refused", element);

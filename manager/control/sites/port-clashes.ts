@@ -1,0 +1,82 @@
+/** Finds the nodes on which the proxy would take the clients of another program. */
+import { failedPrecondition } from "../../../lib/errors.ts";
+import { nodeFits } from "../../../model/constraint.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { portName } from "../../../model/port-name.ts";
+import { isLost } from "../../../model/task-state.ts";
+import {
+  NodeAvailability,
+  type Node,
+  type PortClash,
+  type ServiceSpec,
+} from "../../../proto/generated.ts";
+import { proxyOf } from "../../sites/site-lookup.ts";
+import type { StoreView } from "../../store/tables.ts";
+
+/** How many nodes a refusal names. */
+const NAMED_MAX = 10;
+
+const OTHER_PORTS = "swarm proxy enable --http-port 8080 --https-port 8443";
+
+function portNames({ endpoint }: ServiceSpec): readonly string[] {
+  return (endpoint?.ports ?? []).map(({ protocol, publishedPort: port }) =>
+    portName({ protocol, port }),
+  );
+}
+
+/** A paused node keeps its proxy, and one that is down gets it back. */
+function runsProxy(node: Node, { task }: ServiceSpec): boolean {
+  const isDrained = node.spec?.availability === NodeAvailability.DRAIN;
+  return !isDrained && nodeFits(node, task?.placement?.constraints ?? []);
+}
+
+function clashOn(node: Node, spec: ServiceSpec): PortClash | undefined {
+  const { hostname = node.id, hostPorts = [] } = node.description ?? {};
+  const used = portNames(spec).filter((name) => hostPorts.includes(name));
+  if (used.length === 0) return undefined;
+  const use = `another program uses port ${used.join(" and ")} on node ${hostname}`;
+  if (runsProxy(node, spec))
+    return {
+      nodeId: node.id,
+      text: use,
+      next: `stop that program (ss -tlnp names it, and the node reports that within half a minute), keep the proxy off the node (swarm proxy enable --constraint 'node.hostname!=${hostname}', with your other constraints), or publish other ports (${OTHER_PORTS})`,
+    };
+  if (hasFeature(node, "local-ports")) return undefined;
+  return {
+    nodeId: node.id,
+    text: `${use}, whose older swarmd closes the proxy's ports even where no proxy runs`,
+    next: `upgrade Skep on ${hostname}, stop that program, or publish other ports (${OTHER_PORTS})`,
+  };
+}
+
+/** A node without overlays reports no ports of other programs. It only finds that it cannot bind one. */
+function troubleOn(node: Node, spec: ServiceSpec): PortClash | undefined {
+  const { hostname, networking } = node.description ?? {};
+  const trouble = networking?.portTroubles.find(({ port }) => portNames(spec).includes(port));
+  return (
+    trouble && {
+      nodeId: node.id,
+      text: `port ${trouble.port} on node ${hostname}: ${trouble.reason}`,
+      next: `free that port (ss -tlnp names its user), or publish other ports (${OTHER_PORTS})`,
+    }
+  );
+}
+
+/** Throws `failed-precondition` if the proxy's service, with `spec`, would cut another program off. */
+export function refuseClashes(view: StoreView, spec: ServiceSpec): void {
+  const clashes = [...view.node.all()].flatMap((node) => clashOn(node, spec) ?? []);
+  if (clashes.length === 0) return;
+  const lines = clashes.slice(0, NAMED_MAX).map(({ text, next }) => `${text}. Next: ${next}`);
+  if (clashes.length > NAMED_MAX) lines.push(`and ${clashes.length - NAMED_MAX} more nodes`);
+  throw failedPrecondition(
+    `the proxy would take another program's clients, so nothing was changed:\n${lines.join("\n")}`,
+  );
+}
+
+/** Those of the enabled proxy. A node that is down has its own finding. */
+export function portClashes(view: StoreView): readonly PortClash[] {
+  const spec = view.service.get(proxyOf(view)?.serviceId ?? "")?.spec;
+  if (!spec) return [];
+  const nodes = [...view.node.all()].filter((node) => !isLost(node));
+  return nodes.flatMap((node) => clashOn(node, spec) ?? troubleOn(node, spec) ?? []);
+}

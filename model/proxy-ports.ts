@@ -1,0 +1,14 @@
+/** The ports at which nodes publish the proxy. In its container, Caddy always listens on the usual ones. */
+import type { ProxySpec } from "../proto/generated.ts";
+
+export const HTTP_PORT = 80;
+export const HTTPS_PORT = 443;
+
+export interface ProxyPorts {
+  readonly http: number;
+  readonly https: number;
+}
+
+export function portsOf(spec: ProxySpec | null): ProxyPorts {
+  return { http: spec?.httpPort || HTTP_PORT, https: spec?.httpsPort || HTTPS_PORT };
+}
