@@ -83,6 +83,7 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.Control/ListKeptImages": "manager",
   "/skep.v1.Control/GetOffsite": "manager",
   "/skep.v1.Control/SetProxy": "manager",
+  "/skep.v1.Control/SetMaintenance": "manager",
   "/skep.v1.Control/GetProxy": "manager",
   "/skep.v1.Control/GrantDomains": "manager",
   "/skep.v1.Control/ListDataOperations": "manager",

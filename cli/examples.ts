@@ -36,6 +36,8 @@ const EXAMPLES: readonly Example[] = [
   ["swarm proxy disable", "free ports 80 and 443"],
   ["swarm proxy enable --email ops@example.com", "serve HTTPS on all nodes, with Let's Encrypt"],
   ["swarm proxy ls", "see which sites are served, and until when"],
+  ["swarm proxy maintenance off shop.example.com", "open the site again"],
+  ["swarm proxy maintenance on shop_web", "close all sites of a service during a migration"],
   ["swarm up", "run the Compose project in this folder, with its files and data"],
   ["swarm up --https web=shop.example.com:8000", "the same, and serve web at that name"],
   ["swarm compose exec db psql -U postgres < dump.sql", "import a dump"],

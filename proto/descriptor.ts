@@ -3954,6 +3954,31 @@ export const descriptor = JSON.parse(`{
         "urlPort": {
          "type": "uint32",
          "id": 1240
+        },
+        "maintenanceSinceMs": {
+         "type": "int64",
+         "id": 1241
+        }
+       }
+      },
+      "SetMaintenanceRequest": {
+       "fields": {
+        "target": {
+         "type": "string",
+         "id": 1
+        },
+        "isOn": {
+         "type": "bool",
+         "id": 2
+        }
+       }
+      },
+      "SetMaintenanceResponse": {
+       "fields": {
+        "sites": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
         }
        }
       },
@@ -4450,6 +4475,10 @@ export const descriptor = JSON.parse(`{
         "SetProxy": {
          "requestType": "SetProxyRequest",
          "responseType": "SetProxyResponse"
+        },
+        "SetMaintenance": {
+         "requestType": "SetMaintenanceRequest",
+         "responseType": "SetMaintenanceResponse"
         },
         "GetProxy": {
          "requestType": "GetProxyRequest",
@@ -8641,6 +8670,35 @@ export const descriptor = JSON.parse(`{
         "status": {
          "type": "ProxyStatus",
          "id": 10
+        },
+        "maintenance": {
+         "rule": "repeated",
+         "type": "SiteMaintenance",
+         "id": 1240
+        }
+       }
+      },
+      "SiteMaintenance": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "path": {
+         "type": "string",
+         "id": 2
+        },
+        "serviceId": {
+         "type": "string",
+         "id": 3
+        },
+        "owner": {
+         "type": "string",
+         "id": 4
+        },
+        "sinceMs": {
+         "type": "int64",
+         "id": 5
         }
        }
       },

@@ -2189,6 +2189,19 @@ export interface SiteState {
   readonly lacksOnlyTask: boolean;
   /** The port in its URL; 0 = 443. */
   readonly urlPort: number;
+  /** 0 unless it shows the maintenance page. */
+  readonly maintenanceSinceMs: number;
+}
+
+export interface SetMaintenanceRequest {
+  /** A site, or a service for all of its sites. A team finds only its own. */
+  readonly target: string;
+  readonly isOn: boolean;
+}
+
+export interface SetMaintenanceResponse {
+  /** Each name with its path. */
+  readonly sites: readonly string[];
 }
 
 /** A node on which the proxy and another program want the same port. */
@@ -3890,6 +3903,17 @@ export interface Proxy {
   readonly caKey: string;
   /** Written by manager/sites. */
   readonly status: ProxyStatus | null;
+  readonly maintenance: readonly SiteMaintenance[];
+}
+
+/** A site that shows the maintenance page. */
+export interface SiteMaintenance {
+  readonly name: string;
+  readonly path: string;
+  /** It holds while this service has the site, or another of the same owner. */
+  readonly serviceId: string;
+  readonly owner: string;
+  readonly sinceMs: number;
 }
 
 export interface ProxyStatus {
@@ -6027,6 +6051,8 @@ export interface Messages {
   SetProxyResponse: SetProxyResponse;
   GetProxyRequest: GetProxyRequest;
   SiteState: SiteState;
+  SetMaintenanceRequest: SetMaintenanceRequest;
+  SetMaintenanceResponse: SetMaintenanceResponse;
   PortClash: PortClash;
   GetProxyResponse: GetProxyResponse;
   GrantDomainsRequest: GrantDomainsRequest;
@@ -6188,6 +6214,7 @@ export interface Messages {
   OffsiteTreeWork: OffsiteTreeWork;
   ProxySpec: ProxySpec;
   Proxy: Proxy;
+  SiteMaintenance: SiteMaintenance;
   ProxyStatus: ProxyStatus;
   CertificateOrder: CertificateOrder;
   SiteProblem: SiteProblem;
@@ -6514,6 +6541,7 @@ export interface ControlApi {
   listKeptImages(request: ListKeptImagesRequest, call: Call): Promise<ListKeptImagesResponse>;
   getOffsite(request: GetOffsiteRequest, call: Call): Promise<GetOffsiteResponse>;
   setProxy(request: SetProxyRequest, call: Call): Promise<SetProxyResponse>;
+  setMaintenance(request: SetMaintenanceRequest, call: Call): Promise<SetMaintenanceResponse>;
   getProxy(request: GetProxyRequest, call: Call): Promise<GetProxyResponse>;
   grantDomains(request: GrantDomainsRequest, call: Call): Promise<GrantDomainsResponse>;
   listDataOperations(request: ListDataOperationsRequest, call: Call): Promise<ListDataOperationsResponse>;
@@ -6610,6 +6638,7 @@ export const ControlService: RpcService<ControlApi> = {
     listKeptImages: method("skep.v1.Control/ListKeptImages", "ListKeptImagesRequest", "ListKeptImagesResponse", false, false),
     getOffsite: method("skep.v1.Control/GetOffsite", "GetOffsiteRequest", "GetOffsiteResponse", false, false),
     setProxy: method("skep.v1.Control/SetProxy", "SetProxyRequest", "SetProxyResponse", false, false),
+    setMaintenance: method("skep.v1.Control/SetMaintenance", "SetMaintenanceRequest", "SetMaintenanceResponse", false, false),
     getProxy: method("skep.v1.Control/GetProxy", "GetProxyRequest", "GetProxyResponse", false, false),
     grantDomains: method("skep.v1.Control/GrantDomains", "GrantDomainsRequest", "GrantDomainsResponse", false, false),
     listDataOperations: method("skep.v1.Control/ListDataOperations", "ListDataOperationsRequest", "ListDataOperationsResponse", false, false),

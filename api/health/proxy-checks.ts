@@ -1,3 +1,5 @@
+import { groupBy } from "../../lib/group-by.ts";
+import { shellWord } from "../../lib/words.ts";
 import { aboutNode, type Check } from "./check.ts";
 
 /** Finds the nodes on which the proxy and another program want the same port. */
@@ -12,3 +14,22 @@ export const proxyPorts: Check = (facts) => ({
     Next,
   })),
 });
+
+/** Reminds of maintenance pages, with one finding for each service. */
+export const maintenancePages: Check = ({ sites = [] }) => {
+  const closed = sites.filter(({ MaintenanceSince }) => MaintenanceSince);
+  return {
+    well: "",
+    findings: [...groupBy(closed, ({ ServiceID }) => ServiceID)].map(([ID, own]) => {
+      const Name = own[0]?.ServiceName ?? ID;
+      return {
+        Code: "site-maintenance",
+        Level: "warning",
+        Subject: { Kind: "service", ID, Name },
+        Cause: `visitors of service ${Name} get the maintenance page`,
+        Evidence: own.map((site) => `${site.URL} since ${site.MaintenanceSince}`).join("; "),
+        Next: `swarm proxy maintenance off ${shellWord(Name)}`,
+      };
+    }),
+  };
+};

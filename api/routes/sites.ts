@@ -20,7 +20,13 @@ const REMEDIES: Readonly<Record<string, string>> = {
     "if it is your own, give the service a secret with a new one. Otherwise see the leader's clock and log",
 };
 
-function stateOf({ isServed, lacksOnlyTask, problem }: SiteState): Site["State"] {
+function stateOf({
+  isServed,
+  lacksOnlyTask,
+  problem,
+  maintenanceSinceMs,
+}: SiteState): Site["State"] {
+  if (maintenanceSinceMs > 0 && (isServed || lacksOnlyTask)) return "maintenance";
   if (isServed) return problem ? "warning" : "ready";
   if (lacksOnlyTask) return "down";
   return problem && problem.code !== "site-handover" ? "failing" : "pending";
@@ -42,6 +48,7 @@ export function siteJson(site: SiteState): Site {
     Port: some(site.port),
     State,
     WaitsFor: State === "pending" || State === "down" || isPassing ? awaited : undefined,
+    MaintenanceSince: timeOf(site.maintenanceSinceMs),
     ExpiresAt: timeOf(site.expiresAtMs),
     Problem: problem
       ? { Code: problem.code, Text: problem.text, Next: REMEDIES[problem.code] ?? "" }
@@ -87,6 +94,11 @@ export const proxyRoutes = {
   "DELETE /skep/v1/proxy": async (request) => {
     await request.control().setProxy(make("SetProxyRequest"), request.call);
     return empty();
+  },
+
+  "POST /skep/v1/sites/maintenance": async ({ control, call }, { body }) => {
+    const { sites } = await control().setMaintenance({ target: body.Target, isOn: body.On }, call);
+    return json({ Sites: sites });
   },
 
   "GET /skep/v1/sites": async ({ control, consistency, call }) => {

@@ -21,6 +21,7 @@ import {
   type Row,
 } from "../render/listing.ts";
 import { workOf } from "../work.ts";
+import { addMaintenanceCommands } from "./maintenance-commands.ts";
 
 const IMAGE = "caddy:2";
 const ACME_PORT = 80;
@@ -192,4 +193,6 @@ export function addProxyCommands(proxy: SwarmCommand, context: Context): void {
       const sites = await send(await apiOf(ls, context), "GET /skep/v1/sites");
       context.out.write(renderListing(LISTING, sites.map(rowOf), flags));
     });
+
+  addMaintenanceCommands(proxy, context);
 }

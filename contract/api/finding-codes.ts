@@ -89,6 +89,7 @@ export type FindingCode =
   | "proxy-port-in-use"
   | "site-dns-wrong"
   | "site-handover"
+  | "site-maintenance"
   | "site-port-closed"
   | "site-certificate-failed"
   | "site-certificate-expiring"

@@ -379,6 +379,10 @@ export const SKEP_ROUTES = {
   "DELETE /skep/v1/proxy": route(ADMIN, 204),
   /** listSites: The URLs that the proxy serves, with their states. */
   "GET /skep/v1/sites": route<Get<readonly Sites.Site[]>>(view("team"), "dashboard"),
+  /** switchMaintenance: Switches the maintenance page of sites, and returns when all proxies that can be reached have done so. */
+  "POST /skep/v1/sites/maintenance": route<
+    Post<Sites.MaintenanceRequest, { Sites: readonly string[] }>
+  >(operate("team")),
   /** grantDomains: Changes the names that a team's sites may have. Its present sites stay. */
   "POST /skep/v1/teams/:name/domains": route<{
     body: { Add?: readonly string[]; Remove?: readonly string[] };

@@ -36,6 +36,12 @@ export interface PortClash {
   readonly Next: string;
 }
 
+export interface MaintenanceRequest {
+  /** A site such as `shop.example.com/api`, or a service for all of its sites. */
+  readonly Target: string;
+  readonly On: boolean;
+}
+
 export interface SiteProblem {
   /** As in findings. */
   readonly Code: string;
@@ -49,10 +55,12 @@ export interface Site {
   readonly ServiceName: string;
   /** Absent for a redirect from `www`. */
   readonly Port?: number;
-  /** `ready`: it is served. `warning`: it is, but has a problem. `failing`: it is not, because of one. `down`: its service has no ready task, so visitors get an error. `pending`: it waits for its certificate. */
-  readonly State: "ready" | "warning" | "failing" | "down" | "pending";
+  /** `ready`: it is served. `warning`: it is, but has a problem. `failing`: it is not, because of one. `down`: its service has no ready task, so visitors get an error. `pending`: it waits for its certificate. `maintenance`: visitors get the maintenance page. */
+  readonly State: "ready" | "warning" | "failing" | "down" | "pending" | "maintenance";
   /** While it is pending or down, or the service that had it before still serves it. */
   readonly WaitsFor?: "a ready task" | "its certificate";
+  /** Since when its maintenance page is switched on. */
+  readonly MaintenanceSince?: string;
   readonly ExpiresAt?: string;
   readonly Problem?: SiteProblem;
 }

@@ -17,6 +17,7 @@ const TONES: Readonly<Record<Site["State"], Tone>> = {
   failing: "bad",
   down: "bad",
   pending: "busy",
+  maintenance: "warn",
 };
 
 const COLUMNS: readonly Column<Site>[] = [

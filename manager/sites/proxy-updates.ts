@@ -13,6 +13,7 @@ import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { runCommand, type CommandModules } from "../task-access/run-command.ts";
 import { thumbprintOf } from "./caddy/challenge.ts";
 import { caddyConfig } from "./caddy/config.ts";
+import { closedFilesOf } from "./closed-sites.ts";
 import { holdFilesOf } from "./held-requests.ts";
 import { hostsOf, proxyOf, type Host } from "./site-lookup.ts";
 
@@ -79,7 +80,7 @@ function wantedIn(view: StoreView): Wanted | undefined {
   const proxy = proxyOf(view);
   if (!proxy) return undefined;
   const hosts = hostsOf(view, proxy);
-  const holds = holdFilesOf(view, hosts);
+  const holds = [...holdFilesOf(view, hosts), ...closedFilesOf(hosts)];
   const digests = Object.fromEntries([
     ...hosts.map(({ name, digest }) => [name, digest] as const),
     ...holds.map((name) => [name, HELD] as const),

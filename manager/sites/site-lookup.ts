@@ -1,9 +1,18 @@
 /** What the proxies should serve, read from the store. */
 import { createHash } from "node:crypto";
 import { isOpen } from "../../model/handover.ts";
+import { ownerOf } from "../../model/owner.ts";
 import { sitesOf } from "../../model/sites.ts";
 import { make } from "../../proto/codec.ts";
-import type { Handover, Passage, Proxy, ProxySpec, Service, Site } from "../../proto/generated.ts";
+import type {
+  Handover,
+  Passage,
+  Proxy,
+  ProxySpec,
+  Service,
+  Site,
+  SiteMaintenance,
+} from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { ownCertificate, type Keyed } from "./own-certificate.ts";
 
@@ -16,6 +25,7 @@ export interface Route extends Site {
   readonly address: string;
   /** Set while the address and the port are still those of the service that had the site before. */
   readonly giver?: { readonly handover: Handover; readonly passage: Passage };
+  readonly maintenance?: SiteMaintenance;
 }
 
 /** One DNS name. */
@@ -54,6 +64,7 @@ function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
   const parts = [
     routes.map(({ path, address, port, service }) => [path, address, port, optionsOf(service)]),
     certificate?.pem,
+    ...routes.filter(({ maintenance }) => maintenance).map(({ path }) => path),
   ];
   const digest = createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);
   return { name, routes, certificate, isOwn: own !== undefined, digest };
@@ -76,8 +87,21 @@ function leadToGivers(view: StoreView, byName: Map<string, Route[]>): void {
     }
 }
 
+/** A site that has gone to another owner does not inherit its maintenance. */
+function noteMaintenance(entries: readonly SiteMaintenance[], byName: Map<string, Route[]>): void {
+  for (const maintenance of entries) {
+    const { name, path, serviceId, owner } = maintenance;
+    const isMeant = ({ service, ...site }: Route): boolean =>
+      site.path === path &&
+      site.port !== 0 &&
+      (service.id === serviceId || ownerOf(service.spec) === owner);
+    const routes = byName.get(name)?.map((one) => (isMeant(one) ? { ...one, maintenance } : one));
+    if (routes) byName.set(name, routes);
+  }
+}
+
 /** Sorted, so that every leader writes the same configuration. Caddy then has nothing to reload. */
-export function hostsOf(view: StoreView, { networkId }: Proxy): readonly Host[] {
+export function hostsOf(view: StoreView, { networkId, maintenance }: Proxy): readonly Host[] {
   const byName = new Map<string, Route[]>();
   for (const service of view.service.by("network", networkId)) {
     // A giver that gets its site back has its address again a moment later.
@@ -89,5 +113,6 @@ export function hostsOf(view: StoreView, { networkId }: Proxy): readonly Host[] 
       byName.set(site.name, [...(byName.get(site.name) ?? []), { ...site, service, address }]);
   }
   leadToGivers(view, byName);
+  noteMaintenance(maintenance, byName);
   return [...byName.keys()].toSorted().map((name) => hostOf(view, name, byName.get(name) ?? []));
 }

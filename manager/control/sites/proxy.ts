@@ -13,6 +13,7 @@ import type {
   ProxySpec,
   SetProxyRequest,
 } from "../../../proto/generated.ts";
+import { setMaintenance } from "./maintenance.ts";
 import { portClashes, refuseClashes } from "./port-clashes.ts";
 import { PROXY_NAME, proxyService } from "./proxy-service.ts";
 import { siteStates } from "./site-states.ts";
@@ -113,12 +114,21 @@ function disable(tx: Transaction): void {
   );
   if (isDraining)
     throw failedPrecondition("tasks of a former site still run: wait until its update has ended");
-  tx.update("proxy", { ...proxy, spec: null, serviceId: "", networkId: "", status: null });
+  tx.update("proxy", {
+    ...proxy,
+    spec: null,
+    serviceId: "",
+    networkId: "",
+    status: null,
+    maintenance: [],
+  });
   tx.remove("service", view.service.resolve(proxy.serviceId));
   tx.remove("network", view.network.resolve(proxy.networkId));
 }
 
-export function proxyApi(modules: ControlModules): Pick<ControlApi, "setProxy" | "getProxy"> {
+export function proxyApi(
+  modules: ControlModules,
+): Pick<ControlApi, "setProxy" | "setMaintenance" | "getProxy"> {
   const { store, clock, random } = modules;
   return {
     setProxy: async (request, call) => {
@@ -139,6 +149,7 @@ export function proxyApi(modules: ControlModules): Pick<ControlApi, "setProxy" |
         return { serviceId: fields.serviceId };
       }, call);
     },
+    setMaintenance: (request, call) => setMaintenance(modules, request, call),
     getProxy: async ({ consistency }, call) => {
       const view = await readView(modules, consistency, call);
       const [proxy] = view.proxy.all();

@@ -109,6 +109,7 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
         name,
         path,
         port,
+        maintenanceSinceMs: route.maintenance?.sinceMs ?? 0,
         urlPort: proxy.spec.httpsPort,
         serviceId: service.id,
         serviceName: nameOf(service),

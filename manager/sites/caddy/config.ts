@@ -4,6 +4,7 @@ import type { ProxySpec } from "../../../proto/generated.ts";
 import type { Host } from "../site-lookup.ts";
 import { answer } from "./answers.ts";
 import { challengeRoute } from "./challenge.ts";
+import { ERROR_PAGES } from "./pages.ts";
 import { redirectToHttps } from "./redirects.ts";
 import { routeOf } from "./site-route.ts";
 
@@ -52,6 +53,7 @@ export function caddyConfig(hosts: readonly Host[], settings: Settings): string 
   const server = (listen: string, routes: readonly object[]): object => ({
     listen: [listen],
     routes: [...routes, { handle: answer(404) }],
+    errors: ERROR_PAGES,
     protocols: ["h1", "h2"],
     automatic_https: { disable: true },
   });

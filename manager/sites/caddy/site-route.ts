@@ -1,13 +1,13 @@
 /** What Caddy does with a request for one site. */
 import type { Route } from "../site-lookup.ts";
-import { answer } from "./answers.ts";
+import { closedPages, DOWN_PAGE } from "./pages.ts";
 import { redirectToName } from "./redirects.ts";
 import { upstreamOf } from "./upstream.ts";
 
 function handlersOf(route: Route): readonly object[] {
   const { name, address, port } = route;
   if (port === 0) return redirectToName(name.slice("www.".length));
-  return address === "" ? answer(503) : upstreamOf(route);
+  return [closedPages(route), ...(address === "" ? DOWN_PAGE : upstreamOf(route))];
 }
 
 export function routeOf(route: Route): object {

@@ -46,6 +46,7 @@ const NOT_CALLED: Partial<Record<Key, string>> = {
   "POST /skep/v1/services/:id/read-files": "needs a scheduled backup, which takes a minute",
   "POST /skep/v1/services/:id/restore-files": "needs a scheduled backup, which takes a minute",
   "POST /skep/v1/services/:id/restore": "needs a scheduled backup, which takes a minute",
+  "POST /skep/v1/sites/maintenance": "needs a site; test/api/site-maintenance.test.ts calls it",
   "POST /skep/v1/offsite": "needs restic; test/system/offsite.long.test.ts calls it",
   "POST /skep/v1/offsite/restore-images": "needs restic; test/system/offsite.long.test.ts calls it",
   "POST /skep/v1/offsite/copy": "needs restic; test/system/offsite.long.test.ts calls it",

@@ -167,6 +167,11 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "GET /skep/v1/networks/usage": view({ lists: true, ignoresLabel: true }),
   "GET /skep/v1/proxy": ANYONE,
   "GET /skep/v1/sites": DATA_LIST,
+  // site-maintenance.test.ts tries it on the sites of others.
+  "POST /skep/v1/sites/maintenance": operate({
+    limited: "teams",
+    input: ({ ref }) => ({ body: { Target: ref, On: true } }),
+  }),
   "GET /skep/v1/images": DATA_LIST,
   "GET /skep/v1/images/kept": DATA_LIST,
   "GET /skep/v1/offsite/contents": DATA_LIST,

@@ -30,7 +30,7 @@ const CONFIGS = {
       logging: { logs: { default: { level: "DEBUG" } } },
       apps: { http: { servers: { site } } },
     })
-      .replace(CERTIFICATES_DIR, ".")
+      .replaceAll(CERTIFICATES_DIR, ".")
       .replace('"10s"', `"${waitS}s"`);
   },
   "held.json": (port: number, servicePort: number): string =>
@@ -101,7 +101,7 @@ for (const [file, configOf] of Object.entries(CONFIGS))
         const answer = fetch(`${url}/early`);
         await logged("connection refused");
         fs.rmSync(join(dir, HOLD_FILE));
-        assert.equal((await fetch(`${url}/late`)).status, 502);
+        assert.equal((await fetch(`${url}/late`)).status, 503);
         await listen();
         assert.equal((await answer).status, 200);
         assert.deepEqual(received, ["GET /early"]);

@@ -1,0 +1,87 @@
+/** Switches the maintenance pages of sites. They are noted in the proxy, so no deployment changes them, and no task is replaced. */
+import { deadline } from "../../../lib/deadline.ts";
+import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
+import { nameOf, ownerOf } from "../../../model/owner.ts";
+import { serves } from "../../../model/task-state.ts";
+import type { SetMaintenanceRequest, Site, SiteMaintenance } from "../../../proto/generated.ts";
+import { hostsOf, NAMES_MAX, proxyOf, type Route } from "../../sites/site-lookup.ts";
+import type { StoreView } from "../../store/tables.ts";
+import type { Transaction } from "../../store/transaction.ts";
+import type { Rpc } from "../context.ts";
+
+/** How long a call waits for the proxies. The API gives a request 20 s. */
+const SWITCH_LIMIT_MS = 15_000;
+
+const textOf = ({ name, path }: Pick<Site, "name" | "path">): string => `${name}${path}`;
+
+/** The site that `target` names, also as a URL; otherwise all sites of that service. Those of other teams do not exist. */
+function routesAt(all: readonly Route[], target: string, team: string): readonly Route[] {
+  const own = all.filter(
+    ({ service, port }) => port !== 0 && (team === "" || ownerOf(service.spec) === team),
+  );
+  const text = target.toLowerCase().replaceAll(/^https?:\/\/|:\d+|\/$/g, "");
+  const site = own.find((route) => textOf(route) === text);
+  const found = site
+    ? [site]
+    : own.filter(({ service }) => target === service.id || target === nameOf(service));
+  if (found.length > 0) return found;
+  throw new SwarmError(
+    "not-found",
+    `"${target}" is neither a site nor a service with one. Next: swarm proxy ls`,
+  );
+}
+
+/** Returns the sites that it has switched, or that were so already. */
+function note(
+  tx: Transaction,
+  { target, isOn }: SetMaintenanceRequest,
+  team: string,
+  nowMs: number,
+): readonly Route[] {
+  const proxy = proxyOf(tx.view);
+  if (!proxy) throw failedPrecondition("the proxy is not enabled. Next: swarm proxy enable");
+  const all = hostsOf(tx.view, proxy).flatMap(({ routes }) => routes);
+  const chosen = routesAt(all, target, team);
+  const entryOf = ({ name, path, service, maintenance }: Route): SiteMaintenance => ({
+    name,
+    path,
+    serviceId: service.id,
+    owner: ownerOf(service.spec),
+    sinceMs: maintenance?.sinceMs ?? nowMs,
+  });
+  const isChosen = new Set(chosen);
+  const present = all.filter((route) => (isChosen.has(route) ? isOn : route.maintenance));
+  // A site that is removed and deployed again during its maintenance stays closed.
+  const served = new Set(all.map(textOf));
+  const absent = proxy.maintenance.filter((one) => !served.has(textOf(one))).slice(-NAMES_MAX);
+  tx.update("proxy", { ...proxy, maintenance: [...absent, ...present.map(entryOf)] });
+  return chosen;
+}
+
+/** Whether all proxies that run have the present state of these names. One that starts gets it before its first client. */
+function isSwitched(view: StoreView, names: ReadonlySet<string>): boolean {
+  const proxy = proxyOf(view);
+  const tasks = [...view.task.by("service", proxy?.serviceId ?? "")];
+  if (!proxy || !tasks.some((task) => serves(task, (id) => view.node.get(id)))) return true;
+  return hostsOf(view, proxy).every(
+    ({ name, digest }) => !names.has(name) || proxy.status?.served[name] === digest,
+  );
+}
+
+/** It returns when visitors see the change, since a migration may follow at once. */
+export const setMaintenance: Rpc<"setMaintenance"> = async ({ store, clock }, request, call) => {
+  const team = call.caller.team ?? "";
+  const routes = await store.update((tx) => note(tx, request, team, clock.now()), call);
+  const names = new Set(routes.map(({ name }) => name));
+  const late = new SwarmError(
+    "deadline",
+    "the change is stored, but not every proxy has it yet. The swarm keeps trying. Next: swarm proxy ls",
+  );
+  using limit = deadline(clock, SWITCH_LIMIT_MS, call.signal, late);
+  using commits = store.watch(limit.signal);
+  if (!isSwitched(store.view, names))
+    for await (const { events } of commits)
+      if (events.some(({ kind }) => kind === "proxy") && isSwitched(store.view, names)) break;
+  limit.signal.throwIfAborted();
+  return { sites: routes.map(textOf) };
+};

@@ -1,0 +1,29 @@
+/**
+ * Which sites show a page instead of calling their service. That must not reload Caddy, so each proxy has a file for such a site.
+ * A request for an open site costs one look for a file.
+ */
+import { createHash } from "node:crypto";
+import { isStoppedOrAtZero } from "../../model/scale.ts";
+import type { Site } from "../../proto/generated.ts";
+import type { Host, Route } from "./site-lookup.ts";
+
+/** A name with its path is too long for a file. */
+function keyOf({ name, path }: Site): string {
+  return createHash("sha256").update(`${name}${path}`).digest("hex").slice(0, 32);
+}
+
+export const closedFileOf = (site: Site): string => `closed@${keyOf(site)}`;
+
+/** Beside the other file, it chooses the page. */
+export const maintenanceFileOf = (site: Site): string => `maintenance@${keyOf(site)}`;
+
+/** Files are written in this order, and removed by the alphabet, so maintenance never shows the other page. */
+function filesOf(route: Route): readonly string[] {
+  if (route.maintenance) return [maintenanceFileOf(route), closedFileOf(route)];
+  return !route.giver && isStoppedOrAtZero(route.service) ? [closedFileOf(route)] : [];
+}
+
+/** The files that each proxy should have now. */
+export function closedFilesOf(hosts: readonly Host[]): readonly string[] {
+  return hosts.flatMap(({ routes }) => routes.filter(({ port }) => port !== 0).flatMap(filesOf));
+}
