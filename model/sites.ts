@@ -6,6 +6,9 @@ import { ownerOf } from "./owner.ts";
 /** In the proxy's tasks: a file for each name, with its chain and key. */
 export const CERTIFICATES_DIR = "/run/skep-certificates";
 
+/** For how long a proxy may still send requests to a task that its node has taken out of the rotation. */
+export const PROXY_LAG_MS = 1_000;
+
 /** All names and paths that the service claims. A redirect from `www` has the port 0. */
 export function sitesOf(spec: ServiceSpec | null): readonly Site[] {
   const { sites = [], redirectsWww = false } = spec?.https ?? {};

@@ -10,6 +10,7 @@ import {
 import { failedPrecondition, messageOf, unavailable } from "../../../lib/errors.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
 import { isEncrypted } from "../../../model/overlay.ts";
+import { isBehindProxy, PROXY_LAG_MS } from "../../../model/sites.ts";
 import type { EncryptionKey, NodeNetworking, Task } from "../../../proto/generated.ts";
 import type { TaskNetwork } from "../../runtime/runtime.ts";
 import type {
@@ -275,6 +276,7 @@ export class KernelPlane implements DataPlane {
   }
 
   async beforeStop({ spec, networks }: Task, signal: AbortSignal): Promise<void> {
+    if (isBehindProxy(spec)) await sleep(this.#modules.clock, PROXY_LAG_MS, signal);
     if (spec?.runtime !== "container" || this.#closing.signal.aborted) return;
     const cidrs = networks.flatMap(({ addresses }) => addresses);
     await this.#parts?.drain.drain(cidrs.map(hostOf), signal);

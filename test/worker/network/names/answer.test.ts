@@ -65,6 +65,25 @@ const reverse = (last: string): string =>
 const NONE: Answer = { kind: "none" };
 const FOREIGN: Answer = { kind: "foreign" };
 
+describe("the tasks of a service with a canary", () => {
+  it("are repeated for the swarm's proxy, as often as they have turns", () => {
+    const [old, canary] = ["10.0.1.11", "10.0.1.12"];
+    for (const onlyAnswers of [true, false]) {
+      const overlay = new OverlayFixture({ name: "proxy", subnets: ["10.0.1.0/24"] });
+      overlay.task("asker", { address: ASKER });
+      overlay.service("web", {});
+      overlay.task("t1", { serviceId: "web", address: old, specVersion: 1, onlyAnswers });
+      overlay.task("t2", { serviceId: "web", address: canary, specVersion: 2, onlyAnswers });
+      const directory = directoryOf([overlay]);
+      assert.deepEqual(ask(directory, "tasks.web"), to(old, canary));
+      const change = overlay.service("web", { release: { perCent: 25, lastGoodVersion: 1 } });
+      directory.follow(mapsOf([overlay]), [overlay.delta([change])]);
+      const turns = onlyAnswers ? to(old, old, old, canary) : to(old, canary);
+      assert.deepEqual(ask(directory, "tasks.web"), turns);
+    }
+  });
+});
+
 describe("a name on several networks of a task", () => {
   const STACK = "com.docker.stack.namespace";
   const NETWORKS: ConstructorParameters<typeof OverlayFixture>[0][] = [

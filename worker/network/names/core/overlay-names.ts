@@ -7,6 +7,7 @@ import type {
 } from "../../../../proto/generated.ts";
 import { IndexByKey } from "../../index-by-key.ts";
 import type { Overlay } from "../../overlays.ts";
+import { turnsOf } from "../../turns.ts";
 
 /** Prefix of a service's name for the addresses of its tasks, even if the service has a virtual IP. */
 const TASKS_PREFIX = "tasks.";
@@ -36,7 +37,7 @@ export class OverlayNames {
   readonly #servicesByAddress = new IndexByKey<OverlayService>(({ virtualIp, virtualIpv6 }) =>
     [virtualIp, virtualIpv6].filter(Boolean),
   );
-  /** Addresses of the serving tasks, by service; cached until one of the tasks changes. */
+  /** Addresses of the serving tasks, by service; cached until it or one of the tasks changes. */
   readonly #serving = new Map<string, readonly string[]>();
 
   constructor({ network, tasks, services }: Overlay) {
@@ -146,7 +147,12 @@ export class OverlayNames {
   #addressesOfTasks(serviceId: string): readonly string[] {
     const known = this.#serving.get(serviceId);
     if (known) return known;
-    const addresses = this.#addresses(this.#servingByService.ids(serviceId));
+    const service = this.#services.get(serviceId);
+    const tasks = this.#servingByService.ids(serviceId).flatMap((id) => this.#tasks.get(id) ?? []);
+    // The swarm's proxy chooses among these addresses at random, and has to give a canary its share.
+    const isForProxy = service && tasks.some(({ onlyAnswers }) => onlyAnswers);
+    const turns = isForProxy ? turnsOf(service, tasks) : tasks;
+    const addresses = this.#addresses(turns.map(({ taskId }) => taskId));
     this.#serving.set(serviceId, addresses);
     return addresses;
   }
@@ -173,6 +179,7 @@ export class OverlayNames {
     const before = this.#services.get(id);
     for (const index of [this.#servicesByName, this.#servicesByAlias, this.#servicesByAddress])
       index.replace(id, before, after);
+    this.#serving.delete(id);
     if (after) this.#services.set(id, after);
     else this.#services.delete(id);
   }
