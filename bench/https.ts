@@ -3,10 +3,12 @@ import { execFileSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
+import { connect } from "node:http2";
 import { Agent, get } from "node:https";
 import { join } from "node:path";
-import { createSecureContext } from "node:tls";
+import { createSecureContext, type SecureContext } from "node:tls";
 import { caddyConfig } from "../manager/sites/caddy/config.ts";
+import { holdFileOf } from "../manager/sites/held-requests.ts";
 import type { Host } from "../manager/sites/site-lookup.ts";
 import { CERTIFICATES_DIR } from "../model/sites.ts";
 import { make } from "../proto/codec.ts";
@@ -22,8 +24,12 @@ const CADDY = process.env["SKEP_CADDY"] ?? "caddy";
 const NAME = "shop.example.com";
 const LOOPBACK = "127.0.0.1";
 const LOAD = { inFlight: 16, ms: 3_000 } as const;
-/** Whether the clients of each case keep their connections. */
-const CASES = { open: true, handshake: false } as const;
+const CASES = ["open", "open-h2", "handshake"] as const;
+
+interface Client {
+  request(): Promise<unknown>;
+  close(): void;
+}
 
 interface Proxy {
   readonly child: ChildProcess;
@@ -55,7 +61,9 @@ async function swarmConfig(directory: string, port: number, servicePort: number)
     .replace('":443"', `"${LOOPBACK}:${port}"`)
     .replace('":80"', `"${LOOPBACK}:${await reservePort()}"`)
     .replaceAll(/127\.0\.0\.1:2020\b/g, `${LOOPBACK}:${await reservePort()}`)
-    .replace(CERTIFICATES_DIR, directory);
+    .replaceAll(CERTIFICATES_DIR, directory);
+  // As for a service that works, with the default order of updates.
+  await writeFile(join(directory, holdFileOf(LOOPBACK)), "");
   return JSON.stringify({ ...(JSON.parse(text) as object), admin: { disabled: true } });
 }
 
@@ -76,6 +84,18 @@ async function request(agent: Agent, port: number): Promise<true> {
   const [reply] = (await once(sent, "response")) as [IncomingMessage];
   assert.equal((await reply.toArray()).join(""), "ok");
   return true;
+}
+
+/** All requests share one connection, as those of a browser do. */
+function http2Client(secureContext: SecureContext, port: number): Client {
+  const session = connect(`https://${LOOPBACK}:${port}`, { secureContext, servername: NAME });
+  return {
+    async request(): Promise<void> {
+      const reply = await session.request({ ":authority": NAME }).toArray();
+      assert.equal(reply.join(""), "ok");
+    },
+    close: (): void => session.destroy(),
+  };
 }
 
 function resultsOf(name: string, ours: Sample[], peer: Sample[]): readonly CaseResult[] {
@@ -125,18 +145,24 @@ export async function httpsSuite(
     return { child, port };
   }
 
-  async function measure({ child, port }: Proxy, keepAlive: boolean): Promise<Sample> {
+  function clientOf(name: (typeof CASES)[number], port: number): Client {
+    if (name === "open-h2") return http2Client(secureContext, port);
+    const agent = agentOf(name === "open");
+    return { request: () => request(agent, port), close: () => agent.destroy() };
+  }
+
+  async function measure({ child, port }: Proxy, name: (typeof CASES)[number]): Promise<Sample> {
     signal.throwIfAborted();
-    const agent = agentOf(keepAlive);
+    const client = clientOf(name, port);
     const cpuMs = ({ pid = 0 }: ChildProcess): number => 1_000 * cpuSeconds([pid]);
     const proxyBefore = cpuMs(child);
     const serviceBefore = cpuMs(service);
     let requests = 0;
     const load = await closedLoop(LOAD, clock, () => {
       requests++;
-      return request(agent, port);
+      return client.request();
     });
-    agent.destroy();
+    client.close();
     return {
       ...load,
       proxyMs: (cpuMs(child) - proxyBefore) / requests,
@@ -152,14 +178,14 @@ export async function httpsSuite(
     const plainConfig = plainCaddyfile(certificate, plainPort, servicePort);
     const plain = await startProxy("Caddyfile", plainPort, plainConfig);
     const results: CaseResult[] = [];
-    for (const [name, keepAlive] of Object.entries(CASES)) {
+    for (const name of CASES) {
       if (!isWanted(options, name)) continue;
       say(name);
       const ours: Sample[] = [];
       const peer: Sample[] = [];
       for (let round = 0; round < options.rounds; round++) {
-        ours.push(await measure(swarm, keepAlive));
-        peer.push(await measure(plain, keepAlive));
+        ours.push(await measure(swarm, name));
+        peer.push(await measure(plain, name));
       }
       results.push(...resultsOf(name, ours, peer));
     }

@@ -7888,6 +7888,14 @@ export const descriptor = JSON.parse(`{
       },
       "Https": {
        "fields": {
+        "protocol": {
+         "type": "Protocol",
+         "id": 1280
+        },
+        "hasAffinityCookie": {
+         "type": "bool",
+         "id": 1281
+        },
         "sites": {
          "rule": "repeated",
          "type": "Site",
@@ -7900,6 +7908,16 @@ export const descriptor = JSON.parse(`{
         "certificate": {
          "type": "string",
          "id": 3
+        }
+       },
+       "nested": {
+        "Protocol": {
+         "values": {
+          "PROTOCOL_HTTP": 0,
+          "PROTOCOL_H2C": 1,
+          "PROTOCOL_GRPC": 2,
+          "PROTOCOL_HTTPS": 3
+         }
         }
        }
       },

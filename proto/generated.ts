@@ -308,6 +308,14 @@ export const ServiceDependencyCondition = {
 } as const;
 export type ServiceDependencyCondition = (typeof ServiceDependencyCondition)[keyof typeof ServiceDependencyCondition];
 
+export const HttpsProtocol = {
+  HTTP: 0,
+  H2C: 1,
+  GRPC: 2,
+  HTTPS: 3,
+} as const;
+export type HttpsProtocol = (typeof HttpsProtocol)[keyof typeof HttpsProtocol];
+
 /** What a replica does when it cannot run on the node with its local volumes. */
 export const VolumePolicy = {
   START_EMPTY: 0,
@@ -3583,6 +3591,10 @@ export interface Site {
 }
 
 export interface Https {
+  /** What the service speaks at the ports of its sites. */
+  readonly protocol: HttpsProtocol;
+  /** Whether a cookie keeps each visitor with one task. */
+  readonly hasAffinityCookie: boolean;
   readonly sites: readonly Site[];
   /** Whether `www.NAME` redirects to each name that is served without a path. */
   readonly redirectsWww: boolean;

@@ -342,6 +342,20 @@ export const SERVICE_OPTIONS: OptionTable = {
     help: "Serve it through the swarm's proxy, as NAME:PORT or NAME/PATH:PORT",
     blocksExport: "serve it over HTTPS",
   },
+  "skep.https.protocol": {
+    field: "https.protocol",
+    type: values.choice("http", "h2c", "grpc", "https"),
+    flag: "https-protocol",
+    help: "What the service speaks to the proxy. With https, its certificate is not verified",
+    needs: "skep.https",
+  },
+  "skep.https.affinity": {
+    field: "https.hasAffinityCookie",
+    type: values.keyword("cookie"),
+    flag: "https-affinity",
+    help: "Keep each visitor with one replica, by a cookie",
+    needs: "skep.https",
+  },
   "skep.https.www": {
     field: "https.redirectsWww",
     type: values.BOOLEAN,

@@ -15,6 +15,7 @@ import { thumbprintOf } from "./caddy/challenge.ts";
 import { caddyConfig } from "./caddy/config.ts";
 import { closedFilesOf } from "./closed-sites.ts";
 import { holdFilesOf } from "./held-requests.ts";
+import { noReuseFilesOf } from "./new-connections.ts";
 import { hostsOf, proxyOf, type Host } from "./site-lookup.ts";
 
 const AT_ONCE_MAX = 8;
@@ -39,7 +40,7 @@ while read -r name pem || exit; [ -n "$pem" ]; do printf %b "$pem" >.new; mv .ne
 for file in *; do case " $names " in *" $file "*) ;; *) rm -f "$file" ;; esac; done
 exec caddy reload --config -`;
 
-/** The content and the digest of a file that holds requests. */
+/** The content and the digest of a file that counts only by being there. */
 const HELD = "held";
 
 export type UpdateModules = CommandModules & WithStore<"clock">;
@@ -80,7 +81,11 @@ function wantedIn(view: StoreView): Wanted | undefined {
   const proxy = proxyOf(view);
   if (!proxy) return undefined;
   const hosts = hostsOf(view, proxy);
-  const holds = [...holdFilesOf(view, hosts), ...closedFilesOf(hosts)];
+  const holds = [
+    ...holdFilesOf(view, hosts),
+    ...noReuseFilesOf(view, hosts),
+    ...closedFilesOf(hosts),
+  ];
   const digests = Object.fromEntries([
     ...hosts.map(({ name, digest }) => [name, digest] as const),
     ...holds.map((name) => [name, HELD] as const),

@@ -50,7 +50,7 @@ export function proxyOf(view: StoreView): EnabledProxy | undefined {
 
 /** A service's other sites are no part of a host. */
 function optionsOf({ spec }: Service): object {
-  return { ...spec?.https, sites: undefined };
+  return { ...spec?.https, sites: undefined, affinity: spec?.clientPolicy?.sessionAffinity };
 }
 
 function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {

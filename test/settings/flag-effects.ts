@@ -106,6 +106,8 @@ const SERVICE = {
   "--autoscale cpu=50%": "skep.autoscale:cpu=50%",
   "--external-policy local": "skep.network.external-policy:local",
   "--https a.test:80": "skep.https:a.test:80",
+  "--https-protocol grpc": "skep.https.protocol:grpc",
+  "--https-affinity cookie": "skep.https.affinity:cookie",
   "--https-www": "skep.https.www:true",
   "--https-certificate tls": "skep.https.certificate:tls",
   "--health-cmd true": "Test:[CMD-SHELL,true]",

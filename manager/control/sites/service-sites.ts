@@ -5,11 +5,16 @@ import { shellWord } from "../../../lib/words.ts";
 import { ownerOf } from "../../../model/owner.ts";
 import { foreignSite, hasSite, isGranted, sitesOf, withSiteParts } from "../../../model/sites.ts";
 import { isJob } from "../../../model/workload.ts";
-import { EndpointSpecMode, type Service, type ServiceSpec } from "../../../proto/generated.ts";
+import {
+  EndpointSpecMode,
+  HttpsProtocol,
+  type Service,
+  type ServiceSpec,
+} from "../../../proto/generated.ts";
 import { ownCertificate } from "../../sites/own-certificate.ts";
 import { NAMES_MAX, proxyOf } from "../../sites/site-lookup.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { duplicate } from "../validate/check.ts";
+import { checkEnum, duplicate } from "../validate/check.ts";
 
 const SITES_MAX = 50;
 
@@ -76,6 +81,7 @@ function checkClaims(view: StoreView, spec: ServiceSpec, selfId: string): void {
 export function checkSites(view: StoreView, spec: ServiceSpec, selfId: string): void {
   const { https } = spec;
   if (!https?.sites.length) return;
+  checkEnum(https.protocol, HttpsProtocol, "protocol of a site");
   if (https.sites.length > SITES_MAX) throw invalid(`a service has ${SITES_MAX} sites at most`);
   // Callers of gRPC have not gone through the label's parser.
   for (const text of https.sites.map(siteText))

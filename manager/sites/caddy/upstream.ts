@@ -1,7 +1,11 @@
 /** How Caddy passes a request to a service. */
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
+import { HttpsProtocol } from "../../../proto/generated.ts";
 import { holdFileOf } from "../held-requests.ts";
+import { noReuseFileOf } from "../new-connections.ts";
 import type { Route } from "../site-lookup.ts";
+import { affinityOf } from "./affinity.ts";
+import { KEEP_ALIVE, NO_REUSE, pooledAddress } from "./reuse.ts";
 
 /** A matcher that no request meets, because the empty one matches all. */
 const NO_REQUEST = { not: [{}] } as const;
@@ -12,19 +16,69 @@ const WAIT = "10s";
 /** The same during the gap of an update, in which a program uses its grace period, and another starts. */
 const HOLD = "60s";
 
-export function upstreamOf({ address, port }: Route): readonly object[] {
-  const proxy = (duration: string): object => ({
+const protocolOf = ({ service }: Route): HttpsProtocol =>
+  service.spec?.https?.protocol ?? HttpsProtocol.HTTP;
+
+const speaksH2c = (route: Route): boolean =>
+  protocolOf(route) === HttpsProtocol.H2C || protocolOf(route) === HttpsProtocol.GRPC;
+
+function setting(header: string, value: string): object {
+  return { request: { set: { [header]: [value] } } };
+}
+
+/** The part of `reverse_proxy` that speaks the service's protocol. */
+function speaking(route: Route, keepAlive: object): object {
+  const transport = { protocol: "http", keep_alive: keepAlive };
+  if (speaksH2c(route))
+    return {
+      transport: { ...transport, versions: ["h2c"] },
+      // Caddy 2.8 ignores `keep_alive` for h2c, and would stay with one task. Go obeys this header, and does not send it.
+      headers: setting("Connection", "close"),
+    };
+  if (protocolOf(route) !== HttpsProtocol.HTTPS) return { transport };
+  // A task has no name that a CA would sign. The overlay decides who answers, as it does for plain HTTP.
+  const tls = { insecure_skip_verify: true, server_name: route.name.replace(/^\*[.]/, "") };
+  // With TLS, Caddy 2.11 would replace the visitor's Host with the service's address.
+  return { transport: { ...transport, tls }, headers: setting("Host", "{http.request.hostport}") };
+}
+
+/** Without `isPooled`, each request has a new connection, which the overlay passes to the task whose turn it is. */
+function proxyTo(route: Route, duration: string, isPooled = false): readonly object[] {
+  const affinity = affinityOf(route);
+  const proxy = {
     handler: "reverse_proxy",
-    upstreams: [{ dial: `${address}:${port}` }],
-    // The swarm balances connections. One that was reused would miss a canary, and break when its task stops.
-    transport: { protocol: "http", keep_alive: { enabled: false } },
-    // A refused connection is tried again, which bridges the gap between a stopped task and its successor.
-    // By default Caddy also repeats a GET that was delivered, so one that crashes its server would stop every replica.
-    load_balancing: { try_duration: duration, try_interval: "250ms", retry_match: [NO_REQUEST] },
+    upstreams: [{ dial: isPooled ? pooledAddress(route) : `${route.address}:${route.port}` }],
+    dynamic_upstreams: affinity?.tasks,
+    ...speaking(route, isPooled ? KEEP_ALIVE : { enabled: false }),
+    load_balancing: {
+      selection_policy: affinity?.policy,
+      // A refused connection is tried again, which bridges the gap between a stopped task and its successor.
+      try_duration: duration,
+      try_interval: "250ms",
+      // By default Caddy also repeats a GET that was delivered, so one that crashes its server would stop every replica.
+      retry_match: [NO_REQUEST],
+    },
     // Otherwise a new site would close the WebSockets of all others.
     stream_close_delay: "720h",
-  });
-  const file = { root: CERTIFICATES_DIR, try_files: [`/${holdFileOf(address)}`] };
-  const routes = [{ match: [{ file }], handle: [proxy(HOLD)] }, { handle: [proxy(WAIT)] }];
+  };
+  return [...(affinity?.before ?? []), proxy];
+}
+
+function hasFile(name: string): object {
+  return { file: { root: CERTIFICATES_DIR, try_files: [`/${name}`] } };
+}
+
+export function upstreamOf(route: Route): readonly object[] {
+  const { address } = route;
+  // Only a service that works lacks the file, and an update may begin before it is there. So these requests are held.
+  const pooled = {
+    match: [{ not: [...NO_REUSE, hasFile(noReuseFileOf(address))] }],
+    handle: proxyTo(route, HOLD, true),
+  };
+  const routes = [
+    ...(speaksH2c(route) || affinityOf(route) ? [] : [pooled]),
+    { match: [hasFile(holdFileOf(address))], handle: proxyTo(route, HOLD) },
+    { handle: proxyTo(route, WAIT) },
+  ];
   return [{ handler: "subroute", routes }];
 }

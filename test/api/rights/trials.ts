@@ -283,6 +283,8 @@ export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, strin
     admin: "min=1,max=2,metric=http://metrics.invalid / 5",
   },
   "skep.https": { "no-label": "a.test:80" },
+  "skep.https.protocol": { "no-label": "grpc" },
+  "skep.https.affinity": { "no-label": "cookie" },
   "skep.https.www": { "no-label": "true" },
   "skep.https.certificate": { "no-label": "password" },
   "skep.priority": { operator: "5" },

@@ -6,6 +6,7 @@ import { createServer, request as send } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { holdFileOf } from "../../../manager/sites/held-requests.ts";
+import { noReuseFileOf } from "../../../manager/sites/new-connections.ts";
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { reservePort } from "../../fakes/reserve-port.ts";
 import { skipWhere } from "../../skip-where.ts";
@@ -101,6 +102,7 @@ for (const [file, configOf] of Object.entries(CONFIGS))
         const answer = fetch(`${url}/early`);
         await logged("connection refused");
         fs.rmSync(join(dir, HOLD_FILE));
+        fs.writeFileSync(join(dir, noReuseFileOf("127.0.0.1")), "held");
         assert.equal((await fetch(`${url}/late`)).status, 503);
         await listen();
         assert.equal((await answer).status, 200);

@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { noReuseFilesOf } from "../../../manager/sites/new-connections.ts";
+import type { Route } from "../../../manager/sites/site-lookup.ts";
+import type { StoreView } from "../../../manager/store/tables.ts";
+import { make, type Fields } from "../../../proto/codec.ts";
+import { NodeState, TaskState, UpdateStatusState, type Service } from "../../../proto/generated.ts";
+import { hostWith, routeTo } from "./real-caddy.ts";
+
+const FILES = ["no-reuse@127.0.0.1"];
+
+/** The files for a service with one task. */
+function filesFor(state: TaskState, service: Fields<Service> = {}, more: Partial<Route> = {}) {
+  const status = make("TaskStatus", { state });
+  const tasks = [make("Task", { desiredState: TaskState.RUNNING, status })];
+  const node = make("Node", { status: make("NodeStatus", { state: NodeState.READY }) });
+  const view = { task: { by: () => tasks }, node: { get: () => node } } as unknown as StoreView;
+  const host = hostWith(routeTo(80, {}, { service: make("Service", service), ...more }));
+  return noReuseFilesOf(view, [host, host]);
+}
+
+describe("the connections to a service", () => {
+  it("are reused only while it works", () => {
+    assert.deepEqual(filesFor(TaskState.RUNNING), []);
+    assert.deepEqual(filesFor(TaskState.FAILED), FILES);
+  });
+
+  it("are not reused during an update or a hand-over", () => {
+    const updateStatus = make("UpdateStatus", { state: UpdateStatusState.UPDATING });
+    assert.deepEqual(filesFor(TaskState.RUNNING, { updateStatus }), FILES);
+    const giver = { handover: make("Handover"), passage: make("Passage") };
+    assert.deepEqual(filesFor(TaskState.RUNNING, {}, { giver }), FILES);
+  });
+
+  it("are not reused while a canary waits", () => {
+    const steps = [
+      make("ReleaseStep", { action: "perCent", perCent: 10 }),
+      make("ReleaseStep", { action: "wait", wait: {} }),
+    ];
+    const release = make("Release", { steps });
+    const updateStatus = make("UpdateStatus", {
+      state: UpdateStatusState.PAUSED,
+      release: make("ReleaseProgress", { step: 1, waits: true }),
+    });
+    const spec = make("ServiceSpec", { release });
+    assert.deepEqual(filesFor(TaskState.RUNNING, { spec, updateStatus }), FILES);
+  });
+});
