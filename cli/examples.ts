@@ -35,6 +35,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm proxy ca", "print the CA that clients in a private network must trust"],
   ["swarm proxy disable", "free ports 80 and 443"],
   ["swarm proxy enable --email ops@example.com", "serve HTTPS on all nodes, with Let's Encrypt"],
+  ["swarm proxy enable --trusted-proxy 192.0.2.0/24", "take visitors' addresses from a CDN"],
   ["swarm proxy ls", "see which sites are served, and until when"],
   ["swarm proxy maintenance off shop.example.com", "open the site again"],
   ["swarm proxy maintenance on shop_web", "close all sites of a service during a migration"],

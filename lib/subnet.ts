@@ -106,6 +106,27 @@ export function blocksAround(cidr: string): readonly string[] {
   );
 }
 
+/** Blocks with the addresses of `blocks` that are in none of `holes`. `blocks` are as {@link blockOf} returns them. */
+export function subtractBlocks(
+  blocks: readonly string[],
+  holes: readonly string[],
+): readonly string[] {
+  const chains = holes.map(blocksAround);
+  const rest = (block: string): readonly string[] => {
+    const around = blocksAround(block);
+    if (chains.some((chain) => around.includes(chain.at(-1) ?? ""))) return [];
+    return chains.some((chain) => chain.includes(block)) ? halvesOf(block).flatMap(rest) : [block];
+  };
+  return blocks.flatMap(rest);
+}
+
+function halvesOf(block: string): readonly string[] {
+  const [first, bits] = ipaddr.parseCIDR(block);
+  const bytes = first.toByteArray();
+  const upper = bytes.map((byte, at) => (at === bits >> 3 ? byte | (0x80 >> (bits % 8)) : byte));
+  return [bytes, upper].map((half) => `${ipaddr.fromByteArray(half).toString()}/${bits + 1}`);
+}
+
 /** The address with the number `at` in an IPv6 block; the lowest one has the number 0. */
 export function ipv6At(block: string, at: number): string {
   const first = valueOf(ipaddr.IPv6.networkAddressFromCIDR(block));

@@ -7905,6 +7905,10 @@ export const descriptor = JSON.parse(`{
          "type": "bool",
          "id": 2
         },
+        "leavesTls": {
+         "type": "bool",
+         "id": 1230
+        },
         "certificate": {
          "type": "string",
          "id": 3
@@ -8644,6 +8648,15 @@ export const descriptor = JSON.parse(`{
         "httpsPort": {
          "type": "uint32",
          "id": 1241
+        },
+        "trustedProxies": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1230
+        },
+        "acceptsProxyProtocol": {
+         "type": "bool",
+         "id": 1231
         }
        }
       },

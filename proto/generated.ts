@@ -3598,6 +3598,8 @@ export interface Https {
   readonly sites: readonly Site[];
   /** Whether `www.NAME` redirects to each name that is served without a path. */
   readonly redirectsWww: boolean;
+  /** Whether a trusted proxy in front ends TLS, so that the swarm needs no certificate. */
+  readonly leavesTls: boolean;
   /** The name or target of one of the service's secrets, with a chain and its key. Empty = the swarm gets certificates. */
   readonly certificate: string;
 }
@@ -3896,6 +3898,10 @@ export interface ProxySpec {
   /** The published ports. 0 = 80 and 443; in a request, 0 keeps the present one. */
   readonly httpPort: number;
   readonly httpsPort: number;
+  /** The address ranges of the proxies in front, whose word on a client's address and scheme counts. */
+  readonly trustedProxies: readonly string[];
+  /** Whether those may begin a connection with the PROXY protocol. */
+  readonly acceptsProxyProtocol: boolean;
 }
 
 /** A swarm has at most one. It outlasts `swarm proxy disable`, so that its keys do. Written by control, except for `status`. */

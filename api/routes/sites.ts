@@ -74,11 +74,18 @@ export const proxyRoutes = {
         Text: text,
         Next: next,
       })),
+      TrustedProxies: proxy?.spec?.trustedProxies ?? [],
+      ProxyProtocol: proxy?.spec?.acceptsProxyProtocol,
       CACertificate: proxy?.caCertificate,
     });
   },
 
   "POST /skep/v1/proxy": async (request, { body }) => {
+    // The swarm command of 0.5.0 does not know these settings, and must not end them.
+    const { proxy } = await request
+      .control()
+      .getProxy({ consistency: request.consistency }, request.call);
+    const kept = request.body.has("TrustedProxies") ? undefined : proxy?.spec;
     const spec = {
       email: body.Email,
       acmeDirectory: body.ACMEDirectory,
@@ -86,6 +93,10 @@ export const proxyRoutes = {
       skipsDnsCheck: body.SkipDNSCheck,
       httpPort: body.HTTPPort,
       httpsPort: body.HTTPSPort,
+      trustedProxies: kept?.trustedProxies ?? body.TrustedProxies,
+      acceptsProxyProtocol: request.body.has("ProxyProtocol")
+        ? body.ProxyProtocol
+        : (proxy?.spec?.acceptsProxyProtocol ?? false),
     };
     const asked = { spec, image: body.Image, constraints: body.Constraints };
     return json({ ServiceID: (await request.control().setProxy(asked, request.call)).serviceId });

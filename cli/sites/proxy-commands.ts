@@ -3,6 +3,7 @@ import { imageOf, pinImages } from "../../client/calls/pin-image.ts";
 import { readService } from "../../client/calls/services.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
 import { isRunningAsWanted } from "../../client/progress/tally.ts";
+import { entriesOf } from "../../contract/api/host-access.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { ProxySettings, Site } from "../../contract/sites/site-types.ts";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
@@ -35,6 +36,8 @@ interface EnableFlags {
   readonly skipDnsCheck?: boolean;
   readonly httpPort?: number;
   readonly httpsPort?: number;
+  readonly trustedProxy?: readonly string[];
+  readonly proxyProtocol?: boolean;
   readonly image?: string;
   readonly constraint?: readonly string[];
   readonly detach?: boolean;
@@ -83,6 +86,8 @@ async function settingsOf(
     SkipDNSCheck: flags.skipDnsCheck ?? before.SkipDNSCheck,
     HTTPPort: flags.httpPort,
     HTTPSPort: flags.httpsPort,
+    TrustedProxies: flags.trustedProxy?.flatMap((one) => entriesOf(one)),
+    ProxyProtocol: flags.proxyProtocol,
   };
 }
 
@@ -117,6 +122,8 @@ async function enable(command: SwarmCommand, flags: EnableFlags, context: Contex
   const before = await send(api, "GET /skep/v1/proxy");
   if ((flags.httpPort || flags.httpsPort) && !before.HTTPPort)
     throw failedPrecondition("this manager is too old for other ports than 80 and 443: upgrade it");
+  if ((flags.trustedProxy || flags.proxyProtocol) && !before.TrustedProxies)
+    throw failedPrecondition("this manager is too old for trusted proxies: upgrade it");
   const live = before.ServiceID ? await readService(api, before.ServiceID) : undefined;
   const settings = await settingsOf(
     flags,
@@ -138,6 +145,8 @@ async function enable(command: SwarmCommand, flags: EnableFlags, context: Contex
     context.err.write(
       `The certificate authority calls only port ${ACME_PORT}. Forward /.well-known/acme-challenge/ from there to port ${httpPort}, with the header Host.\n`,
     );
+  if (settings.TrustedProxies)
+    context.out.write(`The proxy trusts ${settings.TrustedProxies.join(", ") || "no other"}.\n`);
   const source = settings.ACMEDirectory
     ? `${new URL(settings.ACMEDirectory).host}, whose terms of service apply`
     : "the swarm's own CA. Your clients need to trust it: swarm proxy ca";
@@ -173,6 +182,8 @@ export function addProxyCommands(proxy: SwarmCommand, context: Context): void {
     .addOption(textFlag("acme-directory", "ACME server to use instead of Let's Encrypt", "url"))
     .addOption(listFlag("constraint", 'Run only on these nodes; "" for all'))
     .addOption(boolFlag("d,detach", "Exit immediately instead of waiting for the proxies to run"))
+    .addOption(listFlag("trusted-proxy", 'Address range of a CDN or balancer; "" for none'))
+    .addOption(boolFlag("proxy-protocol", "Accept the PROXY protocol from trusted proxies"))
     .addOption(boolFlag("skip-dns-check", "Ask for certificates without calling their names first"))
     .addOption(textFlag("email", "Address for the certificate authority's notices"))
     .addOption(valueFlag("http-port", "port", "Publish this port instead of 80", parsePort))

@@ -356,6 +356,13 @@ export const SERVICE_OPTIONS: OptionTable = {
     help: "Keep each visitor with one replica, by a cookie",
     needs: "skep.https",
   },
+  "skep.https.tls": {
+    field: "https.leavesTls",
+    type: values.either("proxy", "front"),
+    flag: "https-tls",
+    help: "Who ends TLS: the swarm's proxy, or a trusted proxy in front of it",
+    needs: "skep.https",
+  },
   "skep.https.www": {
     field: "https.redirectsWww",
     type: values.BOOLEAN,

@@ -93,6 +93,12 @@ export function keyword(word: string): ValueType<boolean> {
   return { kind: [word], parse, format: () => word };
 }
 
+/** A boolean with a word for each value. */
+export function either(no: string, yes: string): ValueType<boolean> {
+  const word = choice(no, yes);
+  return { kind: word.kind, parse: (text) => word.parse(text) === 1, format: () => yes };
+}
+
 /** One of several booleans of a message. `fields` has their names, by the word that sets each. */
 export function keywords(
   fields: Readonly<Record<string, string>>,

@@ -13,6 +13,10 @@ export interface ProxySettings {
   readonly HTTPPort?: number;
   /** The same for HTTPS, at first 443. @minimum 1 @maximum 65535 */
   readonly HTTPSPort?: number;
+  /** The addresses or ranges of the proxies in front, whose word on a client's address and scheme counts. A request without this field or the next keeps its value. */
+  readonly TrustedProxies?: readonly string[];
+  /** Trusted proxies may begin a connection with the PROXY protocol. */
+  readonly ProxyProtocol?: boolean;
 }
 
 export interface ProxyRequest extends ProxySettings {

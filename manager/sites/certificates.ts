@@ -76,7 +76,7 @@ class Certificates implements Controller {
     const turnOf = ({ name }: Host): number => this.#calledAt.get(name) ?? -1;
     for (const host of hostsOf(store.view, proxy).toSorted((a, b) => turnOf(a) - turnOf(b))) {
       if (!proxy.status?.served[host.name] || this.#busy.has(host.name)) continue;
-      if (this.isolation.has(host.name)) continue;
+      if (host.leavesTls || this.isolation.has(host.name)) continue;
       const inMs = this.#dueIn(host, proxy);
       if (inMs > 0) waitMs = Math.min(waitMs, inMs);
       else if (this.#busy.size < AT_ONCE_MAX) this.#start(host, proxy);

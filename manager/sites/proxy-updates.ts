@@ -7,6 +7,7 @@ import { Limit } from "../../lib/limit.ts";
 import { Scope } from "../../lib/scope.ts";
 import { CERTIFICATES_DIR } from "../../model/sites.ts";
 import { hostnameOf, isSilent, isWanted, stateOf } from "../../model/task-state.ts";
+import { trustedAmong } from "../../model/trusted-proxies.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
@@ -17,6 +18,7 @@ import { closedFilesOf } from "./closed-sites.ts";
 import { holdFilesOf } from "./held-requests.ts";
 import { noReuseFilesOf } from "./new-connections.ts";
 import { hostsOf, proxyOf, type Host } from "./site-lookup.ts";
+import { TEMPORARY_FILE, temporaryCertificate } from "./temporary-certificate.ts";
 
 const AT_ONCE_MAX = 8;
 const COMMAND_LIMIT_MS = 60_000;
@@ -43,7 +45,7 @@ exec caddy reload --config -`;
 /** The content and the digest of a file that counts only by being there. */
 const HELD = "held";
 
-export type UpdateModules = CommandModules & WithStore<"clock">;
+export type UpdateModules = CommandModules & WithStore<"clock" | "random">;
 
 /** The digests of hosts and of the files that hold requests, by their names. */
 type Digests = Readonly<Record<string, string>>;
@@ -53,6 +55,8 @@ interface Wanted {
   readonly holds: readonly string[];
   readonly digests: Digests;
   readonly config: string;
+  /** The temporary certificate. */
+  readonly temporary?: string;
 }
 
 /** What this leader knows of one proxy. A new leader knows nothing, and sends everything again. */
@@ -64,12 +68,16 @@ interface Sent {
 }
 
 /** The inputs of the commands that bring a proxy from `before` to `wanted`. Only the last has the configuration, which makes it ready. */
-export function inputsOf({ hosts, holds, config }: Wanted, before: Digests): readonly string[] {
-  const keyed = hosts.filter(({ certificate }) => certificate);
+export function inputsOf(wanted: Wanted, before: Digests): readonly string[] {
+  const { hosts, holds, config, temporary } = wanted;
+  const keyed = [
+    ...hosts.map(({ name, digest, certificate }) => ({ name, digest, pem: certificate?.pem })),
+    { name: TEMPORARY_FILE, digest: TEMPORARY_FILE, pem: temporary },
+  ].filter(({ pem }) => pem);
   const names = [...keyed.map(({ name }) => name), ...holds].join(" ");
   const files = keyed
     .filter(({ name, digest }) => before[name] !== digest)
-    .map(({ name, certificate }) => `${name} ${certificate?.pem.replaceAll(/\r?\n/g, "\\n")}`);
+    .map(({ name, pem }) => `${name} ${pem?.replaceAll(/\r?\n/g, "\\n")}`);
   files.push(...holds.filter((name) => !before[name]).map((name) => `${name} ${HELD}`));
   const inputs: string[] = [];
   while (files.length > FILES_AT_ONCE)
@@ -77,7 +85,7 @@ export function inputsOf({ hosts, holds, config }: Wanted, before: Digests): rea
   return [...inputs, [names, ...files, "", config].join("\n")];
 }
 
-function wantedIn(view: StoreView): Wanted | undefined {
+function wantedIn(view: StoreView, temporary: string | undefined): Wanted | undefined {
   const proxy = proxyOf(view);
   if (!proxy) return undefined;
   const hosts = hostsOf(view, proxy);
@@ -89,12 +97,14 @@ function wantedIn(view: StoreView): Wanted | undefined {
   const digests = Object.fromEntries([
     ...hosts.map(({ name, digest }) => [name, digest] as const),
     ...holds.map((name) => [name, HELD] as const),
+    ...(temporary ? [[TEMPORARY_FILE, TEMPORARY_FILE] as const] : []),
   ]);
+  const trustedProxies = trustedAmong(proxy.spec.trustedProxies, view.network.all());
   const config = caddyConfig(hosts, {
     thumbprint: thumbprintOf(proxy.accountKey),
-    spec: proxy.spec,
+    spec: { ...proxy.spec, trustedProxies },
   });
-  return { hosts, holds, digests, config };
+  return { hosts, holds, digests, config, temporary };
 }
 
 /** The tasks of the proxy that can be reached. One on a silent node keeps what it has, and is updated when it is back. */
@@ -108,12 +118,21 @@ function liveProxies(view: StoreView): readonly Task[] {
 }
 
 class ProxyUpdates implements Controller {
-  readonly kinds = ["proxy", "service", "siteCertificate", "task", "node", "handover"] as const;
+  readonly kinds = [
+    "proxy",
+    "service",
+    "siteCertificate",
+    "task",
+    "node",
+    "handover",
+    "network",
+  ] as const;
   readonly #modules: UpdateModules;
   readonly #scope: Scope;
   readonly #limit = new Limit(AT_ONCE_MAX);
   #sent = new Map<string, Sent>();
   #wanted: Wanted | undefined;
+  #temporary: string | undefined;
   #isDue = true;
   #wake: () => void = () => {};
 
@@ -140,8 +159,10 @@ class ProxyUpdates implements Controller {
   async act(signal: AbortSignal): Promise<undefined> {
     if (!this.#isDue) return;
     this.#isDue = false;
+    const proxy = proxyOf(this.#modules.store.view);
+    if (proxy) this.#temporary ??= await temporaryCertificate(proxy, this.#modules);
     const { view } = this.#modules.store;
-    const latest = wantedIn(view);
+    const latest = wantedIn(view, this.#temporary);
     const isSame =
       latest?.config === this.#wanted?.config &&
       isDeepStrictEqual(latest?.digests, this.#wanted?.digests);

@@ -36,6 +36,8 @@ export interface Host {
   readonly certificate: Keyed | undefined;
   /** Whether that is a user's, which the swarm does not renew. */
   readonly isOwn: boolean;
+  /** Whether all its routes leave TLS to a proxy in front. It has no certificate then. */
+  readonly leavesTls?: boolean;
   /** Changes whenever the proxies need something else for this name. */
   readonly digest: string;
 }
@@ -60,14 +62,16 @@ function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
   const owner = routes.findLast(({ service }) => service.spec?.https?.certificate);
   const own = ownCertificate(view, owner?.service.spec ?? null);
   const { chain = "", key = "", expiresAtMs = 0 } = view.siteCertificate.get(name) ?? {};
-  const certificate = own ?? (chain === "" ? undefined : { pem: chain + key, expiresAtMs });
+  const leavesTls = routes.every(({ service }) => service.spec?.https?.leavesTls);
+  const ordered = chain === "" || leavesTls ? undefined : { pem: chain + key, expiresAtMs };
+  const certificate = own ?? ordered;
   const parts = [
     routes.map(({ path, address, port, service }) => [path, address, port, optionsOf(service)]),
     certificate?.pem,
     ...routes.filter(({ maintenance }) => maintenance).map(({ path }) => path),
   ];
   const digest = createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);
-  return { name, routes, certificate, isOwn: own !== undefined, digest };
+  return { name, routes, certificate, isOwn: own !== undefined, leavesTls, digest };
 }
 
 /** Leads the sites that are being handed over to their givers. */

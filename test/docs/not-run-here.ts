@@ -39,6 +39,7 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/tunnels.md", test: "test/docker/lab/tunnels.test.ts" },
   // sites.test.ts beside it runs the first two, and covers the labels.
   { page: "docs/https.md", test: "test/docker/lab/sites/floating.test.ts" },
+  { page: "docs/https-in-front.md", test: "test/docker/lab/story/chapters/in-front.ts" },
   { page: "docs/own-proxy.md", test: "test/docker/lab/proxies.test.ts" },
   ...["networks", "processes", "scheduler"].map((name) => ({
     page: `docs/${name}.md`,

@@ -141,7 +141,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "POST /v1/join-tokens": { ...TOKEN, Token: "SWMTKN" },
   "GET /v1/teams": [{ ID: id("t1"), Name: "web", Quota: [], CreatedAt: TIME }],
   "GET /v1/receivers": [{ ID: id("r1"), Name: "chat", Host: "chat.test", CreatedAt: TIME }],
-  "GET /v1/proxy": { HTTPPort: 80 },
+  "GET /v1/proxy": { HTTPPort: 80, TrustedProxies: [] },
   "POST /v1/proxy": { ServiceID: id("web") },
   "GET /v1/sites": [{ URL: "https://a.test", ServiceName: "web", State: "ready" }],
   "GET /v1/offsite": { Repository: "/r" },

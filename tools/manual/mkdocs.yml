@@ -47,6 +47,7 @@ nav:
       - Networking:
           - docs/networks.md
           - docs/https.md
+          - docs/https-in-front.md
           - docs/own-proxy.md
           - docs/tunnels.md
           - docs/addresses.md

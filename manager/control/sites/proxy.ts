@@ -17,6 +17,7 @@ import { setMaintenance } from "./maintenance.ts";
 import { portClashes, refuseClashes } from "./port-clashes.ts";
 import { PROXY_NAME, proxyService } from "./proxy-service.ts";
 import { siteStates } from "./site-states.ts";
+import { withCheckedTrust } from "./trusted-proxies.ts";
 import { proxyOf } from "../../sites/site-lookup.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { readView, type ControlModules } from "../context.ts";
@@ -141,7 +142,7 @@ export function proxyApi(
       const { certificate: caCertificate, key: caKey } = await createRoot(modules, "Skep sites");
       return store.update((tx) => {
         const [old] = tx.view.proxy.all();
-        const spec = withPorts(asked, old?.spec ?? null);
+        const spec = withCheckedTrust(tx.view, withPorts(asked, old?.spec ?? null));
         const fields = { ...deploy(tx, request, modules), spec, setAtMs: clock.now() };
         const keys = { accountKey, caCertificate, caKey };
         if (old) tx.update("proxy", { ...old, ...fields });

@@ -15,6 +15,7 @@ import { ownCertificate } from "../../sites/own-certificate.ts";
 import { NAMES_MAX, proxyOf } from "../../sites/site-lookup.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { checkEnum, duplicate } from "../validate/check.ts";
+import { checkFront } from "./trusted-proxies.ts";
 
 const SITES_MAX = 50;
 
@@ -93,6 +94,7 @@ export function checkSites(view: StoreView, spec: ServiceSpec, selfId: string): 
     throw invalid("skep.https.www needs a name without a path that does not begin with www");
   const obstacle = obstacleIn(view, spec);
   if (obstacle !== "") throw invalid(`the service cannot have skep.https: ${obstacle}`);
+  checkFront(view, https);
   checkClaims(view, spec, selfId);
   const others = [...view.service.all()].filter(({ id }) => id !== selfId);
   const all = [...sites, ...others.flatMap((one) => sitesOf(one.spec))];

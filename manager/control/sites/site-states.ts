@@ -19,6 +19,7 @@ import {
   type Host,
   type Route,
 } from "../../sites/site-lookup.ts";
+import { NO_TRUSTED_PROXY } from "./trusted-proxies.ts";
 
 /** From then on, a user has to replace their own certificate. */
 const OWN_WARNING_MS = 14 * 24 * 3_600_000;
@@ -55,7 +56,7 @@ function isAnswered(view: StoreView, { id, spec }: Service): boolean {
 /** The problem to fix first; null if there is none. */
 function problemOf(
   view: StoreView,
-  { name, certificate, isOwn }: Host,
+  { name, certificate, isOwn, leavesTls }: Host,
   { proxy, hasProxy }: { readonly proxy: EnabledProxy; readonly hasProxy: boolean },
   nowMs: number,
 ): SiteProblem | null {
@@ -67,6 +68,10 @@ function problemOf(
   const withExpiry = (text: string): string => [text, expiry].filter(Boolean).join("; ");
   if (proxy.status?.error) return { code: "proxy-failing", text: proxy.status.error };
   if (!hasProxy) return { code: "proxy-failing", text: "no proxy runs" };
+  // An update that fails may return to such a spec after the last trusted proxy is gone.
+  if (leavesTls && proxy.spec.trustedProxies.length === 0)
+    return { code: "proxy-failing", text: NO_TRUSTED_PROXY };
+  if (leavesTls) return null;
   // A renewal is late when half of the time for it has passed.
   const renewAtMs = Math.min(record?.renewAtMs ?? Infinity, expiresAtMs);
   const isLate = isOwn
@@ -94,8 +99,8 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
   const hasProxy = servingTasks(view, proxy.serviceId).length > 0;
   return hostsOf(view, proxy).flatMap((host) => {
     const { expiresAtMs = 0 } = host.certificate ?? {};
-    const isLoaded =
-      hasProxy && proxy.status?.served[host.name] === host.digest && expiresAtMs > nowMs;
+    const hasTls = host.leavesTls ? proxy.spec.trustedProxies.length > 0 : expiresAtMs > nowMs;
+    const isLoaded = hasProxy && proxy.status?.served[host.name] === host.digest && hasTls;
     const problem = problemOf(view, host, { proxy, hasProxy }, nowMs);
     const routes = host.routes.filter(
       ({ service }) => team === "" || ownerOf(service.spec) === team,

@@ -2,10 +2,11 @@
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import type { ProxySpec } from "../../../proto/generated.ts";
 import type { Host } from "../site-lookup.ts";
+import { TEMPORARY_FILE } from "../temporary-certificate.ts";
 import { answer } from "./answers.ts";
 import { challengeRoute } from "./challenge.ts";
 import { ERROR_PAGES } from "./pages.ts";
-import { redirectToHttps } from "./redirects.ts";
+import { redirectRoutes, trustOf } from "./front.ts";
 import { routeOf } from "./site-route.ts";
 
 /** What holds for all sites. */
@@ -18,36 +19,31 @@ export interface Settings {
 /** Where Caddy serves those files to itself. Only its own container can reach that. */
 const CERTIFICATES_ADDRESS = "127.0.0.1:2020";
 
-function plainRoutes(names: readonly string[], { thumbprint, spec }: Settings): readonly object[] {
-  const others = {
-    match: [{ host: names }],
-    handle: redirectToHttps(spec),
-    terminal: true,
-  };
-  return names.length > 0 ? [challengeRoute(names, thumbprint), others] : [];
-}
-
 /** Finds the file for the name in a handshake, which clients may send in any case. */
 function certificateRoute(names: readonly string[]): object {
   const choice = {
     handler: "map",
     source: "{http.request.uri.query.server_name}",
-    destinations: ["{file_name}"],
+    destinations: ["{file_name}", "{spare_name}"],
     mappings: names.map((name) => ({
       input_regexp: `(?i)^${name.replaceAll(".", "[.]")}$`,
-      outputs: [name],
+      outputs: [name, TEMPORARY_FILE],
     })),
-    defaults: ["none"],
+    defaults: ["none", "none"],
   };
   const file = { handler: "file_server", root: CERTIFICATES_DIR };
-  return { handle: [choice, { handler: "rewrite", uri: "/{file_name}" }, file] };
+  const own = [
+    { handler: "rewrite", uri: "/{file_name}" },
+    { ...file, pass_thru: true },
+  ];
+  return { handle: [choice, ...own, { handler: "rewrite", uri: "/{spare_name}" }, file] };
 }
 
 /**
  * Each reload drops the requests that arrive at that moment. So the configuration has neither tasks nor certificates: it
  * names virtual addresses, and Caddy reads a certificate for each handshake. Only a change of the sites reloads it.
  */
-export function caddyConfig(hosts: readonly Host[], settings: Settings): string {
+export function caddyConfig(hosts: readonly Host[], { thumbprint, spec }: Settings): string {
   const names = hosts.map(({ name }) => name);
   const url = `http://${CERTIFICATES_ADDRESS}/`;
   const server = (listen: string, routes: readonly object[]): object => ({
@@ -58,11 +54,19 @@ export function caddyConfig(hosts: readonly Host[], settings: Settings): string 
     automatic_https: { disable: true },
   });
   const sites = hosts.flatMap(({ routes }) => routes.map(routeOf));
+  const challenges = names.length > 0 ? [challengeRoute(names, thumbprint)] : [];
+  const redirects = names.length > 0 ? redirectRoutes(hosts, spec) : [];
+  // Both ports serve the same routes in the same way, so that no option of a site can be bypassed.
+  const forVisitors = (listen: string, routes: readonly object[]): object => ({
+    ...server(listen, [...challenges, ...routes]),
+    ...trustOf(spec),
+    // Otherwise Caddy cuts an upload over HTTP/1.1 off if the service begins to answer before it has all of it.
+    enable_full_duplex: true,
+  });
   const servers = {
     certificates: server(CERTIFICATES_ADDRESS, [certificateRoute(names)]),
-    http: server(":80", plainRoutes(names, settings)),
-    // Without full duplex, Caddy cuts an upload over HTTP/1.1 off if the service begins to answer before it has all of it.
-    https: { ...server(":443", sites), enable_full_duplex: true, tls_connection_policies: [{}] },
+    http: forVisitors(":80", [...redirects, ...(spec.trustedProxies.length > 0 ? sites : [])]),
+    https: { ...forVisitors(":443", sites), tls_connection_policies: [{}] },
   };
   const automation = {
     policies: [{ get_certificate: [{ via: "http", url }] }],

@@ -5,6 +5,7 @@ import { holdFileOf } from "../held-requests.ts";
 import { noReuseFileOf } from "../new-connections.ts";
 import type { Route } from "../site-lookup.ts";
 import { affinityOf } from "./affinity.ts";
+import { FORWARDED_HEADERS } from "./front.ts";
 import { KEEP_ALIVE, NO_REUSE, pooledAddress } from "./reuse.ts";
 
 /** A matcher that no request meets, because the empty one matches all. */
@@ -22,8 +23,8 @@ const protocolOf = ({ service }: Route): HttpsProtocol =>
 const speaksH2c = (route: Route): boolean =>
   protocolOf(route) === HttpsProtocol.H2C || protocolOf(route) === HttpsProtocol.GRPC;
 
-function setting(header: string, value: string): object {
-  return { request: { set: { [header]: [value] } } };
+function setting(more: object = {}): object {
+  return { request: { set: { ...FORWARDED_HEADERS, ...more } } };
 }
 
 /** The part of `reverse_proxy` that speaks the service's protocol. */
@@ -33,13 +34,16 @@ function speaking(route: Route, keepAlive: object): object {
     return {
       transport: { ...transport, versions: ["h2c"] },
       // Caddy 2.8 ignores `keep_alive` for h2c, and would stay with one task. Go obeys this header, and does not send it.
-      headers: setting("Connection", "close"),
+      headers: setting({ Connection: ["close"] }),
     };
-  if (protocolOf(route) !== HttpsProtocol.HTTPS) return { transport };
+  if (protocolOf(route) !== HttpsProtocol.HTTPS) return { transport, headers: setting() };
   // A task has no name that a CA would sign. The overlay decides who answers, as it does for plain HTTP.
   const tls = { insecure_skip_verify: true, server_name: route.name.replace(/^\*[.]/, "") };
   // With TLS, Caddy 2.11 would replace the visitor's Host with the service's address.
-  return { transport: { ...transport, tls }, headers: setting("Host", "{http.request.hostport}") };
+  return {
+    transport: { ...transport, tls },
+    headers: setting({ Host: ["{http.request.hostport}"] }),
+  };
 }
 
 /** Without `isPooled`, each request has a new connection, which the overlay passes to the task whose turn it is. */

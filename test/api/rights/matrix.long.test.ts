@@ -174,7 +174,9 @@ describe("every role", () => {
     swarm = await openTeamCluster();
     const { chain, key } = await serverCertificate("a.test");
     certificate = chain + key;
-    await send(swarm.admin, "POST /skep/v1/proxy", { body: { Image: "caddy:2" } });
+    await send(swarm.admin, "POST /skep/v1/proxy", {
+      body: { Image: "caddy:2", TrustedProxies: ["192.0.2.1"] },
+    });
     for (const name of ["red", "blue"])
       await send(swarm.admin, "POST /skep/v1/teams/:name/domains", {
         name,

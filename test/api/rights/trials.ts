@@ -285,6 +285,7 @@ export const OPTION_TRIALS: Readonly<Record<string, Partial<Record<Setter, strin
   "skep.https": { "no-label": "a.test:80" },
   "skep.https.protocol": { "no-label": "grpc" },
   "skep.https.affinity": { "no-label": "cookie" },
+  "skep.https.tls": { "no-label": "front" },
   "skep.https.www": { "no-label": "true" },
   "skep.https.certificate": { "no-label": "password" },
   "skep.priority": { operator: "5" },

@@ -146,6 +146,21 @@ describe("the certificates of sites", () => {
       assert.equal(record()?.reach, null);
     });
 
+  it("are not ordered for a site that leaves TLS to what is in front", async () => {
+    const front = "front.example.com";
+    const https = make("Https", { sites: [{ name: front, path: "", port: 80 }], leavesTls: true });
+    const other = aService("other", { spec: { https } });
+    await store.update((tx) =>
+      tx.create("service", { ...other, spec: withSiteParts(other.spec!, "net") }),
+    );
+    const status = make("ProxyStatus", { served: { [front]: "any", [NAME]: "any" } });
+    await setProxy({ spec: make("ProxySpec", { skipsDnsCheck: true }), status });
+    await lead();
+    await eventually("the other one is issued", () => Boolean(record()?.chain));
+    await after(60 * DAY_MS, "and renewed", () => record()!.renewAtMs > clock.now());
+    assert.equal(store.view.siteCertificate.get(front), undefined);
+  });
+
   it("are checked again when a proxy is gone", async () => {
     const running = { state: TaskState.RUNNING };
     const task = aTask("t", null, {

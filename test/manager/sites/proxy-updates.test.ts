@@ -61,6 +61,12 @@ describe("the command that updates a proxy", () => {
     assert.deepEqual(run(hosts, files)[2], { "a.test": "A\n" });
   });
 
+  it("sends the temporary certificate once, and keeps it", () => {
+    const wanted = { hosts: [], holds: [], digests: {}, config: "{}", temporary: "T\n" };
+    assert.deepEqual(inputsOf(wanted, {}), ["temporary@\ntemporary@ T\\n\n\n{}"]);
+    assert.deepEqual(inputsOf(wanted, { "temporary@": "temporary@" }), ["temporary@\n\n{}"]);
+  });
+
   it("sends many certificates in parts, and the configuration last", () => {
     const hosts = Array.from({ length: 60 }, (_, at) => host(`n${at}.test`, `${at}\n`));
     const files = Object.fromEntries(hosts.map(({ name, digest }) => [name, digest]));

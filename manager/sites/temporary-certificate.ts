@@ -1,0 +1,25 @@
+/**
+ * What a proxy shows for a name that has no certificate. A CDN may redirect a challenge to HTTPS, and then needs a handshake
+ * before there can be a certificate. It is valid for no site, and is not stored: each leader makes its own.
+ */
+import { createCsr } from "../../ca/csr.ts";
+import { openIssuer, signLeaf } from "../../ca/leaf.ts";
+import type { CaModules } from "../../ca/root.ts";
+import type { Proxy } from "../../proto/generated.ts";
+
+/** Its file in each proxy. No site can have such a name. */
+export const TEMPORARY_FILE = "temporary@";
+
+/** Longer than a leader lasts. */
+const LIFETIME_MS = 10 * 365 * 24 * 3_600_000;
+
+/** The chain and then its key. */
+export async function temporaryCertificate(
+  { caCertificate, caKey }: Proxy,
+  modules: CaModules,
+): Promise<string> {
+  const { key, csr } = await createCsr();
+  const issuer = openIssuer({ certificate: caCertificate, key: caKey, intermediates: "" });
+  const subject = { hosts: ["no-certificate.invalid"], commonName: "Skep temporary certificate" };
+  return (await signLeaf(csr, subject, issuer, LIFETIME_MS, modules)) + key;
+}

@@ -1,0 +1,18 @@
+/** The proxies in front of the swarm's own, whose word on a client's address and scheme counts. */
+import { subtractBlocks } from "../lib/subnet.ts";
+import type { Network } from "../proto/generated.ts";
+import { ingressOf } from "./overlay.ts";
+
+/**
+ * `ranges` without the ingress network. A client that a node relays, such as one over IPv6 or a task of that node, arrives
+ * from the node's address there. So a range such as 10.0.0.0/8 would otherwise let everybody forge.
+ */
+export function trustedAmong(
+  ranges: readonly string[],
+  networks: Iterable<Network>,
+): readonly string[] {
+  if (ranges.length === 0) return ranges;
+  const { ipam, spec } = ingressOf(networks) ?? {};
+  const subnets = ((ipam ?? spec?.ipam)?.configs ?? []).map(({ subnet }) => subnet);
+  return subtractBlocks(ranges, subnets);
+}
