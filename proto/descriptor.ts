@@ -7892,8 +7892,8 @@ export const descriptor = JSON.parse(`{
          "type": "Protocol",
          "id": 1280
         },
-        "hasAffinityCookie": {
-         "type": "bool",
+        "affinity": {
+         "type": "Affinity",
          "id": 1281
         },
         "sites": {
@@ -7921,6 +7921,12 @@ export const descriptor = JSON.parse(`{
           "PROTOCOL_H2C": 1,
           "PROTOCOL_GRPC": 2,
           "PROTOCOL_HTTPS": 3
+         }
+        },
+        "Affinity": {
+         "values": {
+          "AFFINITY_NONE": 0,
+          "AFFINITY_COOKIE": 1
          }
         }
        }

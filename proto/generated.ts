@@ -316,6 +316,12 @@ export const HttpsProtocol = {
 } as const;
 export type HttpsProtocol = (typeof HttpsProtocol)[keyof typeof HttpsProtocol];
 
+export const HttpsAffinity = {
+  NONE: 0,
+  COOKIE: 1,
+} as const;
+export type HttpsAffinity = (typeof HttpsAffinity)[keyof typeof HttpsAffinity];
+
 /** What a replica does when it cannot run on the node with its local volumes. */
 export const VolumePolicy = {
   START_EMPTY: 0,
@@ -3593,8 +3599,7 @@ export interface Site {
 export interface Https {
   /** What the service speaks at the ports of its sites. */
   readonly protocol: HttpsProtocol;
-  /** Whether a cookie keeps each visitor with one task. */
-  readonly hasAffinityCookie: boolean;
+  readonly affinity: HttpsAffinity;
   readonly sites: readonly Site[];
   /** Whether `www.NAME` redirects to each name that is served without a path. */
   readonly redirectsWww: boolean;

@@ -72,7 +72,7 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
       "priority preemptible minAvailable needsNoBackup stopped stopTimeoutNs https fixedAddresses",
   },
   // The leader checks the names against what the team has been granted.
-  Https: { any: "sites protocol hasAffinityCookie redirectsWww certificate leavesTls" },
+  Https: { any: "sites protocol affinity redirectsWww certificate leavesTls" },
   Site: { any: "name path port" },
   TaskSpec: {
     any:

@@ -350,8 +350,8 @@ export const SERVICE_OPTIONS: OptionTable = {
     needs: "skep.https",
   },
   "skep.https.affinity": {
-    field: "https.hasAffinityCookie",
-    type: values.keyword("cookie"),
+    field: "https.affinity",
+    type: values.choice("none", "cookie"),
     flag: "https-affinity",
     help: "Keep each visitor with one replica, by a cookie",
     needs: "skep.https",

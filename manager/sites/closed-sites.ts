@@ -17,10 +17,14 @@ export const closedFileOf = (site: Site): string => `closed@${keyOf(site)}`;
 /** Beside the other file, it chooses the page. */
 export const maintenanceFileOf = (site: Site): string => `maintenance@${keyOf(site)}`;
 
+export function isClosed({ maintenance, giver, service }: Route): boolean {
+  return Boolean(maintenance) || (!giver && isStoppedOrAtZero(service));
+}
+
 /** Files are written in this order, and removed by the alphabet, so maintenance never shows the other page. */
 function filesOf(route: Route): readonly string[] {
   if (route.maintenance) return [maintenanceFileOf(route), closedFileOf(route)];
-  return !route.giver && isStoppedOrAtZero(route.service) ? [closedFileOf(route)] : [];
+  return isClosed(route) ? [closedFileOf(route)] : [];
 }
 
 /** The files that each proxy should have now. */

@@ -6,6 +6,7 @@ import { currentShare } from "../../model/release.ts";
 import { serves } from "../../model/task-state.ts";
 import { isUpdating } from "../../model/update-options.ts";
 import type { StoreView } from "../store/tables.ts";
+import { isClosed } from "./closed-sites.ts";
 import type { Host, Route } from "./site-lookup.ts";
 
 /** The file for the service at this virtual address. No site can have such a name. */
@@ -18,9 +19,9 @@ function isSteady(view: StoreView, { service, giver }: Route): boolean {
   return tasks.some((task) => serves(task, (id) => view.node.get(id)));
 }
 
-/** The files that each proxy should have now. */
+/** The files that each proxy should have now. Without one, Caddy would not look whether a site is closed. */
 export function noReuseFilesOf(view: StoreView, hosts: readonly Host[]): readonly string[] {
   const routes = hosts.flatMap((host) => host.routes).filter(({ address }) => address !== "");
-  const unsteady = routes.filter((route) => !isSteady(view, route));
-  return [...new Set(unsteady.map(({ address }) => noReuseFileOf(address)))];
+  const marked = routes.filter((route) => isClosed(route) || !isSteady(view, route));
+  return [...new Set(marked.map(({ address }) => noReuseFileOf(address)))];
 }

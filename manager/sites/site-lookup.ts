@@ -52,7 +52,7 @@ export function proxyOf(view: StoreView): EnabledProxy | undefined {
 
 /** A service's other sites are no part of a host. */
 function optionsOf({ spec }: Service): object {
-  return { ...spec?.https, sites: undefined, affinity: spec?.clientPolicy?.sessionAffinity };
+  return { ...spec?.https, sites: undefined, byAddress: spec?.clientPolicy?.sessionAffinity };
 }
 
 function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {

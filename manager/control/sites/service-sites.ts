@@ -7,6 +7,7 @@ import { foreignSite, hasSite, isGranted, sitesOf, withSiteParts } from "../../.
 import { isJob } from "../../../model/workload.ts";
 import {
   EndpointSpecMode,
+  HttpsAffinity,
   HttpsProtocol,
   type Service,
   type ServiceSpec,
@@ -83,6 +84,7 @@ export function checkSites(view: StoreView, spec: ServiceSpec, selfId: string): 
   const { https } = spec;
   if (!https?.sites.length) return;
   checkEnum(https.protocol, HttpsProtocol, "protocol of a site");
+  checkEnum(https.affinity, HttpsAffinity, "affinity of a site");
   if (https.sites.length > SITES_MAX) throw invalid(`a service has ${SITES_MAX} sites at most`);
   // Callers of gRPC have not gone through the label's parser.
   for (const text of https.sites.map(siteText))

@@ -1,6 +1,6 @@
 /** Keeps a visitor with one task. The overlay sees only the proxy's address, so Caddy has to know the tasks, and choose one. */
 import { createHash } from "node:crypto";
-import { ClientPolicySessionAffinity } from "../../../proto/generated.ts";
+import { ClientPolicySessionAffinity, HttpsAffinity } from "../../../proto/generated.ts";
 import type { Route } from "../site-lookup.ts";
 
 /** Where a task reaches its node's name server. */
@@ -34,9 +34,9 @@ export function affinityOf({ service, giver, path, port }: Route): Affinity | un
     port: `${port}`,
     refresh: REFRESH,
     resolver: { addresses: [NAME_SERVER] },
-    versions: { ipv4: true },
+    versions: { ipv4: true, ipv6: false },
   };
-  if (service.spec?.https?.hasAffinityCookie) {
+  if (service.spec?.https?.affinity === HttpsAffinity.COOKIE) {
     // Each path of a name may lead to another service.
     const name = `skep-affinity-${createHash("sha256").update(path).digest("hex").slice(0, 8)}`;
     // The secret only veils the task's address. Whatever the cookie says, Caddy chooses among these tasks.

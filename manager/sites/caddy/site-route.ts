@@ -7,7 +7,8 @@ import { upstreamOf } from "./upstream.ts";
 function handlersOf(route: Route): readonly object[] {
   const { name, address, port } = route;
   if (port === 0) return redirectToName(name.slice("www.".length));
-  return [closedPages(route), ...(address === "" ? DOWN_PAGE : upstreamOf(route))];
+  const closed = closedPages(route);
+  return address === "" ? [closed, ...DOWN_PAGE] : upstreamOf(route, closed);
 }
 
 export function routeOf(route: Route): object {

@@ -72,7 +72,11 @@ function hasFile(name: string): object {
   return { file: { root: CERTIFICATES_DIR, try_files: [`/${name}`] } };
 }
 
-export function upstreamOf(route: Route): readonly object[] {
+/**
+ * @param closed the handler for a site that is closed. Such a site has the file against reuse too, so that a request on a
+ * reused connection costs one look for a file.
+ */
+export function upstreamOf(route: Route, closed: object): readonly object[] {
   const { address } = route;
   // Only a service that works lacks the file, and an update may begin before it is there. So these requests are held.
   const pooled = {
@@ -81,6 +85,7 @@ export function upstreamOf(route: Route): readonly object[] {
   };
   const routes = [
     ...(speaksH2c(route) || affinityOf(route) ? [] : [pooled]),
+    { handle: [closed] },
     { match: [hasFile(holdFileOf(address))], handle: proxyTo(route, HOLD) },
     { handle: proxyTo(route, WAIT) },
   ];

@@ -31,6 +31,13 @@ describe("the connections to a service", () => {
     assert.deepEqual(filesFor(TaskState.RUNNING, {}, { giver }), FILES);
   });
 
+  it("are not reused while a site shows a page, although its task still serves", () => {
+    const maintenance = make("SiteMaintenance");
+    assert.deepEqual(filesFor(TaskState.RUNNING, {}, { maintenance }), FILES);
+    const spec = make("ServiceSpec", { stopped: true });
+    assert.deepEqual(filesFor(TaskState.RUNNING, { spec }), FILES);
+  });
+
   it("are not reused while a canary waits", () => {
     const steps = [
       make("ReleaseStep", { action: "perCent", perCent: 10 }),

@@ -14,7 +14,11 @@ import { NAME_SERVER } from "../../../manager/sites/caddy/affinity.ts";
 import { noReuseFileOf } from "../../../manager/sites/new-connections.ts";
 import type { Route } from "../../../manager/sites/site-lookup.ts";
 import { make } from "../../../proto/codec.ts";
-import { ClientPolicySessionAffinity, HttpsProtocol } from "../../../proto/generated.ts";
+import {
+  ClientPolicySessionAffinity,
+  HttpsAffinity,
+  HttpsProtocol,
+} from "../../../proto/generated.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { until } from "../../system/until.ts";
 import { hostWith, MISSING_CADDY, NAME, routeTo, selfSigned, startCaddy } from "./real-caddy.ts";
@@ -148,6 +152,14 @@ describe("how real Caddy reaches a service", function () {
       assert.deepEqual([await connection(), await connection()], ["4", "5"]);
     });
 
+    it("reuses one for a visitor with an IPv6 address", async () => {
+      const { visit } = await site((config) =>
+        timeless(config).replace("{http.request.remote.host}-", "fe80::1%eth0-"),
+      );
+      const agent = visitor();
+      for (let turn = 0; turn < 2; turn++) assert.equal((await visit("/", { agent })).text, "0");
+    });
+
     it("gives up a connection that is always busy, and closes idle ones", async () => {
       const { visit, server } = await site();
       const agent = visitor();
@@ -246,7 +258,7 @@ describe("how real Caddy reaches a service", function () {
       const [one, other] = await times(2, () => proxyFor(routeAt(port), edit));
       return { one: one!, other: other!, listed };
     }
-    const withCookie = (port: number) => routeTo(port, { hasAffinityCookie: true });
+    const withCookie = (port: number) => routeTo(port, { affinity: HttpsAffinity.COOKIE });
 
     it("spreads new visitors, and keeps each with its task through every proxy", async () => {
       const { one, other, listed } = await site(withCookie);

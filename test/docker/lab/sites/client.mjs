@@ -1,5 +1,5 @@
 // client.mjs ADDRESS…: sends POST requests for shop.example.com until the file "stop" exists, half of them on connections
-// that stay open. It also holds a WebSocket and a stream. Prints how often it got each answer, and the serial numbers.
+// that stay open, and GET requests on such connections. It also holds a WebSocket and a stream. Prints how often it got each answer, and the serial numbers.
 import { once } from "node:events";
 import fs from "node:fs";
 import https from "node:https";
@@ -13,18 +13,19 @@ const answers = {};
 const serials = new Set();
 const count = (text) => (answers[text] = (answers[text] ?? 0) + 1);
 
-async function post(host, agent) {
-  const request = https.request({ ...name, host, agent, headers, method: "POST" }).end("row");
+async function send(method, host, agent) {
+  const request = https.request({ ...name, host, agent, headers, method });
+  request.end(method === "POST" ? "row" : undefined);
   const [reply] = await once(request, "response");
   const { serialNumber } = reply.socket.getPeerCertificate();
   if (serialNumber) serials.add(serialNumber);
   return `${reply.statusCode} ${(await reply.toArray()).join("").split(" ")[0]}`;
 }
 
-async function load(keepAlive) {
+async function load(method, keepAlive) {
   const agent = new https.Agent({ keepAlive, maxCachedSessions: 0 });
   for (let turn = 0; !fs.existsSync("stop"); turn++) {
-    count(await post(addresses[turn % addresses.length], agent).catch(String));
+    count(await send(method, addresses[turn % addresses.length], agent).catch(String));
     await setTimeout(20);
   }
 }
@@ -41,6 +42,6 @@ https
   .on("upgrade", (_, socket) => count("WebSocket") && watch("WebSocket")(socket));
 https.get({ ...held, headers }, (reply) => count("stream") && watch("stream")(reply));
 
-await Promise.all([load(true), load(false)]);
+await Promise.all([load("POST", true), load("POST", false), load("GET", true)]);
 console.log(JSON.stringify({ answers, serials: [...serials] }));
 process.exit();

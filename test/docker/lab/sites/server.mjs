@@ -1,8 +1,11 @@
 // Answers with its version, the client's address and the size of the body. It ends gracefully.
 import http from "node:http";
+import { hostname } from "node:os";
 
 const server = http.createServer((request, response) => {
   if (request.url === "/api/hold") return void response.write("held");
+  if (request.url.startsWith("/replica"))
+    return void response.end(`${process.env.V} ${hostname()}`);
   const client = String(request.headers["x-forwarded-for"]);
   let bytes = 0;
   request.on("data", (chunk) => (bytes += chunk.length));

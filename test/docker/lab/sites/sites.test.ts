@@ -40,6 +40,10 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
     outsider().run(`curl -sS -m 30 --cacert root.crt --connect-to ::${address}: ${rest}`);
   const serialAt = (address: string) =>
     curl(address, `-w '%{certs}' https://${NAME}/ | grep 'Serial Number'`);
+  const canaryShare = async (flags: string) => {
+    const all = await curl(addresses()[1]!, `${flags} -w '\\n' 'https://${NAME}/[1-1000]'`);
+    return all.match(/^new/gm)!.length / 1_000;
+  };
   const orders = () =>
     outsider()
       .journal("pebble")
@@ -156,10 +160,35 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
 
   it("gives a canary its share", async () => {
     await run('swarm service update --quiet --env-add V=new --update-steps "10%, wait" shop_web');
-    const all = await curl(addresses()[1]!, `-w '\\n' 'https://${NAME}/[1-1000]'`);
-    const share = all.match(/^new/gm)!.length / 1_000;
-    assert.ok(share >= 0.05 && share <= 0.15, `${share}`);
+    for (const version of ["--http2", "--http1.1"]) {
+      const share = await canaryShare(version);
+      assert.ok(share >= 0.05 && share <= 0.15, `${version}: ${share}`);
+    }
     await run("swarm service rollback --quiet shop_web");
+  });
+
+  it("keeps visitors with their replicas by a cookie, also with a canary and in an update", async () => {
+    await run("swarm service update --quiet --https-affinity cookie shop_web");
+    const replica = (address: string, jar: number) =>
+      curl(address, `-b jar${jar} -c jar${jar} https://${NAME}/replica`);
+    for (const address of addresses())
+      await until(`${address} sets the cookie`, async () =>
+        (await curl(address, `-i https://${NAME}/`)).includes("Secure; HttpOnly"),
+      );
+    const replicas = new Set<string>();
+    for (let jar = 0; jar < 4 || (jar < 40 && replicas.size < 2); jar++) {
+      const first = await replica(addresses()[0]!, jar);
+      for (const address of addresses()) assert.equal(await replica(address, jar), first);
+      replicas.add(first);
+    }
+    assert.equal(replicas.size, 2);
+    const { answers } = await during(() => run("swarm service update --quiet --force shop_web"));
+    assert.deepEqual(Object.keys(answers).toSorted(), ["200 old", "WebSocket", "stream"]);
+    await run('swarm service update --quiet --env-add V=new --update-steps "10%, wait" shop_web');
+    const share = await canaryShare("");
+    assert.ok(share >= 0.04 && share <= 0.17, `${share}`);
+    await run("swarm service rollback --quiet shop_web");
+    await run("swarm service update --quiet --https-affinity none shop_web");
   });
 
   it("keeps open connections when a site is added, and keeps its service from the others", async () => {
